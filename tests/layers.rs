@@ -108,7 +108,16 @@ fn every_crate_has_its_heading_and_every_heading_its_crate() {
 
 #[test]
 fn pure_crates_reach_no_clock_file_socket_or_runtime() {
-    for name in ["api", "state", "scheduler", "controllers", "lifecycle"] {
+    for name in [
+        "api",
+        "expression",
+        "state",
+        "custom",
+        "objects",
+        "scheduler",
+        "controllers",
+        "lifecycle",
+    ] {
         let manifest = std::fs::read_to_string(crates()[name].join("Cargo.toml")).unwrap();
         let manifest: toml::Table = manifest.parse().unwrap();
         let dependencies = manifest["dependencies"].as_table().unwrap();
@@ -148,6 +157,8 @@ fn each_heavy_library_has_one_owner() {
         ("rocksdb", "storage"),
         ("openraft", "consensus"),
         ("rcgen", "identity"),
+        ("kube-cel", "expression"),
+        ("bollard", "docker"),
         ("hickory-server", "dns"),
         ("axum", "apiserver"),
         ("rtnetlink", "network"),

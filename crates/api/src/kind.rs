@@ -7,6 +7,7 @@ use crate::schema::Definitions;
 use crate::validation::FieldError;
 use jiff::Timestamp;
 use serde_json::Value;
+use std::sync::Arc;
 
 /// Whether a kind's objects live in namespaces.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -269,6 +270,94 @@ pub struct Form {
     pub store: fn(Value) -> Value,
 }
 
+/// How the verbs treat a kind, where kinds differ.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Behaviour {
+    /// An update of a missing object creates it (Kubernetes' `AllowCreateOnUpdate`).
+    pub created_by_update: bool,
+    /// An update must name the `resourceVersion` that it replaces.
+    pub needs_version: bool,
+    /// A deletion without a propagation policy leaves the dependents, as that of a Job does.
+    pub orphans_by_default: bool,
+    /// A deletion answers with the object, not with a `Status` (Kubernetes' `ReturnDeletedObject`).
+    pub answers_deleted: bool,
+    /// The kind comes from a CustomResourceDefinition.
+    pub custom: bool,
+    /// Its objects are written only when all servers have this level (`state::level`).
+    pub level: u32,
+}
+
+impl Behaviour {
+    /// The behaviour of most kinds.
+    pub const USUAL: Self = Self {
+        created_by_update: false,
+        needs_version: false,
+        orphans_by_default: false,
+        answers_deleted: false,
+        custom: false,
+        level: 4,
+    };
+
+    /// The same for a kind that servers of every level know.
+    pub const ORIGINAL: Self = Self {
+        level: 0,
+        ..Self::USUAL
+    };
+}
+
+/// A kind that is built in, or one that lives as long as somebody uses its definition.
+#[derive(Clone)]
+pub enum KindRef {
+    /// A part of the program.
+    BuiltIn(&'static dyn Kind),
+    /// Made at run time. Its descriptor is interned, so names stay `'static`.
+    Custom(&'static Descriptor, Arc<dyn Kind>),
+}
+
+impl KindRef {
+    /// Names and shape.
+    #[must_use]
+    pub fn descriptor(&self) -> &'static Descriptor {
+        match *self {
+            Self::BuiltIn(kind) => kind.descriptor(),
+            Self::Custom(descriptor, _) => descriptor,
+        }
+    }
+
+    /// The kind's name if it is built in, else empty. Rules that go by a name take this one,
+    /// because a custom kind may be called `Pod` or `Service` too.
+    #[must_use]
+    pub fn built_in_name(&self) -> &'static str {
+        match *self {
+            Self::BuiltIn(kind) => kind.descriptor().kind,
+            Self::Custom(..) => "",
+        }
+    }
+}
+
+impl std::ops::Deref for KindRef {
+    type Target = dyn Kind;
+
+    fn deref(&self) -> &dyn Kind {
+        match self {
+            Self::BuiltIn(kind) => *kind,
+            Self::Custom(_, kind) => kind.as_ref(),
+        }
+    }
+}
+
+impl From<&'static dyn Kind> for KindRef {
+    fn from(kind: &'static dyn Kind) -> Self {
+        Self::BuiltIn(kind)
+    }
+}
+
+impl std::fmt::Debug for KindRef {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.descriptor().resource())
+    }
+}
+
 /// One kind of object: the strategy the verb layer follows for it.
 ///
 /// Callers set `metadata.uid`, `creationTimestamp` and a generated `name` before
@@ -276,6 +365,11 @@ pub struct Form {
 pub trait Kind: Send + Sync + 'static {
     /// Names and shape.
     fn descriptor(&self) -> &Descriptor;
+
+    /// How the verbs treat it.
+    fn behaviour(&self) -> Behaviour {
+        Behaviour::USUAL
+    }
 
     /// Set where its objects are another form of another kind's. Then [`Kind::create`] and [`Kind::update`] give the stored form
     /// and take `current` in it, and [`Kind::fields`] reads it; bodies and [`Kind::cells`] are in the kind's own.

@@ -2,8 +2,7 @@
 //! - write its `Definition` in a file under `kinds/`, and add it to the list here;
 //! - add how its lists merge to `patch/strategic.rs` and `schema/merge.tsv`, and the values of its
 //!   choices to `schema/choices.tsv` (a test compares the first two);
-//! - say in the API server's `verbs/update.rs` whether an update creates it, and whether one needs
-//!   a `resourceVersion`.
+//! - say in its `BEHAVIOUR` where the verbs treat it differently from most kinds.
 
 use crate::kind::Kind;
 use typed::Typed;
@@ -39,7 +38,7 @@ mod registry_tests;
 #[cfg(test)]
 mod tests;
 
-static ALL: [&dyn Kind; 15] = [
+static ALL: &[&dyn Kind] = &[
     &Typed::<config_map::ConfigMaps>::new(),
     &Typed::<endpoints::EndpointsKind>::new(),
     &Typed::<event::Events>::new(),
@@ -60,7 +59,7 @@ static ALL: [&dyn Kind; 15] = [
 /// Every built-in kind, in discovery order.
 #[must_use]
 pub fn all() -> &'static [&'static dyn Kind] {
-    &ALL
+    ALL
 }
 
 /// By group, version and plural, as URLs name it.

@@ -29,7 +29,7 @@ pub mod status;
 pub mod text;
 pub mod validation;
 
-pub use kind::{Admitted, Column, Descriptor, Kind, Part, Scope, Verb};
+pub use kind::{Admitted, Behaviour, Column, Descriptor, Kind, KindRef, Part, Scope, Verb};
 pub use name::{NodeName, PodUid};
 pub use revision::{Revision, Term};
 pub use validation::{FieldError, FieldErrorKind};

@@ -19,7 +19,7 @@ use crate::records::{self, Member, Record as _, Wish};
 use crate::{Precondition, View};
 
 /// This program's level.
-pub const LEVEL: u32 = 3;
+pub const LEVEL: u32 = 4;
 
 /// The level from which on a transaction may have
 /// [`TRANSACTION_WRITES`](crate::limits::TRANSACTION_WRITES).
@@ -28,6 +28,10 @@ pub const LARGE_TRANSACTIONS: u32 = 2;
 /// The level from which on service accounts have tokens: every server verifies them, and gives agents that cannot fill them
 /// pods without them.
 pub const ACCOUNT_TOKENS: u32 = 3;
+
+/// The level from which on there are custom resources, roles, tallies, managed fields, and all kinds
+/// whose behaviour names this level.
+pub const ANY_KIND: u32 = 4;
 
 /// A program is too old for a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

@@ -3,7 +3,7 @@
 use super::duration::age;
 use super::typed::Definition;
 use crate::kind::Part;
-use crate::kind::{Column, Descriptor, Scope, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
@@ -39,6 +39,7 @@ impl Definition for ConfigMaps {
     type Object = ConfigMap;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour::ORIGINAL;
 
     fn validate(object: &ConfigMap, errors: &mut Errors) {
         let path = Path::new("data");

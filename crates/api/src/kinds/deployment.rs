@@ -4,7 +4,7 @@ use super::duration::age;
 use super::typed::Definition;
 use super::without_effect::Patterns;
 use super::{label_selector, pod, workload};
-use crate::kind::{Column, Descriptor, Part, Subresource};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{
@@ -38,6 +38,7 @@ impl Definition for Deployments {
     type Object = Deployment;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour::ORIGINAL;
     const GENERATION: bool = true;
     const WITHOUT_EFFECT: &'static [Patterns] = &[("spec.template.spec", pod::WITHOUT_EFFECT)];
 

@@ -3,7 +3,7 @@
 use super::duration::age;
 use super::typed::Definition;
 use crate::kind::Part;
-use crate::kind::{Column, Descriptor, Scope, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointHints, EndpointPort, EndpointSlice};
@@ -46,6 +46,7 @@ impl Definition for EndpointSlices {
     type Object = EndpointSlice;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour::ORIGINAL;
     const GENERATION: bool = true;
 
     fn default(object: &mut EndpointSlice) {

@@ -2,7 +2,7 @@
 
 use super::duration::age;
 use super::typed::Definition;
-use crate::kind::{Column, Descriptor, Part, Scope, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Verb};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointPort, EndpointSubset, Endpoints};
@@ -35,6 +35,10 @@ impl Definition for EndpointsKind {
     type Object = Endpoints;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour {
+        created_by_update: true,
+        ..Behaviour::ORIGINAL
+    };
     const DEPRECATION: Option<&'static str> =
         Some("v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice");
 

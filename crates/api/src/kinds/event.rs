@@ -2,7 +2,7 @@
 
 use super::duration::since;
 use super::typed::{Definition, selectable};
-use crate::kind::{Column, Descriptor, Scope, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Event;
@@ -43,6 +43,10 @@ impl Definition for Events {
     type Object = Event;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour {
+        created_by_update: true,
+        ..Behaviour::ORIGINAL
+    };
 
     selectable! {
         "involvedObject.kind" => "/involvedObject/kind",

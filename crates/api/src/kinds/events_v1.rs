@@ -3,7 +3,7 @@
 
 use super::event::{self, Events, NOTE_BYTES, WORD_BYTES, length};
 use super::typed::{Definition, selectable};
-use crate::kind::{Descriptor, Form, Part};
+use crate::kind::{Behaviour, Descriptor, Form, Part};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1 as core;
@@ -62,6 +62,10 @@ impl Definition for EventsV1 {
     type Object = Event;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour {
+        created_by_update: true,
+        ..Behaviour::ORIGINAL
+    };
 
     const FORM: Option<Form> = Some(Form {
         resource: event::DESCRIPTOR.plural,

@@ -2,7 +2,7 @@
 
 use super::duration::age;
 use super::typed::Definition;
-use crate::kind::{Column, Descriptor, Scope, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::coordination::v1::Lease;
@@ -35,6 +35,11 @@ impl Definition for Leases {
     type Object = Lease;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour {
+        created_by_update: true,
+        needs_version: true,
+        ..Behaviour::ORIGINAL
+    };
 
     fn default(object: &mut Lease) {
         object.spec.get_or_insert_default();

@@ -2,7 +2,7 @@
 
 use super::duration::age;
 use super::typed::{Definition, selectable};
-use crate::kind::{Column, Descriptor, Part, Scope, Subresource, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource, Verb};
 use crate::validation::format;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, NamespaceStatus};
@@ -48,6 +48,7 @@ impl Definition for Namespaces {
     type Object = Namespace;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour::ORIGINAL;
 
     fn name(name: &str) -> Vec<String> {
         format::dns_label(name)

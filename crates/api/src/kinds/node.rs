@@ -4,7 +4,7 @@ use super::duration::age;
 use super::pod::resources;
 use super::typed::{Definition, selectable};
 use crate::kind::Part;
-use crate::kind::{Column, Descriptor, Scope, Subresource, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Scope, Subresource, Verb};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, NodeSpec, NodeStatus, Taint};
@@ -44,6 +44,7 @@ impl Definition for Nodes {
     type Object = Node;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour::ORIGINAL;
 
     selectable! {
         "spec.unschedulable" => "/spec/unschedulable" or "false",

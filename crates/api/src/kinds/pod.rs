@@ -2,7 +2,7 @@
 
 use super::typed::{Definition, selectable};
 use super::without_effect::Patterns;
-use crate::kind::{Column, Descriptor, Part, Scope, Subresource, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource, Verb};
 use crate::validation::{Errors, FieldError, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec, PodStatus};
@@ -76,6 +76,10 @@ impl Definition for Pods {
     type Object = Pod;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour {
+        answers_deleted: true,
+        ..Behaviour::ORIGINAL
+    };
     const GENERATION: bool = true;
     const WITHOUT_EFFECT: &'static [Patterns] = &[("spec", WITHOUT_EFFECT)];
 

@@ -4,7 +4,7 @@ use super::duration::age;
 use super::typed::{Definition, selectable, spec_and_status};
 use super::without_effect::Patterns;
 use super::{label_selector, pod, workload};
-use crate::kind::{Column, Descriptor, Part, Subresource};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::validation::{self, Errors, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::ReplicaSet;
@@ -35,6 +35,7 @@ impl Definition for ReplicaSets {
     type Object = ReplicaSet;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour::ORIGINAL;
     const GENERATION: bool = true;
     const WITHOUT_EFFECT: &'static [Patterns] = &[("spec.template.spec", pod::WITHOUT_EFFECT)];
 

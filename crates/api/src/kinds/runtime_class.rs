@@ -5,7 +5,7 @@ use super::metadata;
 use super::pod::{placement, resources};
 use super::typed::Definition;
 use crate::kind::Part;
-use crate::kind::{Column, Descriptor, Scope, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
 use crate::validation::{self, Errors, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::node::v1::RuntimeClass;
@@ -35,6 +35,11 @@ impl Definition for RuntimeClasses {
     type Object = RuntimeClass;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour {
+        created_by_update: true,
+        needs_version: true,
+        ..Behaviour::ORIGINAL
+    };
 
     fn validate(object: &RuntimeClass, errors: &mut Errors) {
         validation::each(

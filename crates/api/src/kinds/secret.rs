@@ -4,7 +4,7 @@ use super::config_map::{DATA_BYTES, SEALED};
 use super::duration::age;
 use super::typed::{Definition, selectable};
 use crate::kind::Part;
-use crate::kind::{Column, Descriptor, Scope, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::ByteString;
@@ -36,6 +36,7 @@ impl Definition for Secrets {
     type Object = Secret;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour::ORIGINAL;
 
     selectable! {
         "type" => "/type",

@@ -3,7 +3,7 @@
 use super::duration::age;
 use super::typed::{Definition, selectable};
 use super::without_effect::Patterns;
-use crate::kind::{Column, Descriptor, Part, Scope, Subresource, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource, Verb};
 use crate::validation::{Errors, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Service, ServiceSpec, ServiceStatus};
@@ -52,6 +52,11 @@ impl Definition for Services {
     type Object = Service;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour {
+        created_by_update: true,
+        answers_deleted: true,
+        ..Behaviour::ORIGINAL
+    };
     const WITHOUT_EFFECT: &'static [Patterns] = &[("spec", WITHOUT_EFFECT)];
 
     selectable! {

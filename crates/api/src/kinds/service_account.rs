@@ -3,7 +3,7 @@
 use super::duration::age;
 use super::typed::Definition;
 use super::without_effect::Patterns;
-use crate::kind::{Column, Descriptor, Scope, Subresource, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Scope, Subresource, Verb};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ServiceAccount;
 use serde_json::Value;
@@ -34,6 +34,10 @@ impl Definition for ServiceAccounts {
     type Object = ServiceAccount;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour {
+        answers_deleted: true,
+        ..Behaviour::ORIGINAL
+    };
     const WITHOUT_EFFECT: &'static [Patterns] = &[("", &["imagePullSecrets"])];
 
     fn cells(object: &ServiceAccount, now: Timestamp) -> Vec<Value> {

@@ -3,7 +3,7 @@
 
 use super::without_effect::{self, Patterns};
 use super::{metadata, prune, reader};
-use crate::kind::{Admitted, Descriptor, Form, Kind, Part, Refusal};
+use crate::kind::{Admitted, Behaviour, Descriptor, Form, Kind, Part, Refusal};
 use crate::schema::Definitions;
 use crate::validation::{Errors, FieldError, format};
 use jiff::Timestamp;
@@ -25,6 +25,8 @@ pub(super) trait Definition: Sized + 'static {
 
     /// Names and shape.
     const DESCRIPTOR: &'static Descriptor;
+    /// How the verbs treat it.
+    const BEHAVIOUR: Behaviour = Behaviour::USUAL;
     /// Whether a change of the spec is counted in `metadata.generation`.
     const GENERATION: bool = false;
     /// The names [`Definition::fields`] gives.
@@ -177,6 +179,10 @@ impl<D: Definition> Typed<D> {
 impl<D: Definition> Kind for Typed<D> {
     fn descriptor(&self) -> &Descriptor {
         D::DESCRIPTOR
+    }
+
+    fn behaviour(&self) -> Behaviour {
+        D::BEHAVIOUR
     }
 
     fn form(&self) -> Option<Form> {

@@ -1,0 +1,1 @@
+//! Custom resources: their definitions, and the kinds that are made from them.

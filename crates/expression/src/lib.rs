@@ -1,0 +1,1 @@
+//! Expressions in CEL with the functions of Kubernetes and a limit on their cost.
