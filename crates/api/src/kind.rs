@@ -241,6 +241,19 @@ pub enum Part {
     EphemeralContainers,
 }
 
+impl Part {
+    /// The subresource through which it is written; empty for the object itself.
+    #[must_use]
+    pub const fn subresource(self) -> &'static str {
+        match self {
+            Self::Main => "",
+            Self::Status => "status",
+            Self::Resize => "resize",
+            Self::EphemeralContainers => "ephemeralcontainers",
+        }
+    }
+}
+
 /// An object that passed defaulting and validation, and what its author should be told.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Admitted {

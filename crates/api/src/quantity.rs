@@ -98,6 +98,15 @@ impl Quantity {
         }
     }
 
+    /// The difference, in the notation that [`Quantity::plus`] chooses.
+    #[must_use]
+    pub fn minus(&self, other: &Self) -> Self {
+        self.plus(&Self {
+            nanos: -other.nanos,
+            ..*other
+        })
+    }
+
     /// Thousandths, rounded up: cpu as the scheduler counts it. Saturates.
     #[must_use]
     pub fn millis(&self) -> i64 {
@@ -139,7 +148,12 @@ impl Quantity {
     pub fn plus(&self, other: &Self) -> Self {
         Self {
             nanos: (self.nanos + other.nanos).clamp(-LARGEST, LARGEST),
-            format: self.format,
+            // Zero has no notation of its own.
+            format: if self.is_zero() {
+                other.format
+            } else {
+                self.format
+            },
         }
     }
 }

@@ -9,6 +9,7 @@
 use crate::encoding::Encoded;
 use crate::key::Key;
 use crate::requests::RequestTag;
+use crate::tally::Addition;
 use bytes::Bytes;
 use pontoon_api::{Revision, Term};
 use std::sync::Arc;
@@ -71,6 +72,9 @@ pub enum Write {
     Put(Key, Encoded),
     /// Removes the object. Does nothing if there is none.
     Delete(Key),
+    /// Adds to a tally. A tally that is missing or would pass a limit refuses the transaction as a
+    /// precondition does. From level [`ANY_KIND`](crate::level::ANY_KIND).
+    Add(Key, Vec<Addition>),
 }
 
 impl Write {
@@ -78,7 +82,7 @@ impl Write {
     #[must_use]
     pub const fn key(&self) -> &Key {
         match self {
-            Self::Put(key, _) | Self::Delete(key) => key,
+            Self::Put(key, _) | Self::Delete(key) | Self::Add(key, _) => key,
         }
     }
 }
@@ -198,11 +202,27 @@ mod durable {
     pub struct Write {
         #[prost(message, optional, tag = "1")]
         pub key: Option<Key>,
-        /// Not set for a removal.
+        /// Set only for a put.
         #[prost(bytes = "bytes", optional, tag = "2")]
         pub json: Option<Bytes>,
         #[prost(uint32, tag = "3")]
         pub splice: u32,
+        #[prost(message, optional, tag = "4")]
+        pub add: Option<Add>,
+    }
+    #[derive(Clone, PartialEq, prost::Message)]
+    pub struct Add {
+        #[prost(message, repeated, tag = "1")]
+        pub additions: Vec<Addition>,
+    }
+    #[derive(Clone, PartialEq, prost::Message)]
+    pub struct Addition {
+        #[prost(string, tag = "1")]
+        pub name: String,
+        #[prost(string, tag = "2")]
+        pub amount: String,
+        #[prost(string, tag = "3")]
+        pub limit: String,
     }
 }
 
@@ -283,14 +303,16 @@ fn transact_out(transaction: &Transaction) -> durable::Transact {
         }),
     };
     let write = |write: &Write| {
-        let (json, splice) = match write {
-            Write::Put(_, object) => (Some(object.json.clone()), object.splice),
-            Write::Delete(_) => (None, 0),
+        let (json, splice, add) = match write {
+            Write::Put(_, object) => (Some(object.json.clone()), object.splice, None),
+            Write::Delete(_) => (None, 0, None),
+            Write::Add(_, additions) => (None, 0, Some(add_out(additions))),
         };
         durable::Write {
             key: key_out(write.key()),
             json,
             splice,
+            add,
         }
     };
     durable::Transact {
@@ -303,6 +325,34 @@ fn transact_out(transaction: &Transaction) -> durable::Transact {
             what: request.what,
         }),
     }
+}
+
+fn add_out(additions: &[Addition]) -> durable::Add {
+    let additions = additions.iter().map(|addition| durable::Addition {
+        name: addition.name.clone(),
+        amount: addition.amount.clone(),
+        limit: addition.limit.clone(),
+    });
+    durable::Add {
+        additions: additions.collect(),
+    }
+}
+
+fn add_in(add: durable::Add) -> Vec<Addition> {
+    let additions = add.additions.into_iter();
+    additions
+        .map(
+            |durable::Addition {
+                 name,
+                 amount,
+                 limit,
+             }| Addition {
+                name,
+                amount,
+                limit,
+            },
+        )
+        .collect()
 }
 
 fn request_in(request: &durable::RequestTag) -> Result<RequestTag, CommandError> {
@@ -338,15 +388,16 @@ fn transact_in(transact: durable::Transact) -> Result<Transaction, CommandError>
     }
     for write in transact.writes {
         let key = key_in(write.key)?;
-        transaction.writes.push(match write.json {
-            Some(json) => Write::Put(
+        transaction.writes.push(match (write.json, write.add) {
+            (_, Some(add)) => Write::Add(key, add_in(add)),
+            (Some(json), None) => Write::Put(
                 key,
                 Encoded {
                     json,
                     splice: write.splice,
                 },
             ),
-            None => Write::Delete(key),
+            (None, None) => Write::Delete(key),
         });
     }
     Ok(transaction)

@@ -50,12 +50,18 @@ pub struct TooOld {
 /// members has only this server.
 #[must_use]
 pub fn of(view: &View) -> u32 {
-    let present = records::members(view).into_iter();
-    let present = present.filter(|(_, member)| member.wish != Wish::Removed);
-    present
-        .map(|(_, member)| member.level)
-        .min()
-        .unwrap_or(LEVEL)
+    struct Lowest(u32);
+    let lowest = view.derived(&[Member::RESOURCE], |view, _| {
+        let present = records::members(view).into_iter();
+        let present = present.filter(|(_, member)| member.wish != Wish::Removed);
+        Lowest(
+            present
+                .map(|(_, member)| member.level)
+                .min()
+                .unwrap_or(LEVEL),
+        )
+    });
+    lowest.0
 }
 
 /// Whether a program of this level can use a state.

@@ -17,6 +17,7 @@
 pub mod apply;
 pub mod change;
 pub mod command;
+mod derived;
 pub mod digest;
 pub mod encoding;
 pub mod epoch;
@@ -36,6 +37,7 @@ pub mod requests;
 pub mod restore;
 pub mod seeded;
 pub mod solo;
+pub mod tally;
 pub mod view;
 
 pub use apply::{Entry, Machine};

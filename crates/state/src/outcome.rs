@@ -30,7 +30,7 @@ pub enum Refusal {
     /// A precondition does not hold.
     #[error("precondition on {key} does not hold")]
     Precondition {
-        /// Index into the transaction's preconditions.
+        /// Index into the transaction's preconditions; their number when a tally refuses.
         index: usize,
         /// The key that it checks.
         key: Key,

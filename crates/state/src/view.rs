@@ -4,6 +4,7 @@
 //! The cost of a read depends on the size of its answer. With n objects in all and k in the answer,
 //! `get` costs O(log n) and every iterator O(log n + k). Clones share their structure.
 
+use crate::derived::Derived;
 use crate::digest::Digest;
 use crate::key::Key;
 use crate::limits::REQUESTS;
@@ -28,6 +29,7 @@ pub struct View {
     pub(crate) labelled: OrdSet<Labelled>,
     pub(crate) counts: OrdMap<(Arc<str>, Arc<str>), usize>,
     pub(crate) requests: Requests,
+    pub(crate) derived: Derived,
 }
 
 /// One label of one object. The order puts all objects of a resource with the same label next to
@@ -254,6 +256,17 @@ impl View {
         self.objects.values()
     }
 
+    /// A value that depends only on the objects of `resources`. It is computed on first use, and kept
+    /// until one of them changes. `compute` also gets the value of some other view, to reuse parts.
+    /// The type names the value: every call with `T` must have the same resources and computation.
+    pub fn derived<T: Send + Sync + 'static>(
+        &self,
+        resources: &[&str],
+        compute: impl FnOnce(&Self, Option<&T>) -> T,
+    ) -> Arc<T> {
+        self.derived.get(resources, |other| compute(self, other))
+    }
+
     /// Remembers that a request was done. The oldest remembered request may be dropped.
     pub(crate) fn remember(
         &mut self,
@@ -289,6 +302,7 @@ impl View {
             self.labelled.insert(label);
         }
         self.digest.add(&object);
+        self.derived.touch(&object.key.resource);
         before
     }
 
@@ -296,6 +310,7 @@ impl View {
     pub(crate) fn remove(&mut self, key: &Key) -> Option<Arc<Object>> {
         let object = self.objects.remove(key.encode().as_slice())?;
         self.forget(&object);
+        self.derived.touch(&key.resource);
         let count = (key.resource.clone(), key.namespace.clone());
         if let Some(left) = self.counts.get_mut(&count) {
             *left -= 1;

@@ -12,6 +12,7 @@ use crate::object::{Meta, Object};
 use crate::outcome::{Outcome, Refusal};
 use crate::requests::{self, Done, RequestTag};
 use crate::seeded::{self, Bug};
+use crate::tally;
 use crate::view::View;
 use pontoon_api::{Revision, Term};
 use std::collections::BTreeSet;
@@ -200,6 +201,16 @@ fn plan(view: &View, transaction: &Transaction) -> Result<Vec<Planned>, Refusal>
         }
         planned.push(match write {
             Write::Put(key, encoded) => plan_put(view, key, encoded, revision)?,
+            Write::Add(key, additions) => {
+                let found = view.get(key);
+                let sum = found.and_then(|found| tally::add(&found.json, additions));
+                let sum = sum.ok_or_else(|| Refusal::Precondition {
+                    index: transaction.preconditions.len(),
+                    key: key.clone(),
+                    found: found.cloned(),
+                })?;
+                plan_put(view, key, &sum, revision)?
+            }
             Write::Delete(key) => match view.get(key) {
                 Some(object) => Planned::Delete(object.clone()),
                 None => Planned::Unchanged(None),
