@@ -34,7 +34,6 @@ pub mod rest;
 pub mod selection;
 pub mod serve;
 pub mod server;
-pub mod services;
 mod sessions;
 pub mod verbs;
 
@@ -42,6 +41,7 @@ pub use bootstrap::bootstrap;
 pub use error::VerbError;
 pub use node_service::{Alone, NodeLiveness, NodeService, Others};
 pub use planner::Planner;
+pub use pontoon_objects::services;
 pub use registrar::{Registrar, RegistrarError};
 pub use serve::serve;
 pub use server::{ApiServer, Parts};

@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+pub use pontoon_objects::limits::{
+    APPLY_STRETCH, GENERATE_ATTEMPTS, GENERATE_PREFIX_BYTES, STATUS_TRAILER_BYTES,
+};
+
 /// Requests served at once, watches and streams aside: twice Kubernetes' 400 readers and 200 writers together, so that a
 /// thousand clients who write at once share syncs and are not sent away. Further ones get 429.
 pub const CONCURRENT_REQUESTS: usize = 1_200;
@@ -82,12 +86,6 @@ pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// `MaxRetryWhenPatchConflicts`.
 pub const CONFLICT_RETRIES: usize = 5;
 
-/// Times another name is generated when one is taken: Kubernetes' `maxNameGenerationCreateAttempts`.
-pub const GENERATE_ATTEMPTS: usize = 8;
-
-/// Longest `generateName` that is kept: 63 less five letters, as in Kubernetes.
-pub const GENERATE_PREFIX_BYTES: usize = 58;
-
 /// How long a read waits for a revision this replica has not applied.
 pub const REVISION_WAIT: Duration = Duration::from_secs(3);
 
@@ -117,9 +115,6 @@ pub const FANOUT_REVISIONS: usize = 4_096;
 
 /// Bytes of objects those may hold for one resource.
 pub const FANOUT_BYTES: usize = 8 << 20;
-
-/// Bytes of the `Status` in a gRPC trailer: well below the 16 KiB of headers that clients take.
-pub const STATUS_TRAILER_BYTES: usize = 6 << 10;
 
 /// Frames that wait between a tunnel and its client: backpressure does the rest.
 pub const TUNNEL_FRAMES: usize = 32;
@@ -179,10 +174,6 @@ pub const APPLY_OBJECTS_BESIDE_OTHERS: usize = 1_000;
 
 /// The same for the bytes of its objects.
 pub const APPLY_BYTES_BESIDE_OTHERS: usize = 2 << 20;
-
-/// Objects of an `Apply` that are worked on before the thread's other requests get their turn: some
-/// milliseconds.
-pub const APPLY_STRETCH: usize = 32;
 
 /// Forecasts of plans made at once, each on a thread of its own; further ones wait. One leaves the other processors to
 /// requests.

@@ -28,11 +28,13 @@ mod tunnels;
 
 use crate::accounts::Accounts;
 use crate::authenticate::administrator;
-use crate::request::Caller;
+use crate::request::{Caller, Target, Verb};
 use crate::services::RangeError;
 use crate::verbs::Verbs;
 use parking_lot::Mutex;
+use pontoon_api::kinds;
 use pontoon_api::recorder::Recorder;
+use pontoon_objects::{Origin, Request};
 use pontoon_wire::node::v1 as wire;
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -134,4 +136,19 @@ fn down(message: wire::down::Message) -> wire::Down {
     wire::Down {
         message: Some(message),
     }
+}
+
+impl Inner {
+    /// A request of the server to write what a node has reported.
+    fn own_request(&self) -> Request {
+        let mut request = self.verbs.request(&own_caller(), Verb::Update, None, false);
+        request.origin = Origin::Server;
+        request
+    }
+}
+
+/// An object of the core group.
+fn core_target(plural: &str, namespace: &str, name: &str) -> Target {
+    let kind = kinds::by_plural("", "v1", plural).expect("nodes write only built-in kinds");
+    Target::new(kind, namespace, name)
 }

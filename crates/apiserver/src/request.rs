@@ -4,165 +4,15 @@ use crate::authenticate::Identity;
 use crate::error::VerbError;
 use crate::selection::Selection;
 use bytes::Bytes;
+use pontoon_api::Revision;
 use pontoon_api::deletion::Propagation;
-use pontoon_api::{Descriptor, Kind, Revision, Scope};
+use pontoon_objects::User;
 
 pub use pontoon_api::Verb;
-use pontoon_state::{Key, Object, RequestId};
+pub use pontoon_objects::{ResourceName, Target};
+use pontoon_state::RequestId;
 use serde_json::Value;
-use std::borrow::Cow;
-use std::sync::Arc;
 use std::time::Duration;
-
-/// The names of a kind as errors and rules use them.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ResourceName {
-    /// Empty for the core group.
-    pub group: Cow<'static, str>,
-    /// Such as `v1`.
-    pub version: Cow<'static, str>,
-    /// Such as `deployments`.
-    pub plural: Cow<'static, str>,
-    /// Such as `Deployment`.
-    pub kind: Cow<'static, str>,
-}
-
-impl ResourceName {
-    /// The names of a descriptor.
-    #[must_use]
-    pub const fn of(descriptor: &Descriptor) -> Self {
-        Self {
-            group: Cow::Borrowed(descriptor.group),
-            version: Cow::Borrowed(descriptor.version),
-            plural: Cow::Borrowed(descriptor.plural),
-            kind: Cow::Borrowed(descriptor.kind),
-        }
-    }
-}
-
-/// `deployments.apps`, as in Kubernetes' messages.
-impl std::fmt::Display for ResourceName {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&self.plural)?;
-        if self.group.is_empty() {
-            Ok(())
-        } else {
-            write!(f, ".{}", self.group)
-        }
-    }
-}
-
-/// One object or collection, and possibly a part of it.
-#[derive(Clone)]
-pub struct Target {
-    /// The kind.
-    pub kind: &'static dyn Kind,
-    /// Empty for the whole cluster.
-    pub namespace: String,
-    /// Empty for a collection.
-    pub name: String,
-    /// Such as `status`; empty for the object itself.
-    pub subresource: String,
-}
-
-impl std::fmt::Debug for Target {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}/{}/{}", self.resource(), self.namespace, self.name)?;
-        if self.subresource.is_empty() {
-            Ok(())
-        } else {
-            write!(f, "/{}", self.subresource)
-        }
-    }
-}
-
-impl Target {
-    /// An object of `kind`, or its collection when `name` is empty.
-    #[must_use]
-    pub fn new(kind: &'static dyn Kind, namespace: &str, name: &str) -> Self {
-        Self {
-            kind,
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-            subresource: String::new(),
-        }
-    }
-
-    /// The kind's names and shape.
-    #[must_use]
-    pub fn descriptor(&self) -> &'static Descriptor {
-        self.kind.descriptor()
-    }
-
-    /// The kind's names, for errors.
-    #[must_use]
-    pub fn resource(&self) -> ResourceName {
-        ResourceName::of(self.descriptor())
-    }
-
-    /// Where the object is stored.
-    #[must_use]
-    pub fn key(&self) -> Key {
-        Key::new(&self.kind.storage(), &self.namespace, &self.name)
-    }
-
-    /// A stored object in the form of the target's kind.
-    #[must_use]
-    pub fn shown(&self, object: Arc<Object>) -> Arc<Object> {
-        if self.kind.form().is_none() {
-            return object;
-        }
-        Arc::new(Object {
-            json: self.shown_json(object.json.clone()),
-            ..Object::clone(&object)
-        })
-    }
-
-    /// A stored object's JSON in the form of the target's kind.
-    #[must_use]
-    pub fn shown_json(&self, json: Bytes) -> Bytes {
-        let Some(form) = self.kind.form() else {
-            return json;
-        };
-        let shown = serde_json::from_slice(&json).map(form.show);
-        shown
-            .and_then(|shown| serde_json::to_vec(&shown))
-            .map_or(json, Bytes::from)
-    }
-
-    /// A stored object's value in the form of the target's kind: what patches are applied to.
-    #[must_use]
-    pub fn shown_value<'a>(&self, stored: &'a Value) -> Cow<'a, Value> {
-        match self.kind.form() {
-            None => Cow::Borrowed(stored),
-            Some(form) => Cow::Owned((form.show)(stored.clone())),
-        }
-    }
-
-    /// Whether the kind lives in namespaces.
-    #[must_use]
-    pub fn is_namespaced(&self) -> bool {
-        self.descriptor().scope == Scope::Namespaced
-    }
-
-    /// The namespace to list, `None` for all.
-    #[must_use]
-    pub fn scope(&self) -> Option<&str> {
-        (!self.namespace.is_empty()).then_some(self.namespace.as_str())
-    }
-
-    /// 404 for this object.
-    #[must_use]
-    pub fn not_found(&self) -> VerbError {
-        VerbError::not_found(&self.resource(), &self.name)
-    }
-
-    /// 409 for this object.
-    #[must_use]
-    pub fn conflict(&self, detail: impl Into<String>) -> VerbError {
-        VerbError::conflict(&self.resource(), &self.name, detail)
-    }
-}
 
 /// Who asks, with what was read of them at the door.
 #[derive(Debug, Clone)]
@@ -171,6 +21,23 @@ pub struct Caller {
     pub identity: Identity,
     /// The request's id, if its sender gave it one: its write is done once, however often it is sent.
     pub request: Option<RequestId>,
+}
+
+/// A user as rules and admission see it.
+#[must_use]
+pub fn user_of(identity: &Identity) -> User {
+    let Identity {
+        user: name,
+        groups,
+        uid,
+        extra,
+    } = identity.clone();
+    User {
+        name,
+        groups,
+        uid,
+        extra,
+    }
 }
 
 /// The header (gRPC: metadata) with which a client gives a write an id of its own: 128 random bits in hexadecimal.

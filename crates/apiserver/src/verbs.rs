@@ -1,9 +1,8 @@
 //! The verb layer: what each request does, whichever front it came through.
 //!
-//! authorize → admit → default and validate (the kind) → propose → answer. Reads are linearizable unless
-//! the client asks for less.
+//! A verb authorizes its caller, and then reads a view or drafts a write ([`pontoon_objects::write`]).
+//! Reads are linearizable unless the client asks for less.
 
-mod admission;
 mod apply;
 mod binding;
 mod create;
@@ -24,22 +23,21 @@ use crate::error::VerbError;
 use crate::fanout::Fanout;
 use crate::limits::{FORECASTS, REVISION_WAIT};
 use crate::planner::Planner;
-use crate::request::{Caller, FieldValidation, Freshness, Target, Verb};
+use crate::request::{Caller, FieldValidation, Freshness, Target, Verb, user_of};
 use crate::services::ServiceAddresses;
 use pontoon_api::Revision;
-use pontoon_api::limits::OBJECT_BYTES;
-use pontoon_state::encoding::Encoded;
+use pontoon_objects::{NoWebhooks, Origin, Request, Webhooks, Writer};
 use pontoon_state::seeded::{self, Bug};
-use pontoon_state::{Key, Object, Refusal, Replica, Transaction, View, encode};
+use pontoon_state::{Replica, RequestTag, View};
 use pontoon_world::World;
-use serde_json::{Map, Value};
-use std::sync::Arc;
+use serde_json::Value;
+use std::sync::{Arc, OnceLock};
 use tokio::sync::Semaphore;
 
 pub use apply::{Action, Applied, Planned};
-pub(crate) use create::timestamp;
 pub use delete::Deleted;
 pub use list::Listed;
+pub(crate) use pontoon_objects::json::{encoded, meta_mut, meta_text, timestamp};
 pub use watch::{Event, EventKind, WatchStream};
 
 /// The verb layer over one replica.
@@ -50,6 +48,8 @@ pub struct Verbs {
     pub(crate) plugins: Vec<Arc<dyn Plugin>>,
     pub(crate) addresses: ServiceAddresses,
     pub(crate) fanout: Fanout,
+    /// Set after the sessions of nodes exist, through which services are reached.
+    pub(crate) webhooks: OnceLock<Arc<dyn Webhooks>>,
     planner: Arc<dyn Planner>,
     /// Turns of [`Verbs::plan`]: a forecast takes a processor for as long as it lasts.
     forecasts: Semaphore,
@@ -64,12 +64,6 @@ impl std::fmt::Debug for Verbs {
             .field("revision", &self.replica.view().revision())
             .finish_non_exhaustive()
     }
-}
-
-/// A transaction's writes, as stored.
-pub(crate) struct Committed {
-    pub revision: Revision,
-    pub objects: Vec<Option<Arc<Object>>>,
 }
 
 impl Verbs {
@@ -91,6 +85,7 @@ impl Verbs {
             plugins,
             addresses,
             fanout,
+            webhooks: OnceLock::new(),
             planner,
             forecasts: Semaphore::new(FORECASTS),
             large_applies: Semaphore::new(1),
@@ -133,10 +128,49 @@ impl Verbs {
             .map_err(|why| refusal(attributes, &why))
     }
 
-    fn admit(&self, admission: &mut Admission<'_>) -> Result<(), VerbError> {
-        self.plugins
-            .iter()
-            .try_for_each(|plugin| plugin.admit(admission))
+    /// What calls webhooks for this server.
+    #[must_use]
+    pub fn webhooks(&self) -> Arc<dyn Webhooks> {
+        self.webhooks
+            .get()
+            .cloned()
+            .unwrap_or_else(|| Arc::new(NoWebhooks))
+    }
+
+    /// The one way to write.
+    pub(crate) fn writer(&self) -> Writer {
+        Writer::new(self.replica.clone(), self.webhooks())
+    }
+
+    /// A caller's request to write. A dry run is not remembered, so it has no tag.
+    pub(crate) fn request(
+        &self,
+        caller: &Caller,
+        verb: Verb,
+        tag: Option<RequestTag>,
+        dry_run: bool,
+    ) -> Request {
+        let mut request = Request::new(user_of(&caller.identity), Origin::Client, &self.world);
+        request.dry_run = dry_run;
+        request.tag = tag.filter(|_| !dry_run);
+        request.trace = pontoon_telemetry::trace::current().unwrap_or_default();
+        request.addresses = Some(self.addresses);
+        if !self.plugins.is_empty() {
+            let (plugins, identity) = (self.plugins.clone(), caller.identity.clone());
+            request.plugin = Some(Box::new(move |review, object| {
+                let mut admission = Admission {
+                    identity: &identity,
+                    verb: review.old.map_or(Verb::Create, |_| verb),
+                    target: review.target,
+                    object,
+                    current: review.old,
+                };
+                plugins
+                    .iter()
+                    .try_for_each(|plugin| plugin.admit(&mut admission))
+            }));
+        }
+        request
     }
 
     /// A view that is as new as asked for; `Exact` is the caller's to handle.
@@ -173,65 +207,6 @@ impl Verbs {
             }
         }
     }
-
-    /// Proposes a transaction. The inner error is the store's refusal, for the verb to word or to try again.
-    ///
-    /// # Errors
-    /// 503, 504 or 413 when the proposal itself fails.
-    pub(crate) async fn commit(
-        &self,
-        mut transaction: Transaction,
-    ) -> Result<Result<Committed, Refusal>, VerbError> {
-        transaction.trace = pontoon_telemetry::trace::current().unwrap_or_default();
-        match self.replica.propose(transaction).await?.committed() {
-            Ok((revision, objects)) => Ok(Ok(Committed { revision, objects })),
-            Err(Refusal::Malformed(detail)) => Err(VerbError::BadRequest(detail)),
-            Err(refusal) => Ok(Err(refusal)),
-        }
-    }
-}
-
-/// Lays an object out for the store.
-///
-/// # Errors
-/// 413 when it is larger than an object may be.
-pub(crate) fn encoded(object: &Value) -> Result<Encoded, VerbError> {
-    let encoded = encode(object).map_err(|error| VerbError::BadRequest(error.to_string()))?;
-    if encoded.json.len() > OBJECT_BYTES {
-        return Err(VerbError::TooLarge(format!(
-            "Request entity too large: the object has {} bytes, at most {OBJECT_BYTES} are allowed",
-            encoded.json.len()
-        )));
-    }
-    Ok(encoded)
-}
-
-/// The key of a namespace.
-pub(crate) fn namespace_key(name: &str) -> Key {
-    Key::new("namespaces", "", name)
-}
-
-/// The text of a member of `metadata`, empty when absent.
-pub(crate) fn meta_text<'a>(object: &'a Value, member: &str) -> &'a str {
-    object["metadata"][member].as_str().unwrap_or("")
-}
-
-/// `metadata` to write into; made when absent.
-///
-/// # Errors
-/// 400 when it is something else than an object.
-pub(crate) fn meta_mut(object: &mut Value) -> Result<&mut Map<String, Value>, VerbError> {
-    let not_object = || {
-        VerbError::BadRequest("the body of the request must be an object with metadata".to_owned())
-    };
-    let object = object.as_object_mut().ok_or_else(not_object)?;
-    let metadata = object
-        .entry("metadata")
-        .or_insert_with(|| Value::Object(Map::new()));
-    if metadata.is_null() {
-        *metadata = Value::Object(Map::new());
-    }
-    metadata.as_object_mut().ok_or_else(not_object)
 }
 
 /// Checks that a body has the target's kind and namespace, and writes them into it where it names
@@ -318,7 +293,7 @@ pub(crate) fn check_fields(
     let unknown = target
         .kind
         .unknown_fields(body)
-        .map_err(|refusal| malformed(target, refusal))?;
+        .map_err(|refusal| target.refused(refusal))?;
     if validation == FieldValidation::Ignore {
         return Ok(Vec::new());
     }
@@ -342,12 +317,4 @@ pub(crate) fn check_fields(
         )));
     }
     Ok(problems)
-}
-
-/// A kind's refusal of a body. Malformed bodies are already worded by the kind.
-pub(crate) fn malformed(target: &Target, refusal: pontoon_api::kind::Refusal) -> VerbError {
-    match refusal {
-        pontoon_api::kind::Refusal::Malformed(detail) => VerbError::BadRequest(detail),
-        invalid => VerbError::refused(invalid, &target.resource(), &target.name),
-    }
 }

@@ -26,6 +26,23 @@ pub trait Controller: Send + Sync + 'static {
     /// # Errors
     /// [`PlanError`] when the view holds something that cannot be read; the key is parked with back-off.
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError>;
+
+    /// What to do when admission has refused the plan for `key`, such as a condition that says so.
+    /// The key is planned again with back-off. The message may hold a generated name, so it can
+    /// differ each time.
+    fn refused(&self, view: &View, key: &Key, _context: &Context<'_>, message: &str) -> Plan {
+        let note = view.get(key).map(|about| EventNote {
+            about: about.clone(),
+            kind: EventType::Warning,
+            reason: "FailedUpdate".into(),
+            message: message.into(),
+            made: None,
+        });
+        Plan {
+            events: note.into_iter().collect(),
+            ..Plan::default()
+        }
+    }
 }
 
 /// What a plan may know beside the view.

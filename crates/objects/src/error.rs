@@ -1,6 +1,6 @@
-//! What can go wrong in the verb layer. How it looks on the wire is [`crate::respond`]'s alone.
+//! What can go wrong in a request. How it looks on the wire is [`crate::respond`]'s alone.
 
-use crate::request::ResourceName;
+use crate::ResourceName;
 use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_state::{DecodeError, ProposeError, ReadError};
@@ -106,6 +106,29 @@ pub enum VerbError {
     /// 500: a fault of ours.
     #[error("Internal error occurred: {0}")]
     Internal(String),
+    /// Any other `Status`, such as a webhook's refusal. An empty reason is left out.
+    #[error("{message}")]
+    Status {
+        code: u16,
+        reason: String,
+        message: String,
+        causes: Vec<Cause>,
+    },
+}
+
+/// One entry of `details.causes` in a `Status`. Empty members are left out.
+#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(default)]
+pub struct Cause {
+    /// One CamelCase word.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub reason: String,
+    /// A sentence.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub message: String,
+    /// The path of a field.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub field: String,
 }
 
 /// `Deployment.apps`, and `Pod` for the core group.

@@ -1,1 +1,36 @@
-//! The catalogue of kinds, access rules, admission, and the one way to write an object.
+//! What the cluster knows of objects beyond their kinds: which kinds there are, who may do what,
+//! and the one way to write an object.
+//!
+//! It reads a [`View`](pontoon_state::View), and has no clock, file or socket. The store, webhooks
+//! and random numbers come in through ports.
+//!
+//! Invariants:
+//! - verbs, controllers and nodes write objects through a [`Draft`];
+//! - every write is conditional on the object that it was made from;
+//! - time and random choices are fixed for a request, so a write that is made again asks the same
+//!   questions.
+
+pub mod admission;
+mod amounts;
+mod catalogue;
+mod choices;
+mod error;
+pub mod json;
+pub mod limits;
+pub mod quota;
+mod request;
+pub mod respond;
+pub mod services;
+mod target;
+mod webhooks;
+pub mod write;
+mod writer;
+
+pub use admission::{Operation, Review};
+pub use catalogue::Catalogue;
+pub use error::{Cause, VerbError};
+pub use request::{Origin, Request, User};
+pub use target::{ResourceName, Target};
+pub use webhooks::{Answer, NoWebhooks, Question, Webhooks};
+pub use write::{Draft, Drafted, Effect, Stop};
+pub use writer::{Done, Start, Writer};

@@ -5,9 +5,9 @@
 //! precondition that nobody has it. So two services never share one, whoever writes them and on whichever server.
 //! A claim whose service is gone (deleted by something that knows no claims) counts as free and is taken over.
 
+use crate::Target;
 use crate::error::VerbError;
-use crate::request::Target;
-use crate::verbs::encoded;
+use crate::json::encoded;
 use ipnet::Ipv4Net;
 use pontoon_api::FieldError;
 use pontoon_api::claim::{self, address_claim, port_claim};
@@ -53,7 +53,8 @@ impl ServiceAddresses {
     }
 
     /// First address and number of addresses, those of the network and of the broadcast included.
-    pub(crate) fn bounds(&self) -> (u32, u32) {
+    #[must_use]
+    pub fn bounds(&self) -> (u32, u32) {
         (self.first(), 1 << (32 - self.0.prefix_len()))
     }
 
@@ -124,8 +125,7 @@ impl ServiceAddresses {
     }
 
     /// Frees what a service has, with its deletion.
-    #[allow(clippy::unused_self, reason = "reads as the counterpart of allocate")]
-    pub(crate) fn release(&self, view: &View, service: &Object, transaction: &mut Transaction) {
+    pub(crate) fn release(view: &View, service: &Object, transaction: &mut Transaction) {
         if &*service.key.resource != "services" {
             return;
         }

@@ -1,5 +1,7 @@
 //! The loop itself.
 
+mod writing;
+
 use crate::ceiling::Ceiling;
 use crate::events::Events;
 use crate::heartbeats::Heartbeats;
@@ -7,14 +9,14 @@ use crate::limits::{
     COMPACTION_PERIOD, FULL_PASS, HISTORY_KEPT, PLACEMENTS_PER_PROPOSAL, PLANS_PER_TURN,
     PROPOSALS_IN_FLIGHT, REASONS_PAUSE, TRACES,
 };
+use crate::metrics;
 use crate::placing::{Batch, Joined, Placed, SCHEDULER, Untold};
 use crate::queue::{Next, Queue, Turn, Work};
-use crate::transaction::TransactionError;
-use crate::{metrics, transaction};
 use pontoon_api::{Revision, Term};
 use pontoon_controllers::node_health::Survey;
 use pontoon_controllers::scheduling::{Placement, Scheduling};
-use pontoon_controllers::{Context, Controller, EventNote, EventType, Liveness, Plan, Requeue};
+use pontoon_controllers::{Context, Controller, EventNote, Liveness};
+use pontoon_objects::{NoWebhooks, Webhooks, Writer};
 use pontoon_state::{
     Command, Object, Outcome, ProposeError, Refusal, Replica, Transaction, View, Watch,
 };
@@ -38,6 +40,7 @@ pub struct Reconciler {
     liveness: Arc<dyn Liveness>,
     world: World,
     history_kept: Duration,
+    writer: Writer,
 }
 
 impl std::fmt::Debug for Reconciler {
@@ -57,6 +60,7 @@ impl Reconciler {
         world: World,
     ) -> Self {
         Self {
+            writer: Writer::new(replica.clone(), Arc::new(NoWebhooks)),
             replica,
             controllers,
             liveness,
@@ -69,6 +73,13 @@ impl Reconciler {
     #[must_use]
     pub const fn keeping(mut self, history: Duration) -> Self {
         self.history_kept = history;
+        self
+    }
+
+    /// Has the questions of webhooks about what controllers write answered through this port.
+    #[must_use]
+    pub fn asking(mut self, webhooks: Arc<dyn Webhooks>) -> Self {
+        self.writer = Writer::new(self.replica.clone(), webhooks);
         self
     }
 
@@ -107,6 +118,8 @@ impl Reconciler {
 enum Purpose {
     /// A controller's key, when to look again, and the events to tell once it is committed.
     Key(Work, Option<Duration>, Vec<EventNote>),
+    /// What a controller writes about a plan that was refused. The key then waits with back-off.
+    Refusal(Work),
     /// Placements, which are taken back when refused.
     Place(Vec<Placed>),
     /// Events that are too many.
@@ -134,6 +147,8 @@ struct Leading<'a> {
     heartbeats: Heartbeats,
     ceiling: Ceiling,
     proposals: JoinSet<Proposed>,
+    /// Plans that wait for webhooks. They take no place from proposals.
+    asking: JoinSet<writing::Asked>,
     /// What the leadership began with.
     start: Arc<View>,
     /// Bindings that wait for a place in flight.
@@ -160,6 +175,7 @@ impl<'a> Leading<'a> {
             heartbeats: Heartbeats::new(owner.liveness.clone(), owner.world.clone()),
             ceiling: Ceiling::new(&view),
             proposals: JoinSet::new(),
+            asking: JoinSet::new(),
             start: view,
             placements: VecDeque::new(),
             untold: Untold::default(),
@@ -199,6 +215,9 @@ impl<'a> Leading<'a> {
                 while let Some(proposed) = self.proposals.try_join_next() {
                     self.ended(proposed);
                 }
+                while let Some(asked) = self.asking.try_join_next() {
+                    self.answered(asked);
+                }
                 continue;
             }
             let due = self.due(Instant::now());
@@ -211,6 +230,7 @@ impl<'a> Leading<'a> {
                     }
                 },
                 Some(proposed) = self.proposals.join_next() => self.ended(proposed),
+                Some(asked) = self.asking.join_next(), if !self.asking.is_empty() => self.answered(asked),
                 () = tokio::time::sleep_until(due) => self.queue.release(self.now()),
                 _ = full_pass.tick() => self.sweep(),
                 _ = compaction.tick() => self.compact(),
@@ -350,40 +370,6 @@ impl<'a> Leading<'a> {
             }
         };
         self.carry_out(work, plan, swept, view);
-    }
-
-    fn carry_out(&mut self, work: Work, plan: Plan, swept: bool, view: &View) {
-        let name = self.owner.controllers[work.0].name();
-        let look_again = match plan.requeue {
-            Requeue::OnChange => None,
-            Requeue::After(wait) => Some(wait),
-        };
-        if plan.writes.is_empty() {
-            plan.events
-                .into_iter()
-                .for_each(|note| self.events.note(name, note));
-            return self.turn(work, Turn::Unchanged, look_again, "unchanged");
-        }
-        if swept {
-            metrics::lost_signal(name);
-        }
-        match transaction::build(plan.writes, self.term, view, &self.owner.world) {
-            Ok(transaction) => {
-                let events = named(plan.events, &transaction);
-                self.propose(Purpose::Key(work, look_again, events), transaction);
-            }
-            // What is there is on its way out, and others see to that.
-            Err(TransactionError::Closed(_)) => {
-                self.turn(work, Turn::Unchanged, look_again, "unchanged");
-            }
-            Err(error) => {
-                tracing::warn!(%error, key = %work.1, controller = name, "a plan cannot be written");
-                if let Some(about) = view.get(&work.1) {
-                    self.events.note(name, unwritable(about, &error));
-                }
-                self.turn(work, Turn::Failed, None, "failed");
-            }
-        }
     }
 
     fn turn(&mut self, work: Work, turn: Turn, look_again: Option<Duration>, result: &'static str) {
@@ -532,6 +518,7 @@ impl<'a> Leading<'a> {
         };
         match purpose {
             Purpose::Aside => {}
+            Purpose::Refusal(work) => self.turn(work, Turn::Failed, None, "failed"),
             Purpose::Events => self.ceiling.ended(),
             Purpose::Place(placed) => self.placements_ended(placed, &result),
             Purpose::Key(work, look_again, events) => {
@@ -595,28 +582,6 @@ fn remember(traces: &mut HashMap<Work, Arc<str>>, work: &Work, trace: &Arc<str>)
     if !trace.is_empty() && traces.len() < TRACES {
         traces.insert(work.clone(), trace.clone());
     }
-}
-
-/// Tells whoever asked for an object that nothing comes of it.
-fn unwritable(about: &Arc<Object>, error: &TransactionError) -> EventNote {
-    EventNote {
-        about: about.clone(),
-        kind: EventType::Warning,
-        reason: "FailedUpdate".into(),
-        message: error.to_string(),
-        made: None,
-    }
-}
-
-/// Ends the messages of events about objects whose names are only now chosen.
-fn named(events: Vec<EventNote>, transaction: &Transaction) -> Vec<EventNote> {
-    let name = |mut note: EventNote| {
-        if let Some(write) = note.made.and_then(|write| transaction.writes.get(write)) {
-            note.message.push_str(&write.key().name);
-        }
-        note
-    };
-    events.into_iter().map(name).collect()
 }
 
 /// Compacts in steps until `target` is reached.

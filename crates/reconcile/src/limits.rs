@@ -61,7 +61,7 @@ pub const EVENTS_PAUSE: Duration = Duration::from_millis(100);
 pub const REASONS_PAUSE: Duration = Duration::from_millis(250);
 
 /// Longest `generateName` that is kept: 63 less five letters, as in Kubernetes.
-pub const GENERATE_PREFIX_BYTES: usize = 58;
+pub const GENERATE_PREFIX_BYTES: usize = pontoon_objects::limits::GENERATE_PREFIX_BYTES;
 
 /// Steps of one forecast: plans and rounds of the scheduler. A rollout of a thousand pods takes about five thousand.
 pub const FORECAST_STEPS: usize = 50_000;
@@ -75,3 +75,6 @@ pub const START_TIME: Duration = Duration::from_mins(10);
 /// How far time may jump in a forecast: past the default progress deadline of ten minutes, and past the longest minReadySeconds
 /// in use.
 pub const FORECAST_HORIZON: Duration = Duration::from_secs(3_600);
+
+/// Plans that wait for webhooks at once. Each holds a view. Further plans wait with back-off.
+pub const PLANS_ASKING: usize = 128;

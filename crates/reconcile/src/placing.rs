@@ -1,11 +1,12 @@
 //! Writes what the scheduler decides, many pods in one transaction: a binding, or why there is none.
 
 use crate::limits::{PLACEMENTS_BYTES, PLACEMENTS_PER_PROPOSAL};
-use crate::transaction::{self, TransactionError, seconds};
+use crate::transaction::{self, seconds};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Term;
 use pontoon_controllers::scheduling::Placement;
 use pontoon_controllers::{EventNote, EventType, Intent};
+use pontoon_objects::VerbError;
 use pontoon_state::{Key, Object, Transaction, View};
 use pontoon_world::World;
 use serde_json::json;
@@ -40,7 +41,7 @@ pub(crate) enum Joined {
     /// The pod has gone or changed, so that the decision is void.
     Void(Placement),
     /// It cannot be written.
-    Unwritable(Placement, TransactionError),
+    Unwritable(Placement, VerbError),
 }
 
 impl Batch {

@@ -1,276 +1,134 @@
-//! A plan as a transaction: names, uids and times are chosen here, defaults filled in, and every write is made
-//! conditional on what the plan saw.
+//! A plan as a transaction. Controllers write through the same [`Draft`] as clients.
 
-use crate::limits::GENERATE_PREFIX_BYTES;
-use pontoon_api::deletion::{self, Deletion};
-use pontoon_api::kind::{Kind, Part, Refusal, Scope};
-use pontoon_api::{Term, admission, claim, kinds};
+use pontoon_api::Term;
 use pontoon_controllers::Intent;
-use pontoon_state::{DecodeError, Key, Object, Precondition, Transaction, View, encode, level};
+use pontoon_objects::json::{bind, meta_text, namespace_key, timestamp};
+use pontoon_objects::write::Current;
+use pontoon_objects::{Catalogue, Draft, Origin, Request, Stop, Target, User, VerbError};
+use pontoon_state::{Key, Object, Transaction, View};
 use pontoon_world::World;
-use serde_json::{Value, json};
-use std::sync::Arc;
+use serde_json::Value;
 
-/// Names of namespaces' own objects.
-const NAMESPACES: &str = "namespaces";
+pub(crate) use pontoon_objects::json::set_condition;
 
-/// A plan cannot be written.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum TransactionError {
-    /// It makes an object of a kind that is not served.
-    #[error("no kind {kind} in {api_version} is served")]
-    UnknownKind { api_version: String, kind: String },
-    /// It makes an object in a namespace that is on its way out, or gone: there is nothing to plan there any more.
-    #[error("namespace {0} takes nothing new")]
-    Closed(String),
-    /// What it makes is not valid.
-    #[error("planned {what} is refused: {why}")]
-    Refused { what: String, why: String },
-    /// The object it changes cannot be read.
-    #[error(transparent)]
-    Decode(#[from] DecodeError),
+/// A transaction, and for each intent the key of its object.
+pub(crate) type Built = (Transaction, Vec<Key>);
+
+/// The request of a controller that planned in `term`.
+pub(crate) fn request(controller: &str, term: Term, world: &World) -> Request {
+    let mut request = Request::new(User::controller(controller), Origin::Controller, world);
+    request.fence = Some(term);
+    request
 }
 
-/// Builds the transaction of a plan made in `term`.
+/// Builds a transaction without policies and webhooks: for placements and forecasts.
 pub(crate) fn build(
     intents: Vec<Intent>,
     term: Term,
     view: &View,
     world: &World,
-) -> Result<Transaction, TransactionError> {
-    let mut transaction = Transaction::default().fenced(term);
+) -> Result<Transaction, VerbError> {
+    let mut request = request(crate::placing::SCHEDULER, term, world);
+    request.origin = Origin::Server;
+    match draft(&intents, &request, view) {
+        Ok((transaction, _)) => Ok(transaction),
+        Err(Stop::Refused(error)) => Err(error),
+        Err(Stop::Ask(_)) => Err(VerbError::Unavailable("the write needs a webhook".into())),
+    }
+}
+
+/// Builds the transaction of a plan at once, unless webhooks must answer first.
+pub(crate) fn draft(intents: &[Intent], request: &Request, view: &View) -> Result<Built, Stop> {
+    let mut draft = Draft::new(view, request);
+    let mut keys = Vec::with_capacity(intents.len());
     for intent in intents {
-        transaction = match intent {
-            Intent::Create(object) => create(transaction, object, view, world)?,
-            Intent::Update { base, object, part } => update(transaction, &base, object, part)?,
-            Intent::Condition { base, condition } => tell(transaction, &base, condition)?,
-            Intent::Delete { base, options } => {
-                delete(transaction, &base, base.value()?, options, world)?
-            }
-            Intent::Evict {
-                base,
-                condition,
-                options,
-            } => {
-                let mut pod = base.value()?;
-                set_condition(&mut pod, condition);
-                delete(transaction, &base, pod, options, world)?
-            }
-            Intent::Unchanged(base) => unchanged(transaction, &base),
-            Intent::Remove(base) => end(transaction, &base)?,
-            Intent::Bind { base, node } => bind(transaction, &base, &node, world)?,
-        };
+        keys.extend(draft.step(|draft| step(draft, intent))?);
     }
-    Ok(transaction)
+    Ok((draft.finish()?, keys))
 }
 
-fn unchanged(transaction: Transaction, base: &Object) -> Transaction {
-    transaction.require(Precondition::Revision(base.key.clone(), base.revision))
-}
-
-fn kind_of(object: &Value) -> Result<&'static dyn Kind, TransactionError> {
-    let text = |name: &str| {
-        object
-            .get(name)
-            .and_then(Value::as_str)
-            .unwrap_or_default()
-            .to_owned()
-    };
-    let (api_version, kind) = (text("apiVersion"), text("kind"));
-    kinds::by_kind(&api_version, &kind).ok_or(TransactionError::UnknownKind { api_version, kind })
-}
-
-fn refused(what: &str, refusal: Refusal) -> TransactionError {
-    let why = match refusal {
-        Refusal::Malformed(why) => why,
-        Refusal::Invalid(errors) => errors
-            .iter()
-            .map(ToString::to_string)
-            .collect::<Vec<_>>()
-            .join("; "),
-    };
-    TransactionError::Refused {
-        what: what.to_owned(),
-        why,
-    }
-}
-
-fn text_at<'a>(object: &'a Value, pointer: &str) -> &'a str {
-    object
-        .pointer(pointer)
-        .and_then(Value::as_str)
-        .unwrap_or_default()
-}
-
-fn create(
-    transaction: Transaction,
-    mut object: Value,
-    view: &View,
-    world: &World,
-) -> Result<Transaction, TransactionError> {
-    let kind = kind_of(&object)?;
-    let namespace = text_at(&object, "/metadata/namespace").to_owned();
-    if kind.descriptor().scope == Scope::Namespaced && !is_open(view, &namespace) {
-        return Err(TransactionError::Closed(namespace));
-    }
-    let what = match text_at(&object, "/metadata/name") {
-        "" => text_at(&object, "/metadata/generateName").to_owned(),
-        name => name.to_owned(),
-    };
-    if text_at(&object, "/metadata/name").is_empty() {
-        let stem = text_at(&object, "/metadata/generateName");
-        let stem = &stem[..stem.floor_char_boundary(GENERATE_PREFIX_BYTES)];
-        let name = format!("{stem}{}", world.entropy().name_suffix());
-        object["metadata"]["name"] = json!(name);
-    }
-    object["metadata"]["uid"] = json!(world.entropy().uuid().to_string());
-    object["metadata"]["creationTimestamp"] = json!(seconds(world));
-    let name = text_at(&object, "/metadata/name").to_owned();
-    if kind.descriptor().resource() == "pods" {
-        admit(&mut object, view, world).map_err(|why| TransactionError::Refused {
-            what: what.clone(),
-            why: why.0,
-        })?;
-    }
-    let object = kind
-        .create(object)
-        .map_err(|refusal| refused(&what, refusal))?
-        .object;
-    let descriptor = kind.descriptor();
-    let key = Key::new(&descriptor.resource(), &namespace, &name);
-    let transaction = transaction.require(Precondition::Absent(key.clone()));
-    let transaction = match descriptor.scope {
-        Scope::Namespaced => {
-            transaction.require(Precondition::Live(Key::new(NAMESPACES, "", &namespace)))
+/// Drafts one intent, and gives the key of its object.
+pub(crate) fn step(draft: &mut Draft<'_>, intent: &Intent) -> Result<Key, Stop> {
+    let view = draft.view;
+    let drafted = match intent {
+        Intent::Create(object) => draft.create(&target(view, object)?, object.clone())?,
+        Intent::Update { base, object, part } => {
+            let target = target(view, object)?.part(part.subresource());
+            draft.update(&target, &Current::of(base)?, object.clone(), *part)?
         }
-        Scope::Cluster => transaction,
+        Intent::Condition { base, condition } => {
+            let (target, current) = stored(view, base)?;
+            let mut object = current.value.clone();
+            set_condition(&mut object, condition.clone());
+            draft.amend(&target.part("status"), &current, object)?
+        }
+        Intent::Delete { base, options } => {
+            let (target, current) = stored(view, base)?;
+            draft.delete(&target, &current, *options, None)?
+        }
+        Intent::Evict {
+            base,
+            condition,
+            options,
+        } => {
+            let (target, current) = stored(view, base)?;
+            draft.delete(&target, &current, *options, Some(condition))?
+        }
+        Intent::Bind { base, node } => {
+            let (target, current) = stored(view, base)?;
+            let mut pod = current.value.clone();
+            bind(&mut pod, node, draft.request.now);
+            draft.amend(&target.part("binding"), &current, pod)?
+        }
+        Intent::Unchanged(base) => {
+            draft.require(base);
+            return Ok(base.key.clone());
+        }
+        Intent::Remove(base) => {
+            draft.remove(base);
+            return Ok(base.key.clone());
+        }
     };
-    put(transaction, key, &object)
+    Ok(drafted.key)
+}
+
+fn stored<'a>(view: &View, base: &'a Object) -> Result<(Target, Current<'a>), VerbError> {
+    let current = Current::of(base)?;
+    Ok((target(view, &current.value)?, current))
+}
+
+fn target(view: &View, object: &Value) -> Result<Target, VerbError> {
+    let [version, name] =
+        ["apiVersion", "kind"].map(|member| object[member].as_str().unwrap_or(""));
+    let kind = Catalogue::of(view).by_kind(version, name);
+    let kind = kind
+        .ok_or_else(|| VerbError::BadRequest(format!("no kind {name} in {version} is served")))?;
+    Ok(Target::new(
+        kind,
+        meta_text(object, "namespace"),
+        meta_text(object, "name"),
+    ))
+}
+
+/// Whether a write was refused because its namespace is gone, or is being deleted.
+pub(crate) fn is_closed(error: &VerbError) -> bool {
+    match error {
+        VerbError::NotFound { resource, .. } => resource.plural == "namespaces",
+        VerbError::Forbidden {
+            cause: Some((reason, ..)),
+            ..
+        } => reason == "NamespaceTerminating",
+        _ => false,
+    }
 }
 
 /// Whether a namespace takes new objects.
 pub(crate) fn is_open(view: &View, namespace: &str) -> bool {
-    view.get(&Key::new(NAMESPACES, "", namespace))
+    view.get(&namespace_key(namespace))
         .is_some_and(|namespace| !namespace.meta.deleting)
-}
-
-/// Pods that controllers make are admitted as those that clients make.
-fn admit(pod: &mut Value, view: &View, world: &World) -> Result<(), admission::Refused> {
-    let namespace = text_at(pod, "/metadata/namespace").to_owned();
-    let suffix = (level::of(view) >= level::ACCOUNT_TOKENS).then(|| world.entropy().name_suffix());
-    admission::service_account(pod, &namespace, suffix.as_deref(), |name| {
-        view.get(&Key::new("serviceaccounts", &namespace, name))
-            .and_then(|account| account.value().ok())
-    })?;
-    admission::create(pod, |class| {
-        view.get(&Key::new("runtimeclasses.node.k8s.io", "", class))
-            .and_then(|class| class.value().ok())
-    })
-}
-
-fn put(
-    transaction: Transaction,
-    key: Key,
-    object: &Value,
-) -> Result<Transaction, TransactionError> {
-    let encoded = encode(object).map_err(|error| TransactionError::Refused {
-        what: key.to_string(),
-        why: error.to_string(),
-    })?;
-    Ok(transaction.put(key, encoded))
-}
-
-fn update(
-    transaction: Transaction,
-    base: &Arc<Object>,
-    object: Value,
-    part: Part,
-) -> Result<Transaction, TransactionError> {
-    let kind = kind_of(&object)?;
-    let current = base.value()?;
-    let object = kind
-        .update(object, &current, part)
-        .map_err(|refusal| refused(&base.key.to_string(), refusal))?
-        .object;
-    let transaction = unchanged(transaction, base);
-    if deletion::is_released(kind.descriptor().kind, &object) {
-        return Ok(remove(transaction, base, kind.descriptor().kind, &current));
-    }
-    put(transaction, base.key.clone(), &object)
-}
-
-fn remove(transaction: Transaction, base: &Object, kind: &str, object: &Value) -> Transaction {
-    let claims = claim::of(kind, object);
-    claims
-        .iter()
-        .fold(transaction.delete(base.key.clone()), |transaction, name| {
-            transaction.delete(Key::new(claim::RESOURCE, "", name))
-        })
-}
-
-/// Deletes an object that is at `base`, and may have been changed before it goes.
-fn delete(
-    transaction: Transaction,
-    base: &Arc<Object>,
-    object: Value,
-    options: deletion::Options,
-    world: &World,
-) -> Result<Transaction, TransactionError> {
-    let kind = kind_of(&object)?.descriptor().kind;
-    let transaction = unchanged(transaction, base);
-    match deletion::decide(kind, &object, options, world.now()) {
-        Deletion::Remove => Ok(remove(transaction, base, kind, &object)),
-        Deletion::Mark(marked) => put(transaction, base.key.clone(), &marked),
-        Deletion::Unchanged => Ok(transaction),
-    }
-}
-
-fn end(transaction: Transaction, base: &Arc<Object>) -> Result<Transaction, TransactionError> {
-    let object = base.value()?;
-    let kind = text_at(&object, "/kind").to_owned();
-    Ok(remove(unchanged(transaction, base), base, &kind, &object))
-}
-
-fn bind(
-    transaction: Transaction,
-    base: &Arc<Object>,
-    node: &str,
-    world: &World,
-) -> Result<Transaction, TransactionError> {
-    let mut pod = base.value()?;
-    pod["spec"]["nodeName"] = json!(node);
-    let condition = json!({"type": "PodScheduled", "status": "True", "lastProbeTime": null, "lastTransitionTime": seconds(world)});
-    set_condition(&mut pod, condition);
-    put(unchanged(transaction, base), base.key.clone(), &pod)
-}
-
-fn tell(
-    transaction: Transaction,
-    base: &Arc<Object>,
-    condition: Value,
-) -> Result<Transaction, TransactionError> {
-    let mut object = base.value()?;
-    set_condition(&mut object, condition);
-    put(unchanged(transaction, base), base.key.clone(), &object)
-}
-
-/// Puts a condition in the place of the one of its type.
-pub(crate) fn set_condition(object: &mut Value, condition: Value) {
-    if !object["status"]["conditions"].is_array() {
-        object["status"]["conditions"] = json!([]);
-    }
-    if let Some(conditions) = object["status"]["conditions"].as_array_mut() {
-        match conditions
-            .iter_mut()
-            .find(|found| found["type"] == condition["type"])
-        {
-            Some(found) => *found = condition,
-            None => conditions.push(condition),
-        }
-    }
 }
 
 /// The present time as `metadata` has it: whole seconds, UTC.
 pub(crate) fn seconds(world: &World) -> String {
-    world.now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
+    timestamp(world.now())
 }

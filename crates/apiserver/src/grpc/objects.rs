@@ -293,11 +293,11 @@ fn documents(objects: &[bytes::Bytes]) -> Result<Vec<Document>, VerbError> {
 
 fn selection(target: &Target, labels: &str, fields: &str) -> Result<Selection, VerbError> {
     if target.name.is_empty() {
-        return Selection::parse(target.kind, labels, fields);
+        return Selection::parse(&*target.kind, labels, fields);
     }
     let separator = if fields.is_empty() { "" } else { "," };
     Selection::parse(
-        target.kind,
+        &*target.kind,
         labels,
         &format!("metadata.name={}{separator}{fields}", target.name),
     )

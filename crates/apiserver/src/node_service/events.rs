@@ -1,14 +1,10 @@
 //! Events of agents: what repeats counts up one event, by the rules of [`pontoon_api::recorder`].
 
-use super::{Inner, own_caller};
+use super::{Inner, core_target};
 use crate::error::VerbError;
-use crate::limits::CONFLICT_RETRIES;
-use crate::request::{FieldValidation, Target, WriteOptions};
-use crate::verbs::encoded;
-use pontoon_api::decode::Document;
-use pontoon_api::kinds;
+use crate::verbs::fit_type;
 use pontoon_api::recorder::{Occurrence, Telling};
-use pontoon_state::{Key, Precondition, Transaction};
+use pontoon_objects::Start;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
@@ -42,21 +38,6 @@ impl Inner {
         };
         let name = name_of(node, &event, is_combined);
         let now = self.timestamp();
-        let key = Key::new("events", &namespace, &name);
-        for _ in 0..CONFLICT_RETRIES {
-            let view = self.verbs.replica.view();
-            let Some(current) = view.get(&key) else { break };
-            let mut counted = current.value()?;
-            counted["count"] = json!(counted["count"].as_i64().unwrap_or(1) + 1);
-            counted["lastTimestamp"] = json!(now);
-            counted["message"] = event["message"].clone();
-            let transaction = Transaction::default()
-                .require(Precondition::Revision(key.clone(), current.revision))
-                .put(key.clone(), encoded(&counted)?);
-            if self.verbs.commit(transaction).await?.is_ok() {
-                return Ok(());
-            }
-        }
         event["metadata"] = json!({"name": name, "namespace": namespace});
         for member in ["firstTimestamp", "lastTimestamp"] {
             if event[member].is_null() {
@@ -69,25 +50,20 @@ impl Inner {
         if event["source"]["host"].is_null() {
             event["source"]["host"] = json!(node);
         }
-        let kind = kinds::by_plural("", "v1", "events")
-            .ok_or_else(|| VerbError::Internal("there is no kind Event".into()))?;
-        let options = WriteOptions {
-            dry_run: false,
-            validation: FieldValidation::Ignore,
-        };
-        let document = Document {
-            value: event,
-            duplicates: Vec::new(),
-        };
-        self.verbs
-            .create(
-                &own_caller(),
-                &Target::new(kind, &namespace, ""),
-                document,
-                &options,
-            )
-            .await
-            .map(|_| ())
+        let target = core_target("events", &namespace, &name);
+        fit_type(&target, &mut event)?;
+        let writer = self.verbs.writer();
+        let written = writer.write(self.own_request(), Start::Local, |draft| {
+            let Ok(current) = draft.current(&target) else {
+                return draft.create(&target, event.clone());
+            };
+            let mut counted = current.value.clone();
+            counted["count"] = json!(counted["count"].as_i64().unwrap_or(1) + 1);
+            counted["lastTimestamp"] = json!(now);
+            counted["message"] = event["message"].clone();
+            Ok(draft.amend(&target, &current, counted)?)
+        });
+        written.await.map(|_| ())
     }
 
     fn told(&self, node: &str, event: &Value) -> Telling {

@@ -1,12 +1,12 @@
 //! A session's own Node object: made or refreshed by Hello, its conditions by heartbeats.
 
-use super::{Inner, own_caller};
+use super::{Inner, core_target};
 use crate::error::VerbError;
-use crate::limits::CONFLICT_RETRIES;
 use crate::request::Target;
-use crate::verbs::{encoded, timestamp};
-use pontoon_api::{Kind, Part, admission, kinds};
-use pontoon_state::{Key, Precondition, Transaction};
+use crate::verbs::{fit_to_target, timestamp};
+use pontoon_api::{Part, admission};
+use pontoon_objects::{Draft, Drafted, Start, Stop};
+use pontoon_state::Key;
 use serde_json::{Value, json};
 
 /// What of `Node.status` is the agent's to say.
@@ -19,80 +19,56 @@ const STATUS: [&str; 6] = [
     "runtimeHandlers",
 ];
 
-fn kind() -> Result<&'static dyn Kind, VerbError> {
-    kinds::by_plural("", "v1", "nodes")
-        .ok_or_else(|| VerbError::Internal("there is no kind Node".into()))
-}
-
 impl Inner {
     /// Writes the node as its agent describes it; gives its pod range.
     ///
     /// # Errors
     /// 400 or 422 when the description is not a Node, 503 when nothing can be written.
     pub(super) async fn register(&self, name: &str, sent: &Value) -> Result<String, VerbError> {
-        for _ in 0..CONFLICT_RETRIES {
-            let view = self.verbs.replica.read().await?;
-            let key = Key::new("nodes", "", name);
-            let mut transaction = Transaction::default();
-            let object = match view.get(&key) {
-                Some(current) => {
-                    transaction
-                        .preconditions
-                        .push(Precondition::Revision(key.clone(), current.revision));
-                    let mut node = current.value()?;
-                    refresh(&mut node, sent);
-                    if range_of(&node).is_empty() {
-                        let wanted = range_of(sent);
-                        let range = self.ranges.claim(&view, name, wanted, &mut transaction)?;
-                        give_range(&mut node, &range);
-                    }
-                    checked(node, &current.value()?)?
-                }
-                None => {
-                    transaction
-                        .preconditions
-                        .push(Precondition::Absent(key.clone()));
-                    let wanted = range_of(sent);
-                    let range = self.ranges.claim(&view, name, wanted, &mut transaction)?;
-                    self.new_node(name, sent, &range)?
-                }
-            };
-            let range = range_of(&object).to_owned();
-            if self
-                .verbs
-                .commit(transaction.put(key, encoded(&object)?))
-                .await?
-                .is_ok()
-            {
-                return Ok(range);
+        let target = core_target("nodes", "", name);
+        let writer = self.verbs.writer();
+        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+            if draft.view.get(&target.key()).is_none() {
+                return self.new_node(draft, &target, sent);
             }
-        }
-        Err(VerbError::Timeout(format!(
-            "node {name} was changed by others too often"
-        )))
+            let current = draft.current(&target)?;
+            let mut node = current.value.clone();
+            refresh(&mut node, sent);
+            if range_of(&node).is_empty() {
+                let range =
+                    self.ranges
+                        .claim(draft.view, name, range_of(sent), &mut draft.transaction)?;
+                give_range(&mut node, &range);
+            }
+            Ok(draft.amend(&target, &current, checked(&target, node, &current.value)?)?)
+        });
+        Ok(range_of(&written.await?.result.object).to_owned())
     }
 
-    fn new_node(&self, name: &str, sent: &Value, range: &str) -> Result<Value, VerbError> {
-        let mut target = Target::new(kind()?, "", "");
-        target.name = name.to_owned();
+    fn new_node(
+        &self,
+        draft: &mut Draft<'_>,
+        target: &Target,
+        sent: &Value,
+    ) -> Result<Drafted, Stop> {
+        let range = self.ranges.claim(
+            draft.view,
+            &target.name,
+            range_of(sent),
+            &mut draft.transaction,
+        )?;
         let mut body = sent.clone();
-        if !body.is_object() {
-            return Err(VerbError::BadRequest("a Node must be an object".into()));
-        }
-        body["apiVersion"] = json!("v1");
-        body["kind"] = json!("Node");
-        body["metadata"]["name"] = json!(name);
-        let mut node = self
-            .verbs
-            .prepare_create(&own_caller(), &target, body)?
-            .object;
-        give_range(&mut node, range);
-        // Creation clears status, as for any object; what the agent measured comes right back.
-        refresh(&mut node, sent);
-        if is_ready(&node) {
-            untaint(&mut node);
-        }
-        checked(node.clone(), &node)
+        fit_to_target(target, &mut body)?;
+        body["metadata"]["name"] = json!(target.name);
+        draft.create_amended(target, body, |mut node| {
+            give_range(&mut node, &range);
+            // Creation clears status, as for any object; what the agent measured comes right back.
+            refresh(&mut node, sent);
+            if is_ready(&node) {
+                untaint(&mut node);
+            }
+            checked(target, node.clone(), &node)
+        })
     }
 
     /// Writes conditions that changed.
@@ -103,24 +79,15 @@ impl Inner {
         let sent: Vec<Value> = serde_json::from_slice(conditions).map_err(|error| {
             VerbError::BadRequest(format!("conditions cannot be read: {error}"))
         })?;
-        let key = Key::new("nodes", "", name);
-        for _ in 0..CONFLICT_RETRIES {
-            let view = self.verbs.replica.read().await?;
-            let current = view.get(&key).ok_or_else(|| gone(name))?;
-            let stored = current.value()?;
-            let mut node = stored.clone();
+        let target = core_target("nodes", "", name).part("status");
+        let writer = self.verbs.writer();
+        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+            let current = draft.current(&target)?;
+            let mut node = current.value.clone();
             merge_conditions(&mut node["status"]["conditions"], &sent);
-            let object = checked(node, &stored)?;
-            let transaction = Transaction::default()
-                .require(Precondition::Revision(key.clone(), current.revision))
-                .put(key.clone(), encoded(&object)?);
-            if self.verbs.commit(transaction).await?.is_ok() {
-                return Ok(());
-            }
-        }
-        Err(VerbError::Timeout(format!(
-            "node {name} was changed by others too often"
-        )))
+            Ok(draft.amend(&target, &current, checked(&target, node, &current.value)?)?)
+        });
+        written.await.map(|_| ())
     }
 
     /// Whether the node is taken for silent although its session is here: its condition is Unknown, which no agent says.
@@ -141,22 +108,14 @@ impl Inner {
     }
 }
 
-fn gone(name: &str) -> VerbError {
-    kind().map_or_else(
-        |error| error,
-        |kind| Target::new(kind, "", name).not_found(),
-    )
-}
-
 /// The node after the kind's own look at its status.
-fn checked(node: Value, stored: &Value) -> Result<Value, VerbError> {
-    let kind = kind()?;
+fn checked(target: &Target, node: Value, stored: &Value) -> Result<Value, VerbError> {
     let spec = node["spec"].clone();
     let labels = node["metadata"]["labels"].clone();
-    let target = Target::new(kind, "", node["metadata"]["name"].as_str().unwrap_or(""));
-    let admitted = kind
+    let admitted = target
+        .kind
         .update(node, stored, Part::Status)
-        .map_err(|refusal| crate::verbs::malformed(&target, refusal))?;
+        .map_err(|refusal| target.refused(refusal))?;
     let mut object = admitted.object;
     // A status update leaves the spec alone; the pod range and the agent's labels are the server's to set.
     if !spec.is_null() {

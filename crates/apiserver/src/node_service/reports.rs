@@ -1,14 +1,14 @@
 //! What agents say of their pods: each report one conditional status update, many of them in one transaction.
 
-use super::Inner;
 use super::node::merge_conditions;
+use super::{Inner, core_target};
 use crate::error::VerbError;
-use crate::limits::{CONFLICT_RETRIES, REPORTS_PER_TRANSACTION};
+use crate::limits::REPORTS_PER_TRANSACTION;
 use crate::request::Target;
-use crate::verbs::encoded;
 use pontoon_api::Part;
-use pontoon_api::kinds;
-use pontoon_state::{Key, Object, Precondition, Transaction, View};
+use pontoon_objects::write::Current;
+use pontoon_objects::{Draft, Start};
+use pontoon_state::{Key, Object, View};
 use pontoon_wire::node::v1::PodReport;
 use serde_json::{Value, json};
 
@@ -43,21 +43,16 @@ impl Inner {
     }
 
     async fn write_chunk(&self, node: &str, reports: &[&PodReport]) -> Result<(), VerbError> {
-        for _ in 0..CONFLICT_RETRIES {
-            let view = self.verbs.replica.read().await?;
-            let mut transaction = Transaction::default();
+        let writer = self.verbs.writer();
+        let written = writer.write(self.own_request(), Start::Newest, |draft| {
             for report in reports {
-                if let Err(error) = plan(&view, node, report, &mut transaction) {
+                if let Err(error) = plan(draft, node, report) {
                     tracing::warn!(node, pod = report.name, namespace = report.namespace, %error, "a pod report is dropped");
                 }
             }
-            if transaction.writes.is_empty() || self.verbs.commit(transaction).await?.is_ok() {
-                return Ok(());
-            }
-        }
-        Err(VerbError::Timeout(
-            "pods were changed by others too often".into(),
-        ))
+            Ok(())
+        });
+        written.await.map(|_| ())
     }
 }
 
@@ -67,37 +62,25 @@ fn subject<'a>(view: &'a View, node: &str, report: &PodReport) -> Option<&'a Obj
     (*pod.meta.uid == *report.uid && pod.meta.node.as_deref() == Some(node)).then_some(pod.as_ref())
 }
 
-fn plan(
-    view: &View,
-    node: &str,
-    report: &PodReport,
-    transaction: &mut Transaction,
-) -> Result<(), VerbError> {
-    let Some(pod) = subject(view, node, report) else {
+fn plan(draft: &mut Draft<'_>, node: &str, report: &PodReport) -> Result<(), VerbError> {
+    let Some(pod) = subject(draft.view, node, report) else {
         return Ok(());
     };
-    let guard = Precondition::Revision(pod.key.clone(), pod.revision);
+    let current = Current::of(pod)?;
     if report.removed && pod.meta.deleting && pod.meta.finalizers.is_empty() {
-        transaction.preconditions.push(guard);
-        transaction
-            .writes
-            .push(pontoon_state::Write::Delete(pod.key.clone()));
+        draft.remove(pod);
         return Ok(());
     }
-    let stored = pod.value()?;
-    let object = reported(&stored, report)?;
-    if object != stored {
-        let form = encoded(&object)?;
-        transaction.preconditions.push(guard);
-        transaction
-            .writes
-            .push(pontoon_state::Write::Put(pod.key.clone(), form));
+    let target = core_target("pods", &report.namespace, &report.name).part("status");
+    let object = reported(&target, &current.value, report)?;
+    if object != current.value {
+        draft.amend(&target, &current, object)?;
     }
     Ok(())
 }
 
 /// The pod with the status it is reported to have.
-fn reported(stored: &Value, report: &PodReport) -> Result<Value, VerbError> {
+fn reported(target: &Target, stored: &Value, report: &PodReport) -> Result<Value, VerbError> {
     let mut object = stored.clone();
     if !report.status.is_empty() {
         let mut status: Value = serde_json::from_slice(&report.status)
@@ -119,20 +102,12 @@ fn reported(stored: &Value, report: &PodReport) -> Result<Value, VerbError> {
         );
         status["conditions"] = conditions;
         object["status"] = status;
-        object = checked(object, stored)?;
+        let admitted = target.kind.update(object, stored, Part::Status);
+        object = admitted.map_err(|refusal| target.refused(refusal))?.object;
     }
     if report.removed && stored["metadata"].get("deletionTimestamp").is_some() {
         // Only finalizers keep it: its node is done with it.
         object["metadata"]["deletionGracePeriodSeconds"] = json!(0);
     }
     Ok(object)
-}
-
-fn checked(object: Value, stored: &Value) -> Result<Value, VerbError> {
-    let kind = kinds::by_plural("", "v1", "pods")
-        .ok_or_else(|| VerbError::Internal("there is no kind Pod".into()))?;
-    let target = Target::new(kind, "", stored["metadata"]["name"].as_str().unwrap_or(""));
-    kind.update(object, stored, Part::Status)
-        .map(|admitted| admitted.object)
-        .map_err(|refusal| crate::verbs::malformed(&target, refusal))
 }

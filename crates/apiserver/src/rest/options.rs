@@ -75,7 +75,7 @@ fn selection(query: &Query, target: &Target) -> Result<Selection, VerbError> {
             if fields.is_empty() { "" } else { "," }
         );
     }
-    Selection::parse(target.kind, labels, &fields)
+    Selection::parse(&*target.kind, labels, &fields)
 }
 
 /// What is wrong with how a list says which revision it wants.

@@ -50,7 +50,12 @@ pub(super) async fn answer(
     }
     let form = negotiate::form(&asked.parts.headers)?;
     let include = query.get("includeObject");
-    let maker = Maker::new(target.kind, form.shape, include, server.verbs.world.now())?;
+    let maker = Maker::new(
+        target.kind.clone(),
+        form.shape,
+        include,
+        server.verbs.world.now(),
+    )?;
     if query.flag("watch") && target.subresource.is_empty() {
         return stream::watch(server, asked, target, &query, form, maker).await;
     }
@@ -122,7 +127,7 @@ async fn list(
         ));
     }
     // Parsing and rendering thousands of objects takes long enough to hold up everybody else on this thread.
-    let maker = *maker;
+    let maker = maker.clone();
     let api_version = descriptor.api_version();
     let render = move || -> Result<Answer, VerbError> {
         let values: Vec<Value> = listed

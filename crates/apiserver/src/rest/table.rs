@@ -4,7 +4,7 @@ use super::negotiate::Shape;
 use crate::error::VerbError;
 use jiff::Timestamp;
 use pontoon_api::kinds::duration::since;
-use pontoon_api::{Column, Kind};
+use pontoon_api::{Column, KindRef};
 use serde_json::{Map, Value, json};
 
 /// Which part of each object a Table's rows carry.
@@ -43,9 +43,9 @@ const SCALE: [Column; 4] = [
 ];
 
 /// How a Table is made.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(super) struct Maker {
-    pub kind: &'static dyn Kind,
+    pub kind: KindRef,
     version: &'static str,
     include: Include,
     pub now: Timestamp,
@@ -57,7 +57,7 @@ impl Maker {
     /// # Errors
     /// 400 for a word it cannot be.
     pub(super) fn new(
-        kind: &'static dyn Kind,
+        kind: KindRef,
         shape: Shape,
         include: Option<&str>,
         now: Timestamp,

@@ -17,10 +17,6 @@ use pontoon_api::decode::{self, Document};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// Kinds whose deletion answers with the object, as Kubernetes' `ReturnDeletedObject` says; others answer with a
-/// Status.
-const RETURNED: [&str; 3] = ["Pod", "Service", "ServiceAccount"];
-
 /// Serves a write.
 ///
 /// # Errors
@@ -34,7 +30,12 @@ pub(super) async fn answer(
     let query = Query::parse(asked.parts.uri.query().unwrap_or(""))?;
     let form = negotiate::form(&asked.parts.headers)?;
     let include = query.get("includeObject");
-    let maker = Maker::new(target.kind, form.shape, include, server.verbs.world.now())?;
+    let maker = Maker::new(
+        target.kind.clone(),
+        form.shape,
+        include,
+        server.verbs.world.now(),
+    )?;
     let work = Work {
         server,
         asked,
@@ -216,7 +217,7 @@ impl Work<'_> {
 
     fn deleted(self, deleted: Deleted) -> Result<Answer, VerbError> {
         let descriptor = self.target.descriptor();
-        if deleted.gone && !RETURNED.contains(&descriptor.kind) {
+        if deleted.gone && !self.target.kind.behaviour().answers_deleted {
             let status = respond::success(
                 &self.target.name,
                 descriptor.group,

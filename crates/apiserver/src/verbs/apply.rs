@@ -3,14 +3,12 @@
 //! Each object that exists is changed by a three-way merge, as `kubectl apply` does it: what the last applied
 //! configuration had and this one has not is removed, what this one says is set, the rest stays.
 
-use super::create::{Prepared, explain_create, guard_create};
 use super::repeat::Outcome;
-use super::update::{Manner, plain_json};
-use super::{Verbs, admission, check_fields, encoded, fit_to_target, meta_mut, meta_text};
+use super::update::{check_revision, plain_json};
+use super::{Verbs, check_fields, fit_to_target, meta_mut, meta_text};
 use crate::error::VerbError;
 use crate::limits::{
     APPLY_BYTES_BESIDE_OTHERS, APPLY_OBJECTS, APPLY_OBJECTS_BESIDE_OTHERS, APPLY_STRETCH,
-    CONFLICT_RETRIES,
 };
 use crate::planner::Forecast;
 use crate::request::{Caller, Target, Verb, WriteOptions};
@@ -18,9 +16,13 @@ use bytes::Bytes;
 use pontoon_api::decode::Document;
 use pontoon_api::patch::three_way;
 use pontoon_api::{Part, Revision, kinds};
-use pontoon_state::{Change, Key, Precondition, RequestTag, Transaction, View};
+use pontoon_objects::json::OBJECT_TOO_LARGE;
+use pontoon_objects::write::Current;
+use pontoon_objects::{Draft, Drafted, Effect, Request, Start, Stop};
+use pontoon_state::{Change, Key, RequestTag, View};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
 use tokio::sync::SemaphorePermit;
 
 /// Where the last applied configuration is kept: `kubectl`'s own place, so that both tools go together.
@@ -71,17 +73,8 @@ fn shown(mut applied: Vec<Applied>) -> Vec<Applied> {
 
 struct Item {
     target: Target,
-    sent: Value,
+    sent: Arc<Value>,
     warnings: Vec<String>,
-}
-
-/// The objects of an apply, by where they are stored.
-type Brought<'a> = HashMap<Key, &'a Value>;
-
-/// A transaction in the making, and what it will have done.
-struct Draft {
-    transaction: Transaction,
-    applied: Vec<Applied>,
 }
 
 impl Verbs {
@@ -137,33 +130,21 @@ impl Verbs {
         options: &WriteOptions,
         tag: Option<RequestTag>,
     ) -> Result<(Vec<Applied>, Revision), VerbError> {
-        for _ in 0..CONFLICT_RETRIES {
-            let view = self.replica.read().await?;
-            let mut draft = self.draft(caller, &view, items).await?;
-            if options.dry_run || draft.transaction.writes.is_empty() {
-                return Ok((draft.applied, view.revision()));
-            }
-            let committed = self.commit(draft.transaction.once(tag)).await;
-            match committed.map_err(|error| too_much(error, items.len()))? {
-                Ok(committed) => {
-                    let stored = committed.objects.iter().flatten();
-                    let stored: HashMap<&Key, &Bytes> =
-                        stored.map(|object| (&object.key, &object.json)).collect();
-                    for applied in &mut draft.applied {
-                        if let Some(json) = stored.get(&applied.target.key()) {
-                            applied.json = Bytes::clone(json);
-                        }
-                    }
-                    return Ok((draft.applied, committed.revision));
-                }
-                Err(refusal) => {
-                    tracing::debug!(%refusal, "an apply lost a race and is planned again")
-                }
+        let request = self.apply_request(caller, items, tag, options.dry_run);
+        let writer = self.writer();
+        let done = writer.write_all(request, Start::Newest, items, |draft, item| {
+            self.draft_item(caller, draft, item)
+        });
+        let mut done = Box::pin(done)
+            .await
+            .map_err(|error| too_much(error, items.len()))?;
+        let mut applied = std::mem::take(&mut done.result);
+        for one in &mut applied {
+            if let Some(json) = done.stored(&one.target.key()) {
+                one.json = json;
             }
         }
-        Err(VerbError::Timeout(
-            "the objects were changed by others too often; apply again".into(),
-        ))
+        Ok((applied, done.revision))
     }
 
     /// What [`Verbs::apply`] would do, and what would become of pods because of it. Nothing is written.
@@ -179,10 +160,12 @@ impl Verbs {
     ) -> Result<Planned, VerbError> {
         let items = items(documents, default_namespace, options).await?;
         let view = self.replica.read().await?;
-        let Draft {
-            transaction,
-            applied,
-        } = self.draft(caller, &view, &items).await?;
+        let mut request = self.apply_request(caller, &items, None, true);
+        let writer = self.writer();
+        let drafted = writer.draft(&mut request, &view, &items, |draft, item| {
+            self.draft_item(caller, draft, item)
+        });
+        let (transaction, applied) = drafted.await?;
         let revision = view.revision();
         let forecast = if transaction.writes.is_empty() {
             Forecast::nothing()
@@ -201,160 +184,74 @@ impl Verbs {
         })
     }
 
-    async fn draft(
+    fn apply_request(
         &self,
         caller: &Caller,
-        view: &View,
         items: &[Item],
-    ) -> Result<Draft, VerbError> {
-        let mut draft = Draft {
-            transaction: Transaction::default(),
-            applied: Vec::new(),
-        };
-        let brought: Brought<'_> = items
+        tag: Option<RequestTag>,
+        dry_run: bool,
+    ) -> Request {
+        let mut request = self.request(caller, Verb::Patch, tag, dry_run);
+        let brought = items
             .iter()
-            .map(|item| (item.target.key(), &item.sent))
-            .collect();
-        for (index, item) in items.iter().enumerate() {
-            let_others_on(index).await;
-            self.draft_one(caller, view, item, &brought, &mut draft)?;
-        }
-        Ok(draft)
+            .map(|item| (item.target.key(), item.sent.clone()));
+        request.brought = brought.collect();
+        request
     }
 
-    fn draft_one(
+    fn draft_item(
         &self,
         caller: &Caller,
-        view: &View,
+        draft: &mut Draft<'_>,
         item: &Item,
-        brought: &Brought<'_>,
-        draft: &mut Draft,
-    ) -> Result<(), VerbError> {
-        match view.get(&item.target.key()) {
-            Some(current) if current.meta.deleting => Err(item
-                .target
-                .conflict("the object is being deleted; wait until it is gone, then apply again")),
-            Some(current) => self.draft_change(caller, view, item, current, draft),
-            None => self.draft_creation(caller, view, item, brought, draft),
-        }
-    }
-
-    fn draft_creation(
-        &self,
-        caller: &Caller,
-        view: &View,
-        item: &Item,
-        brought: &Brought<'_>,
-        draft: &mut Draft,
-    ) -> Result<(), VerbError> {
-        self.authorize(caller, Verb::Create, &item.target)?;
-        let mut sent = item.sent.clone();
-        remember(&mut sent, &item.sent)?;
-        let suffix = || self.world.entropy().name_suffix();
-        admission::account(view, &item.target, &mut sent, suffix, |key| {
-            brought.get(key).map(|sent| Value::clone(sent))
-        })?;
-        let Prepared {
-            target,
-            mut object,
-            mut warnings,
-        } = self.prepare_create(caller, &item.target, sent)?;
-        let mut guard = Transaction::default();
-        guard_create(&target, &mut guard);
-        for precondition in guard.preconditions {
-            if matches!(precondition, Precondition::Live(_)) {
-                // A namespace that comes in the same transaction is not there before it.
-                let key = precondition.key();
-                if brought.contains_key(key) && view.get(key).is_none() {
-                    continue;
-                }
-                check_namespace(view, &target, &precondition)?;
+    ) -> Result<Applied, Stop> {
+        let target = &item.target;
+        let drafted = match draft.view.get(&target.key()) {
+            Some(current) => {
+                self.authorize(caller, Verb::Patch, target)?;
+                draft_change(draft, item, &Current::of(current)?)?
             }
-            draft.transaction.preconditions.push(precondition);
-        }
-        self.addresses.allocate(
-            view,
-            &target,
-            &mut object,
-            None,
-            &mut draft.transaction,
-            self.world.entropy(),
-        )?;
-        let form = encoded(&object)?;
-        let json = form.json.clone();
-        draft.transaction = std::mem::take(&mut draft.transaction).put(target.key(), form);
-        warnings.splice(0..0, item.warnings.iter().cloned());
-        draft.applied.push(Applied {
-            action: Action::Created,
-            target,
-            json,
-            warnings,
-        });
-        Ok(())
-    }
-
-    fn draft_change(
-        &self,
-        caller: &Caller,
-        view: &View,
-        item: &Item,
-        current: &pontoon_state::Object,
-        draft: &mut Draft,
-    ) -> Result<(), VerbError> {
-        self.authorize(caller, Verb::Patch, &item.target)?;
-        let stored = current.value()?;
-        let body = merged(&item.target, &item.target.shown_value(&stored), &item.sent)?;
-        let manner = Manner {
-            verb: Verb::Patch,
-            part: Part::Main,
-            dry_run: false,
+            None => {
+                self.authorize(caller, Verb::Create, target)?;
+                let mut body = Value::clone(&item.sent);
+                remember(&mut body, &item.sent)?;
+                draft.create(target, body)?
+            }
         };
-        let (mut object, more) =
-            self.prepare_update(caller, &item.target, manner, body, (current, &stored))?;
-        let transaction = &mut draft.transaction;
-        transaction
-            .preconditions
-            .push(Precondition::Revision(item.target.key(), current.revision));
-        self.addresses.allocate(
-            view,
-            &item.target,
-            &mut object,
-            Some(&stored),
-            transaction,
-            self.world.entropy(),
-        )?;
-        let mut warnings = item.warnings.clone();
-        warnings.extend(more);
-        if stored["metadata"]["annotations"]
-            .get(LAST_APPLIED)
-            .is_none()
-        {
-            warnings.push(format!(
-                "{} was not made by apply: what its file leaves out stays as it is this time, and is told from what others set from now on",
-                item.target.key()
-            ));
-        }
-        let target = item.target.clone();
-        if object == stored {
-            draft.applied.push(Applied {
-                action: Action::Unchanged,
-                target,
-                json: current.json.clone(),
-                warnings,
-            });
-            return Ok(());
-        }
-        let json = plain_json(&object)?;
-        draft.transaction =
-            std::mem::take(&mut draft.transaction).put(target.key(), encoded(&object)?);
-        draft.applied.push(Applied {
-            action: Action::Configured,
-            target,
-            json,
-            warnings,
-        });
-        Ok(())
+        Ok(Applied {
+            action: match drafted.effect {
+                Effect::Created => Action::Created,
+                Effect::Unchanged => Action::Unchanged,
+                Effect::Changed | Effect::Removed => Action::Configured,
+            },
+            target: target.clone(),
+            json: plain_json(&drafted.object)?,
+            warnings: [item.warnings.clone(), drafted.warnings].concat(),
+        })
     }
+}
+
+fn draft_change(
+    draft: &mut Draft<'_>,
+    item: &Item,
+    current: &Current<'_>,
+) -> Result<Drafted, Stop> {
+    let target = &item.target;
+    if current.object.meta.deleting {
+        return Err(target
+            .conflict("the object is being deleted; wait until it is gone, then apply again")
+            .into());
+    }
+    let body = merged(target, &target.shown_value(&current.value), &item.sent)?;
+    check_revision(target, &body, current.object)?;
+    let mut drafted = draft.update(target, current, body, Part::Main)?;
+    if current.value["metadata"]["annotations"][LAST_APPLIED].is_null() {
+        drafted.warnings.push(format!(
+            "{} was not made by apply: what its file leaves out stays as it is this time, and is told from what others set from now on",
+            drafted.key
+        ));
+    }
+    Ok(drafted)
 }
 
 /// What an earlier copy of the apply did to an item. One that it left as it was is told as it is at present.
@@ -378,20 +275,6 @@ fn reapplied(item: &Item, done: &HashMap<&Key, &Change>, view: &View) -> Applied
     }
 }
 
-fn check_namespace(view: &View, target: &Target, live: &Precondition) -> Result<(), VerbError> {
-    match view.get(live.key()) {
-        Some(namespace) if !namespace.meta.deleting => Ok(()),
-        found => explain_create(
-            target,
-            &pontoon_state::Refusal::Precondition {
-                index: 0,
-                key: live.key().clone(),
-                found: found.cloned(),
-            },
-        ),
-    }
-}
-
 /// Gives way to the thread's other tasks, every few objects of an apply.
 async fn let_others_on(index: usize) {
     if index % APPLY_STRETCH == APPLY_STRETCH - 1 {
@@ -402,9 +285,11 @@ async fn let_others_on(index: usize) {
 /// Says of a transaction that is too large how it can be made smaller.
 fn too_much(error: VerbError, count: usize) -> VerbError {
     match error {
-        VerbError::TooLarge(why) => VerbError::TooLarge(format!(
-            "{count} objects cannot be applied at once: {why}; apply them in several parts"
-        )),
+        VerbError::TooLarge(why) if !why.starts_with(OBJECT_TOO_LARGE) => {
+            VerbError::TooLarge(format!(
+                "{count} objects cannot be applied at once: {why}; apply them in several parts"
+            ))
+        }
         other => other,
     }
 }
@@ -478,7 +363,7 @@ fn item(
     let warnings = check_fields(&target, &sent, &document.duplicates, options.validation)?;
     Ok(Item {
         target,
-        sent,
+        sent: Arc::new(sent),
         warnings,
     })
 }

@@ -1,12 +1,11 @@
 //! The pod subresources that are verbs of their own: binding to a node, and eviction.
 
-use super::create::timestamp;
-use super::repeat::Outcome;
-use super::{Deleted, Verbs, encoded, meta_text};
+use super::{Deleted, Verbs, meta_text, timestamp};
 use crate::error::VerbError;
-use crate::limits::CONFLICT_RETRIES;
 use crate::request::{Caller, DeleteOptions, Target, Verb, WriteOptions};
-use pontoon_state::{Precondition, RequestTag, Transaction};
+use pontoon_objects::json::{bind, items};
+use pontoon_objects::write::Current;
+use pontoon_objects::{Operation, Start};
 use serde_json::{Value, json};
 
 impl Verbs {
@@ -32,66 +31,19 @@ impl Verbs {
         if !name.is_empty() && name != target.name {
             return Err(super::update::wrong_name(target, name));
         }
-        let tag = caller
-            .tag(Verb::Create, target, &target.name)
-            .filter(|_| !options.dry_run);
-        let work = self.bind_tagged(target, binding, (node, tag), options);
-        match self.once(tag, work).await? {
-            Outcome::Now(()) | Outcome::Before(_) => Ok(()),
-        }
-    }
-
-    async fn bind_tagged(
-        &self,
-        target: &Target,
-        binding: &Value,
-        (node, tag): (&str, Option<RequestTag>),
-        options: &WriteOptions,
-    ) -> Result<(), VerbError> {
-        for _ in 0..CONFLICT_RETRIES {
-            let view = self.replica.read().await?;
-            let current = view.get(&target.key()).ok_or_else(|| target.not_found())?;
-            super::update::check_version(target, binding, current)?;
-            if let Some(bound) = &current.meta.node {
-                return Err(conflict(
-                    target,
-                    &format!(
-                        "pod {} is already assigned to node \"{bound}\"",
-                        target.name
-                    ),
-                ));
-            }
-            if current.meta.deleting {
-                return Err(conflict(
-                    target,
-                    &format!(
-                        "pod {} is being deleted, cannot be assigned to a host",
-                        target.name
-                    ),
-                ));
-            }
-            let mut pod = current.value()?;
-            if pod["spec"]["schedulingGates"]
-                .as_array()
-                .is_some_and(|gates| !gates.is_empty())
-            {
-                let detail = format!("pod {} has non-empty .spec.schedulingGates", target.name);
-                return Err(conflict(target, &detail));
-            }
-            pod["spec"]["nodeName"] = node.into();
+        let tag = caller.tag(Verb::Create, target, &target.name);
+        let request = self.request(caller, Verb::Create, tag, options.dry_run);
+        let written = self.write(request, Start::Newest, target, |draft| {
+            draft.admit(Operation::Create, target, &mut binding.clone())?;
+            let current = draft.current(target)?;
+            super::update::check_version(target, binding, current.object)?;
+            check_unbound(target, &current)?;
+            let mut pod = current.value.clone();
             annotate(&mut pod, &binding["metadata"]["annotations"]);
-            scheduled(&mut pod, &timestamp(self.world.now()));
-            if options.dry_run {
-                return Ok(());
-            }
-            let transaction = Transaction::default()
-                .require(Precondition::Revision(target.key(), current.revision))
-                .put(target.key(), encoded(&pod)?);
-            if self.commit(transaction.once(tag)).await?.is_ok() {
-                return Ok(());
-            }
-        }
-        Err(target.conflict(VerbError::MODIFIED))
+            bind(&mut pod, node, draft.request.now);
+            Ok(draft.amend(target, &current, pod)?)
+        });
+        written.await.map(|_| ())
     }
 
     /// Evicts a pod: deletes it, when nothing forbids that. (Disruption budgets take their place here.)
@@ -123,15 +75,28 @@ impl Verbs {
             "message": "Eviction API: evicting", "lastProbeTime": null,
             "lastTransitionTime": timestamp(self.world.now()),
         });
-        self.delete_unchecked(caller, &pod, &options, Some(&condition))
-            .await
+        self.delete_unchecked(caller, &pod, &options, |draft, _pod| {
+            draft.admit(Operation::Create, target, &mut eviction.clone())?;
+            Ok(Some(condition.clone()))
+        })
+        .await
     }
 }
 
-fn conflict(target: &Target, detail: &str) -> VerbError {
+fn check_unbound(target: &Target, pod: &Current<'_>) -> Result<(), VerbError> {
+    let name = &target.name;
+    let detail = if let Some(node) = &pod.object.meta.node {
+        format!("pod {name} is already assigned to node \"{node}\"")
+    } else if pod.object.meta.deleting {
+        format!("pod {name} is being deleted, cannot be assigned to a host")
+    } else if items(&pod.value["spec"]["schedulingGates"]).len() > 0 {
+        format!("pod {name} has non-empty .spec.schedulingGates")
+    } else {
+        return Ok(());
+    };
     let mut resource = target.resource();
     resource.plural.to_mut().push_str("/binding");
-    VerbError::conflict(&resource, &target.name, detail)
+    Err(VerbError::conflict(&resource, name, detail))
 }
 
 /// Whoever chose the node may leave notes on the pod.
@@ -145,26 +110,5 @@ fn annotate(pod: &mut Value, notes: &Value) {
     }
     for (key, note) in notes {
         annotations[key] = note.clone();
-    }
-}
-
-fn scheduled(pod: &mut Value, now: &str) {
-    let condition = json!({"type": "PodScheduled", "status": "True", "lastProbeTime": null, "lastTransitionTime": now});
-    set_condition(pod, condition);
-}
-
-/// Puts a condition in the place of the one of its type.
-pub(super) fn set_condition(pod: &mut Value, condition: Value) {
-    let conditions = &mut pod["status"]["conditions"];
-    if !conditions.is_array() {
-        *conditions = json!([]);
-    }
-    let Some(list) = conditions.as_array_mut() else {
-        return;
-    };
-    let same = |found: &&mut Value| found["type"] == condition["type"];
-    match list.iter_mut().find(same) {
-        Some(found) => *found = condition,
-        None => list.push(condition),
     }
 }

@@ -1,18 +1,16 @@
 //! delete: an object removed, or marked when something must happen first.
 
-use super::binding::set_condition;
-use super::create::json_of;
+use super::Verbs;
 use super::repeat::Outcome;
 use super::update::plain_json;
-use super::{Verbs, encoded};
-use crate::admit::Admission;
 use crate::error::VerbError;
-use crate::limits::CONFLICT_RETRIES;
 use crate::request::{Caller, DeleteOptions, ResourceName, Target, Verb};
 use bytes::Bytes;
-use jiff::Timestamp;
-use pontoon_api::deletion::{self, Deletion};
-use pontoon_state::{Object, Precondition, Refusal, RequestTag, Transaction};
+use pontoon_api::deletion::{self, Propagation};
+use pontoon_objects::json::meta_text;
+use pontoon_objects::write::Current;
+use pontoon_objects::{Draft, Effect, Start, Stop};
+use pontoon_state::Object;
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -39,132 +37,61 @@ impl Verbs {
         options: &DeleteOptions,
     ) -> Result<Deleted, VerbError> {
         self.authorize(caller, Verb::Delete, target)?;
-        let mut deleted = self.delete_unchecked(caller, target, options, None).await?;
+        let mut deleted = self
+            .delete_unchecked(caller, target, options, |_, _| Ok(None))
+            .await?;
         deleted.json = target.shown_json(deleted.json);
         Ok(deleted)
     }
 
-    /// As [`Verbs::delete`], for a caller whose right to it was checked under another name (eviction). While the object still
-    /// stays, its status has the condition.
+    /// As [`Verbs::delete`], for a caller whose right was checked under another name. `before` adds
+    /// to the transaction or refuses it. It may give a condition, which the object has while it stays.
     pub(super) async fn delete_unchecked(
         &self,
         caller: &Caller,
         target: &Target,
         options: &DeleteOptions,
-        condition: Option<&Value>,
+        before: impl Fn(&mut Draft<'_>, &Current<'_>) -> Result<Option<Value>, Stop> + Send + Sync,
     ) -> Result<Deleted, VerbError> {
-        let tag = caller
-            .tag(Verb::Delete, target, &target.name)
-            .filter(|_| !options.dry_run);
-        let work = self.delete_tagged(caller, target, (options, condition), tag);
-        match self.once(tag, work).await? {
-            Outcome::Now(deleted) => Ok(deleted),
-            Outcome::Before(done) => done.deleted(target),
-        }
-    }
-
-    async fn delete_tagged(
-        &self,
-        caller: &Caller,
-        target: &Target,
-        (options, condition): (&DeleteOptions, Option<&Value>),
-        tag: Option<RequestTag>,
-    ) -> Result<Deleted, VerbError> {
-        for _ in 0..CONFLICT_RETRIES {
-            let view = self.replica.read().await?;
-            let current = view
-                .get(&target.key())
-                .cloned()
-                .ok_or_else(|| target.not_found())?;
-            check_preconditions(target, options, &current)?;
-            check_immortal(target)?;
-            let stored = current.value()?;
-            self.admit(&mut Admission {
-                identity: &caller.identity,
-                verb: Verb::Delete,
-                target,
-                object: None,
-                current: Some(&stored),
-            })?;
-            let kind = target.descriptor().kind;
-            let (marked, gone) = decide(kind, &stored, options, condition, self.world.now());
-            let uid = current.meta.uid.clone();
-            if options.dry_run || (marked.is_none() && !gone) {
-                let json = marked.as_ref().map(plain_json).transpose()?;
-                return Ok(Deleted {
-                    json: json.unwrap_or_else(|| current.json.clone()),
-                    uid,
-                    gone,
-                });
-            }
-            let mut transaction = Transaction::default()
-                .require(Precondition::Revision(target.key(), current.revision));
-            transaction = match &marked {
-                None => {
-                    self.addresses.release(&view, &current, &mut transaction);
-                    transaction.delete(target.key())
-                }
-                Some(marked) => transaction.put(target.key(), encoded(marked)?),
+        let tag = caller.tag(Verb::Delete, target, &target.name);
+        let request = self.request(caller, Verb::Delete, tag, options.dry_run);
+        let (tag, now, writer) = (request.tag, request.now, self.writer());
+        let work = writer.write(request, Start::Newest, |draft| {
+            let current = draft.current(target)?;
+            check_preconditions(target, options, current.object)?;
+            let condition = before(draft, &current)?;
+            let how = deletion::Options {
+                grace_seconds: options.grace,
+                propagation: options
+                    .propagation
+                    .or_else(|| default_propagation(target, current.object)),
             };
-            match self.commit(transaction.once(tag)).await? {
-                // A pod that goes at once is told with the grace period that it had: none.
-                Ok(_) if gone && kind == "Pod" => {
-                    let pod = deletion::ended(&stored, self.world.now());
-                    let json = plain_json(&pod)?;
-                    return Ok(Deleted { json, uid, gone });
-                }
-                Ok(committed) => {
-                    return Ok(Deleted {
-                        json: json_of(&committed.objects, target)?,
-                        uid,
-                        gone,
-                    });
-                }
-                Err(Refusal::Precondition { .. }) => {}
-                Err(refusal) => return Err(VerbError::Unavailable(refusal.to_string())),
-            }
-        }
-        Err(target.conflict(VerbError::MODIFIED))
+            draft.delete(target, &current, how, condition.as_ref())
+        });
+        let done = match self.once(tag, Box::pin(work)).await? {
+            Outcome::Now(done) => done,
+            Outcome::Before(done) => return done.deleted(target),
+        };
+        let gone = done.result.effect == Effect::Removed;
+        // A pod that goes at once is shown with a grace period of zero.
+        let json = if gone && target.is("", "pods") && !options.dry_run {
+            plain_json(&deletion::ended(&done.result.object, now))?
+        } else {
+            done.json()
+        };
+        Ok(Deleted {
+            json,
+            uid: meta_text(&done.result.object, "uid").into(),
+            gone,
+        })
     }
 }
 
-/// The object as it is marked, if it is, and whether it goes at once.
-fn decide(
-    kind: &str,
-    stored: &Value,
-    options: &DeleteOptions,
-    condition: Option<&Value>,
-    now: Timestamp,
-) -> (Option<Value>, bool) {
-    let how = deletion::Options {
-        grace_seconds: options.grace,
-        propagation: options.propagation,
-    };
-    match deletion::decide(kind, stored, how, now) {
-        Deletion::Remove => (None, true),
-        Deletion::Unchanged => (None, false),
-        Deletion::Mark(mut marked) => {
-            if let Some(condition) = condition {
-                set_condition(&mut marked, condition.clone());
-            }
-            (Some(marked), false)
-        }
-    }
-}
-
-/// Namespaces that no cluster is without (Kubernetes' NamespaceLifecycle admission).
-const IMMORTAL: [&str; 3] = ["default", "kube-public", "kube-system"];
-
-fn check_immortal(target: &Target) -> Result<(), VerbError> {
-    if target.descriptor().kind != "Namespace" || !IMMORTAL.contains(&target.name.as_str()) {
-        return Ok(());
-    }
-    Err(VerbError::Forbidden {
-        resource: target.resource(),
-        name: target.name.clone(),
-        detail: "this namespace may not be deleted".into(),
-        cause: None,
-    })
+/// The kind's own policy, unless an earlier deletion or a finalizer has chosen one.
+fn default_propagation(target: &Target, object: &Object) -> Option<Propagation> {
+    let mut finalizers = object.meta.finalizers.iter();
+    let is_chosen = object.meta.deleting || finalizers.any(|name| &**name == deletion::FOREGROUND);
+    (target.kind.behaviour().orphans_by_default && !is_chosen).then_some(Propagation::Orphan)
 }
 
 fn check_preconditions(

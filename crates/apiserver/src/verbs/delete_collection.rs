@@ -31,7 +31,10 @@ impl Verbs {
             one.namespace = object.key.namespace.to_string();
             one.name = object.key.name.to_string();
             async move {
-                match self.delete_unchecked(caller, &one, options, None).await {
+                match self
+                    .delete_unchecked(caller, &one, options, |_, _| Ok(None))
+                    .await
+                {
                     Ok(deleted) => Ok(Some(deleted)),
                     Err(VerbError::NotFound { .. }) => Ok(None),
                     Err(error) => Err(error),

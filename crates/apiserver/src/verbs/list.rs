@@ -216,7 +216,7 @@ impl Verbs {
             after = found.last().map(|object| object.key.clone());
             for object in found
                 .into_iter()
-                .filter(|object| selection.matches(target.kind, object))
+                .filter(|object| selection.matches(&*target.kind, object))
             {
                 if !page.take(object, limit) {
                     return Ok(page);
@@ -239,7 +239,7 @@ fn page_of_view(
     let mut page = Page::default();
     for object in selection
         .candidates(view, target, after)
-        .filter(|object| selection.matches(target.kind, object))
+        .filter(|object| selection.matches(&*target.kind, object))
     {
         if !page.take(object.clone(), limit) {
             break;

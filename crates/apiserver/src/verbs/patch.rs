@@ -1,6 +1,6 @@
 //! patch: an object changed by what a JSON, merge or strategic merge patch says.
 
-use super::update::{Draft, Manner, part_of, wrong_name};
+use super::update::{Edit, Manner, part_of, wrong_name};
 use super::{Verbs, check_fields, fit_namespace, fit_type, meta_text};
 use crate::error::VerbError;
 use crate::request::{Caller, PatchBody, Target, Verb, WriteOptions, Written};
@@ -40,7 +40,7 @@ impl Verbs {
             }
             let warnings = check_fields(target, &body, &duplicates, validation)
                 .map_err(|error| unfit(target, error))?;
-            Ok(Draft { body, warnings })
+            Ok(Edit { body, warnings })
         })
         .await
         .map(|written| written.shown(target))

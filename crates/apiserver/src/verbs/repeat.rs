@@ -12,6 +12,7 @@ use crate::metrics;
 use crate::request::{Caller, Target, Verb, Written};
 use pontoon_api::Revision;
 use pontoon_api::deletion::is_released;
+use pontoon_objects::{Draft, Drafted, Effect, Request, Start, Stop};
 use pontoon_state::apply::PastError;
 use pontoon_state::{Change, ChangeSet, Key, RequestTag, View};
 use sha2::{Digest as _, Sha256};
@@ -61,6 +62,33 @@ impl Caller {
 }
 
 impl Verbs {
+    /// Writes one object, unless an earlier copy of the request did. The answer has the stored form.
+    pub(super) async fn write(
+        &self,
+        request: Request,
+        start: Start,
+        target: &Target,
+        step: impl FnMut(&mut Draft<'_>) -> Result<Drafted, Stop> + Send,
+    ) -> Result<Written, VerbError> {
+        let (tag, writer) = (request.tag, self.writer());
+        let done = match self
+            .once(tag, Box::pin(writer.write(request, start, step)))
+            .await?
+        {
+            Outcome::Before(done) => return done.written(target),
+            Outcome::Now(done) => done,
+        };
+        let json = match done.result.effect {
+            Effect::Removed => done.result.object.to_string().into(),
+            _ => done.json(),
+        };
+        Ok(Written {
+            json,
+            created: done.result.effect == Effect::Created,
+            warnings: done.result.warnings,
+        })
+    }
+
     /// Does a write unless an earlier copy of its request did, also one that comes between.
     ///
     /// A failed attempt looks again: the view here has everything that made it fail.
@@ -168,7 +196,8 @@ impl Repeat {
         Ok(Deleted {
             json: object.json.clone(),
             uid: object.meta.uid.clone(),
-            gone: change.after.is_none() || is_released(target.descriptor().kind, &object.value()?),
+            gone: change.after.is_none()
+                || is_released(target.kind.built_in_name(), &object.value()?),
         })
     }
 }

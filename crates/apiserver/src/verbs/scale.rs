@@ -1,6 +1,6 @@
 //! The `scale` subresource: the number of replicas, in the shape every scaler knows (autoscaling/v1 Scale).
 
-use super::update::{Draft, Manner, plain_json};
+use super::update::{Edit, Manner, plain_json};
 use super::{Verbs, meta_text};
 use crate::error::VerbError;
 use crate::request::{Caller, Freshness, PatchBody, Target, Verb, WriteOptions, Written};
@@ -88,7 +88,7 @@ impl Verbs {
                 if body["metadata"]["uid"] == "" {
                     body["metadata"]["uid"] = stored["metadata"]["uid"].clone();
                 }
-                Ok(Draft {
+                Ok(Edit {
                     body,
                     warnings: Vec::new(),
                 })

@@ -147,7 +147,7 @@ impl Watcher {
                 let initial: Vec<Arc<Object>> = self
                     .selection
                     .candidates(&view, &self.target, None)
-                    .filter(|object| self.selection.matches(self.target.kind, object))
+                    .filter(|object| self.selection.matches(&*self.target.kind, object))
                     .cloned()
                     .collect();
                 for object in initial {
@@ -266,7 +266,7 @@ impl Watcher {
         let selected = |object: &Option<Arc<Object>>| {
             object
                 .as_ref()
-                .is_some_and(|object| self.selection.matches(self.target.kind, object))
+                .is_some_and(|object| self.selection.matches(&*self.target.kind, object))
         };
         match (selected(&change.before), selected(&change.after)) {
             (false, true) => Some(EventKind::Added),

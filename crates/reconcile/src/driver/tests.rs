@@ -2,6 +2,7 @@
 use super::*;
 use crate::limits::EVENTS_BYTES;
 use pontoon_api::Revision;
+use pontoon_controllers::{EventType, Plan};
 use pontoon_controllers::{Intent, PlanError};
 use pontoon_state::{Change, Key, Leadership, Precondition, Solo, encode};
 use serde_json::{Value, json};

@@ -1,0 +1,97 @@
+//! Errors as `Status` objects, HTTP codes and gRPC codes.
+
+use crate::registrar::RegistrarError;
+
+pub use pontoon_objects::respond::grpc::{STATUS_TRAILER, grpc, grpc_code};
+pub use pontoon_objects::respond::{http_code, retry_after, status, success};
+
+/// The gRPC status of a refusal of the administration.
+#[must_use]
+pub fn registrar(error: &RegistrarError) -> tonic::Status {
+    use tonic::Code;
+    let code = match error {
+        RegistrarError::Store(error) => return grpc(error),
+        RegistrarError::Invalid(_) => Code::InvalidArgument,
+        RegistrarError::Denied(_) => Code::PermissionDenied,
+        RegistrarError::NotFound(_) => Code::NotFound,
+        RegistrarError::Refused(_) => Code::FailedPrecondition,
+        RegistrarError::Pending(_) => Code::DeadlineExceeded,
+    };
+    tonic::Status::new(code, error.to_string())
+}
+
+impl From<RegistrarError> for tonic::Status {
+    fn from(error: RegistrarError) -> Self {
+        registrar(&error)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use crate::error::VerbError;
+    use crate::limits::STATUS_TRAILER_BYTES;
+    use crate::request::ResourceName;
+    use pontoon_api::{FieldError, FieldErrorKind};
+    use serde_json::{Value, json};
+
+    fn pods() -> ResourceName {
+        ResourceName {
+            group: "".into(),
+            version: "v1".into(),
+            plural: "pods".into(),
+            kind: "Pod".into(),
+        }
+    }
+
+    #[test]
+    fn a_missing_object_reads_as_in_kubernetes() {
+        let error = VerbError::not_found(&pods(), "x");
+        assert_eq!(
+            status(&error),
+            json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",
+                "message": "pods \"x\" not found", "reason": "NotFound",
+                "details": {"name": "x", "kind": "pods"}, "code": 404})
+        );
+    }
+
+    #[test]
+    fn every_field_error_is_a_cause() {
+        let error = |field: &str| FieldError {
+            field: field.into(),
+            kind: FieldErrorKind::Required,
+            message: "Required value".into(),
+        };
+        let invalid = VerbError::Invalid {
+            group: "apps".into(),
+            kind: "Deployment".into(),
+            name: "x".into(),
+            errors: vec![error("spec.a"), error("spec.b")],
+        };
+        let status = status(&invalid);
+        assert_eq!(
+            status["message"],
+            "Deployment.apps \"x\" is invalid: [spec.a: Required value, spec.b: Required value]"
+        );
+        assert_eq!(status["details"]["causes"][1]["field"], "spec.b");
+        assert_eq!(status["details"]["group"], "apps");
+        assert_eq!(status["code"], 422);
+    }
+
+    #[test]
+    fn a_grpc_error_carries_the_status_and_stays_small() {
+        let error = VerbError::BadRequest("é".repeat(100_000));
+        let grpc = grpc(&error);
+        assert_eq!(grpc.code(), tonic::Code::InvalidArgument);
+        let bytes = grpc
+            .metadata()
+            .get_bin(STATUS_TRAILER)
+            .unwrap()
+            .to_bytes()
+            .unwrap();
+        let status: Value = serde_json::from_slice(&bytes).unwrap();
+        assert_eq!(status["reason"], "BadRequest");
+        assert!(bytes.len() <= STATUS_TRAILER_BYTES);
+    }
+}

@@ -1,0 +1,172 @@
+//! Admission: the steps that change or refuse a write, around the kind's own validation.
+//!
+//! To add a step, write a function in a file under `admission/` and add it to one list here:
+//!
+//! ```text
+//! pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+//!     if review.creates("", "pods") && is_bad(object) {
+//!         return Err(review.target.forbidden("the reason, and what to do").into());
+//!     }
+//!     Ok(())
+//! }
+//! ```
+//!
+//! Every step sees every write, so it returns at once from those that do not concern it.
+
+mod lifecycle;
+mod pods;
+
+use crate::{Answer, Origin, Question, Request, Stop, Target, User};
+use jiff::Timestamp;
+use pontoon_state::{Key, View};
+use serde_json::Value;
+use std::cell::RefCell;
+
+pub(crate) use lifecycle::living_namespace;
+
+/// Changes a body before the kind validates it. A generated name and the uid are not there yet.
+type Mutation = fn(&Review<'_>, &mut Value) -> Result<(), Stop>;
+
+/// Looks at the object as it will be stored. A deletion has none.
+type Validation = fn(&Review<'_>, Option<&Value>) -> Result<(), Stop>;
+
+/// What every cluster does, in Kubernetes' order.
+const MUTATIONS: &[Mutation] = &[
+    // Accounts, priorities, runtime classes and tolerations of pods; taints of nodes.
+    pods::mutate,
+];
+
+/// What the cluster's users have set up: policies and webhooks.
+const CONFIGURED_MUTATIONS: &[Mutation] = &[];
+
+/// What every cluster checks, in Kubernetes' order. Quotas come after all lists.
+const VALIDATIONS: &[Validation] = &[
+    // Namespaces that must stay.
+    lifecycle::validate,
+];
+
+/// What the cluster's users have set up: policies and webhooks.
+const CONFIGURED_VALIDATIONS: &[Validation] = &[];
+
+/// What a request does to its target.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Operation {
+    /// It makes an object, or posts one to a subresource such as `eviction`.
+    Create,
+    /// It changes an object.
+    Update,
+    /// It deletes an object.
+    Delete,
+    /// It opens a stream, such as `exec`.
+    Connect,
+}
+
+/// A write as admission sees it.
+pub struct Review<'a> {
+    /// The store.
+    pub view: &'a View,
+    /// The request that the write belongs to.
+    pub request: &'a Request,
+    /// Who writes.
+    pub user: &'a User,
+    /// What is done.
+    pub operation: Operation,
+    /// To what.
+    pub target: &'a Target,
+    /// The object as it is stored. `None` for a creation.
+    pub old: Option<&'a Value>,
+    /// Nothing will be stored.
+    pub dry_run: bool,
+    /// The time of the request.
+    pub now: Timestamp,
+    warnings: RefCell<Vec<String>>,
+}
+
+impl<'a> Review<'a> {
+    /// The review of one write of a request.
+    #[must_use]
+    pub fn new(
+        view: &'a View,
+        request: &'a Request,
+        operation: Operation,
+        target: &'a Target,
+        old: Option<&'a Value>,
+    ) -> Self {
+        Self {
+            view,
+            request,
+            user: &request.user,
+            operation,
+            target,
+            old,
+            dry_run: request.dry_run,
+            now: request.now,
+            warnings: RefCell::default(),
+        }
+    }
+
+    /// Whether it makes an object of this group and plural.
+    #[must_use]
+    pub fn creates(&self, group: &str, plural: &str) -> bool {
+        self.operation == Operation::Create && self.writes(group, plural)
+    }
+
+    /// Whether it is about an object of this group and plural, and not about a subresource.
+    #[must_use]
+    pub fn writes(&self, group: &str, plural: &str) -> bool {
+        self.target.is(group, plural) && self.target.subresource.is_empty()
+    }
+
+    /// An object that is stored, or else one that the same apply brings.
+    #[must_use]
+    pub fn find(&self, key: &Key) -> Option<Value> {
+        let stored = self.view.get(key).and_then(|found| found.value().ok());
+        stored.or_else(|| self.request.brought.get(key).map(|sent| Value::clone(sent)))
+    }
+
+    /// Tells the writer something in a `Warning` header.
+    pub fn warn(&self, text: impl Into<String>) {
+        self.warnings.borrow_mut().push(text.into());
+    }
+
+    /// See [`Request::ask`].
+    ///
+    /// # Errors
+    /// [`Stop::Ask`] while there is no answer.
+    pub fn ask(&self, question: Question) -> Result<Answer, Stop> {
+        self.request.ask(question)
+    }
+
+    /// What the steps want the writer to know.
+    #[must_use]
+    pub fn into_warnings(self) -> Vec<String> {
+        self.warnings.into_inner()
+    }
+
+    pub(crate) fn mutate(&self, object: &mut Value) -> Result<(), Stop> {
+        let mut steps = MUTATIONS
+            .iter()
+            .chain(self.configured(CONFIGURED_MUTATIONS));
+        steps.try_for_each(|step| step(self, object))
+    }
+
+    pub(crate) fn validate(&self, object: Option<&Value>) -> Result<(), Stop> {
+        let mut steps = VALIDATIONS
+            .iter()
+            .chain(self.configured(CONFIGURED_VALIDATIONS));
+        steps.try_for_each(|step| step(self, object))
+    }
+
+    pub(crate) fn plugin(&self, object: Option<&mut Value>) -> Result<(), Stop> {
+        let plugin = self.request.plugin.as_ref();
+        Ok(plugin.map_or(Ok(()), |plugin| plugin(self, object))?)
+    }
+
+    fn configured<T>(&self, steps: &'static [T]) -> &'static [T] {
+        if self.request.origin == Origin::Server {
+            &[]
+        } else {
+            steps
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! Exact amounts of resources by name, as quotas and limit ranges compare them.
+
+use crate::json::items;
+use pontoon_api::quantity::Quantity;
+use serde_json::Value;
+use std::collections::BTreeMap;
+
+pub(crate) type Amounts = BTreeMap<String, Quantity>;
+
+/// Reads a `ResourceList` that has passed validation.
+pub(crate) fn read(list: &Value) -> Amounts {
+    let entries = list.as_object().into_iter().flatten();
+    entries
+        .filter_map(|(name, amount)| Some((name.clone(), amount.as_str()?.parse().ok()?)))
+        .collect()
+}
+
+pub(crate) fn add(sum: &mut Amounts, more: &Amounts) {
+    for (name, amount) in more {
+        sum.entry(name.clone())
+            .and_modify(|sum| *sum = sum.plus(amount))
+            .or_insert(*amount);
+    }
+}
+
+pub(crate) fn raise(most: &mut Amounts, other: Amounts) {
+    for (name, amount) in other {
+        most.entry(name)
+            .and_modify(|most| *most = amount.max(*most))
+            .or_insert(amount);
+    }
+}
+
+/// The containers and init containers of a pod.
+pub(crate) fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
+    items(&pod["spec"]["containers"]).chain(items(&pod["spec"]["initContainers"]))
+}
+
+/// The `requests` or `limits` of a pod without its overhead: the most that runs at one time.
+pub(crate) fn of_pod(pod: &Value, side: &str) -> Amounts {
+    let own = |part: &Value| read(&part["resources"][side]);
+    let (mut running, mut starting) = (Amounts::new(), Amounts::new());
+    for container in items(&pod["spec"]["initContainers"]) {
+        let mut beside = own(container);
+        add(&mut beside, &running);
+        if container["restartPolicy"] == "Always" {
+            running = beside;
+        } else {
+            raise(&mut starting, beside);
+        }
+    }
+    for container in items(&pod["spec"]["containers"]) {
+        add(&mut running, &own(container));
+    }
+    raise(&mut running, starting);
+    running.extend(own(&pod["spec"]));
+    running
+}

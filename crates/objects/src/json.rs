@@ -1,0 +1,92 @@
+//! The members that all objects have, read and written in JSON.
+
+use crate::error::VerbError;
+use pontoon_api::limits::OBJECT_BYTES;
+use pontoon_state::encoding::Encoded;
+use pontoon_state::{Key, encode};
+use serde_json::{Map, Value, json};
+
+/// How the refusal of one large object begins.
+pub const OBJECT_TOO_LARGE: &str = "Request entity too large: the object has";
+
+/// Lays an object out for the store.
+///
+/// # Errors
+/// 413 when it is larger than an object may be.
+pub fn encoded(object: &Value) -> Result<Encoded, VerbError> {
+    let encoded = encode(object).map_err(|error| VerbError::BadRequest(error.to_string()))?;
+    if encoded.json.len() > OBJECT_BYTES {
+        return Err(VerbError::TooLarge(format!(
+            "{OBJECT_TOO_LARGE} {} bytes, at most {OBJECT_BYTES} are allowed",
+            encoded.json.len()
+        )));
+    }
+    Ok(encoded)
+}
+
+/// The key of a namespace.
+pub fn namespace_key(name: &str) -> Key {
+    Key::new("namespaces", "", name)
+}
+
+/// The text of a member of `metadata`, empty when absent.
+pub fn meta_text<'a>(object: &'a Value, member: &str) -> &'a str {
+    object["metadata"][member].as_str().unwrap_or("")
+}
+
+/// `metadata` to write into; made when absent.
+///
+/// # Errors
+/// 400 when it is something else than an object.
+pub fn meta_mut(object: &mut Value) -> Result<&mut Map<String, Value>, VerbError> {
+    let not_object = || {
+        VerbError::BadRequest("the body of the request must be an object with metadata".to_owned())
+    };
+    let object = object.as_object_mut().ok_or_else(not_object)?;
+    let metadata = object
+        .entry("metadata")
+        .or_insert_with(|| Value::Object(Map::new()));
+    if metadata.is_null() {
+        *metadata = Value::Object(Map::new());
+    }
+    metadata.as_object_mut().ok_or_else(not_object)
+}
+
+/// Time as Kubernetes writes it, in whole seconds.
+pub fn timestamp(now: jiff::Timestamp) -> String {
+    now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
+}
+
+/// Puts a condition in the place of the one of its type.
+pub fn set_condition(object: &mut Value, condition: Value) {
+    let conditions = &mut object["status"]["conditions"];
+    if !conditions.is_array() {
+        *conditions = json!([]);
+    }
+    let Some(list) = conditions.as_array_mut() else {
+        return;
+    };
+    let same = |found: &&mut Value| found["type"] == condition["type"];
+    match list.iter_mut().find(same) {
+        Some(found) => *found = condition,
+        None => list.push(condition),
+    }
+}
+
+/// The items of a list; none when it is absent.
+pub fn items(list: &Value) -> std::slice::Iter<'_, Value> {
+    list.as_array().map_or(&[][..], Vec::as_slice).iter()
+}
+
+/// Binds a pod to a node.
+pub fn bind(pod: &mut Value, node: &str, now: jiff::Timestamp) {
+    pod["spec"]["nodeName"] = node.into();
+    let scheduled = json!({
+        "type": "PodScheduled", "status": "True", "lastProbeTime": null,
+        "lastTransitionTime": timestamp(now),
+    });
+    set_condition(pod, scheduled);
+    if let Some(status) = pod["status"].as_object_mut() {
+        status.remove("nominatedNodeName");
+    }
+}

@@ -1,0 +1,329 @@
+//! The one way from a wish to a transaction: admission, defaults, validation, addresses, quotas.
+//!
+//! A [`Draft`] is a pure function of a view and a [`Request`]. It ends in a transaction, in a
+//! refusal, or in questions for webhooks. The [`Writer`](crate::Writer) does the rest.
+
+mod create;
+
+use crate::json::{encoded, meta_mut, set_condition};
+use crate::quota::{self, Charges};
+use crate::services::ServiceAddresses;
+use crate::{Operation, Origin, Question, Request, Review, Target, VerbError};
+use pontoon_api::Part;
+use pontoon_api::deletion::{self, Deletion};
+use pontoon_state::seeded::{self, Bug};
+use pontoon_state::{DecodeError, Key, Object, Precondition, Transaction, View, Write};
+use serde_json::Value;
+
+/// Why a write did not become a transaction.
+#[derive(Debug)]
+pub enum Stop {
+    /// It must not be done.
+    Refused(VerbError),
+    /// Webhooks must answer first.
+    Ask(Vec<Question>),
+}
+
+/// What a write does to its object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Effect {
+    /// The object is new.
+    Created,
+    /// The object is changed, or marked for deletion.
+    Changed,
+    /// The object is already as it should be.
+    Unchanged,
+    /// The object goes.
+    Removed,
+}
+
+/// One write of a draft.
+#[derive(Debug, Clone)]
+pub struct Drafted {
+    /// Where the object is stored, with its generated name.
+    pub key: Key,
+    /// The object as it will be stored, or in its last state if it goes.
+    pub object: Value,
+    /// What happens to it.
+    pub effect: Effect,
+    /// What the writer should be told.
+    pub warnings: Vec<String>,
+}
+
+/// A stored object, decoded once for all who look at it during a write.
+#[derive(Debug)]
+pub struct Current<'a> {
+    /// The version that the write replaces.
+    pub object: &'a Object,
+    /// Its JSON.
+    pub value: Value,
+}
+
+/// A transaction in the making.
+pub struct Draft<'a> {
+    /// What the writes are made from.
+    pub view: &'a View,
+    /// Who writes, and how.
+    pub request: &'a Request,
+    /// The writes so far. Callers may add preconditions and records of the cluster.
+    pub transaction: Transaction,
+    charges: Charges,
+    questions: Vec<Question>,
+    steps: usize,
+}
+
+impl From<VerbError> for Stop {
+    fn from(error: VerbError) -> Self {
+        Self::Refused(error)
+    }
+}
+
+impl From<DecodeError> for Stop {
+    fn from(error: DecodeError) -> Self {
+        Self::Refused(error.into())
+    }
+}
+
+impl<'a> Current<'a> {
+    /// Decodes a stored object.
+    ///
+    /// # Errors
+    /// [`DecodeError`] when it is not JSON.
+    pub fn of(object: &'a Object) -> Result<Self, DecodeError> {
+        Ok(Self {
+            object,
+            value: object.value()?,
+        })
+    }
+}
+
+impl<'a> Draft<'a> {
+    /// A draft without writes.
+    #[must_use]
+    pub fn new(view: &'a View, request: &'a Request) -> Self {
+        let transaction = Transaction {
+            fence: request.fence,
+            trace: request.trace.clone(),
+            request: request.tag,
+            ..Transaction::default()
+        };
+        Self {
+            view,
+            request,
+            transaction,
+            charges: Charges::default(),
+            questions: Vec::new(),
+            steps: 0,
+        }
+    }
+
+    /// Does one of several writes. `None` when it waits for webhooks: then the next steps go on, so
+    /// that the questions of all steps are asked together.
+    ///
+    /// # Errors
+    /// The step's refusal.
+    pub fn step<T>(
+        &mut self,
+        write: impl FnOnce(&mut Self) -> Result<T, Stop>,
+    ) -> Result<Option<T>, VerbError> {
+        self.request.choices.rewind(self.steps);
+        self.steps += 1;
+        match write(self) {
+            Ok(done) => Ok(Some(done)),
+            Err(Stop::Refused(error)) => Err(error),
+            Err(Stop::Ask(questions)) => {
+                assert!(!questions.is_empty(), "a write that waits has a question");
+                self.questions.extend(questions);
+                Ok(None)
+            }
+        }
+    }
+
+    /// The transaction.
+    ///
+    /// # Errors
+    /// The questions that steps wait for; 403 by a quota that the transaction itself lowers.
+    pub fn finish(mut self) -> Result<Transaction, Stop> {
+        if !self.questions.is_empty() {
+            return Err(Stop::Ask(self.questions));
+        }
+        self.charges.write(&mut self.transaction)?;
+        Ok(self.transaction)
+    }
+
+    /// The target's object.
+    ///
+    /// # Errors
+    /// 404.
+    pub fn current(&self, target: &Target) -> Result<Current<'a>, VerbError> {
+        let object = self.view.get(&target.key());
+        Ok(Current::of(object.ok_or_else(|| target.not_found())?)?)
+    }
+
+    /// Replaces a part of an object. `body` is the whole object in the form of the target's kind.
+    ///
+    /// # Errors
+    /// What admission and the kind say.
+    pub fn update(
+        &mut self,
+        target: &Target,
+        current: &Current<'_>,
+        mut body: Value,
+        part: Part,
+    ) -> Result<Drafted, Stop> {
+        let metadata = meta_mut(&mut body)?;
+        metadata.insert(
+            "resourceVersion".into(),
+            current.object.revision.to_string().into(),
+        );
+        metadata.remove("managedFields");
+        let old = Some(&current.value);
+        let review = Review::new(self.view, self.request, Operation::Update, target, old);
+        review.mutate(&mut body)?;
+        review.plugin(Some(&mut body))?;
+        let admitted = target.kind.update(body, &current.value, part);
+        let mut admitted = admitted.map_err(|refusal| target.refused(refusal))?;
+        if !deletion::is_released(target.kind.built_in_name(), &admitted.object) {
+            self.allocate(target, &mut admitted.object, old)?;
+        }
+        review.validate(Some(&admitted.object))?;
+        let mut drafted = self.amend(target, current, admitted.object)?;
+        drafted.warnings = [admitted.warnings, review.into_warnings()].concat();
+        Ok(drafted)
+    }
+
+    /// Stores a change that the server has made itself, such as a binding, without admission and
+    /// validation. An object that nothing holds any more goes.
+    ///
+    /// # Errors
+    /// 403 by a quota, 413.
+    pub fn amend(
+        &mut self,
+        target: &Target,
+        current: &Current<'_>,
+        object: Value,
+    ) -> Result<Drafted, VerbError> {
+        let key = current.object.key.clone();
+        let effect = if deletion::is_released(target.kind.built_in_name(), &object) {
+            self.remove(current.object);
+            Effect::Removed
+        } else if object == current.value {
+            self.require(current.object);
+            Effect::Unchanged
+        } else {
+            let form = encoded(&object)?;
+            self.charges
+                .add(self.view, target, Some(&current.value), &object)?;
+            if !(seeded::makes(Bug::UpdateUnconditional) && self.request.origin == Origin::Client) {
+                self.require(current.object);
+            }
+            self.transaction.writes.push(Write::Put(key.clone(), form));
+            Effect::Changed
+        };
+        Ok(Drafted {
+            key,
+            object,
+            effect,
+            warnings: Vec::new(),
+        })
+    }
+
+    /// Deletes an object, or marks it when something must happen first. While it stays, its status
+    /// has the condition.
+    ///
+    /// # Errors
+    /// What admission says.
+    pub fn delete(
+        &mut self,
+        target: &Target,
+        current: &Current<'_>,
+        options: deletion::Options,
+        condition: Option<&Value>,
+    ) -> Result<Drafted, Stop> {
+        let old = &current.value;
+        let review = Review::new(
+            self.view,
+            self.request,
+            Operation::Delete,
+            target,
+            Some(old),
+        );
+        review.plugin(None)?;
+        review.validate(None)?;
+        let mut drafted =
+            match deletion::decide(target.kind.built_in_name(), old, options, self.request.now) {
+                Deletion::Remove => {
+                    self.remove(current.object);
+                    Drafted {
+                        key: target.key(),
+                        object: old.clone(),
+                        effect: Effect::Removed,
+                        warnings: Vec::new(),
+                    }
+                }
+                Deletion::Unchanged => self.amend(target, current, old.clone())?,
+                Deletion::Mark(mut marked) => {
+                    if let Some(condition) = condition {
+                        set_condition(&mut marked, condition.clone());
+                    }
+                    self.amend(target, current, marked)?
+                }
+            };
+        drafted.warnings = review.into_warnings();
+        Ok(drafted)
+    }
+
+    /// Removes an object, and frees what it holds. Grace and finalizers are not asked.
+    pub fn remove(&mut self, object: &Object) {
+        self.require(object);
+        self.transaction
+            .writes
+            .push(Write::Delete(object.key.clone()));
+        ServiceAddresses::release(self.view, object, &mut self.transaction);
+    }
+
+    /// Requires that an object has not changed.
+    pub fn require(&mut self, object: &Object) {
+        let unchanged = Precondition::Revision(object.key.clone(), object.revision);
+        self.transaction.preconditions.push(unchanged);
+    }
+
+    /// Admits a body that is not stored, such as an Eviction. Gives the warnings.
+    ///
+    /// # Errors
+    /// What admission says.
+    pub fn admit(
+        &self,
+        operation: Operation,
+        target: &Target,
+        body: &mut Value,
+    ) -> Result<Vec<String>, Stop> {
+        let review = Review::new(self.view, self.request, operation, target, None);
+        review.mutate(body)?;
+        review.validate(Some(body))?;
+        Ok(review.into_warnings())
+    }
+
+    /// Fills in what depends on other objects: addresses of services, and the use of quotas.
+    fn allocate(
+        &mut self,
+        target: &Target,
+        object: &mut Value,
+        old: Option<&Value>,
+    ) -> Result<(), VerbError> {
+        if target.is("", quota::QUOTAS) && target.subresource.is_empty() && !self.request.dry_run {
+            object["status"] = quota::count(self.view, object, self.request.now).status;
+        }
+        let Some(addresses) = &self.request.addresses else {
+            return Ok(());
+        };
+        addresses.allocate(
+            self.view,
+            target,
+            object,
+            old,
+            &mut self.transaction,
+            self.request.entropy(),
+        )
+    }
+}

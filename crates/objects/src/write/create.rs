@@ -1,0 +1,134 @@
+//! A new object.
+
+use super::{Draft, Drafted, Effect, Stop};
+use crate::admission::living_namespace;
+use crate::json::{encoded, meta_mut, meta_text, timestamp};
+use crate::limits::{GENERATE_ATTEMPTS, GENERATE_PREFIX_BYTES};
+use crate::{Operation, Review, Target, VerbError};
+use pontoon_state::{Object, Precondition, Write, level};
+use serde_json::Value;
+
+/// Members of `metadata` that only the server sets.
+const SET_BY_SERVER: [&str; 5] = [
+    "deletionTimestamp",
+    "deletionGracePeriodSeconds",
+    "selfLink",
+    "resourceVersion",
+    "managedFields",
+];
+
+impl Draft<'_> {
+    /// Creates an object in the target's collection. The body names it, or asks for a name.
+    ///
+    /// # Errors
+    /// What admission and the kind say; 404 for its namespace; 409 when the name is taken.
+    pub fn create(&mut self, target: &Target, body: Value) -> Result<Drafted, Stop> {
+        self.create_amended(target, body, Ok)
+    }
+
+    /// As [`Draft::create`], with a last change that the server makes itself.
+    ///
+    /// # Errors
+    /// As [`Draft::create`].
+    pub fn create_amended(
+        &mut self,
+        target: &Target,
+        mut body: Value,
+        amend: impl FnOnce(Value) -> Result<Value, VerbError>,
+    ) -> Result<Drafted, Stop> {
+        let (view, request) = (self.view, self.request);
+        let mut target = target.clone();
+        meta_text(&body, "name").clone_into(&mut target.name);
+        self.check_level(&target)?;
+        let namespace = living_namespace(view, request, &target)?;
+
+        let review = Review::new(view, request, Operation::Create, &target, None);
+        review.mutate(&mut body)?;
+        let mut warnings = review.into_warnings();
+        self.identify(&mut target, &mut body)?;
+
+        let review = Review::new(view, request, Operation::Create, &target, None);
+        review.plugin(Some(&mut body))?;
+        let admitted = target.kind.create(body);
+        let admitted = admitted.map_err(|refusal| target.refused(refusal))?;
+        let mut object = amend(admitted.object)?;
+        self.allocate(&target, &mut object, None)?;
+        review.validate(Some(&object))?;
+        warnings.extend(admitted.warnings);
+        warnings.extend(review.into_warnings());
+
+        let (key, form) = (target.key(), encoded(&object)?);
+        if let Some(found) = view.get(&key) {
+            return Err(taken(&target, found).into());
+        }
+        self.charges.add(view, &target, None, &object)?;
+        let transaction = &mut self.transaction;
+        transaction
+            .preconditions
+            .push(Precondition::Absent(key.clone()));
+        transaction.preconditions.extend(namespace);
+        transaction.writes.push(Write::Put(key.clone(), form));
+        Ok(Drafted {
+            key,
+            object,
+            effect: Effect::Created,
+            warnings,
+        })
+    }
+
+    fn check_level(&self, target: &Target) -> Result<(), VerbError> {
+        let needed = target.kind.behaviour().level;
+        if needed > 0 && level::of(self.view) < needed {
+            return Err(target.forbidden(
+                "a server of this cluster does not know this kind: upgrade all servers first",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Gives the object its name, its uid and its time of creation.
+    fn identify(&self, target: &mut Target, body: &mut Value) -> Result<(), VerbError> {
+        if meta_text(body, "namespace") != target.namespace {
+            return Err(VerbError::BadRequest(
+                "admission must not change the namespace of an object".into(),
+            ));
+        }
+        let entropy = self.request.entropy();
+        meta_text(body, "name").clone_into(&mut target.name);
+        let stem = meta_text(body, "generateName");
+        if target.name.is_empty() && !stem.is_empty() {
+            let stem = &stem[..stem.floor_char_boundary(GENERATE_PREFIX_BYTES)];
+            for _ in 0..GENERATE_ATTEMPTS {
+                target.name = format!("{stem}{}", entropy.name_suffix());
+                if self.view.get(&target.key()).is_none() {
+                    break;
+                }
+            }
+            meta_mut(body)?.insert("name".into(), target.name.clone().into());
+        }
+        let metadata = meta_mut(body)?;
+        metadata.insert("uid".into(), entropy.uuid().to_string().into());
+        metadata.insert(
+            "creationTimestamp".into(),
+            timestamp(self.request.now).into(),
+        );
+        for member in SET_BY_SERVER {
+            metadata.remove(member);
+        }
+        Ok(())
+    }
+}
+
+fn taken(target: &Target, found: &Object) -> VerbError {
+    if found.meta.deleting {
+        let resource = target.resource();
+        return VerbError::Deleting {
+            resource,
+            name: target.name.clone(),
+        };
+    }
+    VerbError::AlreadyExists {
+        resource: target.resource(),
+        name: target.name.clone(),
+    }
+}

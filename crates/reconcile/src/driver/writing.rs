@@ -1,0 +1,138 @@
+//! From a plan to its proposal: admission, the wait for webhooks, and refusals.
+
+use super::{Leading, Purpose};
+use crate::limits::PLANS_ASKING;
+use crate::metrics;
+use crate::queue::{Turn, Work};
+use crate::transaction::{self, Built};
+use futures::FutureExt as _;
+use pontoon_controllers::node_health::Survey;
+use pontoon_controllers::{Context, EventNote, Plan, Requeue};
+use pontoon_objects::{Stop, VerbError};
+use pontoon_state::View;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A plan without its writes.
+pub(super) struct Pending {
+    work: Work,
+    look_again: Option<Duration>,
+    events: Vec<EventNote>,
+}
+
+/// A plan whose questions were answered.
+pub(super) type Asked = (Pending, Result<Built, VerbError>);
+
+impl Leading<'_> {
+    pub(super) fn carry_out(&mut self, work: Work, plan: Plan, swept: bool, view: &Arc<View>) {
+        let name = self.owner.controllers[work.0].name();
+        let Plan {
+            writes,
+            requeue,
+            events,
+        } = plan;
+        let look_again = match requeue {
+            Requeue::OnChange => None,
+            Requeue::After(wait) => Some(wait),
+        };
+        if writes.is_empty() {
+            events
+                .into_iter()
+                .for_each(|note| self.events.note(name, note));
+            return self.turn(work, Turn::Unchanged, look_again, "unchanged");
+        }
+        if swept {
+            metrics::lost_signal(name);
+        }
+        let pending = Pending {
+            work,
+            look_again,
+            events,
+        };
+        let mut request = transaction::request(name, self.term, &self.owner.world);
+        let drafted = catch_unwind(AssertUnwindSafe(|| {
+            transaction::draft(&writes, &request, view)
+        }));
+        match drafted.unwrap_or_else(|_| Err(panicked().into())) {
+            Ok(built) => self.built(pending, Ok(built)),
+            Err(Stop::Refused(error)) => self.built(pending, Err(error)),
+            Err(Stop::Ask(_)) if self.asking.len() >= PLANS_ASKING => {
+                self.turn(pending.work, Turn::Failed, None, "failed")
+            }
+            Err(Stop::Ask(_)) => {
+                let (writer, view) = (self.owner.writer.clone(), view.clone());
+                self.asking.spawn(async move {
+                    let built = writer.draft(&mut request, &view, &writes, transaction::step);
+                    let built = AssertUnwindSafe(built).catch_unwind().await;
+                    (pending, built.unwrap_or_else(|_| Err(panicked())))
+                });
+            }
+        }
+    }
+
+    pub(super) fn answered(&mut self, asked: Result<Asked, tokio::task::JoinError>) {
+        // A task fails only when the runtime shuts down.
+        if let Ok((pending, built)) = asked {
+            self.built(pending, built);
+        }
+    }
+
+    fn built(&mut self, pending: Pending, built: Result<Built, VerbError>) {
+        let Pending {
+            work,
+            look_again,
+            mut events,
+        } = pending;
+        match built {
+            Ok((transaction, keys)) => {
+                for note in &mut events {
+                    if let Some(key) = note.made.and_then(|intent| keys.get(intent)) {
+                        note.message.push_str(&key.name);
+                    }
+                }
+                self.propose(Purpose::Key(work, look_again, events), transaction);
+            }
+            // The namespace is on its way out, and its own controller sees to that.
+            Err(error) if transaction::is_closed(&error) => {
+                self.turn(work, Turn::Unchanged, look_again, "unchanged")
+            }
+            Err(error) => self.refused(work, &error),
+        }
+    }
+
+    /// Lets the controller tell the object's author.
+    fn refused(&mut self, work: Work, error: &VerbError) {
+        let controller = &self.owner.controllers[work.0];
+        let name = controller.name();
+        tracing::warn!(%error, key = %work.1, controller = name, "a plan cannot be written");
+        let (view, world) = (self.owner.replica.view(), &self.owner.world);
+        let context = Context {
+            now: world.now(),
+            successes: 0,
+            liveness: &self.heartbeats,
+            survey: &Survey::default(),
+        };
+        let told = catch_unwind(AssertUnwindSafe(|| {
+            let plan = controller.refused(&view, &work.1, &context, &error.to_string());
+            plan.events
+                .into_iter()
+                .for_each(|note| self.events.note(name, note));
+            transaction::draft(
+                &plan.writes,
+                &transaction::request(name, self.term, world),
+                &view,
+            )
+        }));
+        match told {
+            Ok(Ok((transaction, _))) if !transaction.writes.is_empty() => {
+                self.propose(Purpose::Refusal(work), transaction)
+            }
+            _ => self.turn(work, Turn::Failed, None, "failed"),
+        }
+    }
+}
+
+fn panicked() -> VerbError {
+    VerbError::Internal("admission panicked".into())
+}
