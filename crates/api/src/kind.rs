@@ -3,7 +3,7 @@
 //! [`Kind`] is what the verb layer sees; it works on JSON values, so that kinds defined at
 //! run time fit in beside the built-in ones.
 
-use crate::schema::Definitions;
+use crate::schema::{Definitions, Schema};
 use crate::validation::FieldError;
 use jiff::Timestamp;
 use serde_json::Value;
@@ -384,6 +384,13 @@ pub trait Kind: Send + Sync + 'static {
         Behaviour::USUAL
     }
 
+    /// The types and merge rules of its fields. Every write asks for it, so a custom kind keeps
+    /// its tree and gives a clone.
+    fn schema(&self) -> Schema {
+        let descriptor = self.descriptor();
+        Schema::built_in(&descriptor.api_version(), descriptor.kind).unwrap_or_else(Schema::untyped)
+    }
+
     /// Set where its objects are another form of another kind's. Then [`Kind::create`] and [`Kind::update`] give the stored form
     /// and take `current` in it, and [`Kind::fields`] reads it; bodies and [`Kind::cells`] are in the kind's own.
     fn form(&self) -> Option<Form> {
@@ -409,6 +416,15 @@ pub trait Kind: Send + Sync + 'static {
     /// # Errors
     /// [`Refusal::Malformed`] when the body does not have the kind's shape at all.
     fn unknown_fields(&self, body: &Value) -> Result<Vec<String>, Refusal>;
+
+    /// The body as the kind reads it: with defaults, without unknown fields, not yet validated, and
+    /// still in the kind's own form.
+    ///
+    /// # Errors
+    /// [`Refusal::Malformed`] when the body does not have the kind's shape.
+    fn defaulted(&self, body: Value) -> Result<Value, Refusal> {
+        Ok(body)
+    }
 
     /// Defaults and validates a new object. Sets `generation` and clears what a client may not set.
     ///

@@ -1,7 +1,5 @@
 //! The built-in kinds. To add one:
 //! - write its `Definition` in a file under `kinds/`, and add it to the list here;
-//! - add how its lists merge to `patch/strategic.rs` and `schema/merge.tsv`, and the values of its
-//!   choices to `schema/choices.tsv` (a test compares the first two);
 //! - say in its `BEHAVIOUR` where the verbs treat it differently from most kinds.
 
 use crate::kind::Kind;
@@ -20,7 +18,6 @@ mod metadata;
 mod namespace;
 mod node;
 mod pod;
-mod prune;
 mod reader;
 mod replica_set;
 mod runtime_class;

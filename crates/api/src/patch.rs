@@ -6,8 +6,9 @@ mod merge;
 mod strategic;
 mod three_way;
 
-pub use three_way::three_way;
+pub use three_way::{three_way, three_way_with};
 
+use crate::schema::Schema;
 use serde_json::Value;
 
 /// How a patch is written, as its content type says.
@@ -45,9 +46,22 @@ pub fn apply(
     patch: &Value,
     how: PatchType,
 ) -> Result<Value, PatchError> {
+    apply_with(&Schema::by_name(kind), object, patch, how)
+}
+
+/// Applies `patch` to `object`, which has the type `schema`.
+///
+/// # Errors
+/// [`PatchError`]; the object is untouched.
+pub fn apply_with(
+    schema: &Schema,
+    object: &Value,
+    patch: &Value,
+    how: PatchType,
+) -> Result<Value, PatchError> {
     match how {
         PatchType::Json => json::apply(object, patch),
         PatchType::Merge => merge::apply(object, patch),
-        PatchType::Strategic => strategic::apply(kind, object, patch),
+        PatchType::Strategic => strategic::apply(schema, object, patch),
     }
 }

@@ -1,350 +1,255 @@
-//! Schemas of the kinds' types, as an OpenAPI 3.0 document holds them: named as Kubernetes names them, with descriptions,
-//! required fields, how lists and maps merge, and which kind a type is.
+//! What is known of the fields of a kind, as one tree. Patches, server-side apply, protobuf and the
+//! published OpenAPI documents walk it.
 //!
-//! Names, descriptions and types are k8s-openapi's. How things merge is in `merge.tsv`, which values a field can have in
-//! `choices.tsv`: facts of what Kubernetes 1.36 publishes. Default values are not given: the server fills them in by itself.
+//! The trees of built-in kinds come from one generated table, which has every generally available
+//! type of Kubernetes. A type is read from it when a walk first gets there. The trees of custom
+//! kinds come from their definitions ([`Schema::from_openapi`]).
 
-use crate::kind::Descriptor;
-use k8s_openapi::api::authentication::v1::TokenRequest;
-use k8s_openapi::api::autoscaling::v1::Scale;
-use k8s_openapi::api::core::v1::Binding;
-use k8s_openapi::api::policy::v1::Eviction;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ListMeta;
-use k8s_openapi::schemars::JsonSchema;
-use k8s_openapi::schemars::generate::{SchemaGenerator, SchemaSettings};
-use serde_json::{Map, Value, json};
-use std::collections::BTreeMap;
+mod custom;
+mod definitions;
+mod table;
+mod zeros;
 
-/// What a reference to a definition begins with.
-pub const REFERENCE: &str = "#/components/schemas/";
-
-/// Types whose `name` k8s-openapi requires and Kubernetes does not.
-const NAME_IS_OPTIONAL: [&str; 8] = [
-    "ConfigMapEnvSource",
-    "ConfigMapKeySelector",
-    "ConfigMapProjection",
-    "ConfigMapVolumeSource",
-    "LocalObjectReference",
-    "SecretEnvSource",
-    "SecretKeySelector",
-    "SecretProjection",
-];
-
-/// A set of types under definition, with everything they refer to.
-#[derive(Debug)]
-pub struct Definitions {
-    generator: SchemaGenerator,
-    kinds: Vec<(String, Value)>,
-    lists: Map<String, Value>,
-}
-
-impl Definitions {
-    /// None yet.
-    #[must_use]
-    pub fn new() -> Self {
-        Self {
-            generator: SchemaSettings::openapi3().into_generator(),
-            kinds: Vec::new(),
-            lists: Map::new(),
-        }
-    }
-
-    /// Adds a type. Gives its name, such as `io.k8s.apimachinery.pkg.apis.meta.v1.Status`.
-    pub fn add<T: JsonSchema>(&mut self) -> String {
-        self.generator.subschema_for::<T>();
-        T::schema_name().into_owned()
-    }
-
-    /// Adds the type of a kind's objects and that of their lists. Gives the name of the first; the second ends in `List`.
-    pub fn kind<T: JsonSchema>(&mut self, descriptor: &Descriptor) -> String {
-        let name = self.add::<T>();
-        let Descriptor {
-            group,
-            version,
-            kind,
-            ..
-        } = *descriptor;
-        self.of_kind(&name, group, version, kind);
-        let metadata = self.add::<ListMeta>();
-        let list = format!("{name}List");
-        let description = format!("{kind}List is a list of {kind} objects.");
-        self.lists.insert(
-            list.clone(),
-            json!({
-                "type": "object", "description": description, "required": ["items"],
-                "properties": {
-                    "apiVersion": {"type": "string", "description": "The versioned schema of this list."},
-                    "items": {"type": "array", "description": "The objects.", "items": {"$ref": format!("{REFERENCE}{name}")}},
-                    "kind": {"type": "string", "description": "The kind of this list."},
-                    "metadata": {
-                        "allOf": [{"$ref": format!("{REFERENCE}{metadata}")}],
-                        "description": "Standard list metadata.",
-                    },
-                },
-            }),
-        );
-        self.of_kind(&list, group, version, &format!("{kind}List"));
-        name
-    }
-
-    /// Adds the type of a subresource's bodies, where that is another than its object's. Gives its name; `None` for kinds
-    /// without a body.
-    pub fn body(&mut self, group: &str, version: &str, kind: &str) -> Option<String> {
-        let name = match (group, version, kind) {
-            ("autoscaling", "v1", "Scale") => self.add::<Scale>(),
-            ("policy", "v1", "Eviction") => self.add::<Eviction>(),
-            ("", "v1", "Binding") => self.add::<Binding>(),
-            ("authentication.k8s.io", "v1", "TokenRequest") => self.add::<TokenRequest>(),
-            _ => return None,
-        };
-        self.of_kind(&name, group, version, kind);
-        Some(name)
-    }
-
-    /// Notes that a type is that of a kind.
-    pub fn of_kind(&mut self, name: &str, group: &str, version: &str, kind: &str) {
-        let kind = json!({"group": group, "version": version, "kind": kind});
-        let entry = (name.to_owned(), kind);
-        if !self.kinds.contains(&entry) {
-            self.kinds.push(entry);
-        }
-    }
-
-    /// Every definition by its name, annotated.
-    #[must_use]
-    pub fn finish(mut self) -> Map<String, Value> {
-        let mut definitions = self.generator.take_definitions(true);
-        definitions.append(&mut self.lists);
-        for (name, schema) in &mut definitions {
-            optional_names(name, schema);
-            wide_types(name, schema);
-        }
-        for (name, kind) in self.kinds {
-            let Some(schema) = definitions.get_mut(&name) else {
-                continue;
-            };
-            // k8s-openapi requires every object's metadata; Kubernetes only where a manifest cannot do without.
-            if name != "io.k8s.api.core.v1.Event" {
-                without_required(schema, "metadata");
-            }
-            match &mut schema["x-kubernetes-group-version-kind"] {
-                Value::Array(kinds) => kinds.push(kind),
-                none => *none = json!([kind]),
-            }
-        }
-        add_facts(&mut definitions);
-        definitions
-    }
-}
-
-impl Default for Definitions {
-    fn default() -> Self {
-        Self::new()
-    }
-}
-
-fn without_required(schema: &mut Value, field: &str) {
-    let Some(required) = schema["required"].as_array_mut() else {
-        if let Some(schema) = schema.as_object_mut() {
-            schema.retain(|name, value| name != "required" || !value.is_null());
-        }
-        return;
-    };
-    required.retain(|name| name != field);
-    if required.is_empty()
-        && let Some(schema) = schema.as_object_mut()
-    {
-        schema.remove("required");
-    }
-}
-
-fn optional_names(name: &str, schema: &mut Value) {
-    let optional = name
-        .strip_prefix("io.k8s.api.core.v1.")
-        .is_some_and(|name| NAME_IS_OPTIONAL.contains(&name));
-    if optional {
-        without_required(schema, "name");
-    }
-}
-
-/// Types that JSON writes in two ways: Kubernetes says so by `oneOf`.
-fn wide_types(name: &str, schema: &mut Value) {
-    let Some(schema) = schema.as_object_mut() else {
-        return;
-    };
-    if schema.remove("x-kubernetes-int-or-string").is_none() {
-        return;
-    }
-    if name.ends_with(".IntOrString") {
-        schema.insert("format".into(), "int-or-string".into());
-        schema.insert(
-            "oneOf".into(),
-            json!([{"type": "integer"}, {"type": "string"}]),
-        );
-    } else {
-        schema.insert(
-            "oneOf".into(),
-            json!([{"type": "string"}, {"type": "number"}]),
-        );
-    }
-}
-
-/// `meta.v1.ObjectMeta` of `io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta`: how `merge.tsv` names types.
-fn short(name: &str) -> &str {
-    name.rmatch_indices('.')
-        .nth(2)
-        .map_or(name, |(at, _)| &name[at + 1..])
-}
-
-/// Writes what the tables say to the types and fields that they name.
-fn add_facts(definitions: &mut Map<String, Value>) {
-    let names: BTreeMap<String, String> = definitions
-        .keys()
-        .map(|name| (short(name).to_owned(), name.clone()))
-        .collect();
-    let mut write = |table: &'static str, fact: fn(&mut Map<String, Value>, &str)| {
-        for [of, field, facts] in lines(table) {
-            let schema = names.get(of).and_then(|name| definitions.get_mut(name));
-            let place = if field == "(type)" {
-                schema
-            } else {
-                schema.and_then(|schema| schema.get_mut("properties")?.get_mut(field))
-            };
-            if let Some(Value::Object(place)) = place {
-                fact(place, facts);
-            }
-        }
-    };
-    write(MERGE, annotate);
-    write(CHOICES, choose);
-}
-
-/// Of a list it is the items that take one of the values.
-fn choose(place: &mut Map<String, Value>, values: &str) {
-    let place = match place.get_mut("items") {
-        Some(Value::Object(items)) => items,
-        _ => place,
-    };
-    place.insert("enum".into(), values.split(',').collect());
-}
-
-fn annotate(place: &mut Map<String, Value>, facts: &str) {
-    for (name, value) in facts.split(';').filter_map(|fact| fact.split_once('=')) {
-        let value = if name == "list-map-keys" {
-            value.split(',').collect()
-        } else {
-            Value::from(value)
-        };
-        place.insert(format!("x-kubernetes-{name}"), value);
-    }
-}
-
-const MERGE: &str = include_str!("schema/merge.tsv");
-const CHOICES: &str = include_str!("schema/choices.tsv");
-
-/// The lines of a table: type, field, facts.
-fn lines(table: &'static str) -> impl Iterator<Item = [&'static str; 3]> {
-    table
-        .lines()
-        .filter(|line| !line.starts_with('#'))
-        .filter_map(|line| line.split('\t').collect::<Vec<_>>().try_into().ok())
-}
-
+pub use definitions::{Definitions, REFERENCE};
 #[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-    use super::*;
-    use crate::kinds;
+pub(crate) use table::kinds;
 
-    fn all() -> Map<String, Value> {
-        let mut definitions = Definitions::new();
-        for kind in kinds::all() {
-            kind.define(&mut definitions);
-            for part in kind.descriptor().subresources {
-                let group = part.group.unwrap_or(kind.descriptor().group);
-                let version = part.version.unwrap_or(kind.descriptor().version);
-                definitions.body(group, version, part.kind);
-            }
+use serde_json::Value;
+use std::borrow::Cow;
+use std::sync::Arc;
+
+/// The type of a value. A clone shares the tree.
+#[derive(Debug, Clone)]
+pub enum Schema {
+    /// Nothing is known. Objects merge field by field, and everything else is replaced.
+    Any,
+    /// A value without parts.
+    Scalar(Scalar),
+    /// A JSON array.
+    List(Arc<List>),
+    /// A JSON object: a structure, a map, or both.
+    Object(Object),
+    /// One of the fields of this structure stands in its place, such as a schema or `true`.
+    OneOf(Object),
+}
+
+/// The type of a value without parts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Scalar {
+    /// A string.
+    Text,
+    /// True or false.
+    Flag,
+    /// An integer of 32 bits.
+    Int32,
+    /// An integer of 64 bits.
+    Int64,
+    /// Any number.
+    Float,
+    /// Bytes, in JSON as base64.
+    Bytes,
+    /// `resource.Quantity`.
+    Quantity,
+    /// `intstr.IntOrString`.
+    IntOrText,
+    /// `metav1.Time`: seconds.
+    Time,
+    /// `metav1.MicroTime`: microseconds.
+    MicroTime,
+    /// Any JSON, which is taken as a whole.
+    Json,
+}
+
+/// The type of a list.
+#[derive(Debug)]
+pub struct List {
+    /// The type of each item.
+    pub items: Schema,
+    /// How server-side apply tells the items apart.
+    pub identity: Identity,
+}
+
+/// What tells the items of a list apart (`x-kubernetes-list-type`).
+#[derive(Debug, PartialEq, Eq)]
+pub enum Identity {
+    /// Nothing: the list is replaced as a whole.
+    Atomic,
+    /// Their values.
+    Set,
+    /// The values of these fields, which are in alphabetical order.
+    Keys(Vec<String>),
+}
+
+/// The type of a JSON object.
+#[derive(Debug, Clone)]
+pub struct Object {
+    source: Source,
+    /// Server-side apply replaces it as a whole (`x-kubernetes-map-type`).
+    pub atomic: bool,
+}
+
+#[derive(Debug, Clone)]
+enum Source {
+    /// A place in the table. So a built-in type can hold itself.
+    Table(usize),
+    Own(Arc<Members>),
+}
+
+#[derive(Debug, Default)]
+struct Members {
+    /// In the order of their names, with those of `embedded`.
+    fields: Vec<Field>,
+    /// Structures whose fields JSON has in this one, and protobuf in a message with this number.
+    embedded: Vec<(u32, Object)>,
+    /// The type of all members that are not in `fields`, if there may be any.
+    others: Option<Schema>,
+}
+
+/// A field that a structure declares.
+#[derive(Debug, Clone)]
+pub struct Field {
+    /// The name in JSON.
+    pub name: Cow<'static, str>,
+    /// The type.
+    pub schema: Schema,
+    /// What its zero value means.
+    pub zero: Zero,
+    /// What stands for the field where it is absent and the key of a list.
+    pub default: Option<Value>,
+    /// The number in protobuf; 0 if the structure's own message does not have it.
+    pub(crate) number: u32,
+    /// Words of the form `NAME=VALUE`, as in the table.
+    facts: &'static str,
+}
+
+/// How Kubernetes encodes the zero value of a field, such as `0`, `""` or `[]`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Zero {
+    /// It is the same as no value, and is left out (Go's `omitempty`).
+    Omitted,
+    /// It is the same as no value, and is written.
+    Written,
+    /// It differs from no value: a pointer in Go, and every field of a custom kind.
+    Distinct,
+}
+
+impl Schema {
+    /// The schema of a generally available kind of Kubernetes, whether Pontoon serves it or not.
+    #[must_use]
+    pub fn built_in(api_version: &str, kind: &str) -> Option<Self> {
+        table::kind(Some(api_version), kind).map(Self::Object)
+    }
+
+    /// The schema of the first built-in kind with this name in any group, else [`Self::untyped`].
+    #[must_use]
+    pub fn by_name(kind: &str) -> Self {
+        table::kind(None, kind).map_or_else(Self::untyped, Self::Object)
+    }
+
+    /// The declared field of an object.
+    #[must_use]
+    pub fn field(&self, name: &str) -> Option<&Field> {
+        match self {
+            Self::Object(object) => object.field(name),
+            _ => None,
         }
-        definitions.finish()
     }
 
-    #[test]
-    fn fields_have_types_descriptions_and_merge_keys() {
-        let all = all();
-        let containers = &all["io.k8s.api.core.v1.PodSpec"]["properties"]["containers"];
-        assert_eq!(containers["type"], "array");
-        assert_eq!(containers["x-kubernetes-patch-merge-key"], "name");
-        assert_eq!(containers["x-kubernetes-patch-strategy"], "merge");
-        assert_eq!(containers["x-kubernetes-list-map-keys"], json!(["name"]));
-        assert_eq!(
-            containers["items"]["$ref"],
-            "#/components/schemas/io.k8s.api.core.v1.Container"
-        );
-        let strategy = &all["io.k8s.api.apps.v1.DeploymentSpec"]["properties"]["strategy"];
-        assert_eq!(strategy["x-kubernetes-patch-strategy"], "retainKeys");
-        assert!(strategy["description"].as_str().unwrap().len() > 20);
-        assert_eq!(
-            all["io.k8s.api.apps.v1.Deployment"]["x-kubernetes-group-version-kind"],
-            json!([{"group": "apps", "version": "v1", "kind": "Deployment"}])
-        );
-        assert_eq!(
-            all["io.k8s.api.core.v1.LocalObjectReference"]["x-kubernetes-map-type"],
-            "atomic"
-        );
-    }
-
-    #[test]
-    fn what_kubernetes_does_not_require_is_not_required() {
-        let all = all();
-        assert_eq!(all["io.k8s.api.core.v1.Pod"].get("required"), None);
-        assert_eq!(
-            all["io.k8s.api.core.v1.SecretKeySelector"]["required"],
-            json!(["key"])
-        );
-        assert_eq!(
-            all["io.k8s.api.core.v1.Event"]["required"],
-            json!(["involvedObject", "metadata"])
-        );
-    }
-
-    #[test]
-    fn every_reference_is_defined_and_every_list_says_how_it_merges() {
-        let all = all();
-        let text = Value::Object(all.clone()).to_string();
-        for reference in text.split(REFERENCE).skip(1) {
-            let name = reference.split('"').next().unwrap();
-            assert!(all.contains_key(name), "{name}");
-        }
-        for (name, schema) in all.iter().filter(|(name, _)| !name.ends_with("List")) {
-            let fields = schema["properties"].as_object().into_iter().flatten();
-            for (field, schema) in fields.filter(|(_, schema)| schema["type"] == "array") {
-                let known = schema.get("x-kubernetes-list-type").is_some();
-                assert!(known, "{name} {field}");
-            }
+    /// The type of a member of an object; [`Self::Any`] where nothing is known.
+    #[must_use]
+    pub fn member(&self, name: &str) -> &Self {
+        match self {
+            Self::Object(object) => object.member(name).unwrap_or(&Self::Any),
+            _ => &Self::Any,
         }
     }
 
-    #[test]
-    fn every_choice_is_a_field_of_text_and_lists_have_them_by_item() {
-        let all = all();
-        let names: BTreeMap<&str, &String> = all.keys().map(|name| (short(name), name)).collect();
-        for [of, field, values] in lines(CHOICES) {
-            let name = names.get(of).unwrap_or_else(|| panic!("no type {of}"));
-            let schema = &all[*name]["properties"][field];
-            let schema = schema.get("items").unwrap_or(schema);
-            assert_eq!(schema["type"], "string", "{of} {field}");
-            assert_eq!(schema["enum"], values.split(',').collect::<Value>());
-        }
-        let policy = &all["io.k8s.api.core.v1.PodSpec"]["properties"]["restartPolicy"];
-        assert_eq!(policy["enum"], json!(["Always", "Never", "OnFailure"]));
+    fn list(items: Self, list_type: Option<&str>, mut keys: Vec<String>) -> Self {
+        keys.sort();
+        let identity = match list_type {
+            Some("set") => Identity::Set,
+            Some("map") if !keys.is_empty() => Identity::Keys(keys),
+            _ => Identity::Atomic,
+        };
+        Self::List(Arc::new(List { items, identity }))
     }
 
-    #[test]
-    fn quantities_and_ports_are_texts_or_numbers() {
-        let all = all();
-        let wide = |name: &str| all[name]["oneOf"].as_array().unwrap().len();
-        assert_eq!(wide("io.k8s.apimachinery.pkg.api.resource.Quantity"), 2);
-        assert_eq!(wide("io.k8s.apimachinery.pkg.util.intstr.IntOrString"), 2);
+    fn object(mut fields: Vec<Field>, others: Option<Self>, map_type: Option<&str>) -> Self {
+        fields.sort_by(|a, b| a.name.cmp(&b.name));
+        Self::Object(Object {
+            source: Source::Own(Arc::new(Members {
+                fields,
+                embedded: Vec::new(),
+                others,
+            })),
+            atomic: map_type == Some("atomic"),
+        })
+    }
+}
+
+impl List {
+    /// The keys of an item and their values. A default stands in for a key that the item lacks.
+    pub fn keys_of<'a>(&'a self, item: &'a Value) -> impl Iterator<Item = (&'a str, &'a Value)> {
+        let keys = match &self.identity {
+            Identity::Keys(keys) => keys.as_slice(),
+            Identity::Atomic | Identity::Set => &[],
+        };
+        keys.iter().filter_map(move |key| {
+            let default = || self.items.field(key)?.default.as_ref();
+            Some((key.as_str(), item.get(key).or_else(default)?))
+        })
+    }
+}
+
+impl Object {
+    /// The declared fields, in the order of their names.
+    #[must_use]
+    pub fn fields(&self) -> &[Field] {
+        &self.members().fields
+    }
+
+    /// A declared field.
+    #[must_use]
+    pub fn field(&self, name: &str) -> Option<&Field> {
+        let fields = self.fields();
+        let at = fields.binary_search_by(|field| (*field.name).cmp(name));
+        fields.get(at.ok()?)
+    }
+
+    /// The type of the members that are not declared, if there may be any.
+    #[must_use]
+    pub fn others(&self) -> Option<&Schema> {
+        self.members().others.as_ref()
+    }
+
+    /// The type of a member; `None` if the object cannot have it.
+    #[must_use]
+    pub fn member(&self, name: &str) -> Option<&Schema> {
+        let declared = self.field(name).map(|field| &field.schema);
+        declared.or_else(|| self.others())
+    }
+
+    pub(crate) fn embedded(&self) -> &[(u32, Self)] {
+        &self.members().embedded
+    }
+
+    fn members(&self) -> &Members {
+        match &self.source {
+            Source::Table(place) => table::members(*place),
+            Source::Own(members) => members,
+        }
+    }
+}
+
+impl Field {
+    /// Whether a strategic merge patch follows `strategy` here: `merge`, `retainKeys` or `replace`.
+    pub(crate) fn patches_by(&self, strategy: &str) -> bool {
+        table::fact(self.facts, "patch-strategy")
+            .is_some_and(|all| all.split(',').any(|one| one == strategy))
+    }
+
+    /// The key by which a strategic merge patch finds the items of this list.
+    pub(crate) fn patch_key(&self) -> Option<&'static str> {
+        table::fact(self.facts, "patch-merge-key")
     }
 }

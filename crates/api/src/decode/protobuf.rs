@@ -8,21 +8,20 @@
 //! (`omitempty`) leaves them out. A field that the schema does not know, and that says something, appears under a name
 //! no type has, so that strict checking tells of it: it is not swallowed.
 //!
-//! Bounded: size by the caller, depth by the schema, which has no cycles, and the number of values by
+//! Bounded: size by the caller, depth by [`DOCUMENT_DEPTH`], and the number of values by
 //! [`PROTOBUF_VALUES`], as two bytes can make a list item.
 
-mod schema;
 mod wire;
 
 #[cfg(test)]
 mod tests;
 
 use super::{Document, SyntaxError};
-use crate::limits::PROTOBUF_VALUES;
+use crate::limits::{DOCUMENT_DEPTH, PROTOBUF_VALUES};
+use crate::schema::{Field, Object, Scalar, Schema, Zero};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
-use schema::{Field, Message, SCHEMA, Shape, Type};
 use serde_json::{Map, Value};
 use wire::{Payload, Reader};
 
@@ -49,6 +48,8 @@ enum Fault {
     Field { name: String, what: &'static str },
     #[error("there are more than {PROTOBUF_VALUES} values")]
     TooMany,
+    #[error("values are nested more than {DOCUMENT_DEPTH} levels deep")]
+    TooDeep,
 }
 
 /// Reads one object.
@@ -71,17 +72,31 @@ fn object(body: &[u8]) -> Result<Value, Fault> {
         kind,
         raw,
     } = envelope;
-    let Some(root) = SCHEMA.root(&api_version, &kind) else {
+    let Some(Schema::Object(root)) = Schema::built_in(&api_version, &kind) else {
         return Err(Fault::Kind { api_version, kind });
     };
     let mut fields = Map::new();
     Walker {
         values_left: PROTOBUF_VALUES,
+        levels_left: DOCUMENT_DEPTH,
     }
-    .message(&SCHEMA.messages[root], raw, &mut fields)?;
+    .message(&root, raw, &mut fields)?;
     fields.insert("apiVersion".into(), api_version.into());
     fields.insert("kind".into(), kind.into());
-    Ok(Value::Object(fields))
+    let object = Value::Object(fields);
+    // Lists, maps and embedded JSON add levels that are no messages.
+    if depth(&object) >= DOCUMENT_DEPTH {
+        return Err(Fault::TooDeep);
+    }
+    Ok(object)
+}
+
+fn depth(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
+        Value::Object(members) => 1 + members.values().map(depth).max().unwrap_or(0),
+        _ => 0,
+    }
 }
 
 /// `runtime.Unknown`.
@@ -169,6 +184,7 @@ fn number32(name: &str, payload: Payload<'_>) -> Result<i32, Fault> {
 /// Turns messages into JSON, within a budget of values.
 struct Walker {
     values_left: usize,
+    levels_left: usize,
 }
 
 impl Walker {
@@ -180,29 +196,34 @@ impl Walker {
     /// Reads the fields of a message into `into`. A message that comes twice is merged, as the encoding says.
     fn message(
         &mut self,
-        message: &Message,
+        message: &Object,
         raw: &[u8],
         into: &mut Map<String, Value>,
     ) -> Result<(), Fault> {
+        self.levels_left = self.levels_left.checked_sub(1).ok_or(Fault::TooDeep)?;
         for field in message
-            .fields
+            .fields()
             .iter()
-            .filter(|field| field.shape == Shape::Always)
+            .filter(|field| field.zero == Zero::Written)
         {
-            if let (Some(name), Some(zero)) = (field.name, zero(field.kind)) {
+            if let Some(zero) = zero(&field.schema) {
                 self.spend()?;
-                into.entry(name).or_insert(zero);
+                into.entry(&*field.name).or_insert(zero);
             }
         }
         let mut fields = Reader::new(raw);
         while let Some((number, payload)) = fields.next()? {
             self.spend()?;
-            match message.field(number) {
-                Some(field) => self.field(field, payload, into)?,
-                None if payload.is_zero() => {}
-                None => _ = into.insert(format!("protobuf field {number}"), Value::Bool(true)),
+            if let Some(field) = message.fields().iter().find(|field| field.number == number) {
+                self.field(field, payload, into)?;
+            } else if let Some((_, inner)) = message.embedded().iter().find(|(at, _)| *at == number)
+            {
+                self.message(inner, bytes("an embedded message", payload)?, into)?;
+            } else if !payload.is_zero() {
+                into.insert(format!("protobuf field {number}"), Value::Bool(true));
             }
         }
+        self.levels_left += 1;
         Ok(())
     }
 
@@ -212,52 +233,23 @@ impl Walker {
         payload: Payload<'_>,
         into: &mut Map<String, Value>,
     ) -> Result<(), Fault> {
-        let Some(name) = field.name else {
-            // The schema has only messages without a name.
-            let Type::Message(inner) = field.kind else {
-                return Ok(());
-            };
-            return self.message(
-                &SCHEMA.messages[inner],
-                bytes("an embedded message", payload)?,
-                into,
-            );
-        };
-        match (field.shape, field.kind) {
-            (Shape::List, kind) => {
-                let Value::Array(items) =
-                    into.entry(name).or_insert_with(|| Value::Array(Vec::new()))
-                else {
-                    return Ok(());
-                };
-                self.items(name, kind, payload, items)
+        let name = &*field.name;
+        let place = into.entry(name).or_insert_with(|| match field.schema {
+            Schema::List(_) => Value::Array(Vec::new()),
+            _ => Value::Object(Map::new()),
+        });
+        match (&field.schema, place) {
+            (Schema::List(list), Value::Array(items)) => {
+                self.items(name, &list.items, payload, items)
             }
-            (Shape::Map, kind) => {
-                let Value::Object(entries) = into
-                    .entry(name)
-                    .or_insert_with(|| Value::Object(Map::new()))
-                else {
-                    return Ok(());
-                };
-                self.entry(name, kind, bytes(name, payload)?, entries)
-            }
-            (_, Type::Message(inner)) => {
-                let Value::Object(fields) = into
-                    .entry(name)
-                    .or_insert_with(|| Value::Object(Map::new()))
-                else {
-                    return Ok(());
-                };
-                self.message(&SCHEMA.messages[inner], bytes(name, payload)?, fields)
-            }
-            (shape, kind) => {
-                let value = self.value(name, kind, payload)?;
-                if value.is_null()
-                    || (shape == Shape::Plain && zero(kind).is_some_and(|zero| zero == value))
-                {
+            (Schema::Object(object), Value::Object(members)) => match object.others() {
+                Some(values) => self.entry(name, values, bytes(name, payload)?, members),
+                None => self.message(object, bytes(name, payload)?, members),
+            },
+            (schema, place) => {
+                *place = self.value(name, schema, payload)?;
+                if place.is_null() || (field.zero == Zero::Omitted && schema.is_zero(place)) {
                     into.remove(name);
-                } else {
-                    into.insert(name.to_owned(), value);
                 }
                 Ok(())
             }
@@ -268,12 +260,15 @@ impl Walker {
     fn items(
         &mut self,
         name: &str,
-        kind: Type,
+        kind: &Schema,
         payload: Payload<'_>,
         items: &mut Vec<Value>,
     ) -> Result<(), Fault> {
         match (kind, payload) {
-            (Type::Int32 | Type::Int64 | Type::Flag, Payload::Bytes(packed)) => {
+            (
+                Schema::Scalar(Scalar::Int32 | Scalar::Int64 | Scalar::Flag),
+                Payload::Bytes(packed),
+            ) => {
                 let mut packed = Reader::new(packed);
                 while !packed.is_empty() {
                     self.spend()?;
@@ -290,7 +285,7 @@ impl Walker {
     fn entry(
         &mut self,
         name: &str,
-        kind: Type,
+        kind: &Schema,
         raw: &[u8],
         entries: &mut Map<String, Value>,
     ) -> Result<(), Fault> {
@@ -309,37 +304,74 @@ impl Walker {
     }
 
     /// One value; null where Go's JSON has null or nothing.
-    fn value(&mut self, name: &str, kind: Type, payload: Payload<'_>) -> Result<Value, Fault> {
-        Ok(match kind {
-            Type::Text => text(name, payload)?.into(),
-            Type::Flag => (number(name, payload)? != 0).into(),
-            Type::Int32 => number32(name, payload)?.into(),
-            Type::Int64 => number(name, payload)?.into(),
-            Type::Bytes => STANDARD.encode(bytes(name, payload)?).into(),
-            Type::Quantity => quantity(name, bytes(name, payload)?)?,
-            Type::IntOrText => int_or_text(name, bytes(name, payload)?)?,
-            Type::Time | Type::MicroTime => {
-                time(name, bytes(name, payload)?, kind == Type::MicroTime)?
+    fn value(&mut self, name: &str, kind: &Schema, payload: Payload<'_>) -> Result<Value, Fault> {
+        let mut fields = Map::new();
+        match kind {
+            Schema::Any => scalar(name, Scalar::Json, payload),
+            Schema::Scalar(kind) => scalar(name, *kind, payload),
+            Schema::Object(inner) => {
+                self.message(inner, bytes(name, payload)?, &mut fields)?;
+                Ok(Value::Object(fields))
             }
-            Type::Fields => raw_json(name, bytes(name, payload)?)?,
-            Type::Message(inner) => {
-                let mut fields = Map::new();
-                self.message(&SCHEMA.messages[inner], bytes(name, payload)?, &mut fields)?;
-                Value::Object(fields)
+            Schema::OneOf(choice) => {
+                self.message(choice, bytes(name, payload)?, &mut fields)?;
+                let schema = fields.remove("schema");
+                Ok(schema
+                    .or_else(|| fields.into_values().next())
+                    .unwrap_or_default())
             }
-        })
+            // A list that is the value of a map is field 1 of a message of its own.
+            Schema::List(list) => {
+                let (mut wrapped, mut items) = (Reader::new(bytes(name, payload)?), Vec::new());
+                while let Some((number, payload)) = wrapped.next()? {
+                    self.spend()?;
+                    if number == 1 {
+                        self.items(name, &list.items, payload, &mut items)?;
+                    }
+                }
+                Ok(Value::Array(items))
+            }
+        }
     }
 }
 
-/// The zero value of what is not a structure.
-fn zero(kind: Type) -> Option<Value> {
+fn scalar(name: &str, kind: Scalar, payload: Payload<'_>) -> Result<Value, Fault> {
+    Ok(match kind {
+        Scalar::Text => text(name, payload)?.into(),
+        Scalar::Flag => (number(name, payload)? != 0).into(),
+        Scalar::Int32 => number32(name, payload)?.into(),
+        Scalar::Int64 => number(name, payload)?.into(),
+        Scalar::Float => float(name, payload)?,
+        Scalar::Bytes => STANDARD.encode(bytes(name, payload)?).into(),
+        Scalar::Quantity => quantity(name, bytes(name, payload)?)?,
+        Scalar::IntOrText => int_or_text(name, bytes(name, payload)?)?,
+        Scalar::Time | Scalar::MicroTime => {
+            time(name, bytes(name, payload)?, kind == Scalar::MicroTime)?
+        }
+        Scalar::Json => raw_json(name, bytes(name, payload)?)?,
+    })
+}
+
+/// The zero value of a type that has one in JSON.
+fn zero(kind: &Schema) -> Option<Value> {
     match kind {
-        Type::Text | Type::Bytes => Some("".into()),
-        Type::Flag => Some(false.into()),
-        Type::Int32 | Type::Int64 | Type::IntOrText => Some(0.into()),
-        Type::Quantity => Some("0".into()),
-        Type::Time | Type::MicroTime | Type::Fields | Type::Message(_) => None,
+        Schema::Scalar(Scalar::Text | Scalar::Bytes) => Some("".into()),
+        Schema::Scalar(Scalar::Flag) => Some(false.into()),
+        Schema::Scalar(Scalar::Int32 | Scalar::Int64 | Scalar::IntOrText) => Some(0.into()),
+        Schema::Scalar(Scalar::Quantity) => Some("0".into()),
+        _ => None,
     }
+}
+
+/// A double. Go's JSON writes a whole one without a fraction, and so does `to_string`.
+fn float(name: &str, payload: Payload<'_>) -> Result<Value, Fault> {
+    let Payload::Fixed64(bits) = payload else {
+        return Err(wrong(name, "has another wire type than its field"));
+    };
+    f64::from_bits(bits)
+        .to_string()
+        .parse()
+        .map_err(|_| wrong(name, "is not a finite number"))
 }
 
 /// `resource.Quantity`: field 1 is its text.
@@ -401,7 +433,7 @@ fn time(name: &str, raw: &[u8], micro: bool) -> Result<Value, Fault> {
     .into())
 }
 
-/// `metav1.FieldsV1`: field 1 is JSON.
+/// `metav1.FieldsV1`, `runtime.RawExtension` and `apiextensions.JSON`: field 1 is JSON.
 fn raw_json(name: &str, raw: &[u8]) -> Result<Value, Fault> {
     let mut fields = Reader::new(raw);
     let mut found = Value::Null;

@@ -2,7 +2,7 @@
 //! works on JSON. What is the same for every kind (metadata, generation, who owns status) is here.
 
 use super::without_effect::{self, Patterns};
-use super::{metadata, prune, reader};
+use super::{metadata, reader};
 use crate::kind::{Admitted, Behaviour, Descriptor, Form, Kind, Part, Refusal};
 use crate::schema::Definitions;
 use crate::validation::{Errors, FieldError, format};
@@ -114,11 +114,18 @@ impl<D: Definition> Typed<D> {
     /// dropped, so that `hostPort: 0` and no `hostPort` are one and the same.
     fn decode(mut body: Value) -> Result<D::Object, Refusal> {
         let (object, _) = Self::read(&body)?;
-        if prune::zero_values(&mut body) {
+        if Self::new().schema().drop_zeros(&mut body) {
             Ok(Self::read(&body)?.0)
         } else {
             Ok(object)
         }
+    }
+
+    fn encode(object: &D::Object) -> Result<Value, Refusal> {
+        let mut object =
+            serde_json::to_value(object).map_err(|error| Refusal::Malformed(error.to_string()))?;
+        Self::new().schema().drop_zeros(&mut object);
+        Ok(object)
     }
 
     fn read(body: &Value) -> Result<(D::Object, Vec<String>), Refusal> {
@@ -165,9 +172,7 @@ impl<D: Definition> Typed<D> {
         if asked {
             warnings.extend(D::warnings(object));
         }
-        let mut object =
-            serde_json::to_value(object).map_err(|error| Refusal::Malformed(error.to_string()))?;
-        prune::zero_values(&mut object);
+        let mut object = Self::encode(object)?;
         if let Some(form) = D::FORM {
             object = (form.store)(object);
         }
@@ -197,6 +202,12 @@ impl<D: Definition> Kind for Typed<D> {
         Self::read(body).map(|(_, unknown)| unknown)
     }
 
+    fn defaulted(&self, body: Value) -> Result<Value, Refusal> {
+        let mut object = Self::decode(body)?;
+        D::default(&mut object);
+        Self::encode(&object)
+    }
+
     fn create(&self, body: Value) -> Result<Admitted, Refusal> {
         let mut object = Self::decode(body)?;
         metadata::prepare_create(object.metadata_mut(), D::GENERATION);
@@ -213,10 +224,10 @@ impl<D: Definition> Kind for Typed<D> {
 
     fn update(&self, body: Value, current: &Value, part: Part) -> Result<Admitted, Refusal> {
         let mut object = Self::decode(body)?;
-        let mut old = match D::FORM {
-            None => Self::read(current)?.0,
-            Some(form) => Self::read(&(form.show)(current.clone()))?.0,
-        };
+        let mut old = D::FORM.map_or_else(|| current.clone(), |form| (form.show)(current.clone()));
+        // An earlier version may have stored zero values.
+        self.schema().drop_zeros(&mut old);
+        let mut old = Self::read(&old)?.0;
         // Some defaults may have come after the object was stored.
         D::default(&mut old);
         metadata::prepare_update(object.metadata_mut(), old.metadata());

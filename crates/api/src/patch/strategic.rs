@@ -5,118 +5,42 @@
 //! the Kubernetes design note "strategic-merge-patch" and its `apimachinery` tests.
 
 use super::PatchError;
+use crate::schema::{List, Schema};
 use serde_json::{Map, Value};
 use std::collections::{HashMap, HashSet};
 
-/// A type of object in the tree that patches walk. What is not listed merges maps and replaces lists.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Shape {
-    Plain,
-    Object(&'static str),
-    Metadata,
-    PodTemplateHolder,
-    PodTemplate,
-    PodSpec,
-    Container,
-    Status,
-    ServiceSpec,
-    NodeSpec,
-}
-
 /// How a field merges.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Merge {
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Merge<'a> {
     /// Maps merge, anything else is replaced.
-    Default(Shape),
+    Default(&'a Schema),
     /// A list of maps merges by this key.
-    Keyed(&'static str, Shape),
+    Keyed(&'static str, &'a List),
     /// A list of primitives is united.
     Set,
+    /// Even a map is replaced.
+    Replace,
 }
 
-impl Shape {
-    pub(super) fn field(self, name: &str) -> Merge {
-        use Merge::{Default, Keyed, Set};
-        match (self, name) {
-            (Self::Object(_) | Self::PodTemplate, "metadata") => Default(Self::Metadata),
-            (Self::Object("Pod") | Self::PodTemplate, "spec") => Default(Self::PodSpec),
-            (
-                Self::Object(
-                    "Deployment"
-                    | "ReplicaSet"
-                    | "DaemonSet"
-                    | "StatefulSet"
-                    | "Job"
-                    | "ReplicationController",
-                ),
-                "spec",
-            ) => Default(Self::PodTemplateHolder),
-            (Self::Object("Service"), "spec") => Default(Self::ServiceSpec),
-            (Self::Object("Node"), "spec") => Default(Self::NodeSpec),
-            (Self::Object("ServiceAccount"), "secrets")
-            | (Self::Status, "resourceClaimStatuses") => Keyed("name", Self::Plain),
-            (Self::Object(_), "status") => Default(Self::Status),
-            (Self::PodTemplateHolder, "template") => Default(Self::PodTemplate),
-            // An ephemeral volume's claim has metadata of its own.
-            (Self::Plain, "volumeClaimTemplate") => Default(Self::Object("")),
-            (Self::Metadata, "finalizers") | (Self::NodeSpec, "podCIDRs") => Set,
-            (Self::Metadata, "ownerReferences") => Keyed("uid", Self::Plain),
-            (Self::PodSpec, "containers" | "initContainers" | "ephemeralContainers") => {
-                Keyed("name", Self::Container)
-            }
-            (
-                Self::PodSpec,
-                "volumes" | "imagePullSecrets" | "resourceClaims" | "schedulingGates",
-            ) => Keyed("name", Self::Plain),
-            (Self::PodSpec, "hostAliases") => Keyed("ip", Self::Plain),
-            (Self::PodSpec, "topologySpreadConstraints") => Keyed("topologyKey", Self::Plain),
-            (Self::Container, "env") => Keyed("name", Self::Plain),
-            (Self::Container, "ports") => Keyed("containerPort", Self::Plain),
-            (Self::Container, "volumeMounts") => Keyed("mountPath", Self::Plain),
-            (Self::Container, "volumeDevices") => Keyed("devicePath", Self::Plain),
-            (Self::ServiceSpec, "ports") => Keyed("port", Self::Plain),
-            (Self::Status, "conditions" | "addresses") => Keyed("type", Self::Plain),
-            (Self::Status, "podIPs" | "hostIPs") => Keyed("ip", Self::Plain),
-            _ => Default(Self::Plain),
+impl<'a> Merge<'a> {
+    pub(super) fn of(parent: &'a Schema, name: &str) -> Self {
+        match (parent.field(name), parent.member(name)) {
+            (Some(field), Schema::List(list)) if field.patches_by("merge") => field
+                .patch_key()
+                .map_or(Self::Set, |key| Self::Keyed(key, list)),
+            (Some(field), _) if field.patches_by("replace") => Self::Replace,
+            (_, schema) => Self::Default(schema),
         }
     }
-
-    /// Whether the field is a union, or a list of them: when one changes, members that the change does not name go
-    /// (patch strategy `retainKeys`).
-    pub(super) fn retains_keys(self, name: &str) -> bool {
-        matches!(
-            (self, name),
-            (Self::PodTemplateHolder, "strategy") | (Self::PodSpec, "volumes" | "resourceClaims")
-        )
-    }
 }
 
-pub(super) fn shape_of(kind: &str) -> Shape {
-    const KNOWN: [&str; 10] = [
-        "Pod",
-        "Deployment",
-        "ReplicaSet",
-        "DaemonSet",
-        "StatefulSet",
-        "Job",
-        "ReplicationController",
-        "Service",
-        "Node",
-        "ServiceAccount",
-    ];
-    KNOWN
-        .iter()
-        .find(|known| **known == kind)
-        .map_or(Shape::Object(""), |known| Shape::Object(known))
-}
-
-pub(super) fn apply(kind: &str, object: &Value, patch: &Value) -> Result<Value, PatchError> {
+pub(super) fn apply(shape: &Schema, object: &Value, patch: &Value) -> Result<Value, PatchError> {
     let (Some(object), Some(patch)) = (object.as_object(), patch.as_object()) else {
         return Err(PatchError::Malformed(
             "a strategic merge patch of an object is an object".into(),
         ));
     };
-    merge_map(object.clone(), patch, shape_of(kind)).map(Value::Object)
+    merge_map(object.clone(), patch, shape).map(Value::Object)
 }
 
 const PATCH: &str = "$patch";
@@ -127,7 +51,7 @@ const DELETE_PRIMITIVES: &str = "$deleteFromPrimitiveList/";
 fn merge_map(
     mut current: Map<String, Value>,
     patch: &Map<String, Value>,
-    shape: Shape,
+    shape: &Schema,
 ) -> Result<Map<String, Value>, PatchError> {
     match patch.get(PATCH) {
         None => {}
@@ -153,7 +77,7 @@ fn merge_map(
     delete_primitives(&mut current, patch)?;
     for (name, value) in patch.iter().filter(|(name, _)| !name.starts_with('$')) {
         let order = patch.get(&format!("{ORDER}{name}"));
-        merge_field(&mut current, name, value, order, shape.field(name))?;
+        merge_field(&mut current, name, value, order, Merge::of(shape, name))?;
     }
     // An order without a patch of the list itself only reorders.
     for (directive, order) in patch {
@@ -166,7 +90,7 @@ fn merge_map(
                 name,
                 &Value::Array(Vec::new()),
                 Some(order),
-                shape.field(name),
+                Merge::of(shape, name),
             )?;
         }
     }
@@ -203,7 +127,7 @@ fn merge_field(
     name: &str,
     value: &Value,
     order: Option<&Value>,
-    merge: Merge,
+    merge: Merge<'_>,
 ) -> Result<(), PatchError> {
     let merged = match (value, merge) {
         (Value::Null, _) => {
@@ -217,9 +141,9 @@ fn merge_field(
             };
             Value::Object(merge_map(before, patch, shape)?)
         }
-        (Value::Array(patch), Merge::Keyed(key, shape)) => {
+        (Value::Array(patch), Merge::Keyed(key, list)) => {
             let before = take_list(current, name);
-            let merged = merge_list(before.clone(), patch, key, shape)?;
+            let merged = merge_list(before.clone(), patch, key, &list.items)?;
             arranged(merged, order_of(order, patch)?, &before, |item| {
                 item.get(key)
             })
@@ -248,7 +172,7 @@ fn merge_list(
     mut list: Vec<Value>,
     patch: &[Value],
     key: &str,
-    shape: Shape,
+    shape: &Schema,
 ) -> Result<Vec<Value>, PatchError> {
     let directive = |item: &Value| item.get(PATCH).and_then(Value::as_str).map(str::to_owned);
     if patch
@@ -374,74 +298,20 @@ pub(super) fn ordered(
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use crate::kinds;
-    use crate::schema::{Definitions, REFERENCE};
     use proptest::prelude::*;
     use serde_json::json;
-    use std::collections::BTreeSet;
 
-    /// The type that a field, or each item of it, refers to.
-    fn referred(schema: &Value) -> Option<&str> {
-        let schema = schema.get("items").unwrap_or(schema);
-        let reference = schema
-            .get("$ref")
-            .or_else(|| schema["allOf"][0].get("$ref"));
-        reference?.as_str()?.strip_prefix(REFERENCE)
-    }
-
-    /// How Kubernetes publishes that a field merges, in the words of [`Merge`].
-    fn published(schema: &Value) -> String {
-        let strategy = schema["x-kubernetes-patch-strategy"].as_str().unwrap_or("");
-        match schema["x-kubernetes-patch-merge-key"].as_str() {
-            _ if !strategy.split(',').any(|word| word == "merge") => "default".to_owned(),
-            Some(key) => format!("by {key}"),
-            None => "set".to_owned(),
-        }
-    }
-
-    /// Compares a type's fields, and those of all types that patches reach through it.
-    fn compare<'a>(
-        all: &'a Map<String, Value>,
-        (name, shape): (&'a str, Shape),
-        seen: &mut BTreeSet<String>,
-        wrong: &mut Vec<String>,
-    ) {
-        if !seen.insert(format!("{name} {shape:?}")) {
-            return;
-        }
-        for (field, schema) in all[name]["properties"].as_object().into_iter().flatten() {
-            let (ours, inner) = match shape.field(field) {
-                // What is in a list that is replaced does not merge.
-                Merge::Default(_) if schema["type"] == "array" => ("default".to_owned(), None),
-                Merge::Default(inner) => ("default".to_owned(), Some(inner)),
-                Merge::Keyed(key, inner) => (format!("by {key}"), Some(inner)),
-                Merge::Set => ("set".to_owned(), None),
-            };
-            let theirs = published(schema);
-            if ours != theirs {
-                wrong.push(format!("{name}.{field}: {ours}, Kubernetes: {theirs}"));
-            }
-            if let (Some(inner), Some(name)) = (inner, referred(schema)) {
-                compare(all, (name, inner), seen, wrong);
-            }
-        }
+    fn apply(kind: &str, object: &Value, patch: &Value) -> Result<Value, PatchError> {
+        super::apply(&Schema::by_name(kind), object, patch)
     }
 
     #[test]
-    fn every_field_of_every_kind_merges_as_kubernetes_publishes_it() {
-        let mut definitions = Definitions::new();
-        let kinds = kinds::all().iter().map(|kind| {
-            let name = kind.define(&mut definitions);
-            (name, shape_of(kind.descriptor().kind))
-        });
-        let kinds: Vec<(String, Shape)> = kinds.collect();
-        let all = definitions.finish();
-        let (mut seen, mut wrong) = (BTreeSet::new(), Vec::new());
-        for (name, shape) in &kinds {
-            compare(&all, (name, *shape), &mut seen, &mut wrong);
-        }
-        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-        assert!(seen.len() > 100, "only {} types were compared", seen.len());
+    fn the_selector_of_a_disruption_budget_is_replaced() {
+        let budget = |label: &str| json!({"spec": {"selector": {"matchLabels": {label: "1"}}}});
+        assert_eq!(
+            apply("PodDisruptionBudget", &budget("a"), &budget("b")),
+            Ok(budget("b"))
+        );
     }
 
     fn pod(containers: Value) -> Value {

@@ -3,20 +3,27 @@
 //! What the last file had and this one has not is removed, what this one says is set, and what others set stays. Lists
 //! merge as in a [strategic merge patch](super::strategic), by the same keys, and take the order of the file.
 
-use super::strategic::{Merge, Shape, ordered, shape_of};
+use super::strategic::{Merge, ordered};
+use crate::schema::{List, Schema};
 use serde_json::{Map, Value};
 
 /// The stored object of `kind` with `sent` applied to it. `last` is what was applied before, or null.
 #[must_use]
 pub fn three_way(kind: &str, last: &Value, sent: &Value, stored: &Value) -> Value {
+    three_way_with(&Schema::by_name(kind), last, sent, stored)
+}
+
+/// [`three_way`] for an object that has the type `schema`.
+#[must_use]
+pub fn three_way_with(schema: &Schema, last: &Value, sent: &Value, stored: &Value) -> Value {
     match sent {
-        Value::Object(sent) => Value::Object(object(shape_of(kind), last, sent, stored)),
+        Value::Object(sent) => Value::Object(object(schema, last, sent, stored)),
         other => other.clone(),
     }
 }
 
 fn object(
-    shape: Shape,
+    shape: &Schema,
     last: &Value,
     sent: &Map<String, Value>,
     stored: &Value,
@@ -33,8 +40,11 @@ fn object(
         }
         let stored = merged.get(name).unwrap_or(&Value::Null);
         let last = last.get(name).unwrap_or(&Value::Null);
-        let mut value = field(shape.field(name), last, sent, stored);
-        if shape.retains_keys(name) && value != *stored {
+        let mut value = field(Merge::of(shape, name), last, sent, stored);
+        let union = shape
+            .field(name)
+            .is_some_and(|field| field.patches_by("retainKeys"));
+        if union && value != *stored {
             retain_keys(&mut value, sent);
         }
         merged.insert(name.clone(), value);
@@ -42,17 +52,16 @@ fn object(
     merged
 }
 
-fn field(merge: Merge, last: &Value, sent: &Value, stored: &Value) -> Value {
+fn field(merge: Merge<'_>, last: &Value, sent: &Value, stored: &Value) -> Value {
     match (merge, sent) {
         (Merge::Default(shape), Value::Object(sent)) => {
             Value::Object(object(shape, last, sent, stored))
         }
-        (Merge::Keyed(key, shape), Value::Array(sent)) => {
-            let merge = |last: &Value, sent: &Value, stored: &Value| match sent {
-                Value::Object(sent) => Value::Object(object(shape, last, sent, stored)),
-                other => other.clone(),
+        (Merge::Keyed(key, of), Value::Array(sent)) => {
+            let merge = |last: &Value, sent: &Value, stored: &Value| {
+                three_way_with(&of.items, last, sent, stored)
             };
-            list(last, sent, stored, |item| identity(item, key), merge)
+            list(last, sent, stored, |item| identity(of, item, key), merge)
         }
         (Merge::Set, Value::Array(sent)) => {
             let same = |item: &Value| Some(item.clone());
@@ -98,15 +107,9 @@ fn list(
 
 /// What tells an item of a list from the others. One port may have two protocols, and one topology two constraints, which the
 /// merge key alone does not tell.
-fn identity(item: &Value, key: &str) -> Option<Value> {
-    let own = item.get(key)?.clone();
-    let (second, default) = match key {
-        "containerPort" | "port" => ("protocol", "TCP"),
-        "topologyKey" => ("whenUnsatisfiable", ""),
-        _ => return Some(own),
-    };
-    let second = item.get(second).cloned();
-    Some(Value::Array(vec![own, second.unwrap_or(default.into())]))
+fn identity(list: &List, item: &Value, key: &str) -> Option<Value> {
+    let keys = list.keys_of(item).map(|(_, value)| value);
+    Some(keys.chain([item.get(key)?]).cloned().collect())
 }
 
 /// Of a changed union, such as a volume, only what the file names stays: another source may be a default.

@@ -5,6 +5,7 @@ use crate::controller::{Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use pontoon_api::Part;
 use pontoon_api::deletion::Options;
+use pontoon_api::schema::Schema;
 use pontoon_state::Key;
 use serde_json::{Value, json};
 
@@ -37,14 +38,18 @@ pub(crate) struct Revisions<'a> {
 impl<'a> Revisions<'a> {
     pub(crate) fn of(rollout: &'a Rollout<'_>) -> Self {
         let template = without_hash(&rollout.spec.template);
-        let is_new = |set: &&Set| {
-            set.set
-                .spec
-                .as_ref()
-                .and_then(|spec| spec.template.as_ref())
-                .is_some_and(|found| without_hash(found) == template)
+        let find = |same: &dyn Fn(PodTemplateSpec) -> bool| {
+            rollout.sets.iter().find(|set| {
+                let found = set
+                    .set
+                    .spec
+                    .as_ref()
+                    .and_then(|spec| spec.template.as_ref());
+                found.is_some_and(|found| same(without_hash(found)))
+            })
         };
-        let new = rollout.sets.iter().find(is_new);
+        let new = find(&|found| found == template)
+            .or_else(|| find(&|found| without_zeros(&found) == without_zeros(&template)));
         let old = rollout
             .sets
             .iter()
@@ -57,6 +62,14 @@ impl<'a> Revisions<'a> {
     pub(crate) fn all(&self) -> impl Iterator<Item = &'a Set> + '_ {
         self.old.iter().copied().chain(self.new)
     }
+}
+
+/// An earlier version stored some zero values, and the next write of an object drops them. That
+/// must not start a rollout.
+fn without_zeros(template: &PodTemplateSpec) -> Value {
+    let mut template = json!({"template": template});
+    Schema::by_name("PodTemplate").drop_zeros(&mut template);
+    template
 }
 
 /// A history with one more revision; the oldest go when it is too long.

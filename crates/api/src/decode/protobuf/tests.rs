@@ -1,16 +1,14 @@
 #![allow(clippy::unwrap_used)]
 
-use super::schema::{SCHEMA, Schema, Type};
 use super::*;
 use crate::kind::Refusal;
-use crate::kinds;
+use crate::{kinds, schema};
 use encoder::{body, sample};
 use proptest::prelude::*;
 use serde_json::json;
 
 mod captured;
 mod encoder;
-mod openapi;
 
 fn read(bytes: &[u8]) -> Value {
     protobuf(bytes).unwrap().value
@@ -30,7 +28,7 @@ fn every_kind_that_is_served_can_be_sent_in_protobuf() {
     for kind in kinds::all() {
         let found = kind.descriptor();
         assert!(
-            SCHEMA.root(&found.api_version(), found.kind).is_some(),
+            Schema::built_in(&found.api_version(), found.kind).is_some(),
             "{}",
             found.kind
         );
@@ -38,48 +36,24 @@ fn every_kind_that_is_served_can_be_sent_in_protobuf() {
 }
 
 #[test]
-fn the_schema_has_no_cycles_so_that_depth_is_bounded() {
-    fn depth(schema: &Schema, message: usize, above: &mut Vec<usize>) -> usize {
-        assert!(!above.contains(&message), "message {message} holds itself");
-        above.push(message);
-        let inner = schema.messages[message]
-            .fields
-            .iter()
-            .map(|field| match field.kind {
-                Type::Message(inner) => depth(schema, inner, above),
-                _ => 1,
-            });
-        let deepest = 1 + inner.max().unwrap_or(0);
-        above.pop();
-        deepest
-    }
-    for (_, kind, root) in &SCHEMA.kinds {
-        assert!(depth(&SCHEMA, *root, &mut Vec::new()) < 16, "{kind}");
-    }
-}
-
-#[test]
-fn field_numbers_and_names_are_unique_in_their_message() {
-    for message in &SCHEMA.messages {
-        for (index, field) in message.fields.iter().enumerate() {
-            let rest = &message.fields[index + 1..];
-            assert!(
-                rest.iter().all(|other| other.number != field.number),
-                "{field:?}"
-            );
-            assert!(
-                field.name.is_none() || rest.iter().all(|other| other.name != field.name),
-                "{field:?}"
-            );
-        }
+fn a_schema_in_a_definition_cannot_be_nested_without_end() {
+    let nested = |levels: usize| {
+        let path = std::iter::repeat_n(28, levels).chain([1, 4, 7, 2]);
+        let raw = path.fold(Vec::new(), |inner, number| encoder::field(number, &inner));
+        encoder::envelope("apiextensions.k8s.io/v1", "CustomResourceDefinition", &raw)
+    };
+    let schema = &read(&nested(2))["spec"]["versions"][0]["schema"]["openAPIV3Schema"];
+    assert_eq!(*schema, json!({"not": {"not": {}}}));
+    for levels in [DOCUMENT_DEPTH - 6, 10_000] {
+        assert!(refusal(&nested(levels)).contains("levels deep"));
     }
 }
 
 #[test]
 fn an_object_with_every_field_set_comes_back_whole() {
-    for (version, kind, root) in &SCHEMA.kinds {
+    for [version, kind, _] in schema::kinds() {
         let version = if *version == "*" { "v1" } else { version };
-        let object = sample(version, kind, *root);
+        let object = sample(version, kind);
         assert_eq!(read(&body(&object)), object, "{kind}");
     }
 }
@@ -238,16 +212,16 @@ fn a_small_body_cannot_become_a_large_value() {
 
 proptest! {
     #[test]
-    fn no_bytes_panic(raw in proptest::collection::vec(any::<u8>(), 0..200), kind in 0..18_usize) {
-        let (version, kind, _) = SCHEMA.kinds[kind % SCHEMA.kinds.len()];
+    fn no_bytes_panic(raw in proptest::collection::vec(any::<u8>(), 0..200), kind in 0..schema::kinds().len()) {
+        let [version, kind, _] = schema::kinds()[kind];
         let _ = protobuf(&raw);
         let _ = protobuf(&encoder::envelope(version, kind, &raw));
     }
 
     #[test]
-    fn no_damage_panics(kind in 0..18_usize, places in proptest::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..6)) {
-        let (version, kind, root) = SCHEMA.kinds[kind % SCHEMA.kinds.len()];
-        let mut bytes = body(&sample(version, kind, root));
+    fn no_damage_panics(kind in 0..schema::kinds().len(), places in proptest::collection::vec((any::<prop::sample::Index>(), any::<u8>()), 1..6)) {
+        let [version, kind, _] = schema::kinds()[kind];
+        let mut bytes = body(&sample(version, kind));
         for (place, byte) in places {
             let place = place.index(bytes.len());
             bytes[place] = byte;
