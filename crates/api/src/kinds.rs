@@ -5,7 +5,9 @@
 use crate::kind::Kind;
 use typed::Typed;
 
+mod autoscaler;
 mod config_map;
+mod csi;
 mod deployment;
 pub mod duration;
 mod endpoint_slice;
@@ -17,6 +19,7 @@ mod lease;
 mod metadata;
 mod namespace;
 mod node;
+mod persistent_volume;
 mod pod;
 mod reader;
 mod replica_set;
@@ -24,7 +27,10 @@ mod runtime_class;
 mod secret;
 mod service;
 mod service_account;
+mod storage;
+mod storage_class;
 mod typed;
+mod volume_claim;
 mod without_effect;
 mod workload;
 
@@ -41,6 +47,8 @@ static ALL: &[&dyn Kind] = &[
     &Typed::<event::Events>::new(),
     &Typed::<namespace::Namespaces>::new(),
     &Typed::<node::Nodes>::new(),
+    &Typed::<volume_claim::VolumeClaims>::new(),
+    &Typed::<persistent_volume::PersistentVolumes>::new(),
     &Typed::<pod::Pods>::new(),
     &Typed::<secret::Secrets>::new(),
     &Typed::<service_account::ServiceAccounts>::new(),
@@ -48,6 +56,14 @@ static ALL: &[&dyn Kind] = &[
     &Typed::<deployment::Deployments>::new(),
     &Typed::<replica_set::ReplicaSets>::new(),
     &Typed::<events_v1::EventsV1>::new(),
+    &Typed::<autoscaler::Autoscalers>::new(),
+    &Typed::<autoscaler::v1::AutoscalersV1>::new(),
+    &Typed::<csi::Drivers>::new(),
+    &Typed::<csi::DriverNodes>::new(),
+    &Typed::<csi::Capacities>::new(),
+    &Typed::<storage_class::StorageClasses>::new(),
+    &Typed::<csi::Attachments>::new(),
+    &Typed::<storage_class::AttributesClasses>::new(),
     &Typed::<lease::Leases>::new(),
     &Typed::<runtime_class::RuntimeClasses>::new(),
     &Typed::<endpoint_slice::EndpointSlices>::new(),

@@ -27,7 +27,9 @@ pub mod schema;
 pub mod selector;
 pub mod status;
 pub mod text;
+pub mod usage;
 pub mod validation;
+pub mod volume;
 
 pub use kind::{Admitted, Behaviour, Column, Descriptor, Kind, KindRef, Part, Scope, Verb};
 pub use name::{NodeName, PodUid};

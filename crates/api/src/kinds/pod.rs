@@ -23,7 +23,7 @@ mod status;
 mod system;
 mod table;
 mod update;
-mod volumes;
+pub(super) mod volumes;
 pub(super) mod warnings;
 mod without_effect;
 

@@ -79,6 +79,33 @@ fn samples() -> Vec<(&'static str, Value)> {
         ),
         ("namespaces", json!({})),
         (
+            "persistentvolumeclaims",
+            json!({"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}),
+        ),
+        (
+            "persistentvolumes",
+            json!({"spec": {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/a"}}}),
+        ),
+        ("storageclasses", json!({"provisioner": "example.com/disk"})),
+        ("csidrivers", json!({"spec": {}})),
+        (
+            "csinodes",
+            json!({"spec": {"drivers": [{"name": "a", "nodeID": "n"}]}}),
+        ),
+        ("csistoragecapacities", json!({"storageClassName": "a"})),
+        (
+            "volumeattachments",
+            json!({"spec": {"attacher": "a", "nodeName": "n", "source": {"persistentVolumeName": "v"}}}),
+        ),
+        (
+            "volumeattributesclasses",
+            json!({"driverName": "a", "parameters": {"iops": "1"}}),
+        ),
+        (
+            "horizontalpodautoscalers",
+            json!({"spec": {"maxReplicas": 2, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"}}}),
+        ),
+        (
             "nodes",
             json!({"spec": {"taints": [{"key": "a", "effect": "NoSchedule"}]}}),
         ),

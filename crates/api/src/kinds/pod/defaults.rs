@@ -82,7 +82,7 @@ fn service_account(spec: &mut PodSpec) {
     spec.service_account_name = name;
 }
 
-fn set(field: &mut Option<String>, value: &str) {
+pub(in crate::kinds) fn set(field: &mut Option<String>, value: &str) {
     if field.as_deref().unwrap_or("").is_empty() {
         *field = Some(value.to_owned());
     }
@@ -208,6 +208,15 @@ fn volume(volume: &mut Volume) {
     }
     if let Some(source) = &mut volume.host_path {
         source.type_.get_or_insert_default();
+    }
+    if let Some(source) = &mut volume.iscsi {
+        set(&mut source.iscsi_interface, "default");
+    }
+    if let Some(source) = &mut volume.ephemeral
+        && let Some(template) = &mut source.volume_claim_template
+    {
+        template.metadata.get_or_insert_default();
+        crate::kinds::volume_claim::default_spec(&mut template.spec);
     }
     if let Some(source) = &mut volume.downward_api {
         source.default_mode.get_or_insert(FILE_MODE);

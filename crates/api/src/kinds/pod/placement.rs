@@ -3,8 +3,8 @@
 use crate::kinds::{label_selector, metadata};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
-    Affinity, NodeAffinity, NodeSelectorRequirement, NodeSelectorTerm, PodAffinityTerm, PodSpec,
-    Toleration, TopologySpreadConstraint, WeightedPodAffinityTerm,
+    Affinity, NodeAffinity, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm,
+    PodAffinityTerm, PodSpec, Toleration, TopologySpreadConstraint, WeightedPodAffinityTerm,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 
@@ -47,19 +47,7 @@ const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
 fn node_affinity(affinity: &NodeAffinity, path: &Path<'_>, errors: &mut Errors) {
     if let Some(required) = &affinity.required_during_scheduling_ignored_during_execution {
-        let path = path.child(REQUIRED);
-        let field = path.child("nodeSelectorTerms");
-        if required.node_selector_terms.is_empty() {
-            errors.push(FieldError::required(
-                &field,
-                "must have at least one node selector term",
-            ));
-        }
-        for (index, term) in required.node_selector_terms.iter().enumerate() {
-            let path = field.index(index);
-            node_term(term, &path, errors);
-            label_values(term, &path, errors);
-        }
+        required_nodes(required, &path.child(REQUIRED), errors);
     }
     let field = path.child(PREFERRED);
     let preferred = affinity
@@ -70,6 +58,26 @@ fn node_affinity(affinity: &NodeAffinity, path: &Path<'_>, errors: &mut Errors) 
         let path = field.index(index);
         weight(term.weight, &path, errors);
         node_term(&term.preference, &path.child("preference"), errors);
+    }
+}
+
+/// Checks the nodes that a pod or a volume is limited to.
+pub(in crate::kinds) fn required_nodes(
+    required: &NodeSelector,
+    path: &Path<'_>,
+    errors: &mut Errors,
+) {
+    let field = path.child("nodeSelectorTerms");
+    if required.node_selector_terms.is_empty() {
+        errors.push(FieldError::required(
+            &field,
+            "must have at least one node selector term",
+        ));
+    }
+    for (index, term) in required.node_selector_terms.iter().enumerate() {
+        let path = field.index(index);
+        node_term(term, &path, errors);
+        label_values(term, &path, errors);
     }
 }
 

@@ -1,10 +1,11 @@
 //! Volumes and the mounts that use them.
 
 use super::env;
+use crate::kinds::volume_claim;
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
-    Container, DownwardAPIVolumeFile, KeyToPath, PodSpec, ProjectedVolumeSource, Volume,
-    VolumeDevice, VolumeMount, VolumeProjection,
+    Container, DownwardAPIVolumeFile, KeyToPath, NFSVolumeSource, PodSpec, ProjectedVolumeSource,
+    Volume, VolumeDevice, VolumeMount, VolumeProjection,
 };
 use std::collections::BTreeSet;
 
@@ -145,17 +146,15 @@ fn elsewhere(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
         ));
     }
     if let Some(source) = &volume.nfs {
-        let path = path.child("nfs");
-        let field = path.child("path");
-        if source.server.is_empty() {
-            errors.push(FieldError::required(&path.child("server"), ""));
-        }
-        if source.path.is_empty() {
-            errors.push(FieldError::required(&field, ""));
-        }
-        if !source.path.starts_with('/') {
-            let detail = "must be an absolute path";
-            errors.push(FieldError::invalid(&field, &source.path, detail));
+        nfs(source, &path.child("nfs"), errors);
+    }
+    if let Some(source) = &volume.ephemeral {
+        let path = path.child("ephemeral.volumeClaimTemplate");
+        match &source.volume_claim_template {
+            Some(template) => {
+                volume_claim::validate_spec(&template.spec, &path.child("spec"), errors)
+            }
+            None => errors.push(FieldError::required(&path, "")),
         }
     }
     if let Some(source) = &volume.image {
@@ -172,6 +171,20 @@ fn elsewhere(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
+pub(in crate::kinds) fn nfs(source: &NFSVolumeSource, path: &Path<'_>, errors: &mut Errors) {
+    let field = path.child("path");
+    if source.server.is_empty() {
+        errors.push(FieldError::required(&path.child("server"), ""));
+    }
+    if source.path.is_empty() {
+        errors.push(FieldError::required(&field, ""));
+    }
+    if !source.path.starts_with('/') {
+        let detail = "must be an absolute path";
+        errors.push(FieldError::invalid(&field, &source.path, detail));
+    }
+}
+
 /// What a host path may be asked to be.
 const HOST_PATH_TYPES: &[&str] = &[
     "",
@@ -184,7 +197,7 @@ const HOST_PATH_TYPES: &[&str] = &[
     "Socket",
 ];
 
-fn host_path(text: &str, kind: &str, path: &Path<'_>, errors: &mut Errors) {
+pub(in crate::kinds) fn host_path(text: &str, kind: &str, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("path");
     if text.is_empty() {
         errors.push(FieldError::required(&field, ""));

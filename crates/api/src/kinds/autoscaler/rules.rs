@@ -1,0 +1,241 @@
+//! What an autoscaler may ask for.
+
+use crate::kinds::pod::resources::amount;
+use crate::kinds::storage::choice;
+use crate::quantity::Quantity;
+use crate::validation::{self, Errors, FieldError, Path, format};
+use k8s_openapi::api::autoscaling::v2::{
+    CrossVersionObjectReference, HPAScalingRules, HorizontalPodAutoscalerSpec, MetricSpec,
+    MetricTarget,
+};
+use std::ops::RangeInclusive;
+
+/// The types of metrics, each with the field that describes it.
+const TYPES: [(&str, &str); 5] = [
+    ("ContainerResource", "containerResource"),
+    ("External", "external"),
+    ("Object", "object"),
+    ("Pods", "pods"),
+    ("Resource", "resource"),
+];
+
+const POSITIVE: RangeInclusive<i32> = 1..=i32::MAX;
+
+pub(super) fn validate(spec: &HorizontalPodAutoscalerSpec, errors: &mut Errors) {
+    let path = Path::new("spec");
+    let (least, most) = (spec.min_replicas.unwrap_or(1), spec.max_replicas);
+    within(least, POSITIVE, &path.child("minReplicas"), errors);
+    let field = path.child("maxReplicas");
+    match most {
+        0 => errors.push(FieldError::required(
+            &field,
+            "must be set and greater than 0",
+        )),
+        _ => within(most, POSITIVE, &field, errors),
+    }
+    if most < least {
+        let detail = "must be greater than or equal to `minReplicas`";
+        errors.push(FieldError::invalid(&field, most, detail));
+    }
+    let (target, field) = (&spec.scale_target_ref, path.child("scaleTargetRef"));
+    reference(target, &field, errors);
+    let version = target.api_version.as_deref().unwrap_or("");
+    if version.matches('/').count() != 1 && target.kind != "ReplicationController" {
+        let detail = "apiVersion must specify API group";
+        errors.push(FieldError::invalid(
+            &field.child("apiVersion"),
+            version,
+            detail,
+        ));
+    }
+    let (metrics, field) = (
+        spec.metrics.as_deref().unwrap_or_default(),
+        path.child("metrics"),
+    );
+    for (index, given) in metrics.iter().enumerate() {
+        metric(given, &field.index(index), errors);
+    }
+    if least == 0
+        && metrics
+            .iter()
+            .all(|it| it.object.is_none() && it.external.is_none())
+    {
+        let detail = "must specify at least one Object or External metric to support scaling to \
+                      zero replicas";
+        errors.push(FieldError::forbidden(&field, detail));
+    }
+    let Some(behavior) = &spec.behavior else {
+        return;
+    };
+    for (name, rules) in [
+        ("scaleUp", &behavior.scale_up),
+        ("scaleDown", &behavior.scale_down),
+    ] {
+        if let Some(rules) = rules {
+            scaling(rules, &path.child("behavior").child(name), errors);
+        }
+    }
+}
+
+fn within(value: i32, range: RangeInclusive<i32>, field: &Path<'_>, errors: &mut Errors) {
+    let detail = match range.into_inner() {
+        (least, _) if value < least => format!("must be greater than or equal to {least}"),
+        (_, most) if value > most => format!("must be less than or equal to {most}"),
+        _ => return,
+    };
+    errors.push(FieldError::invalid(field, value, detail));
+}
+
+fn segment(text: &str, field: &Path<'_>, errors: &mut Errors) {
+    if text.is_empty() {
+        errors.push(FieldError::required(field, ""));
+    } else {
+        validation::each(errors, field, text, format::path_segment(text));
+    }
+}
+
+fn reference(reference: &CrossVersionObjectReference, path: &Path<'_>, errors: &mut Errors) {
+    segment(&reference.kind, &path.child("kind"), errors);
+    segment(&reference.name, &path.child("name"), errors);
+}
+
+fn metric(metric: &MetricSpec, path: &Path<'_>, errors: &mut Errors) {
+    let Some(&(_, expected)) = TYPES.iter().find(|(kind, _)| *kind == metric.type_) else {
+        let known = TYPES.map(|(kind, _)| kind);
+        return choice(Some(&metric.type_), &known, &path.child("type"), errors);
+    };
+    if super::sources(metric).all(|(field, ..)| field != expected) {
+        let detail = "must populate information for the given metric source";
+        return errors.push(FieldError::required(&path.child(expected), detail));
+    }
+    if let Some(source) = &metric.object {
+        reference(
+            &source.described_object,
+            &path.child("object.describedObject"),
+            errors,
+        );
+    }
+    if let Some(source) = &metric.container_resource {
+        segment(
+            &source.container,
+            &path.child("containerResource.container"),
+            errors,
+        );
+    }
+    for (field, name, given) in super::sources(metric) {
+        let path = path.child(field);
+        if field != expected {
+            errors.push(FieldError::forbidden(
+                &path,
+                "must populate the given metric source only",
+            ));
+            continue;
+        }
+        if !metric.type_.ends_with("Resource") {
+            segment(name, &path.child("metric.name"), errors);
+        } else if name.is_empty() {
+            errors.push(FieldError::required(
+                &path.child("name"),
+                "must specify a resource name",
+            ));
+        }
+        target(given, field, &path.child("target"), errors);
+    }
+}
+
+fn target(target: &MetricTarget, source: &str, path: &Path<'_>, errors: &mut Errors) {
+    if !["Utilization", "Value", "AverageValue"].contains(&target.type_.as_str()) {
+        let detail = "must be either Utilization, Value, or AverageValue";
+        errors.push(FieldError::invalid(
+            &path.child("type"),
+            &target.type_,
+            detail,
+        ));
+    }
+    for (name, value) in [
+        ("value", &target.value),
+        ("averageValue", &target.average_value),
+    ] {
+        if value
+            .as_ref()
+            .is_some_and(|value| amount(value) <= Quantity::ZERO)
+        {
+            errors.push(FieldError::invalid(
+                &path.child(name),
+                value,
+                "must be positive",
+            ));
+        }
+    }
+    let (average, utilization) = (path.child("averageValue"), path.child("averageUtilization"));
+    within(
+        target.average_utilization.unwrap_or(1),
+        POSITIVE,
+        &utilization,
+        errors,
+    );
+    errors.push(
+        match (
+            source,
+            &target.value,
+            &target.average_value,
+            target.average_utilization,
+        ) {
+            ("resource" | "containerResource", _, None, None) => {
+                FieldError::required(&utilization, "must set averageUtilization or averageValue")
+            }
+            ("resource" | "containerResource", _, Some(_), Some(_)) => {
+                FieldError::forbidden(&average, "may not be set with averageUtilization")
+            }
+            ("object" | "external", None, None, _) => {
+                FieldError::required(&average, "must set value or averageValue")
+            }
+            ("external", Some(_), Some(_), _) => {
+                FieldError::forbidden(&path.child("value"), "may not be set with averageValue")
+            }
+            ("pods", _, None, _) => FieldError::required(&average, ""),
+            _ => return,
+        },
+    );
+}
+
+fn scaling(rules: &HPAScalingRules, path: &Path<'_>, errors: &mut Errors) {
+    let window = rules.stabilization_window_seconds.unwrap_or(0);
+    within(
+        window,
+        0..=3600,
+        &path.child("stabilizationWindowSeconds"),
+        errors,
+    );
+    let (select, field) = (rules.select_policy.as_deref(), path.child("selectPolicy"));
+    choice(select, &["Disabled", "Max", "Min"], &field, errors);
+    let field = path.child("policies");
+    for (index, policy) in rules.policies.iter().flatten().enumerate() {
+        let path = field.index(index);
+        choice(
+            Some(&policy.type_),
+            &["Percent", "Pods"],
+            &path.child("type"),
+            errors,
+        );
+        within(policy.value, POSITIVE, &path.child("value"), errors);
+        within(
+            policy.period_seconds,
+            1..=1800,
+            &path.child("periodSeconds"),
+            errors,
+        );
+    }
+    if let Some(tolerance) = rules
+        .tolerance
+        .as_ref()
+        .filter(|it| amount(it).is_negative())
+    {
+        let detail = "must be greater than or equal to 0";
+        errors.push(FieldError::invalid(
+            &path.child("tolerance"),
+            tolerance,
+            detail,
+        ));
+    }
+}

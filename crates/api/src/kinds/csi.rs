@@ -1,0 +1,356 @@
+//! The records that CSI drivers keep: CSIDriver, CSINode, CSIStorageCapacity and VolumeAttachment.
+
+use super::duration::age;
+use super::pod::{defaults::set, resources};
+use super::typed::{Definition, spec_and_status};
+use super::{label_selector, storage};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource};
+use crate::validation::{self, Errors, FieldError, Path, format};
+use jiff::Timestamp;
+use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, CSIStorageCapacity, VolumeAttachment};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) struct Drivers;
+pub(super) struct DriverNodes;
+pub(super) struct Capacities;
+pub(super) struct Attachments;
+
+const BEHAVIOUR: Behaviour = Behaviour {
+    needs_version: true,
+    ..storage::BEHAVIOUR
+};
+
+/// The longest id of a node, from the CSI specification.
+const NODE_ID_BYTES: usize = 256;
+
+const fn flag(name: &'static str, description: &'static str) -> Column {
+    Column {
+        kind: "boolean",
+        ..Column::text(name, description)
+    }
+}
+
+impl Definition for Drivers {
+    type Object = CSIDriver;
+
+    const DESCRIPTOR: &'static Descriptor = &Descriptor {
+        kind: "CSIDriver",
+        plural: "csidrivers",
+        singular: "csidriver",
+        columns: &[
+            Column::NAME,
+            flag("AttachRequired", "Whether volumes are attached first."),
+            flag("PodInfoOnMount", "Whether the driver learns of the pod."),
+            flag("StorageCapacity", "Whether it reports free space."),
+            Column::text("TokenRequests", "The audiences of its tokens."),
+            flag("RequiresRepublish", "Whether mounts are repeated."),
+            Column::text("Modes", "The sorts of volumes that it serves."),
+            Column::AGE,
+        ],
+        ..storage::DESCRIPTOR
+    };
+    const BEHAVIOUR: Behaviour = BEHAVIOUR;
+
+    fn default(object: &mut CSIDriver) {
+        let spec = &mut object.spec;
+        spec.attach_required.get_or_insert(true);
+        spec.pod_info_on_mount.get_or_insert(false);
+        spec.storage_capacity.get_or_insert(false);
+        spec.requires_republish.get_or_insert(false);
+        spec.se_linux_mount.get_or_insert(false);
+        set(&mut spec.fs_group_policy, "ReadWriteOnceWithFSType");
+        spec.volume_lifecycle_modes
+            .get_or_insert_with(|| vec!["Persistent".to_owned()]);
+    }
+
+    fn validate(object: &CSIDriver, errors: &mut Errors) {
+        let (spec, path) = (&object.spec, Path::new("spec"));
+        let known = ["File", "None", "ReadWriteOnceWithFSType"];
+        storage::choice(
+            spec.fs_group_policy.as_deref(),
+            &known,
+            &path.child("fsGroupPolicy"),
+            errors,
+        );
+        let field = path.child("tokenRequests");
+        let mut audiences = BTreeSet::new();
+        for (index, request) in spec.token_requests.iter().flatten().enumerate() {
+            let (path, seconds) = (field.index(index), request.expiration_seconds);
+            if !audiences.insert(&request.audience) {
+                errors.push(FieldError::duplicate(
+                    &path.child("audience"),
+                    &request.audience,
+                ));
+            } else if seconds.is_some_and(|seconds| !(600..=1 << 32).contains(&seconds)) {
+                let detail = "must be between 10 minutes and 2^32 seconds";
+                errors.push(FieldError::invalid(
+                    &path.child("expirationSeconds"),
+                    seconds,
+                    detail,
+                ));
+            }
+        }
+        for mode in spec.volume_lifecycle_modes.iter().flatten() {
+            let field = path.child("volumeLifecycleModes");
+            storage::choice(Some(mode), &["Ephemeral", "Persistent"], &field, errors);
+        }
+        if let Some(seconds @ ..10) = spec.node_allocatable_update_period_seconds {
+            let field = path.child("nodeAllocatableUpdatePeriodSeconds");
+            errors.push(FieldError::invalid(
+                &field,
+                seconds,
+                "must be at least 10 seconds",
+            ));
+        }
+    }
+
+    fn warnings(_: &CSIDriver) -> Vec<String> {
+        vec!["CSIDriver: Pontoon does not call CSI drivers yet; pods with their volumes do not start".to_owned()]
+    }
+
+    fn validate_update(new: &CSIDriver, old: &CSIDriver, _: Part, errors: &mut Errors) {
+        let (new, old) = (&new.spec, &old.spec);
+        // Kubernetes misspells this path.
+        let field = Path::new("spec.attachedRequired");
+        validation::immutable(errors, &field, &new.attach_required, &old.attach_required);
+        let field = Path::new("spec.volumeLifecycleModes");
+        validation::immutable(
+            errors,
+            &field,
+            &new.volume_lifecycle_modes,
+            &old.volume_lifecycle_modes,
+        );
+    }
+
+    fn cells(object: &CSIDriver, now: Timestamp) -> Vec<Value> {
+        let spec = object.spec.clone();
+        let audiences = spec.token_requests.map(|requests| {
+            let audiences = requests.into_iter().map(|request| request.audience);
+            audiences.collect::<Vec<_>>().join(",")
+        });
+        vec![
+            object.metadata.name.clone().into(),
+            spec.attach_required.into(),
+            spec.pod_info_on_mount.into(),
+            spec.storage_capacity.into(),
+            storage::or_unset(audiences.as_deref()),
+            spec.requires_republish.into(),
+            spec.volume_lifecycle_modes
+                .unwrap_or_default()
+                .join(",")
+                .into(),
+            age(&object.metadata, now),
+        ]
+    }
+}
+
+impl Definition for DriverNodes {
+    type Object = CSINode;
+
+    const DESCRIPTOR: &'static Descriptor = &Descriptor {
+        kind: "CSINode",
+        plural: "csinodes",
+        singular: "csinode",
+        columns: &[
+            Column::NAME,
+            Column::integer("Drivers", "How many drivers the node has."),
+            Column::AGE,
+        ],
+        ..storage::DESCRIPTOR
+    };
+    const BEHAVIOUR: Behaviour = BEHAVIOUR;
+
+    fn validate(object: &CSINode, errors: &mut Errors) {
+        let field = Path::new("spec.drivers");
+        let mut names = BTreeSet::new();
+        for (index, driver) in object.spec.drivers.iter().enumerate() {
+            let path = field.index(index);
+            storage::driver_name(&driver.name, &path.child("name"), errors);
+            if driver.node_id.is_empty() {
+                errors.push(FieldError::required(&path.child("nodeID"), ""));
+            } else if driver.node_id.len() > NODE_ID_BYTES {
+                errors.push(FieldError::too_long(&path.child("nodeID"), NODE_ID_BYTES));
+            }
+            if let Some(count) = driver.allocatable.as_ref().and_then(|most| most.count) {
+                validation::non_negative(errors, &path.child("allocatable.count"), count.into());
+            }
+            if !names.insert(&driver.name) {
+                errors.push(FieldError::duplicate(&path.child("name"), &driver.name));
+            }
+            for key in driver.topology_keys.iter().flatten() {
+                validation::each(errors, &path, key, format::qualified_name(key));
+            }
+        }
+    }
+
+    fn validate_update(new: &CSINode, old: &CSINode, _: Part, errors: &mut Errors) {
+        let known: BTreeMap<_, _> = old
+            .spec
+            .drivers
+            .iter()
+            .map(|old| (&old.name, old))
+            .collect();
+        for new in &new.spec.drivers {
+            if let Some(old) = known.get(&new.name)
+                && (old.node_id != new.node_id || old.topology_keys != new.topology_keys)
+            {
+                errors.push(FieldError::invalid(
+                    &Path::new("spec.drivers"),
+                    new,
+                    validation::IMMUTABLE,
+                ));
+            }
+        }
+    }
+
+    fn cells(object: &CSINode, now: Timestamp) -> Vec<Value> {
+        vec![
+            object.metadata.name.clone().into(),
+            object.spec.drivers.len().into(),
+            age(&object.metadata, now),
+        ]
+    }
+}
+
+impl Definition for Capacities {
+    type Object = CSIStorageCapacity;
+
+    const DESCRIPTOR: &'static Descriptor = &Descriptor {
+        kind: "CSIStorageCapacity",
+        plural: "csistoragecapacities",
+        singular: "csistoragecapacity",
+        scope: Scope::Namespaced,
+        columns: &[
+            Column::NAME,
+            Column::text("StorageClassName", "The class that it is about."),
+            Column::text("Capacity", "The free space."),
+        ],
+        ..storage::DESCRIPTOR
+    };
+    const BEHAVIOUR: Behaviour = Behaviour {
+        answers_deleted: false,
+        ..BEHAVIOUR
+    };
+
+    fn validate(object: &Self::Object, errors: &mut Errors) {
+        if let Some(selector) = &object.node_topology {
+            label_selector::validate(selector, &Path::new("nodeTopology"), errors);
+        }
+        let class = &object.storage_class_name;
+        validation::each(
+            errors,
+            &Path::new("storageClassName"),
+            class,
+            format::dns_subdomain(class),
+        );
+        if let Some(size) = &object.capacity {
+            validation::non_negative(
+                errors,
+                &Path::new("capacity"),
+                resources::amount(size).units(),
+            );
+        }
+    }
+
+    fn validate_update(new: &Self::Object, old: &Self::Object, _: Part, errors: &mut Errors) {
+        let field = Path::new("nodeTopology");
+        validation::immutable(errors, &field, &new.node_topology, &old.node_topology);
+        let field = Path::new("storageClassName");
+        validation::immutable(
+            errors,
+            &field,
+            &new.storage_class_name,
+            &old.storage_class_name,
+        );
+    }
+
+    fn cells(object: &Self::Object, _: Timestamp) -> Vec<Value> {
+        vec![
+            object.metadata.name.clone().into(),
+            object.storage_class_name.clone().into(),
+            storage::or_unset(object.capacity.as_ref().map(|size| size.0.as_str())),
+        ]
+    }
+}
+
+impl Definition for Attachments {
+    type Object = VolumeAttachment;
+
+    const DESCRIPTOR: &'static Descriptor = &Descriptor {
+        kind: "VolumeAttachment",
+        plural: "volumeattachments",
+        singular: "volumeattachment",
+        subresources: &[Subresource::status("VolumeAttachment")],
+        columns: &[
+            Column::NAME,
+            Column {
+                format: "name",
+                ..Column::text("Attacher", "The CSI driver.")
+            },
+            Column::text("PV", "The volume."),
+            Column::text("Node", "The node."),
+            flag("Attached", "Whether the driver has attached it."),
+            Column::AGE,
+        ],
+        ..storage::DESCRIPTOR
+    };
+    const BEHAVIOUR: Behaviour = BEHAVIOUR;
+
+    spec_and_status!();
+
+    fn validate(object: &VolumeAttachment, errors: &mut Errors) {
+        let (spec, path) = (&object.spec, Path::new("spec"));
+        storage::driver_name(&spec.attacher, &path.child("attacher"), errors);
+        let field = path.child("source");
+        let detail = "must specify exactly one of inlineVolumeSpec and persistentVolumeName";
+        match (
+            &spec.source.persistent_volume_name,
+            &spec.source.inline_volume_spec,
+        ) {
+            (None, None) => errors.push(FieldError::required(&field, detail)),
+            (Some(_), Some(_)) => errors.push(FieldError::forbidden(&field, detail)),
+            (Some(name), None) => {
+                let field = field.child("persistentVolumeName");
+                validation::each(errors, &field, name, format::dns_subdomain(name));
+            }
+            (None, Some(inline)) if inline.csi.is_none() => {
+                errors.push(FieldError::required(
+                    &field.child("inlineVolumeSpec.csi"),
+                    "",
+                ));
+            }
+            (None, Some(_)) => {}
+        }
+        let node = &spec.node_name;
+        validation::each(
+            errors,
+            &path.child("nodeName"),
+            node,
+            format::dns_subdomain(node),
+        );
+    }
+
+    fn validate_update(new: &Self::Object, old: &Self::Object, _: Part, errors: &mut Errors) {
+        validation::immutable(errors, &Path::new("spec"), &new.spec, &old.spec);
+    }
+
+    fn cells(object: &VolumeAttachment, now: Timestamp) -> Vec<Value> {
+        let spec = object.spec.clone();
+        vec![
+            object.metadata.name.clone().into(),
+            spec.attacher.into(),
+            spec.source
+                .persistent_volume_name
+                .unwrap_or_default()
+                .into(),
+            spec.node_name.into(),
+            object
+                .status
+                .as_ref()
+                .is_some_and(|status| status.attached)
+                .into(),
+            age(&object.metadata, now),
+        ]
+    }
+}

@@ -1,0 +1,295 @@
+//! PersistentVolume: a piece of storage that outlives pods.
+
+use super::duration::age;
+use super::pod::{defaults::set, placement, resources, volumes};
+use super::storage;
+use super::typed::Definition;
+use super::without_effect::Patterns;
+use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
+use crate::quantity::Quantity;
+use crate::validation::{self, Errors, FieldError, Path};
+use crate::volume;
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{
+    PersistentVolume, PersistentVolumeSpec as Spec, PersistentVolumeStatus,
+};
+use serde_json::Value;
+
+pub(super) struct PersistentVolumes;
+
+static DESCRIPTOR: Descriptor = Descriptor {
+    group: "",
+    kind: "PersistentVolume",
+    plural: "persistentvolumes",
+    singular: "persistentvolume",
+    short_names: &["pv"],
+    subresources: &[Subresource::status("PersistentVolume")],
+    columns: &[
+        Column::NAME,
+        Column::text("Capacity", "The size of the volume."),
+        Column::text("Access Modes", "How it can be mounted."),
+        Column::text("Reclaim Policy", "What happens when its claim is deleted."),
+        Column::text("Status", "The phase of the volume."),
+        Column::text("Claim", "The claim that it belongs to."),
+        Column::text("StorageClass", "Its class."),
+        Column::text("VolumeAttributesClass", "Its attributes."),
+        Column::text("Reason", "Why it has failed."),
+        Column::AGE,
+        Column::text("VolumeMode", "A file system or a block device.").wide(),
+    ],
+    ..storage::DESCRIPTOR
+};
+
+/// The fields that say where the data is, in the order in which Kubernetes checks them.
+const SOURCES: &[&str] = &[
+    "hostPath",
+    "gcePersistentDisk",
+    "awsElasticBlockStore",
+    "glusterfs",
+    "flocker",
+    "nfs",
+    "rbd",
+    "quobyte",
+    "cephfs",
+    "iscsi",
+    "cinder",
+    "fc",
+    "flexVolume",
+    "azureFile",
+    "vsphereVolume",
+    "photonPersistentDisk",
+    "portworxVolume",
+    "azureDisk",
+    "scaleIO",
+    "local",
+    "storageos",
+    "csi",
+];
+
+impl Definition for PersistentVolumes {
+    type Object = PersistentVolume;
+
+    const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = storage::BEHAVIOUR;
+    const WITHOUT_EFFECT: &'static [Patterns] = &[(
+        "spec",
+        &[
+            "local.fsType",
+            "mountOptions",
+            "persistentVolumeReclaimPolicy=Recycle",
+            "volumeMode=Block",
+        ],
+    )];
+
+    fn default(object: &mut PersistentVolume) {
+        let spec = object.spec.get_or_insert_default();
+        set(&mut spec.persistent_volume_reclaim_policy, "Retain");
+        set(&mut spec.volume_mode, "Filesystem");
+        spec.storage_class_name.take_if(|name| name.is_empty());
+        if let Some(source) = &mut spec.host_path {
+            source.type_.get_or_insert_default();
+        }
+        if let Some(source) = &mut spec.iscsi {
+            set(&mut source.iscsi_interface, "default");
+        }
+        set(&mut object.status.get_or_insert_default().phase, "Pending");
+    }
+
+    fn prepare_create(object: &mut PersistentVolume) {
+        volume::protect(&mut object.metadata, volume::VOLUME_PROTECTION);
+        object.status = Some(PersistentVolumeStatus {
+            phase: Some("Pending".to_owned()),
+            last_phase_transition_time: object.metadata.creation_timestamp.clone(),
+            ..Default::default()
+        });
+    }
+
+    fn prepare_update(object: &mut PersistentVolume, old: &PersistentVolume, part: Part) {
+        match part {
+            Part::Status => object.spec.clone_from(&old.spec),
+            _ => object.status.clone_from(&old.status),
+        }
+    }
+
+    fn validate(object: &PersistentVolume, errors: &mut Errors) {
+        let Some(spec) = &object.spec else { return };
+        let path = Path::new("spec");
+        let modes = spec.access_modes.as_deref().unwrap_or_default();
+        storage::access_modes(modes, &path.child("accessModes"), errors);
+        capacity(spec, &path.child("capacity"), errors);
+        let policy = spec.persistent_volume_reclaim_policy.as_deref();
+        let field = path.child("persistentVolumeReclaimPolicy");
+        storage::choice(policy, &["Delete", "Recycle", "Retain"], &field, errors);
+        let field = path.child("nodeAffinity.required");
+        match spec
+            .node_affinity
+            .as_ref()
+            .map(|affinity| &affinity.required)
+        {
+            Some(Some(required)) => placement::required_nodes(required, &field, errors),
+            Some(None) => {
+                errors.push(FieldError::required(
+                    &field,
+                    "must specify required node constraints",
+                ));
+            }
+            None => {}
+        }
+        source(spec, &path, errors);
+        let class = spec.storage_class_name.as_deref();
+        storage::optional_name(class, &path.child("storageClassName"), errors);
+        let mode = spec.volume_mode.as_deref();
+        storage::choice(
+            mode,
+            storage::VOLUME_MODES,
+            &path.child("volumeMode"),
+            errors,
+        );
+        let class = spec.volume_attributes_class_name.as_deref();
+        storage::optional_name(class, &path.child("volumeAttributesClassName"), errors);
+        if class.is_some() && spec.csi.is_none() {
+            let detail = "has to be specified when using volumeAttributesClassName";
+            errors.push(FieldError::required(&path.child("csi"), detail));
+        }
+    }
+
+    fn warnings(object: &PersistentVolume) -> Vec<String> {
+        if volume::local::is_local(object) {
+            return Vec::new();
+        }
+        let sources = object.spec.iter().flat_map(sources);
+        sources
+            .filter(|(name, _)| !matches!(*name, "hostPath" | "local"))
+            .map(|(name, _)| {
+                format!("spec.{name}: Pontoon has no volumes of this kind yet; pods with one do not start")
+            })
+            .collect()
+    }
+
+    fn validate_update(
+        new: &PersistentVolume,
+        old: &PersistentVolume,
+        _: Part,
+        errors: &mut Errors,
+    ) {
+        let (Some(new), Some(mut old)) = (&new.spec, old.spec.clone()) else {
+            return;
+        };
+        if let (Some(new), Some(old)) = (&new.csi, &mut old.csi)
+            && old.controller_expand_secret_ref.is_none()
+        {
+            old.controller_expand_secret_ref
+                .clone_from(&new.controller_expand_secret_ref);
+        }
+        if sources(new) != sources(&old) {
+            let detail = "spec.persistentvolumesource is immutable after creation";
+            errors.push(FieldError::forbidden(
+                &Path::new("spec.persistentvolumesource"),
+                detail,
+            ));
+        }
+        validation::immutable(
+            errors,
+            &Path::new("volumeMode"),
+            &new.volume_mode,
+            &old.volume_mode,
+        );
+        if old.node_affinity.is_some() {
+            let field = Path::new("nodeAffinity");
+            validation::immutable(errors, &field, &new.node_affinity, &old.node_affinity);
+        }
+        if old.volume_attributes_class_name.is_some() && new.volume_attributes_class_name.is_none()
+        {
+            let field = Path::new("spec.volumeAttributesClassName");
+            errors.push(FieldError::forbidden(
+                &field,
+                "update from non-nil value to nil is forbidden",
+            ));
+        }
+    }
+
+    fn cells(object: &PersistentVolume, now: Timestamp) -> Vec<Value> {
+        let spec = object.spec.clone().unwrap_or_default();
+        let status = object.status.clone().unwrap_or_default();
+        let claim = spec.claim_ref.map(|claim| {
+            [claim.namespace, claim.name]
+                .map(Option::unwrap_or_default)
+                .join("/")
+        });
+        vec![
+            object.metadata.name.clone().into(),
+            volume::capacity(object).to_string().into(),
+            storage::modes_cell(spec.access_modes.as_deref()),
+            spec.persistent_volume_reclaim_policy.into(),
+            storage::phase_cell(&object.metadata, status.phase.as_deref()),
+            claim.unwrap_or_default().into(),
+            volume::class_of_volume(object).into(),
+            storage::or_unset(spec.volume_attributes_class_name.as_deref()),
+            status.reason.unwrap_or_default().into(),
+            age(&object.metadata, now),
+            storage::or_unset(spec.volume_mode.as_deref()),
+        ]
+    }
+}
+
+fn sources(spec: &Spec) -> Vec<(&'static str, Value)> {
+    let mut spec = serde_json::to_value(spec).unwrap_or_default();
+    SOURCES
+        .iter()
+        .filter_map(|name| Some((*name, spec.get_mut(*name)?.take())))
+        .collect()
+}
+
+fn capacity(spec: &Spec, field: &Path<'_>, errors: &mut Errors) {
+    let capacity = spec.capacity.clone().unwrap_or_default();
+    if capacity.is_empty() {
+        errors.push(FieldError::required(field, ""));
+    }
+    if capacity.len() > 1 || !capacity.contains_key("storage") {
+        errors.push(FieldError::not_supported(
+            field,
+            &spec.capacity,
+            &["storage"],
+        ));
+    }
+    for (name, size) in &capacity {
+        if resources::amount(size) <= Quantity::ZERO {
+            errors.push(FieldError::invalid(
+                &field.key(name),
+                size,
+                "must be greater than zero",
+            ));
+        }
+    }
+}
+
+fn source(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
+    let sources = sources(spec);
+    if sources.is_empty() {
+        errors.push(FieldError::required(path, "must specify a volume type"));
+    }
+    for (more, _) in sources.iter().skip(1) {
+        let detail = "may not specify more than 1 volume type";
+        errors.push(FieldError::forbidden(&path.child(more), detail));
+    }
+    if let Some(source) = &spec.host_path {
+        let kind = source.type_.as_deref().unwrap_or("");
+        volumes::host_path(&source.path, kind, &path.child("hostPath"), errors);
+    }
+    if let Some(source) = &spec.nfs {
+        volumes::nfs(source, &path.child("nfs"), errors);
+    }
+    if let Some(source) = &spec.local {
+        volumes::host_path(&source.path, "", &path.child("local"), errors);
+        if spec.node_affinity.is_none() {
+            let detail = "Local volume requires node affinity";
+            errors.push(FieldError::required(&path.child("nodeAffinity"), detail));
+        }
+    }
+    if let Some(source) = &spec.csi {
+        storage::driver_name(&source.driver, &path.child("csi.driver"), errors);
+        if source.volume_handle.is_empty() {
+            errors.push(FieldError::required(&path.child("csi.volumeHandle"), ""));
+        }
+    }
+}

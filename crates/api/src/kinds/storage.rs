@@ -1,0 +1,109 @@
+//! The rules that the kinds of storage share.
+
+use crate::kind::{Behaviour, Descriptor, Scope, Verb};
+use crate::validation::{self, Errors, FieldError, Path, format};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use serde_json::Value;
+
+/// What the kinds of `storage.k8s.io` have in common.
+pub(super) const DESCRIPTOR: Descriptor = Descriptor {
+    group: "storage.k8s.io",
+    version: "v1",
+    kind: "",
+    plural: "",
+    singular: "",
+    short_names: &[],
+    categories: &[],
+    scope: Scope::Cluster,
+    verbs: Verb::ALL,
+    subresources: &[],
+    columns: &[],
+};
+
+pub(super) const BEHAVIOUR: Behaviour = Behaviour {
+    answers_deleted: true,
+    ..Behaviour::USUAL
+};
+
+pub(super) const VOLUME_MODES: &[&str] = &["Block", "Filesystem"];
+
+/// The access modes with their short forms, in the order of tables.
+const ACCESS_MODES: [(&str, &str); 4] = [
+    ("ReadWriteOnce", "RWO"),
+    ("ReadOnlyMany", "ROX"),
+    ("ReadWriteMany", "RWX"),
+    ("ReadWriteOncePod", "RWOP"),
+];
+
+/// The longest name of a driver, from the CSI specification.
+const DRIVER_NAME_BYTES: usize = 63;
+
+/// Adds an error if `value` is given and is none of `known`.
+pub(super) fn choice(value: Option<&str>, known: &[&str], field: &Path<'_>, errors: &mut Errors) {
+    if let Some(value) = value.filter(|value| !known.contains(value)) {
+        errors.push(FieldError::not_supported(field, value, known));
+    }
+}
+
+pub(super) fn access_modes(modes: &[String], field: &Path<'_>, errors: &mut Errors) {
+    if modes.is_empty() {
+        errors.push(FieldError::required(
+            field,
+            "at least 1 access mode is required",
+        ));
+    }
+    let known = ACCESS_MODES.map(|(name, _)| name);
+    for mode in modes {
+        choice(Some(mode), &known, field, errors);
+    }
+    let has = |name: &str| modes.iter().any(|mode| mode == name);
+    if has("ReadWriteOncePod") && known.iter().filter(|name| has(name)).count() > 1 {
+        let detail = "may not use ReadWriteOncePod with other access modes";
+        errors.push(FieldError::forbidden(field, detail));
+    }
+}
+
+/// Checks the name of another object, which may be left out.
+pub(super) fn optional_name(name: Option<&str>, field: &Path<'_>, errors: &mut Errors) {
+    if let Some(name) = name.filter(|name| !name.is_empty()) {
+        validation::each(errors, field, name, format::dns_subdomain(name));
+    }
+}
+
+pub(super) fn driver_name(name: &str, field: &Path<'_>, errors: &mut Errors) {
+    if name.is_empty() {
+        return errors.push(FieldError::required(field, ""));
+    }
+    if name.len() > DRIVER_NAME_BYTES {
+        errors.push(FieldError::too_long(field, DRIVER_NAME_BYTES));
+    }
+    validation::each(
+        errors,
+        field,
+        name,
+        format::dns_subdomain(&name.to_lowercase()),
+    );
+}
+
+pub(super) fn modes_cell(modes: Option<&[String]>) -> Value {
+    let modes = modes.unwrap_or_default();
+    let given = ACCESS_MODES
+        .iter()
+        .filter(|(name, _)| modes.iter().any(|mode| mode == name));
+    given
+        .map(|(_, short)| *short)
+        .collect::<Vec<_>>()
+        .join(",")
+        .into()
+}
+
+pub(super) fn phase_cell(metadata: &ObjectMeta, phase: Option<&str>) -> Value {
+    match metadata.deletion_timestamp {
+        Some(_) => "Terminating".into(),
+        None => phase.unwrap_or("").into(),
+    }
+}
+
+pub(super) fn or_unset(text: Option<&str>) -> Value {
+    text.unwrap_or("<unset>").into()
+}

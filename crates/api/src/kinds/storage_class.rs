@@ -1,0 +1,211 @@
+//! StorageClass and VolumeAttributesClass: who makes a volume, and with which parameters.
+
+use super::duration::age;
+use super::pod::defaults::set;
+use super::storage;
+use super::typed::Definition;
+use super::without_effect::Patterns;
+use crate::kind::{Behaviour, Column, Descriptor, Part};
+use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::volume;
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::TopologySelectorTerm;
+use k8s_openapi::api::storage::v1::{StorageClass, VolumeAttributesClass};
+use serde_json::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) struct StorageClasses;
+pub(super) struct AttributesClasses;
+
+/// Kubernetes' limits on the parameters of a class.
+const PARAMETERS: usize = 512;
+const PARAMETER_BYTES: usize = 256 << 10;
+
+impl Definition for StorageClasses {
+    type Object = StorageClass;
+
+    const DESCRIPTOR: &'static Descriptor = &Descriptor {
+        kind: "StorageClass",
+        plural: "storageclasses",
+        singular: "storageclass",
+        short_names: &["sc"],
+        columns: &[
+            Column::NAME,
+            Column::text("Provisioner", "Who makes its volumes."),
+            Column::text("ReclaimPolicy", "What happens when a claim is deleted."),
+            Column::text("VolumeBindingMode", "When claims are bound."),
+            Column::text("AllowVolumeExpansion", "Whether claims may grow."),
+            Column::AGE,
+        ],
+        ..storage::DESCRIPTOR
+    };
+    const BEHAVIOUR: Behaviour = storage::BEHAVIOUR;
+    const WITHOUT_EFFECT: &'static [Patterns] = &[("", &["mountOptions"])];
+
+    fn default(object: &mut StorageClass) {
+        set(&mut object.reclaim_policy, "Delete");
+        set(&mut object.volume_binding_mode, "Immediate");
+        object
+            .parameters
+            .take_if(|parameters| parameters.is_empty());
+    }
+
+    fn validate(object: &StorageClass, errors: &mut Errors) {
+        provisioner(&object.provisioner, &Path::new("provisioner"), errors);
+        if let Some(given) = &object.parameters {
+            parameters(given, errors);
+        }
+        let policy = object.reclaim_policy.as_deref();
+        storage::choice(
+            policy,
+            &["Delete", "Retain"],
+            &Path::new("reclaimPolicy"),
+            errors,
+        );
+        let (mode, field) = (
+            object.volume_binding_mode.as_deref(),
+            Path::new("volumeBindingMode"),
+        );
+        storage::choice(mode, &["Immediate", "WaitForFirstConsumer"], &field, errors);
+        for (index, term) in object.allowed_topologies.iter().flatten().enumerate() {
+            topology(term, &Path::new("allowedTopologies").index(index), errors);
+        }
+    }
+
+    fn validate_update(new: &StorageClass, old: &StorageClass, _: Part, errors: &mut Errors) {
+        validation::immutable(
+            errors,
+            &Path::new("parameters"),
+            &new.parameters,
+            &old.parameters,
+        );
+        validation::immutable(
+            errors,
+            &Path::new("provisioner"),
+            &new.provisioner,
+            &old.provisioner,
+        );
+        for (name, new, old) in [
+            ("reclaimPolicy", &new.reclaim_policy, &old.reclaim_policy),
+            (
+                "volumeBindingMode",
+                &new.volume_binding_mode,
+                &old.volume_binding_mode,
+            ),
+        ] {
+            validation::immutable(errors, &Path::new(name), new, old);
+        }
+    }
+
+    fn cells(object: &StorageClass, now: Timestamp) -> Vec<Value> {
+        let mut name = object.metadata.name.clone().unwrap_or_default();
+        if volume::is_default_class(&object.metadata) {
+            name.push_str(" (default)");
+        }
+        vec![
+            name.into(),
+            object.provisioner.clone().into(),
+            object.reclaim_policy.clone().into(),
+            object.volume_binding_mode.clone().into(),
+            object.allow_volume_expansion.unwrap_or(false).into(),
+            age(&object.metadata, now),
+        ]
+    }
+}
+
+impl Definition for AttributesClasses {
+    type Object = VolumeAttributesClass;
+
+    const DESCRIPTOR: &'static Descriptor = &Descriptor {
+        kind: "VolumeAttributesClass",
+        plural: "volumeattributesclasses",
+        singular: "volumeattributesclass",
+        short_names: &["vac"],
+        columns: &[
+            Column::NAME,
+            Column::text("DriverName", "The CSI driver."),
+            Column::AGE,
+        ],
+        ..storage::DESCRIPTOR
+    };
+    const BEHAVIOUR: Behaviour = storage::BEHAVIOUR;
+
+    fn prepare_create(object: &mut Self::Object) {
+        volume::protect(&mut object.metadata, volume::ATTRIBUTES_PROTECTION);
+    }
+
+    fn validate(object: &Self::Object, errors: &mut Errors) {
+        provisioner(&object.driver_name, &Path::new("driverName"), errors);
+        if let Some(given) = object.parameters.as_ref().filter(|given| !given.is_empty()) {
+            parameters(given, errors);
+        } else {
+            let detail = "must contain at least one key/value pair";
+            errors.push(FieldError::required(&Path::new("parameters"), detail));
+        }
+    }
+
+    fn validate_update(new: &Self::Object, old: &Self::Object, _: Part, errors: &mut Errors) {
+        for (name, changed) in [
+            ("driverName", new.driver_name != old.driver_name),
+            ("parameters", new.parameters != old.parameters),
+        ] {
+            if changed {
+                let detail = format!("updates to {name} are forbidden.");
+                errors.push(FieldError::forbidden(&Path::new(name), detail));
+            }
+        }
+    }
+
+    fn cells(object: &Self::Object, now: Timestamp) -> Vec<Value> {
+        vec![
+            object.metadata.name.clone().into(),
+            object.driver_name.clone().into(),
+            age(&object.metadata, now),
+        ]
+    }
+}
+
+fn provisioner(name: &str, field: &Path<'_>, errors: &mut Errors) {
+    if name.is_empty() {
+        errors.push(FieldError::required(field, ""));
+    } else {
+        validation::each(
+            errors,
+            field,
+            name,
+            format::qualified_name(&name.to_lowercase()),
+        );
+    }
+}
+
+fn parameters(parameters: &BTreeMap<String, String>, errors: &mut Errors) {
+    let field = Path::new("parameters");
+    if parameters.len() > PARAMETERS {
+        errors.push(FieldError::too_many(&field, parameters.len(), PARAMETERS));
+    }
+    if parameters.contains_key("") {
+        errors.push(FieldError::invalid(&field, "", "field can not be empty."));
+    }
+    let bytes: usize = parameters
+        .iter()
+        .map(|(key, value)| key.len() + value.len())
+        .sum();
+    if bytes > PARAMETER_BYTES {
+        errors.push(FieldError::too_long(&field, PARAMETER_BYTES));
+    }
+}
+
+fn topology(term: &TopologySelectorTerm, path: &Path<'_>, errors: &mut Errors) {
+    let field = path.child("matchLabelExpressions");
+    let mut keys = BTreeSet::new();
+    for (index, requirement) in term.match_label_expressions.iter().flatten().enumerate() {
+        let (path, key) = (field.index(index), &requirement.key);
+        if requirement.values.is_empty() {
+            errors.push(FieldError::required(&path.child("values"), ""));
+        }
+        validation::each(errors, &path.child("key"), key, format::qualified_name(key));
+        if !keys.insert(key) {
+            errors.push(FieldError::duplicate(&path.child("key"), key));
+        }
+    }
+}
