@@ -6,6 +6,7 @@ use crate::kind::Kind;
 use typed::Typed;
 
 mod autoscaler;
+mod certificate_request;
 mod config_map;
 mod csi;
 mod deployment;
@@ -23,6 +24,8 @@ mod persistent_volume;
 mod pod;
 mod reader;
 mod replica_set;
+mod role;
+mod role_binding;
 mod runtime_class;
 mod secret;
 mod service;
@@ -64,6 +67,11 @@ static ALL: &[&dyn Kind] = &[
     &Typed::<storage_class::StorageClasses>::new(),
     &Typed::<csi::Attachments>::new(),
     &Typed::<storage_class::AttributesClasses>::new(),
+    &Typed::<certificate_request::CertificateRequests>::new(),
+    &Typed::<role_binding::ClusterRoleBindings>::new(),
+    &Typed::<role::ClusterRoles>::new(),
+    &Typed::<role_binding::RoleBindings>::new(),
+    &Typed::<role::Roles>::new(),
     &Typed::<lease::Leases>::new(),
     &Typed::<runtime_class::RuntimeClasses>::new(),
     &Typed::<endpoint_slice::EndpointSlices>::new(),

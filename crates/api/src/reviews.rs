@@ -4,6 +4,9 @@
 use crate::kind::{Descriptor, Scope, Verb};
 use crate::schema::Definitions;
 use k8s_openapi::api::authentication::v1::{SelfSubjectReview, TokenReview};
+use k8s_openapi::api::authorization::v1::{
+    LocalSubjectAccessReview, SelfSubjectAccessReview, SelfSubjectRulesReview, SubjectAccessReview,
+};
 
 /// One such kind.
 #[derive(Debug)]
@@ -33,7 +36,18 @@ const fn authentication(
     }
 }
 
-static ALL: [Review; 2] = [
+const fn authorization(
+    kind: &'static str,
+    plural: &'static str,
+    singular: &'static str,
+) -> Descriptor {
+    Descriptor {
+        group: "authorization.k8s.io",
+        ..authentication(kind, plural, singular)
+    }
+}
+
+static ALL: [Review; 6] = [
     Review {
         descriptor: authentication(
             "SelfSubjectReview",
@@ -45,6 +59,41 @@ static ALL: [Review; 2] = [
     Review {
         descriptor: authentication("TokenReview", "tokenreviews", "tokenreview"),
         define: Definitions::add::<TokenReview>,
+    },
+    Review {
+        descriptor: Descriptor {
+            scope: Scope::Namespaced,
+            ..authorization(
+                "LocalSubjectAccessReview",
+                "localsubjectaccessreviews",
+                "localsubjectaccessreview",
+            )
+        },
+        define: Definitions::add::<LocalSubjectAccessReview>,
+    },
+    Review {
+        descriptor: authorization(
+            "SelfSubjectAccessReview",
+            "selfsubjectaccessreviews",
+            "selfsubjectaccessreview",
+        ),
+        define: Definitions::add::<SelfSubjectAccessReview>,
+    },
+    Review {
+        descriptor: authorization(
+            "SelfSubjectRulesReview",
+            "selfsubjectrulesreviews",
+            "selfsubjectrulesreview",
+        ),
+        define: Definitions::add::<SelfSubjectRulesReview>,
+    },
+    Review {
+        descriptor: authorization(
+            "SubjectAccessReview",
+            "subjectaccessreviews",
+            "subjectaccessreview",
+        ),
+        define: Definitions::add::<SubjectAccessReview>,
     },
 ];
 

@@ -115,6 +115,29 @@ fn samples() -> Vec<(&'static str, Value)> {
         ),
         ("secrets", json!({"stringData": {"a": "b"}})),
         ("serviceaccounts", json!({})),
+        (
+            "roles",
+            json!({"rules": [{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}]}),
+        ),
+        (
+            "clusterroles",
+            json!({"rules": [{"nonResourceURLs": ["/metrics"], "verbs": ["get"]}]}),
+        ),
+        (
+            "rolebindings",
+            json!({"roleRef": {"kind": "Role", "name": "r"}, "subjects": [{"kind": "User", "name": "u"}]}),
+        ),
+        (
+            "clusterrolebindings",
+            json!({"roleRef": {"kind": "ClusterRole", "name": "r"}}),
+        ),
+        (
+            "certificatesigningrequests",
+            json!({"spec": {
+                "signerName": "example.com/signer", "usages": ["client auth"],
+                "request": "LS0tLS1CRUdJTiBDRVJUSUZJQ0FURSBSRVFVRVNULS0tLS0KTUFBPQotLS0tLUVORCBDRVJUSUZJQ0FURSBSRVFVRVNULS0tLS0=",
+            }}),
+        ),
         ("services", json!({"spec": {"ports": [{"port": 80}]}})),
         ("deployments", workload()),
         ("replicasets", workload()),

@@ -1,0 +1,163 @@
+//! RoleBinding and ClusterRoleBinding: who has a role.
+
+use super::duration::age;
+use super::role::{BEHAVIOUR, ROLE};
+use super::typed::Definition;
+use crate::kind::{Behaviour, Column, Descriptor, Part, Scope};
+use crate::validation::{self, Errors, FieldError, Path, format};
+use jiff::Timestamp;
+use k8s_openapi::api::rbac::v1::{ClusterRoleBinding, RoleBinding, RoleRef, Subject};
+use serde_json::Value;
+
+pub(super) struct RoleBindings;
+pub(super) struct ClusterRoleBindings;
+
+const ACCOUNT: &str = "ServiceAccount";
+
+const BINDING: Descriptor = Descriptor {
+    kind: "RoleBinding",
+    plural: "rolebindings",
+    singular: "rolebinding",
+    columns: &[
+        Column::NAME,
+        Column::text("Role", "The role that it gives."),
+        Column::AGE,
+        Column::text("Users", "Users who have the role.").wide(),
+        Column::text("Groups", "Groups that have the role.").wide(),
+        Column::text("ServiceAccounts", "Service accounts that have the role.").wide(),
+    ],
+    ..ROLE
+};
+
+const CLUSTER_BINDING: Descriptor = Descriptor {
+    kind: "ClusterRoleBinding",
+    plural: "clusterrolebindings",
+    singular: "clusterrolebinding",
+    scope: Scope::Cluster,
+    ..BINDING
+};
+
+/// Both kinds have the same fields in two types.
+macro_rules! binding {
+    ($definition:ty, $object:ty, $descriptor:ident) => {
+        impl Definition for $definition {
+            type Object = $object;
+
+            const DESCRIPTOR: &'static Descriptor = &$descriptor;
+            const BEHAVIOUR: Behaviour = BEHAVIOUR;
+
+            fn name(name: &str) -> Vec<String> {
+                format::path_segment(name)
+            }
+
+            fn default(object: &mut $object) {
+                default_group(&mut object.role_ref.api_group, Some(ROLE.group));
+                for subject in object.subjects.iter_mut().flatten() {
+                    default_group(&mut subject.api_group, group_of(&subject.kind));
+                }
+            }
+
+            fn validate(object: &$object, errors: &mut Errors) {
+                role(&object.role_ref, $descriptor.scope, errors);
+                let path = Path::new("subjects");
+                for (index, one) in object.subjects.iter().flatten().enumerate() {
+                    subject(one, $descriptor.scope, &path.index(index), errors);
+                }
+            }
+
+            fn validate_update(new: &$object, old: &$object, _: Part, errors: &mut Errors) {
+                validation::immutable(errors, &Path::new("roleRef"), &new.role_ref, &old.role_ref);
+            }
+
+            fn cells(object: &$object, now: Timestamp) -> Vec<Value> {
+                let subjects = object.subjects.as_deref().unwrap_or_default();
+                vec![
+                    object.metadata.name.clone().into(),
+                    format!("{}/{}", object.role_ref.kind, object.role_ref.name).into(),
+                    age(&object.metadata, now),
+                    names(subjects, "User"),
+                    names(subjects, "Group"),
+                    names(subjects, ACCOUNT),
+                ]
+            }
+        }
+    };
+}
+
+binding!(RoleBindings, RoleBinding, BINDING);
+binding!(ClusterRoleBindings, ClusterRoleBinding, CLUSTER_BINDING);
+
+/// The API group of a kind of subject. `None` is the core group.
+fn group_of(kind: &str) -> Option<&'static str> {
+    matches!(kind, "User" | "Group").then_some(ROLE.group)
+}
+
+fn default_group(group: &mut Option<String>, default: Option<&str>) {
+    if group.as_deref().is_none_or(str::is_empty) {
+        *group = default.map(str::to_owned);
+    }
+}
+
+fn one_of(value: &str, choices: &[&str], path: &Path<'_>, errors: &mut Errors) -> bool {
+    let known = choices.contains(&value);
+    if !known {
+        errors.push(FieldError::not_supported(path, value, choices));
+    }
+    known
+}
+
+fn role(role: &RoleRef, scope: Scope, errors: &mut Errors) {
+    let path = Path::new("roleRef");
+    let group = role.api_group.as_deref().unwrap_or("");
+    one_of(group, &[ROLE.group], &path.child("apiGroup"), errors);
+    let kinds: &[&str] = match scope {
+        Scope::Cluster => &["ClusterRole"],
+        Scope::Namespaced => &["ClusterRole", "Role"],
+    };
+    one_of(&role.kind, kinds, &path.child("kind"), errors);
+    let field = path.child("name");
+    if role.name.is_empty() {
+        errors.push(FieldError::required(&field, ""));
+    }
+    validation::each(errors, &field, &role.name, format::path_segment(&role.name));
+}
+
+fn subject(subject: &Subject, scope: Scope, path: &Path<'_>, errors: &mut Errors) {
+    let Subject { kind, name, .. } = subject;
+    if name.is_empty() {
+        errors.push(FieldError::required(&path.child("name"), ""));
+    } else if kind == ACCOUNT {
+        validation::each(
+            errors,
+            &path.child("name"),
+            name,
+            format::dns_subdomain(name),
+        );
+    }
+    if one_of(
+        kind,
+        &[ACCOUNT, "User", "Group"],
+        &path.child("kind"),
+        errors,
+    ) {
+        let group = subject.api_group.as_deref().unwrap_or("");
+        one_of(
+            group,
+            &[group_of(kind).unwrap_or("")],
+            &path.child("apiGroup"),
+            errors,
+        );
+    }
+    if kind == ACCOUNT && scope == Scope::Cluster && subject.namespace.is_none() {
+        errors.push(FieldError::required(&path.child("namespace"), ""));
+    }
+}
+
+fn names(subjects: &[Subject], kind: &str) -> Value {
+    let shown = |subject: &Subject| match subject.namespace.as_deref().unwrap_or("") {
+        namespace if kind == ACCOUNT => format!("{namespace}/{}", subject.name),
+        _ => subject.name.clone(),
+    };
+    let chosen = subjects.iter().filter(|subject| subject.kind == kind);
+    chosen.map(shown).collect::<Vec<_>>().join(", ").into()
+}
