@@ -4,6 +4,8 @@
 //! without a certificate has never signed anything and is replaced; a certificate without a key is
 //! an authority that was lost, and an error.
 
+pub mod requested;
+
 use crate::{
     credentials::{BadCertificate, Credentials, Validity},
     files::{self, FileError, Readers},

@@ -28,6 +28,7 @@ pub mod certificate_summary;
 pub mod credentials;
 pub mod enrolment;
 mod files;
+pub mod id_token;
 pub mod key_source;
 pub mod keyring;
 pub mod kubeconfig;

@@ -9,7 +9,7 @@ use crate::{
 use pontoon_api::NodeName;
 use rustls_pki_types::CertificateDer;
 use std::collections::BTreeMap;
-use x509_parser::{certificate::X509Certificate, extensions::GeneralName};
+use x509_parser::{certificate::X509Certificate, extensions::GeneralName, x509::X509Name};
 
 /// Every user who showed who they are is in it, as in Kubernetes.
 pub const AUTHENTICATED: &str = "system:authenticated";
@@ -62,8 +62,10 @@ impl Identity {
     /// # Errors
     /// See [`PeerError`].
     pub fn of_certificate(certificate: &CertificateDer<'_>) -> Result<Self, PeerError> {
-        let parsed = parse(certificate)?;
-        let subject = parsed.subject();
+        Self::of_subject(parse(certificate)?.subject())
+    }
+
+    pub(crate) fn of_subject(subject: &X509Name<'_>) -> Result<Self, PeerError> {
         let user = subject
             .iter_common_name()
             .last()
