@@ -34,6 +34,8 @@ type Validation = fn(&Review<'_>, Option<&Value>) -> Result<(), Stop>;
 const MUTATIONS: &[Mutation] = &[
     // Accounts, priorities, runtime classes and tolerations of pods; taints of nodes.
     pods::mutate,
+    // The requester of a certificate.
+    crate::access::certificates::mutate,
 ];
 
 /// What the cluster's users have set up: policies and webhooks.
@@ -43,6 +45,10 @@ const CONFIGURED_MUTATIONS: &[Mutation] = &[];
 const VALIDATIONS: &[Validation] = &[
     // Namespaces that must stay.
     lifecycle::validate,
+    // Rights that depend on what is written.
+    crate::access::inherent::validate,
+    crate::access::escalation::validate,
+    crate::access::certificates::validate,
 ];
 
 /// What the cluster's users have set up: policies and webhooks.

@@ -10,6 +10,7 @@
 //! - time and random choices are fixed for a request, so a write that is made again asks the same
 //!   questions.
 
+pub mod access;
 pub mod admission;
 mod amounts;
 mod catalogue;

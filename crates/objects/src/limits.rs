@@ -1,5 +1,12 @@
 //! The limits of this crate, each with its reason.
 
+/// Comparisons of words to find whether a writer has all rights of a role. A rule multiplies its
+/// lists, so a small role can hold billions of rights. The role `admin` takes under 200,000.
+pub const ESCALATION_COMPARISONS: usize = 10_000_000;
+
+/// Missing rights that a refusal lists: a screen.
+pub const MISSING_RIGHTS_TOLD: usize = 20;
+
 /// Times another name is generated when one is taken: Kubernetes' `maxNameGenerationCreateAttempts`.
 pub const GENERATE_ATTEMPTS: usize = 8;
 
