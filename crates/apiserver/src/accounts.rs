@@ -11,7 +11,9 @@
 //! - no token is issued while a server of the cluster would not accept it.
 
 mod check;
+mod issuer;
 mod request;
+mod rotation;
 
 use crate::authenticate::Identity;
 use crate::error::VerbError;
@@ -150,6 +152,8 @@ impl Accounts {
         };
         let claims = match keys.verify(token) {
             Ok(claims) => claims,
+            // Another server may have just made the key.
+            Err(bad @ BadToken::UnknownKey) => return Ok(Err(Fault::Missing(bad.to_string()))),
             Err(bad) => return Ok(Err(Fault::Invalid(bad.to_string()))),
         };
         let own = [self.issuer.clone()];

@@ -1,11 +1,15 @@
 //! Who asks. The TLS acceptor reads the client certificate and puts an [`Identity`] into the request's
-//! extensions. A request of the REST front may have a token instead (`bearer.rs`). One without either is nobody's.
+//! extensions. A request may have a token instead, and may ask to act as another user (`sender.rs`).
 
 pub(crate) mod bearer;
+pub(crate) mod impersonation;
+pub mod oidc;
+mod sender;
 
 pub use pontoon_identity::Identity;
 pub use pontoon_identity::authority::{ADMINISTRATORS, NODE_PREFIX, NODES};
 use pontoon_identity::peer::AUTHENTICATED;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// What the user name of a service account begins with, as in Kubernetes.
@@ -41,4 +45,16 @@ pub fn account(namespace: &str, name: &str) -> Identity {
     let of_namespace = format!("{ACCOUNTS}:{namespace}");
     let name = format!("{ACCOUNT_PREFIX}{namespace}:{name}");
     user(name, &[ACCOUNTS, &of_namespace])
+}
+
+/// The user as reviews and the audit log tell it.
+pub(crate) fn user_info(identity: &Identity) -> Value {
+    let mut user = json!({"username": identity.user, "groups": identity.groups});
+    if !identity.uid.is_empty() {
+        user["uid"] = json!(identity.uid);
+    }
+    if !identity.extra.is_empty() {
+        user["extra"] = json!(identity.extra);
+    }
+    user
 }

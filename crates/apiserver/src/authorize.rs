@@ -1,13 +1,14 @@
-//! Who may do what. Administrators may do everything, nodes what concerns them, service accounts little (`accounts.rs`); rules
-//! (RBAC) take the place of [`BuiltIn`] when they come.
+//! Who may do what. The rules are in [`pontoon_objects::access`]; here they become checks and
+//! refusals. A program that embeds the server can bring an [`Authorizer`] of its own.
 
-mod accounts;
+mod checks;
 
-use crate::authenticate::ADMINISTRATORS;
 use crate::error::VerbError;
+use crate::request::user_of;
 use crate::request::{ResourceName, Verb};
-use pontoon_api::NodeName;
 use pontoon_identity::Identity;
+use pontoon_objects::access::{Access, Request};
+use pontoon_state::View;
 
 /// What is asked, as rules see it.
 #[derive(Debug, Clone)]
@@ -39,112 +40,95 @@ pub trait Authorizer: Send + Sync + 'static {
     /// # Errors
     /// Why not, in words for the user; empty when there is nothing to add.
     fn authorize_path(&self, identity: &Identity, path: &str) -> Result<(), String>;
+
+    /// Whether the server decides by the roles in the store, instead of asking this authorizer.
+    fn follows_roles(&self) -> bool {
+        false
+    }
 }
 
-/// Administrators everything; a node reads what it needs and writes what is its own; a service account reads its pod; everybody
-/// else nothing.
+/// The cluster's roles. Asked by itself, it answers as a cluster with only the built-in ones.
 #[derive(Debug, Clone, Copy)]
 pub struct BuiltIn;
 
 impl Authorizer for BuiltIn {
     fn authorize(&self, attributes: &Attributes<'_>) -> Result<(), String> {
-        if attributes.identity.in_group(ADMINISTRATORS) {
-            return Ok(());
-        }
-        if accounts::is_one(attributes.identity) {
-            // Kubernetes adds no reason either.
-            return if accounts::may(attributes) {
-                Ok(())
-            } else {
-                Err(String::new())
-            };
-        }
-        match attributes.identity.node() {
-            Some(node) if node_may(&node, attributes) => Ok(()),
-            Some(_) => Err("nodes may only touch what is their own".into()),
-            None => {
-                Err("only members of system:masters may use this cluster until it has roles".into())
-            }
-        }
+        without_store(attributes.identity, &attributes.request())
     }
 
     fn authorize_path(&self, identity: &Identity, path: &str) -> Result<(), String> {
-        if accounts::is_one(identity) && !accounts::may_read(path) {
-            return Err(String::new());
+        without_store(identity, &reading(path))
+    }
+
+    fn follows_roles(&self) -> bool {
+        true
+    }
+}
+
+impl Attributes<'_> {
+    fn request(&self) -> Request<'_> {
+        Request {
+            verb: self.verb.as_str(),
+            group: &self.resource.group,
+            resource: &self.resource.plural,
+            subresource: self.subresource,
+            namespace: self.namespace,
+            name: self.name,
+            ..Request::default()
         }
-        Ok(())
     }
 }
 
 /// Kubernetes' text for the refusal of a document.
 #[must_use]
 pub fn path_refusal(identity: &Identity, path: &str, why: &str) -> VerbError {
-    let nothing = || std::borrow::Cow::Borrowed("");
-    VerbError::Forbidden {
-        resource: ResourceName {
-            group: nothing(),
-            version: nothing(),
-            plural: nothing(),
-            kind: nothing(),
-        },
-        name: String::new(),
-        detail: format!(
-            "User \"{}\" cannot get path \"{path}\"{}",
-            identity.user,
-            reason(why)
-        ),
-        cause: None,
-    }
-}
-
-/// The end of a refusal.
-fn reason(why: &str) -> String {
-    if why.is_empty() {
-        String::new()
-    } else {
-        format!(": {why}")
-    }
-}
-
-/// A node reads what pods and services are made of (secrets come with its assignments, never by asking), and
-/// writes its own Node and Lease. What it says of its pods comes through its session.
-fn node_may(node: &NodeName, attributes: &Attributes<'_>) -> bool {
-    let reads = matches!(attributes.verb, Verb::Get | Verb::List | Verb::Watch);
-    let own = attributes.name == node.as_str();
-    match &*attributes.resource.plural {
-        "nodes" => {
-            reads || (own && matches!(attributes.verb, Verb::Update | Verb::Patch | Verb::Create))
-        }
-        "leases" => own && attributes.namespace == "kube-node-lease",
-        "services" | "endpointslices" | "endpoints" | "runtimeclasses" | "namespaces" => reads,
-        _ => false,
-    }
+    denial(identity, &reading(path), why)
 }
 
 /// Kubernetes' text for a refusal.
 #[must_use]
 pub fn refusal(attributes: &Attributes<'_>, why: &str) -> VerbError {
-    let resource = if attributes.subresource.is_empty() {
-        attributes.resource.plural.clone().into_owned()
-    } else {
-        format!("{}/{}", attributes.resource.plural, attributes.subresource)
-    };
-    let place = if attributes.namespace.is_empty() {
-        "at the cluster scope".to_owned()
-    } else {
-        format!("in the namespace \"{}\"", attributes.namespace)
-    };
+    denial(attributes.identity, &attributes.request(), why)
+}
+
+/// The right to read a document of the server.
+pub(crate) fn reading(path: &str) -> Request<'_> {
+    Request {
+        verb: "get",
+        path,
+        ..Request::default()
+    }
+}
+
+fn without_store(identity: &Identity, request: &Request<'_>) -> Result<(), String> {
+    Access::of(&View::default())
+        .decide(&user_of(identity), request)
+        .map(drop)
+}
+
+fn denial(identity: &Identity, request: &Request<'_>, why: &str) -> VerbError {
+    let colon = if why.is_empty() { "" } else { ": " };
     VerbError::Forbidden {
-        resource: attributes.resource.clone(),
-        name: attributes.name.to_owned(),
-        detail: format!(
-            "User \"{}\" cannot {} resource \"{resource}\" in API group \"{}\" {place}{}",
-            attributes.identity.user,
-            attributes.verb.as_str(),
-            attributes.resource.group,
-            reason(why),
-        ),
+        resource: names(request),
+        name: request.name.to_owned(),
+        detail: format!("User {:?} cannot {request}{colon}{why}", identity.user),
         cause: None,
+    }
+}
+
+/// Rules know neither version nor kind, so only a built-in kind gets them.
+fn names(request: &Request<'_>) -> ResourceName {
+    let mut known = pontoon_api::kinds::all()
+        .iter()
+        .map(|kind| kind.descriptor());
+    match known.find(|kind| (kind.group, kind.plural) == (request.group, request.resource)) {
+        Some(kind) => ResourceName::of(kind),
+        None => ResourceName {
+            group: request.group.to_owned().into(),
+            version: "".into(),
+            plural: request.resource.to_owned().into(),
+            kind: "".into(),
+        },
     }
 }
 
@@ -154,8 +138,9 @@ mod tests {
     use crate::authenticate::{administrator, agent};
 
     fn may(identity: &Identity, verb: Verb, plural: &str, namespace: &str, name: &str) -> bool {
+        let (plural, group) = plural.split_once('.').unwrap_or((plural, ""));
         let resource = ResourceName {
-            group: "".into(),
+            group: group.to_owned().into(),
             version: "v1".into(),
             plural: plural.to_owned().into(),
             kind: "X".into(),
@@ -180,7 +165,14 @@ mod tests {
         assert!(!may(&node, Verb::Delete, "nodes", "", "a"));
         assert!(!may(&node, Verb::Get, "secrets", "default", "x"));
         assert!(!may(&node, Verb::Update, "pods", "default", "x"));
-        assert!(may(&node, Verb::Update, "leases", "kube-node-lease", "a"));
+        assert!(!may(&node, Verb::Get, "services.example.com", "", ""));
+        assert!(may(
+            &node,
+            Verb::Update,
+            "leases.coordination.k8s.io",
+            "kube-node-lease",
+            "a"
+        ));
         assert!(may(&node, Verb::Watch, "services", "", ""));
     }
 

@@ -5,6 +5,7 @@
 mod backup;
 mod cluster;
 mod convert;
+pub(crate) mod door;
 mod exchange;
 mod images;
 mod join;

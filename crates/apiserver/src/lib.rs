@@ -11,11 +11,12 @@
 //! - an error becomes a Status or a code in [`respond`] and nowhere else;
 //! - every write is conditional on what it was made from;
 //! - nobody is waited for: a slow watcher is dropped, a full server says 429;
-//! - without a client certificate or the token of a service account a caller may read health and version, and join with a
+//! - without a client certificate or a token a caller may read health and version, and join with a
 //!   join token; nothing else.
 
 mod accounts;
 pub mod admit;
+pub mod audit;
 pub mod authenticate;
 pub mod authorize;
 pub mod bootstrap;
@@ -31,6 +32,7 @@ pub mod registrar;
 pub mod request;
 pub mod respond;
 pub mod rest;
+mod reviews;
 pub mod selection;
 pub mod serve;
 pub mod server;

@@ -6,6 +6,33 @@ pub use pontoon_objects::limits::{
     APPLY_STRETCH, GENERATE_ATTEMPTS, GENERATE_PREFIX_BYTES, STATUS_TRAILER_BYTES,
 };
 
+/// Keys that verify tokens of service accounts: more than a year of monthly rotations.
+pub const TOKEN_KEYS: usize = 16;
+
+/// How long an OpenID Connect provider may take for one document. People wait for it.
+pub const OIDC_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The least time between two requests for the provider's keys, which any bad token can cause.
+pub const OIDC_PAUSE: Duration = Duration::from_secs(10);
+
+/// After this time the provider's keys are fetched again, so that a withdrawn key stops counting.
+pub const OIDC_KEYS_AGE: Duration = Duration::from_secs(300);
+
+/// Bytes of a document of the provider. Large providers send 20 KiB.
+pub const OIDC_DOCUMENT_BYTES: usize = 256 << 10;
+
+/// Requests that wait for the audit log: a second at full speed. More are counted as lost.
+pub const AUDIT_QUEUE: usize = 16_384;
+
+/// Bytes of a text of the client in an audit event. Names and URLs are much shorter.
+pub const AUDIT_TEXT_BYTES: usize = 2_048;
+
+/// Bytes at which the audit log begins a new file: Kubernetes' default.
+pub const AUDIT_FILE_BYTES: u64 = 100 << 20;
+
+/// Older files of the audit log that are kept, so that all take 1 GiB at most.
+pub const AUDIT_OLD_FILES: u32 = 9;
+
 /// Requests served at once, watches and streams aside: twice Kubernetes' 400 readers and 200 writers together, so that a
 /// thousand clients who write at once share syncs and are not sent away. Further ones get 429.
 pub const CONCURRENT_REQUESTS: usize = 1_200;

@@ -25,6 +25,7 @@ use std::sync::Arc;
 pub use agents::{AgentPlace, AgentRequest};
 pub use backup::Backup;
 pub use certificates::Revoke;
+pub(crate) use certificates::issue_time;
 pub use members::MemberView;
 pub use replacements::ReplaceRequest;
 pub use servers::{ServerPlace, ServerRequest};

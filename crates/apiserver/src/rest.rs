@@ -24,9 +24,7 @@ mod table;
 mod websocket;
 mod write;
 
-use crate::accounts::Unrecognized;
-use crate::authenticate::{Identity, bearer};
-use crate::authorize::path_refusal;
+use crate::authorize::reading;
 use crate::error::VerbError;
 use crate::metrics::Finished;
 use crate::request::{Caller, REQUEST_ID, request_id};
@@ -76,7 +74,10 @@ async fn serve(server: Arc<ApiServer>, request: Request<Body>) -> Response<Body>
     ) {
         return finish(response, head);
     }
-    let identity = match sender(&server, &mut parts).await {
+    let identity = match server
+        .sender(parts.extensions.get(), &mut parts.headers)
+        .await
+    {
         Ok(identity) => identity,
         Err(error) => return finish(answer::error(&error), head),
     };
@@ -111,31 +112,6 @@ async fn serve(server: Arc<ApiServer>, request: Request<Body>) -> Response<Body>
     finish(response, head)
 }
 
-/// Who sends a request: the bearer of the connection's certificate, or else of the request's token.
-///
-/// # Errors
-/// 401 for a token that does not count, 503.
-async fn sender(
-    server: &ApiServer,
-    parts: &mut http::request::Parts,
-) -> Result<Option<Identity>, VerbError> {
-    if let Some(identity) = parts.extensions.get::<Identity>() {
-        return Ok(Some(identity.clone()));
-    }
-    let token = bearer::take(&mut parts.headers).map_err(|_| VerbError::Unauthorized)?;
-    let Some(token) = token else {
-        return Ok(None);
-    };
-    match server.accounts.recognize(&token, &[]).await {
-        Ok(bearer) => Ok(Some(bearer.identity)),
-        Err(Unrecognized::Refused(why)) => {
-            tracing::debug!(why, "a token is refused");
-            Err(VerbError::Unauthorized)
-        }
-        Err(Unrecognized::Store(error)) => Err(error),
-    }
-}
-
 /// One authenticated request.
 struct Asked {
     caller: Caller,
@@ -149,11 +125,10 @@ async fn dispatch(server: &Arc<ApiServer>, asked: Asked) -> Result<Answer, VerbE
     match route::parse(&asked.path)? {
         Route::Document(document) => {
             let (identity, path) = (&asked.caller.identity, &asked.path);
-            let allowed = server.verbs.authorizer.authorize_path(identity, path);
-            allowed.map_err(|why| path_refusal(identity, path, &why))?;
+            server.verbs.permit(identity, &reading(path)).await?;
             documents::answer(server, &asked, &document)
         }
-        Route::Review(kind) => reviews::answer(server, asked, kind).await,
+        Route::Review(kind, namespace) => reviews::answer(server, asked, kind, &namespace).await,
         Route::Resource(target) => {
             let deprecation = target.kind.deprecation();
             let answer = if read::is_read(&asked) {

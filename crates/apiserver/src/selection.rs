@@ -91,6 +91,11 @@ impl Selection {
         self.fields.equality(NAME)
     }
 
+    /// The node that all selected pods are on.
+    pub(crate) fn demands_node(&self) -> Option<&str> {
+        self.fields.equality(NODE)
+    }
+
     /// Objects of a view that may be selected, behind `after`, in the order of keys: from the narrowest
     /// index there is.
     pub fn candidates<'a>(

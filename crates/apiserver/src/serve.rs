@@ -3,7 +3,7 @@
 //! Every limit of the protocols is set here and comes from [`crate::limits`], none is left to a library's default.
 
 use crate::authenticate::Identity;
-use crate::error::VerbError;
+
 use crate::limits::{
     CONNECTIONS, DRAIN_TIMEOUT, HANDSHAKE_TIMEOUT, HEADER_BYTES, HEADER_TIMEOUT,
     HTTP2_CONNECTION_WINDOW_BYTES, HTTP2_LOCAL_RESETS, HTTP2_PENDING_RESETS,
@@ -12,7 +12,7 @@ use crate::limits::{
 use crate::metrics::{Open, handshake_refused, refused};
 use crate::server::ApiServer;
 use crate::sessions::{self, Connection};
-use crate::{grpc, respond, rest};
+use crate::{audit, grpc, respond, rest};
 use axum::body::Body;
 use http::header::CONTENT_TYPE;
 use http::{Request, Response};
@@ -39,6 +39,8 @@ use tracing::{Instrument as _, Span};
 pub struct Service {
     server: Arc<ApiServer>,
     services: grpc::Services,
+    /// The client's address, in the copy that serves one connection.
+    from: Option<std::net::IpAddr>,
 }
 
 impl Service {
@@ -46,23 +48,32 @@ impl Service {
     #[must_use]
     pub fn new(server: Arc<ApiServer>) -> Self {
         let services = grpc::Services::new(&server);
-        Self { server, services }
+        Self {
+            server,
+            services,
+            from: None,
+        }
     }
 
     /// Answers one request, which carries the sender's [`Identity`] in its extensions if it has one.
     pub async fn answer(&self, request: Request<Body>) -> Response<Body> {
         let span = span(&request);
-        self.answer_in_span(request).instrument(span).await
+        match audit::Entry::open(&self.server, &request, self.from) {
+            None => self.answer_in_span(request).instrument(span).await,
+            Some(entry) => {
+                let answer = Box::pin(self.answer_in_span(request).instrument(span));
+                entry.around(answer, audit::status).await
+            }
+        }
     }
 
-    async fn answer_in_span(&self, request: Request<Body>) -> Response<Body> {
+    async fn answer_in_span(&self, mut request: Request<Body>) -> Response<Body> {
         if !is_grpc(&request) {
             // Apart, so that a call of the other front does not make room for all that this one may have to remember.
             return Box::pin(rest::handle(self.server.clone(), request)).await;
         }
-        let known = request.extensions().get::<Identity>().is_some();
-        if !known && !grpc::is_open(request.uri().path()) {
-            return respond::grpc(&VerbError::Unauthorized).into_http::<Body>();
+        if let Err(error) = grpc::door::enter(&self.server, &mut request).await {
+            return respond::grpc(&error).into_http::<Body>();
         }
         self.services.answer(request).await
     }
@@ -126,7 +137,8 @@ pub async fn serve(
             refused("connections");
             continue;
         };
-        let (tls, service, watcher) = (tls.clone(), service.clone(), graceful.watcher());
+        let (tls, mut service, watcher) = (tls.clone(), service.clone(), graceful.watcher());
+        service.from = Some(address.ip());
         tokio::spawn(async move {
             let _counted = (place, Open::connection());
             if let Some((stream, identity)) =

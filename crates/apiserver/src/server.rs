@@ -2,6 +2,8 @@
 
 use crate::accounts::Accounts;
 use crate::admit::Plugin;
+use crate::audit::AuditLog;
+use crate::authenticate::oidc::Oidc;
 use crate::authorize::Authorizer;
 use crate::gates::Gates;
 use crate::node_service::{NodeLiveness, NodeService, Others};
@@ -16,7 +18,7 @@ use pontoon_state::{Keys, Membership, Replica};
 use pontoon_telemetry::{Health, Metrics};
 use pontoon_world::World;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tokio_util::sync::CancellationToken;
 
 /// What an API server is made of.
@@ -25,7 +27,7 @@ pub struct Parts {
     pub replica: Arc<dyn Replica>,
     /// Clock and entropy.
     pub world: World,
-    /// Who may do what; [`crate::authorize::BuiltIn`] until there are roles.
+    /// Who may do what; [`crate::authorize::BuiltIn`] for the cluster's roles.
     pub authorizer: Arc<dyn Authorizer>,
     /// Admission plug-ins, in order.
     pub plugins: Vec<Arc<dyn Plugin>>,
@@ -61,6 +63,8 @@ pub struct Parts {
 pub struct ApiServer {
     pub(crate) verbs: Arc<Verbs>,
     pub(crate) accounts: Arc<Accounts>,
+    pub(crate) oidc: OnceLock<Arc<Oidc>>,
+    pub(crate) audit: OnceLock<AuditLog>,
     pub(crate) nodes: NodeService,
     pub(crate) gates: Gates,
     pub(crate) health: Health,
@@ -131,6 +135,8 @@ impl ApiServer {
         Ok(Arc::new(Self {
             verbs,
             accounts,
+            oidc: OnceLock::new(),
+            audit: OnceLock::new(),
             nodes,
             gates: Gates::new(),
             health: parts.health,
@@ -144,6 +150,16 @@ impl ApiServer {
             sessions,
             stopping,
         }))
+    }
+
+    /// Accepts the ID tokens of a provider. Only the first call counts.
+    pub fn sign_in_with(&self, oidc: Oidc) {
+        self.oidc.get_or_init(|| Arc::new(oidc));
+    }
+
+    /// Records the requests that it serves. Only the first call counts.
+    pub fn audit_to(&self, log: AuditLog) {
+        self.audit.get_or_init(|| log);
     }
 
     /// The verb layer, for what runs in the same process.

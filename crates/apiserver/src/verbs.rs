@@ -18,7 +18,7 @@ mod update;
 mod watch;
 
 use crate::admit::{Admission, Plugin};
-use crate::authorize::{Attributes, Authorizer, refusal};
+use crate::authorize::Authorizer;
 use crate::error::VerbError;
 use crate::fanout::Fanout;
 use crate::limits::{FORECASTS, REVISION_WAIT};
@@ -91,41 +91,6 @@ impl Verbs {
             large_applies: Semaphore::new(1),
             pages: pages::Pages::default(),
         }
-    }
-
-    /// Whether the caller may do it.
-    ///
-    /// # Errors
-    /// 403.
-    pub(crate) fn authorize(
-        &self,
-        caller: &Caller,
-        verb: Verb,
-        target: &Target,
-    ) -> Result<(), VerbError> {
-        let resource = target.resource();
-        let attributes = Attributes {
-            identity: &caller.identity,
-            verb,
-            resource: &resource,
-            subresource: &target.subresource,
-            namespace: &target.namespace,
-            name: &target.name,
-        };
-        self.authorize_attributes(&attributes)
-    }
-
-    /// The same for what is no object.
-    ///
-    /// # Errors
-    /// 403.
-    pub(crate) fn authorize_attributes(
-        &self,
-        attributes: &Attributes<'_>,
-    ) -> Result<(), VerbError> {
-        self.authorizer
-            .authorize(attributes)
-            .map_err(|why| refusal(attributes, &why))
     }
 
     /// What calls webhooks for this server.

@@ -204,7 +204,11 @@ fn refusal(status: &Status, context: &str) -> String {
     if reason.is_empty() {
         format!("Error from server: {context}{message}")
     } else {
-        format!("Error from server ({reason}): {context}{message}")
+        let hint = crate::rights::of_refusal(message).unwrap_or_default();
+        with_hint(
+            format!("Error from server ({reason}): {context}{message}"),
+            &hint,
+        )
     }
 }
 

@@ -27,6 +27,7 @@ mod manifests;
 mod pods;
 mod progress;
 mod resources;
+mod rights;
 mod session;
 mod subjects;
 mod watching;

@@ -3,6 +3,7 @@
 pub mod annotate;
 pub mod api_resources;
 pub mod apply;
+pub mod can_i;
 pub mod cluster;
 pub mod completion;
 pub mod config;
@@ -56,6 +57,8 @@ pub enum UserCommand {
     Describe(describe::DescribeArgs),
     /// Explain why an object waits or fails, or why a pod is on its node.
     Why(why::WhyArgs),
+    /// Check whether something is allowed, and name the binding or the missing rule.
+    CanI(can_i::CanIArgs),
     /// Create and change the objects of files, all in one transaction.
     Apply(apply::ApplyArgs),
     /// Show what apply would change, and change nothing.
@@ -174,6 +177,7 @@ pub(crate) async fn perform(
     match verb {
         UserCommand::Get(args) => args.run(session, console).await,
         UserCommand::Describe(args) => args.run(session, console).await,
+        UserCommand::CanI(args) => args.run(session, console).await,
         UserCommand::Why(args) => args.run(session, console).await,
         UserCommand::Apply(args) => args.run(session, console).await,
         UserCommand::Plan(args) => args.run(session, console).await,

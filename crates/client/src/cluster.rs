@@ -7,7 +7,7 @@ use pontoon_wire::pontoon::v1::{
     BackupRequest, CreateTokenRequest, CreateTokenResponse, KeysRequest, ListCertificatesRequest,
     ListCertificatesResponse, ListTokensRequest, MemberKeys, MembershipResponse, PromoteRequest,
     RemoveRequest, Revocation, RevokeCertificatesRequest, RevokeTokenRequest, RotateKeyRequest,
-    TokenInfo, TransferRequest, cluster_client::ClusterClient,
+    RotateTokenKeyRequest, TokenInfo, TransferRequest, cluster_client::ClusterClient,
 };
 use tonic::{Request, Response};
 
@@ -168,5 +168,18 @@ impl Client {
         };
         let answer = self.cluster(Call::Write, request, send).await?;
         Ok(answer.key_id)
+    }
+
+    /// Has tokens of service accounts signed with a new key, or with `retire` has the older keys
+    /// removed. Gives the number of keys that verify.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn rotate_token_key(&self, retire: bool) -> Result<u64, ClientError> {
+        let request = RotateTokenKeyRequest { retire };
+        let send = |mut client: ClusterClient<Connection>, request| async move {
+            client.rotate_token_key(request).await
+        };
+        Ok(self.cluster(Call::Write, request, send).await?.keys)
     }
 }

@@ -13,6 +13,15 @@ use crate::replica_set::ReplicaSetController;
 use crate::root_ca::RootCaPublisher;
 use crate::service_accounts::ServiceAccountController;
 
+/// The controllers of roles and credentials, which a server runs beside those of [`of_cluster`].
+#[must_use]
+pub fn of_access(
+    issuer: std::sync::Arc<dyn pontoon_objects::access::Issuer>,
+    root_certificate: String,
+) -> Vec<Box<dyn Controller>> {
+    crate::access::controllers(issuer, root_certificate)
+}
+
 /// Every controller of a cluster whose authority has this certificate, in PEM.
 #[must_use]
 pub fn of_cluster(root_certificate: String) -> Vec<Box<dyn Controller>> {

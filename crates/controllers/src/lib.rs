@@ -11,6 +11,7 @@
 //! - a plan never writes one object twice;
 //! - a controller deletes only what it owns, and adopts only what nobody owns.
 
+mod access;
 pub mod catalog;
 pub mod controller;
 pub mod deployment;

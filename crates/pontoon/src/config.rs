@@ -1,6 +1,7 @@
 //! Settings: each value, checked, and where it came from. A flag wins over the environment, which wins over the file, which
 //! wins over the default.
 
+mod access;
 mod address;
 pub mod settings;
 
@@ -92,6 +93,8 @@ pub struct Config {
     pub history: Duration,
     /// What the keyring is wrapped with.
     pub wrapping: Wrapping,
+    /// Sign-in and the audit log.
+    pub access: access::Access,
     /// Whether a server whose log or state is damaged has itself replaced.
     pub repair: bool,
     /// The node's name.
@@ -243,6 +246,7 @@ impl Config {
             snapshot_entries,
             history: Duration::from_secs(history_seconds),
             wrapping: wrapping(given, wrong)?,
+            access: access::Access::read(given, wrong)?,
             repair,
             node_name,
             cluster_domain: text("cluster-domain"),

@@ -217,6 +217,7 @@ impl ControlPlane {
             authorities: Some(authorities.clone()),
             version: VERSION.to_owned(),
         })?;
+        config.access.install(&api)?;
         let (reconcile, stopped) = watch::channel(false);
         let liveness = Arc::new(LeaderLiveness::new(
             api.liveness(),
@@ -227,7 +228,9 @@ impl ControlPlane {
         let stop = CancellationToken::new();
         tasks.spawn(certificates.clone().keep(stop.clone()));
         tasks.spawn(api.nodes().clone().tell_leader());
-        let controllers = catalog::of_cluster(authorities.cluster.certificate_pem().to_owned());
+        let root = authorities.cluster.certificate_pem();
+        let mut controllers = catalog::of_cluster(root.to_owned());
+        controllers.extend(catalog::of_access(api.clone(), root.to_owned()));
         let reconciler = Reconciler::new(replica, controllers, liveness, world.clone());
         tasks.spawn(reconciler.keeping(config.history).run(stopped));
         Ok(Self {

@@ -30,6 +30,22 @@ pub(crate) struct Wanted {
     bound_object_ref: Option<Reference>,
 }
 
+impl Wanted {
+    /// A token that lasts as long as a Secret.
+    pub(super) fn of_secret(name: &str) -> Self {
+        Self {
+            audiences: None,
+            expiration_seconds: Some(SECONDS_MAX),
+            bound_object_ref: Some(Reference {
+                kind: Some("Secret".into()),
+                api_version: Some("v1".into()),
+                name: Some(name.into()),
+                uid: None,
+            }),
+        }
+    }
+}
+
 /// The object that a token is bound to.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]

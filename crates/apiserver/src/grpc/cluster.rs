@@ -2,7 +2,7 @@
 
 use super::backup;
 use super::convert::caller;
-use crate::registrar::{Issued, MemberView, RegistrarError, Revoke, Wanted, administrators_only};
+use crate::registrar::{Issued, MemberView, RegistrarError, Revoke, Wanted};
 use crate::rest::KUBERNETES;
 use crate::server::ApiServer;
 use jiff::Timestamp;
@@ -22,6 +22,16 @@ pub(super) struct ClusterFront {
 impl ClusterFront {
     pub(super) const fn new(server: Arc<ApiServer>) -> Self {
         Self { server }
+    }
+
+    /// The message of a caller who may administer this resource.
+    async fn permitted<T: Send>(&self, request: Request<T>, resource: &str) -> Result<T, Status> {
+        let identity = caller(&request)?.identity;
+        self.server
+            .verbs
+            .permit_administration(&identity, resource)
+            .await?;
+        Ok(request.into_inner())
     }
 
     async fn membership(&self) -> Response<wire::MembershipResponse> {
@@ -112,13 +122,6 @@ fn known(authorities: &Authorities, now: Timestamp) -> Vec<wire::AuthorityInfo> 
         .collect()
 }
 
-/// The request of an administrator; nobody else's.
-#[allow(clippy::result_large_err, reason = "tonic's own error type")]
-fn of_administrator<T>(request: Request<T>) -> Result<T, Status> {
-    administrators_only(&caller(&request)?.identity)?;
-    Ok(request.into_inner())
-}
-
 #[tonic::async_trait]
 impl Cluster for ClusterFront {
     async fn status(
@@ -147,7 +150,7 @@ impl Cluster for ClusterFront {
         &self,
         request: Request<wire::CreateTokenRequest>,
     ) -> Result<Response<wire::CreateTokenResponse>, Status> {
-        let sent = of_administrator(request)?;
+        let sent = self.permitted(request, "tokens").await?;
         let role = match sent.role() {
             wire::Role::Server => Role::Server,
             wire::Role::Agent => Role::Agent,
@@ -175,7 +178,7 @@ impl Cluster for ClusterFront {
         &self,
         request: Request<wire::ListTokensRequest>,
     ) -> Result<Response<wire::ListTokensResponse>, Status> {
-        of_administrator(request)?;
+        self.permitted(request, "tokens").await?;
         let tokens = self.server.registrar.list_tokens().await?;
         Ok(Response::new(wire::ListTokensResponse {
             tokens: tokens.into_iter().map(token).collect(),
@@ -186,7 +189,7 @@ impl Cluster for ClusterFront {
         &self,
         request: Request<wire::RevokeTokenRequest>,
     ) -> Result<Response<wire::RevokeTokenResponse>, Status> {
-        let sent = of_administrator(request)?;
+        let sent = self.permitted(request, "tokens").await?;
         self.server.registrar.revoke_token(&sent.id).await?;
         Ok(Response::new(wire::RevokeTokenResponse {}))
     }
@@ -195,7 +198,7 @@ impl Cluster for ClusterFront {
         &self,
         request: Request<wire::PromoteRequest>,
     ) -> Result<Response<wire::MembershipResponse>, Status> {
-        let sent = of_administrator(request)?;
+        let sent = self.permitted(request, "members").await?;
         self.server.registrar.promote(sent.id).await?;
         Ok(self.membership().await)
     }
@@ -204,7 +207,7 @@ impl Cluster for ClusterFront {
         &self,
         request: Request<wire::RemoveRequest>,
     ) -> Result<Response<wire::MembershipResponse>, Status> {
-        let sent = of_administrator(request)?;
+        let sent = self.permitted(request, "members").await?;
         self.server.registrar.remove(sent.id, sent.force).await?;
         Ok(self.membership().await)
     }
@@ -213,7 +216,7 @@ impl Cluster for ClusterFront {
         &self,
         request: Request<wire::TransferRequest>,
     ) -> Result<Response<wire::MembershipResponse>, Status> {
-        let sent = of_administrator(request)?;
+        let sent = self.permitted(request, "members").await?;
         let to = Some(sent.id).filter(|id| *id != 0);
         let registrar = &self.server.registrar;
         registrar
@@ -229,7 +232,7 @@ impl Cluster for ClusterFront {
         request: Request<wire::RevokeCertificatesRequest>,
     ) -> Result<Response<wire::RevokeCertificatesResponse>, Status> {
         let by = caller(&request)?.identity;
-        let sent = of_administrator(request)?;
+        let sent = self.permitted(request, "certificates").await?;
         let invalid = |field: &str, why: String| RegistrarError::Invalid(format!("{field}: {why}"));
         let target =
             Target::parse(&sent.target).map_err(|error| invalid("target", error.to_string()))?;
@@ -257,7 +260,7 @@ impl Cluster for ClusterFront {
         &self,
         request: Request<wire::ListCertificatesRequest>,
     ) -> Result<Response<wire::ListCertificatesResponse>, Status> {
-        of_administrator(request)?;
+        self.permitted(request, "certificates").await?;
         let registrar = &self.server.registrar;
         let revoked = registrar.list_revocations().await?;
         let (authorities, now) = registrar.known_authorities()?;
@@ -271,7 +274,7 @@ impl Cluster for ClusterFront {
         &self,
         request: Request<wire::RotateKeyRequest>,
     ) -> Result<Response<wire::RotateKeyResponse>, Status> {
-        let sent = of_administrator(request)?;
+        let sent = self.permitted(request, "keys").await?;
         let keys = &self.server.registrar.keys;
         let rotated = keys.rotate(sent.known).await;
         Ok(Response::new(wire::RotateKeyResponse {
@@ -279,11 +282,20 @@ impl Cluster for ClusterFront {
         }))
     }
 
+    async fn rotate_token_key(
+        &self,
+        request: Request<wire::RotateTokenKeyRequest>,
+    ) -> Result<Response<wire::RotateTokenKeyResponse>, Status> {
+        let sent = self.permitted(request, "keys").await?;
+        let keys = self.server.accounts.rotate(sent.retire).await? as u64;
+        Ok(Response::new(wire::RotateTokenKeyResponse { keys }))
+    }
+
     async fn keys(
         &self,
         request: Request<wire::KeysRequest>,
     ) -> Result<Response<wire::KeysResponse>, Status> {
-        of_administrator(request)?;
+        self.permitted(request, "keys").await?;
         let members = self.server.registrar.keys.states().await;
         Ok(Response::new(wire::KeysResponse {
             members: members.into_iter().map(keys_of).collect(),
@@ -296,7 +308,7 @@ impl Cluster for ClusterFront {
         &self,
         request: Request<wire::BackupRequest>,
     ) -> Result<Response<Self::BackupStream>, Status> {
-        of_administrator(request)?;
+        self.permitted(request, "backups").await?;
         Ok(Response::new(backup::send(&self.server).await?))
     }
 }

@@ -8,7 +8,9 @@
 //! was not done.
 
 use super::convert;
+use super::door::Shown;
 use super::objects::ObjectsFront;
+use crate::audit;
 use crate::authenticate::Identity;
 use crate::error::VerbError;
 use crate::limits::{EXCHANGE_BYTES, EXCHANGE_CALLS};
@@ -29,10 +31,11 @@ use wire::{answer::Said, call::Verb};
 pub(super) fn serve(
     server: Arc<ApiServer>,
     identity: Identity,
+    shown: Option<Shown>,
     mut calls: Streaming<wire::Calls>,
 ) -> impl Stream<Item = Result<wire::Answers, Status>> + Send + 'static {
     let stopping = server.stopping.clone().cancelled_owned();
-    let start = move |call| start(&server, &identity, call);
+    let audited = audit::Stream::current();
     async_stream::stream! {
         tokio::pin!(stopping);
         let mut running = FuturesUnordered::new();
@@ -47,7 +50,15 @@ pub(super) fn serve(
                     end = Some(Err(VerbError::Unavailable("the server is stopping".into()).into()));
                 }
                 message = calls.message(), if end.is_none() && running.len() < EXCHANGE_CALLS => match message {
-                    Ok(Some(message)) => running.extend(message.calls.into_iter().map(&start)),
+                    Ok(Some(message)) => {
+                        if let Some(shown) = &shown && let Err(error) = shown.sender(&server).await {
+                            end = Some(Err(error.into()));
+                        } else {
+                            for call in message.calls {
+                                running.push(start(&server, &identity, audited.clone(), call));
+                            }
+                        }
+                    }
                     Ok(None) => end = Some(Ok(())),
                     // Where the connection is gone, this stream goes with it.
                     Err(status) => end = Some(Err(status)),
@@ -79,6 +90,7 @@ fn with_others(
 fn start(
     server: &Arc<ApiServer>,
     identity: &Identity,
+    audited: Option<audit::Stream>,
     call: wire::Call,
 ) -> BoxFuture<'static, wire::Answer> {
     let span = if call.trace.is_empty() {
@@ -122,6 +134,13 @@ fn start(
             let unknown = VerbError::BadRequest("the call has no verb that is known here".into());
             futures::future::ready(Err(unknown.into())).boxed()
         }
+    };
+    let said = match audited {
+        Some(stream) => stream
+            .call()
+            .around(said, |said| audit::grpc_status(said.as_ref().err()))
+            .boxed(),
+        None => said,
     };
     said.instrument(span)
         .map(move |said| wire::Answer {

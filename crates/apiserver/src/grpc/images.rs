@@ -3,7 +3,6 @@
 use super::convert::caller;
 use crate::error::VerbError;
 use crate::limits::TUNNEL_OPEN;
-use crate::registrar::administrators_only;
 use crate::server::ApiServer;
 use pontoon_wire::node::v1 as node;
 use pontoon_wire::node::v1::images_tunnel::Order as NodeOrder;
@@ -47,7 +46,11 @@ impl Images for ImagesFront {
         &self,
         request: Request<Streaming<wire::ImagesRequest>>,
     ) -> Result<Response<wire::ImagesResponse>, Status> {
-        administrators_only(&caller(&request)?.identity)?;
+        let identity = caller(&request)?.identity;
+        self.server
+            .verbs
+            .permit_administration(&identity, "images")
+            .await?;
         let _permit = self.server.gates.watch()?;
         let mut input = request.into_inner();
         let first = tokio::time::timeout(TUNNEL_OPEN, input.message()).await;

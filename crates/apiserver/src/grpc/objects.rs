@@ -6,10 +6,11 @@ use crate::error::VerbError;
 use crate::metrics::Finished;
 use crate::planner::{Fate, PodForecast};
 use crate::request::{
-    Caller, DeleteOptions, Freshness, ListOptions, PatchBody, Target, WatchOptions, WatchStart,
-    Written,
+    Caller, DeleteOptions, Freshness, ListOptions, PatchBody, Target, Verb, WatchOptions,
+    WatchStart, Written,
 };
 use crate::respond;
+use crate::reviews::Question;
 use crate::selection::Selection;
 use crate::server::ApiServer;
 use crate::verbs::{Action, Applied, Event, EventKind};
@@ -68,6 +69,14 @@ impl ObjectsFront {
                 .get_scale(caller, &target, freshness)
                 .await
                 .map(from_json);
+        }
+        // The right to a stream, such as `log`, does not open its object.
+        let mut parts = target.descriptor().subresources.iter();
+        if parts.any(|part| part.name == target.subresource && part.verbs != Verb::STATUS) {
+            self.server
+                .verbs
+                .permit_verb(caller, Verb::Get, &target.clone().part(""))
+                .await?;
         }
         let found = self.server.verbs.get(caller, &target, freshness).await?;
         Ok(object(target.descriptor(), &found))
@@ -148,6 +157,28 @@ impl ObjectsFront {
         caller: &Caller,
         request: wire::CreateRequest,
     ) -> Result<wire::WriteResponse, VerbError> {
+        if let Some(sent) = &request.target
+            && let Some(kind) = pontoon_api::reviews::by_plural(&sent.group, "v1", &sent.resource)
+        {
+            let body = document(&request.json)?.value;
+            // A RoleBinding must not open a review of the whole cluster.
+            let namespace = if kind.scope == Scope::Cluster {
+                ""
+            } else {
+                &sent.namespace
+            };
+            let question = Question {
+                asker: &caller.identity,
+                kind,
+                namespace,
+                spec: &body["spec"],
+            };
+            let json = self.server.review(question).await?.to_string().into();
+            return Ok(wire::WriteResponse {
+                object: Some(from_json(json)),
+                warnings: Vec::new(),
+            });
+        }
         let target = target(request.target)?;
         let options = options(request.options)?;
         let body = document(&request.json)?;
@@ -199,6 +230,9 @@ impl ObjectsFront {
         request: wire::DeleteRequest,
     ) -> Result<wire::DeleteResponse, VerbError> {
         let target = target(request.target)?;
+        if !target.subresource.is_empty() {
+            return Err(VerbError::MethodNotAllowed);
+        }
         let options = DeleteOptions {
             grace: request.grace_period_seconds,
             propagation: match request.propagation_policy.as_str() {
@@ -256,9 +290,10 @@ impl ObjectsFront {
         let verbs = &self.server.verbs;
         let _turn = verbs.turn_to_apply(&request.objects).await;
         let documents = documents(&request.objects)?;
-        let planned = verbs
+        let mut planned = verbs
             .plan(caller, documents, &request.default_namespace, &options)
             .await?;
+        verbs.conceal(&caller.identity, &mut planned.forecast);
         Ok(wire::PlanResponse {
             results: planned.applied.into_iter().map(result).collect(),
             revision: planned.revision.0,
@@ -479,12 +514,17 @@ impl Objects for ObjectsFront {
         request: Request<Streaming<wire::Calls>>,
     ) -> Answer<Self::ExchangeStream> {
         let identity = caller(&request)?.identity;
-        let answers = exchange::serve(self.server.clone(), identity, request.into_inner());
+        let shown = request.extensions().get().cloned();
+        let answers = exchange::serve(self.server.clone(), identity, shown, request.into_inner());
         Ok(Response::new(Box::pin(answers)))
     }
 
     async fn kinds(&self, request: Request<wire::KindsRequest>) -> Answer<wire::KindsResponse> {
-        caller(&request)?;
+        let identity = caller(&request)?.identity;
+        self.server
+            .verbs
+            .permit(&identity, &crate::authorize::reading("/apis"))
+            .await?;
         let words = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect();
         let info = |descriptor: &pontoon_api::Descriptor| wire::KindInfo {
             group: descriptor.group.to_owned(),

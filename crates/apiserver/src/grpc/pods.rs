@@ -48,10 +48,10 @@ impl PodsFront {
         };
         let mut target = Target::new(kind, namespace, name);
         target.subresource = subresource.to_owned();
-        self.server.verbs.authorize(caller, verb, &target)?;
+        self.server.verbs.permit_verb(caller, verb, &target).await?;
         self.server
             .verbs
-            .get(caller, &target, Freshness::Newest)
+            .get_unchecked(&target, Freshness::Newest)
             .await
     }
 }

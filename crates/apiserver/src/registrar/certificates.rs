@@ -109,7 +109,7 @@ impl Registrar {
 
 /// The moment of issue of a certificate that is to be good: past every revocation of whose it is, also when another server's clock
 /// was ahead that revoked it. And so is the moment of the next revocation.
-pub(super) fn issue_time(view: &View, target: &Target, now: Timestamp) -> Timestamp {
+pub(crate) fn issue_time(view: &View, target: &Target, now: Timestamp) -> Timestamp {
     let revoked = Revocation::find(view, &target.to_string())
         .and_then(|(record, _)| record.before.parse::<Timestamp>().ok())
         .and_then(|before| before.checked_add(Duration::from_secs(1)).ok());

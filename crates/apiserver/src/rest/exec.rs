@@ -82,10 +82,11 @@ pub(super) async fn enter(
     // What the method is does not matter: it changes what runs in the pod.
     server
         .verbs
-        .authorize(&asked.caller, Verb::Create, target)?;
+        .permit_verb(&asked.caller, Verb::Create, target)
+        .await?;
     let pod = server
         .verbs
-        .get(&asked.caller, target, Freshness::Newest)
+        .get_unchecked(target, Freshness::Newest)
         .await?;
     Ok(Entered {
         permit,

@@ -101,7 +101,10 @@ pub(super) async fn answer(
     let mut target = Target::new(kind, &way.namespace, &way.name);
     target.subresource = "proxy".to_owned();
     let verb = verb(&asked.method);
-    server.verbs.authorize(&asked.caller, verb, &target)?;
+    server
+        .verbs
+        .permit_verb(&asked.caller, verb, &target)
+        .await?;
     let Some(path) = &way.rest else {
         return redirect(&way, asked.parts.uri.query());
     };
@@ -112,7 +115,7 @@ pub(super) async fn answer(
     }
     let found = server
         .verbs
-        .get(&asked.caller, &target, Freshness::Newest)
+        .get_unchecked(&target, Freshness::Newest)
         .await?;
     let (pod, port) = if way.plural == "pods" {
         let port = port_of_pod(&found, &way.port)?;

@@ -3,16 +3,14 @@
 
 use super::answer::Answer;
 use super::{Asked, body, negotiate};
-use crate::accounts::{Unrecognized, Wanted};
-use crate::authenticate::Identity;
-use crate::authorize::Attributes;
+use crate::accounts::Wanted;
 use crate::error::VerbError;
-use crate::request::{ResourceName, Target, Verb};
+use crate::request::{Target, Verb};
+use crate::reviews::Question;
 use crate::server::ApiServer;
-use crate::verbs::timestamp;
 use http::{Method, StatusCode};
 use pontoon_api::Descriptor;
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 
 /// Answers a question.
 ///
@@ -22,91 +20,24 @@ pub(super) async fn answer(
     server: &ApiServer,
     mut asked: Asked,
     kind: &'static Descriptor,
+    namespace: &str,
 ) -> Result<Answer, VerbError> {
     if asked.method != Method::POST {
         return Err(VerbError::MethodNotAllowed);
     }
     let encoding = negotiate::form(&asked.parts.headers)?.encoding;
     let _permit = server.gates.request()?;
-    let status = match kind.kind {
-        // Everybody who is somebody may ask who that is, as with Kubernetes' role `system:basic-user`.
-        "SelfSubjectReview" => json!({"userInfo": user(&asked.caller.identity)}),
-        "TokenReview" => {
-            authorize(server, &asked.caller.identity, kind)?;
-            let sent = body::document(&mut asked).await?.value;
-            return token(server, &sent)
-                .await
-                .and_then(|review| created(&review, encoding));
-        }
-        _ => return Err(VerbError::NoSuchResource),
+    let sent = body::optional(&mut asked)
+        .await?
+        .map(|sent| sent.value)
+        .unwrap_or_default();
+    let question = Question {
+        asker: &asked.caller.identity,
+        kind,
+        namespace,
+        spec: &sent["spec"],
     };
-    let review = json!({
-        "kind": kind.kind, "apiVersion": kind.api_version(),
-        "metadata": {"creationTimestamp": timestamp(server.verbs.world.now())},
-        "status": status,
-    });
-    created(&review, encoding)
-}
-
-fn created(value: &Value, encoding: negotiate::Encoding) -> Result<Answer, VerbError> {
-    Ok(Answer::value(value, encoding)?.code(StatusCode::CREATED))
-}
-
-fn authorize(server: &ApiServer, identity: &Identity, kind: &Descriptor) -> Result<(), VerbError> {
-    server.verbs.authorize_attributes(&Attributes {
-        identity,
-        verb: Verb::Create,
-        resource: &ResourceName {
-            group: kind.group.into(),
-            version: kind.version.into(),
-            plural: kind.plural.into(),
-            kind: kind.kind.into(),
-        },
-        subresource: "",
-        namespace: "",
-        name: "",
-    })
-}
-
-/// A user, as reviews tell it.
-fn user(identity: &Identity) -> Value {
-    let mut user = Map::new();
-    user.insert("username".into(), json!(identity.user));
-    if !identity.uid.is_empty() {
-        user.insert("uid".into(), json!(identity.uid));
-    }
-    user.insert("groups".into(), json!(identity.groups));
-    if !identity.extra.is_empty() {
-        user.insert("extra".into(), json!(identity.extra));
-    }
-    user.into()
-}
-
-async fn token(server: &ApiServer, sent: &Value) -> Result<Value, VerbError> {
-    let spec = &sent["spec"];
-    let token = spec["token"].as_str().unwrap_or("");
-    if token.is_empty() {
-        return Err(VerbError::BadRequest(
-            "token is required for TokenReview in authentication".into(),
-        ));
-    }
-    let audiences = spec["audiences"].as_array().into_iter().flatten();
-    let audiences: Vec<String> = audiences
-        .filter_map(|audience| audience.as_str().map(str::to_owned))
-        .collect();
-    let status = match server.accounts.recognize(token, &audiences).await {
-        Ok(bearer) => json!({
-            "authenticated": true, "user": user(&bearer.identity), "audiences": bearer.audiences,
-        }),
-        Err(Unrecognized::Refused(why)) => {
-            json!({"user": {}, "error": format!("[invalid bearer token, {why}]")})
-        }
-        Err(Unrecognized::Store(error)) => return Err(error),
-    };
-    Ok(json!({
-        "kind": "TokenReview", "apiVersion": "authentication.k8s.io/v1", "metadata": {"creationTimestamp": null},
-        "spec": spec, "status": status,
-    }))
+    Ok(Answer::value(&server.review(question).await?, encoding)?.code(StatusCode::CREATED))
 }
 
 /// Issues a token for the service account `target`.
@@ -120,7 +51,8 @@ pub(super) async fn issue(
 ) -> Result<Value, VerbError> {
     server
         .verbs
-        .authorize(&asked.caller, Verb::Create, target)?;
+        .permit_verb(&asked.caller, Verb::Create, target)
+        .await?;
     let sent = body::document(asked).await?.value;
     for (member, own) in [("name", &target.name), ("namespace", &target.namespace)] {
         let given = sent["metadata"][member].as_str().unwrap_or("");

@@ -12,8 +12,8 @@ pub(super) enum Route {
     Document(Vec<String>),
     /// An object, a collection, or a part of an object.
     Resource(Target),
-    /// A question that is answered and not stored.
-    Review(&'static Descriptor),
+    /// A question that is answered and not stored, with its namespace.
+    Review(&'static Descriptor, String),
 }
 
 /// Where kubectl looks for the kinds that a cluster was taught, before it says that one is not known.
@@ -37,9 +37,16 @@ pub(super) fn parse(path: &str) -> Result<Route, VerbError> {
             resource("", version, rest).map(Route::Resource)
         }
         ["apis", group, version, plural]
-            if let Some(kind) = reviews::by_plural(group, version, plural) =>
+            if let Some(kind) = reviews::by_plural(group, version, plural)
+                && kind.scope == Scope::Cluster =>
         {
-            Ok(Route::Review(kind))
+            Ok(Route::Review(kind, String::new()))
+        }
+        ["apis", group, version, "namespaces", namespace, plural]
+            if let Some(kind) = reviews::by_plural(group, version, plural)
+                && kind.scope == Scope::Namespaced =>
+        {
+            Ok(Route::Review(kind, (*namespace).to_owned()))
         }
         ["apis", group, version, rest @ ..] if !rest.is_empty() => {
             resource(group, version, rest).map(Route::Resource)

@@ -116,6 +116,13 @@ impl Verbs {
             Outcome::Before(done) => {
                 let view = self.replica.view();
                 let changes = done.changes();
+                // What the first copy did not write is read from the present, which needs a right.
+                for item in items
+                    .iter()
+                    .filter(|item| !changes.contains_key(&item.target.key()))
+                {
+                    self.authorize(caller, Verb::Patch, &item.target)?;
+                }
                 let applied = items.iter().map(|item| reapplied(item, &changes, &view));
                 (applied.collect(), done.revision())
             }

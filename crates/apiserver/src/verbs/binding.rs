@@ -20,7 +20,7 @@ impl Verbs {
         binding: &Value,
         options: &WriteOptions,
     ) -> Result<(), VerbError> {
-        self.authorize(caller, Verb::Create, target)?;
+        self.permit_verb(caller, Verb::Create, target).await?;
         let node = binding["target"]["name"].as_str().unwrap_or("");
         if node.is_empty() {
             return Err(VerbError::BadRequest(
@@ -57,7 +57,7 @@ impl Verbs {
         eviction: &Value,
         mut options: DeleteOptions,
     ) -> Result<Deleted, VerbError> {
-        self.authorize(caller, Verb::Create, target)?;
+        self.permit_verb(caller, Verb::Create, target).await?;
         let name = meta_text(eviction, "name");
         if !name.is_empty() && name != target.name {
             return Err(VerbError::BadRequest(format!(

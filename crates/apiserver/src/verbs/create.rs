@@ -19,7 +19,7 @@ impl Verbs {
         body: Document,
         options: &WriteOptions,
     ) -> Result<Written, VerbError> {
-        self.authorize(caller, Verb::Create, target)?;
+        self.permit_verb(caller, Verb::Create, target).await?;
         let mut object = body.value;
         fit_to_target(target, &mut object)?;
         let warnings = check_fields(target, &object, &body.duplicates, options.validation)?;
@@ -36,6 +36,7 @@ impl Verbs {
             draft.create(target, object.clone())
         });
         let mut written = written.await?;
+        crate::audit::created(&written.json);
         written.warnings.splice(0..0, warnings);
         Ok(written.shown(target))
     }

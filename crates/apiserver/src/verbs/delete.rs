@@ -36,7 +36,7 @@ impl Verbs {
         target: &Target,
         options: &DeleteOptions,
     ) -> Result<Deleted, VerbError> {
-        self.authorize(caller, Verb::Delete, target)?;
+        self.permit_verb(caller, Verb::Delete, target).await?;
         let mut deleted = self
             .delete_unchecked(caller, target, options, |_, _| Ok(None))
             .await?;

@@ -19,7 +19,8 @@ impl Verbs {
         selected: &ListOptions,
         options: &DeleteOptions,
     ) -> Result<Vec<Deleted>, VerbError> {
-        self.authorize(caller, Verb::DeleteCollection, target)?;
+        self.permit_selected(caller, Verb::DeleteCollection, target, &selected.selection)
+            .await?;
         if caller.request.is_some() {
             return Err(VerbError::BadRequest(
                 "a collection's deletion takes no pontoon-request-id: it is one write for each object, and may be sent again".into(),

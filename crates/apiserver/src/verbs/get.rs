@@ -20,7 +20,15 @@ impl Verbs {
         target: &Target,
         freshness: Freshness,
     ) -> Result<Arc<Object>, VerbError> {
-        self.authorize(caller, Verb::Get, target)?;
+        self.permit_verb(caller, Verb::Get, target).await?;
+        self.get_unchecked(target, freshness).await
+    }
+
+    pub(crate) async fn get_unchecked(
+        &self,
+        target: &Target,
+        freshness: Freshness,
+    ) -> Result<Arc<Object>, VerbError> {
         let found = if let Freshness::Exact(revision) = freshness {
             self.get_at(target, revision).await?
         } else {

@@ -110,7 +110,8 @@ impl Verbs {
         target: &Target,
         options: &ListOptions,
     ) -> Result<Listed, VerbError> {
-        self.authorize(caller, Verb::List, target)?;
+        self.permit_selected(caller, Verb::List, target, &options.selection)
+            .await?;
         self.list_unchecked(target, options).await
     }
 
@@ -120,6 +121,16 @@ impl Verbs {
         options: &ListOptions,
     ) -> Result<Listed, VerbError> {
         let token = options.token.as_deref().map(Token::decode).transpose()?;
+        // A page begins where its token says, and the caller's right is for the target alone.
+        if token
+            .as_ref()
+            .zip(target.scope())
+            .is_some_and(|(token, own)| token.ns != own)
+        {
+            return Err(VerbError::BadRequest(
+                "the continue token is from a list of another namespace".into(),
+            ));
+        }
         let source = self.source(token.as_ref(), options.freshness).await?;
         let after = token
             .as_ref()

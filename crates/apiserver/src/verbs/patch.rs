@@ -21,7 +21,7 @@ impl Verbs {
         duplicates: Vec<String>,
         options: &WriteOptions,
     ) -> Result<Written, VerbError> {
-        self.authorize(caller, Verb::Patch, target)?;
+        self.permit_verb(caller, Verb::Patch, target).await?;
         if target.subresource == "scale" {
             return self.patch_scale(caller, target, &patch, options).await;
         }

@@ -38,7 +38,7 @@ impl Verbs {
         body: Document,
         options: &WriteOptions,
     ) -> Result<Written, VerbError> {
-        self.authorize(caller, Verb::Update, target)?;
+        self.permit_verb(caller, Verb::Update, target).await?;
         let mut object = body.value;
         if target.subresource == "scale" {
             return self.update_scale(caller, target, &object, options).await;

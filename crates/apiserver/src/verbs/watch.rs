@@ -93,7 +93,8 @@ impl Verbs {
         target: &Target,
         options: WatchOptions,
     ) -> Result<WatchStream, VerbError> {
-        self.authorize(caller, Verb::Watch, target)?;
+        self.permit_selected(caller, Verb::Watch, target, &options.selection)
+            .await?;
         let lifetime = options.timeout.unwrap_or_else(|| {
             let spread = u64::try_from(WATCH_LIFETIME.as_millis()).unwrap_or(u64::MAX);
             WATCH_LIFETIME + Duration::from_millis(self.world.entropy().u64() % spread)

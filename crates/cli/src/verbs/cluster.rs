@@ -34,6 +34,12 @@ pub enum Cluster {
     Keys(OutputArgs),
     /// Encrypt the data of every server with a new key. Existing data is rewritten in the background.
     RotateKey(keys::RotateArgs),
+    /// Sign the tokens of service accounts with a new key. Existing tokens keep working.
+    RotateTokenKey {
+        /// Make no key, and remove all but the newest. Their tokens stop working.
+        #[arg(long)]
+        retire: bool,
+    },
     /// Back up the running cluster to a file, or check a backup.
     Backup(backup::BackupArgs),
 }
@@ -112,6 +118,10 @@ impl Cluster {
             }
             Self::Keys(args) => return keys::show(args.output.is_some(), session, console).await,
             Self::RotateKey(args) => return keys::rotate(&args, session, console).await,
+            Self::RotateTokenKey { retire } => {
+                let older = client.rotate_token_key(retire).await?.saturating_sub(1);
+                console.line(&format!("the newest key signs tokens; older keys: {older}"))?;
+            }
             Self::Transfer(args) => {
                 let answer = client.transfer(args.id.unwrap_or(0)).await?;
                 console.line(&format!("member/{} leads", answer.leader_id))?;

@@ -4,14 +4,22 @@ use super::describe::related;
 use crate::{
     console::Console,
     error::CliError,
-    exit, fields, pods,
+    exit, fields, pods, rights,
     session::{Found, Session, Wanted},
     why::{Facts, explain},
 };
+use futures::StreamExt as _;
+use pontoon_client::messages::LogsRequest;
 use serde_json::Value;
 
 /// Most owners above an object that are told: a pod's ReplicaSet and its Deployment, and what may stand above.
 const OWNERS: usize = 4;
+
+/// How much of the end of a failed container's log is searched for a refusal of the API, and how
+/// long its node may take.
+const LOG_LINES: i64 = 50;
+const LOG_BYTES: i64 = 256 << 10;
+const LOG_WAIT: std::time::Duration = std::time::Duration::from_secs(3);
 
 /// Arguments of `why`.
 #[derive(Debug, clap::Args)]
@@ -43,9 +51,70 @@ impl WhyArgs {
                 console.line("")?;
             }
             console.print(&explain(&facts, session.now()))?;
+            if let Some(refused) = refused(session, &facts).await {
+                console.line(&refused)?;
+            }
         }
         Ok(exit::OK)
     }
+}
+
+/// The rule that the first failed container lacks, if its log tells of a refusal.
+async fn refused(session: &Session, facts: &Facts) -> Option<String> {
+    let failed = |status: &&Value| {
+        let codes = [
+            "/state/terminated/exitCode",
+            "/lastState/terminated/exitCode",
+        ];
+        codes
+            .iter()
+            .any(|code| fields::integer(status, code).is_some_and(|code| code != 0))
+    };
+    let (pod, status) = std::iter::once(&facts.object)
+        .chain(&facts.related.pods)
+        .find_map(|pod| {
+            let lists = ["/status/initContainerStatuses", "/status/containerStatuses"];
+            Some((
+                pod,
+                lists
+                    .into_iter()
+                    .flat_map(|list| fields::list(pod, list))
+                    .find(failed)?,
+            ))
+        })?;
+    let request = LogsRequest {
+        namespace: fields::namespace(pod).to_owned(),
+        pod: fields::name(pod).to_owned(),
+        container: fields::text(status, "/name").to_owned(),
+        previous: status["state"]["running"].is_object(),
+        tail_lines: Some(LOG_LINES),
+        limit_bytes: Some(LOG_BYTES),
+        ..LogsRequest::default()
+    };
+    let read = async {
+        Some(
+            session
+                .client
+                .logs(request)
+                .await
+                .ok()?
+                .collect::<Vec<_>>()
+                .await,
+        )
+    };
+    let chunks = tokio::time::timeout(LOG_WAIT, read).await.ok()??;
+    let log: Vec<u8> = chunks.into_iter().flatten().flatten().collect();
+    let missing = String::from_utf8_lossy(&log)
+        .lines()
+        .rev()
+        .find_map(rights::of_refusal)?;
+    let (name, account) = (
+        fields::name(pod),
+        fields::text(pod, "/spec/serviceAccountName"),
+    );
+    Some(format!(
+        "The log of pod {name} (service account {account}) shows a refusal: {missing}."
+    ))
 }
 
 async fn facts(session: &Session, found: Found) -> Result<Facts, CliError> {
@@ -55,10 +124,11 @@ async fn facts(session: &Session, found: Found) -> Result<Facts, CliError> {
     let node = if on.is_empty() {
         None
     } else {
-        session
-            .find_in(&session.builtin("nodes"), "", on)
-            .await?
-            .map(|node| node.value)
+        match session.find_in(&session.builtin("nodes"), "", on).await {
+            // Most users may not read nodes.
+            Err(CliError::Server(error)) if error.reason() == Some("Forbidden") => None,
+            found => found?.map(|node| node.value),
+        }
     };
     Ok(Facts {
         object: found.value,

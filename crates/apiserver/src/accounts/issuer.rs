@@ -1,0 +1,70 @@
+//! What the server signs for controllers.
+
+use super::request::{self, Wanted};
+
+use crate::registrar::issue_time;
+use crate::request::user_of;
+use crate::server::ApiServer;
+use jiff::Timestamp;
+use pontoon_identity::Target;
+use pontoon_identity::authority::requested::Requested;
+use pontoon_objects::User;
+use pontoon_objects::access::Issuer;
+use pontoon_state::{Key, View};
+use std::time::Duration;
+
+fn text(error: impl ToString) -> String {
+    error.to_string()
+}
+
+impl Issuer for ApiServer {
+    fn subject(&self, request: &[u8]) -> Result<User, String> {
+        Ok(user_of(
+            Requested::from_pem(request).map_err(text)?.identity(),
+        ))
+    }
+
+    fn certificate(
+        &self,
+        view: &View,
+        request: &[u8],
+        life: Duration,
+        now: Timestamp,
+    ) -> Result<String, String> {
+        let request = Requested::from_pem(request).map_err(text)?;
+        // A certificate that cannot be revoked by its user's name is not signed.
+        let whose = Target::parse(&format!("user/{}", request.identity().user))
+            .map_err(|_| "spec.request: the common name must be at most 253 printable bytes")?;
+        let (authorities, _) = self.registrar.known_authorities().map_err(text)?;
+        authorities
+            .cluster
+            .client(&request, life, issue_time(view, &whose, now))
+            .map_err(text)
+    }
+
+    fn token(
+        &self,
+        view: &View,
+        account: &str,
+        secret: &Key,
+        now: Timestamp,
+    ) -> Result<String, String> {
+        let accounts = &self.accounts;
+        let keys = accounts
+            .known(view)
+            .map_err(text)?
+            .ok_or("the cluster has no key for tokens yet")?;
+        let (wanted, id) = (
+            Wanted::of_secret(&secret.name),
+            accounts.world.entropy().uuid().to_string(),
+        );
+        let claims = request::claims(
+            view,
+            (&secret.namespace, account),
+            &wanted,
+            &accounts.issuer,
+            (now, id),
+        );
+        keys.sign(&claims.map_err(text)?).map_err(text)
+    }
+}

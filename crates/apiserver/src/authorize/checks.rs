@@ -1,0 +1,174 @@
+//! The checks that verbs and fronts make.
+
+use super::{Attributes, denial, names};
+use crate::audit;
+use crate::authenticate::{ADMINISTRATORS, Identity};
+use crate::error::VerbError;
+use crate::planner::Forecast;
+use crate::request::user_of;
+use crate::request::{Caller, Target, Verb};
+use crate::selection::Selection;
+use crate::verbs::Verbs;
+use pontoon_objects::access::{Access, Grant, Request};
+use pontoon_state::View;
+
+impl Verbs {
+    /// Why the user may do it, or what to add to the refusal.
+    pub(crate) fn decide(
+        &self,
+        view: &View,
+        identity: &Identity,
+        request: &Request<'_>,
+    ) -> Result<Grant, String> {
+        let is_administrator = identity.in_group(ADMINISTRATORS);
+        if self.authorizer.follows_roles() {
+            if is_administrator {
+                return Ok(Grant::default());
+            }
+            return Access::of(view).decide(&user_of(identity), request);
+        }
+        let Request {
+            subresource,
+            namespace,
+            name,
+            path,
+            ..
+        } = *request;
+        let decided = match Verb::ALL.iter().find(|verb| verb.as_str() == request.verb) {
+            _ if !path.is_empty() => self.authorizer.authorize_path(identity, path),
+            _ if (request.group, request.resource)
+                == ("authentication.k8s.io", "selfsubjectreviews") =>
+            {
+                Ok(())
+            }
+            Some(&verb) => self.authorizer.authorize(&Attributes {
+                identity,
+                verb,
+                resource: &names(request),
+                subresource,
+                namespace,
+                name,
+            }),
+            None => is_administrator.then_some(()).ok_or_else(String::new),
+        };
+        decided.map(|()| Grant::default())
+    }
+
+    fn demand(
+        &self,
+        view: &View,
+        identity: &Identity,
+        request: &Request<'_>,
+    ) -> Result<(), VerbError> {
+        let decision = self.decide(view, identity, request);
+        audit::decided(request, &decision);
+        decision
+            .map(drop)
+            .map_err(|why| denial(identity, request, &why))
+    }
+
+    /// Demands a right. Only the newest view refuses, because the right may just have been given
+    /// through another server.
+    ///
+    /// # Errors
+    /// 403, and 503 without a quorum.
+    pub(crate) async fn permit(
+        &self,
+        identity: &Identity,
+        request: &Request<'_>,
+    ) -> Result<(), VerbError> {
+        if self.demand(&self.replica.view(), identity, request).is_ok() {
+            return Ok(());
+        }
+        self.demand(&*self.replica.read().await?, identity, request)
+    }
+
+    /// [`Verbs::permit`] for a verb on a target.
+    pub(crate) async fn permit_verb(
+        &self,
+        caller: &Caller,
+        verb: Verb,
+        target: &Target,
+    ) -> Result<(), VerbError> {
+        self.permit(&caller.identity, &Request::of(verb.as_str(), target))
+            .await
+    }
+
+    /// [`Verbs::permit_verb`] inside a draft, for which the newest view was read already.
+    pub(crate) fn authorize(
+        &self,
+        caller: &Caller,
+        verb: Verb,
+        target: &Target,
+    ) -> Result<(), VerbError> {
+        self.demand(
+            &self.replica.view(),
+            &caller.identity,
+            &Request::of(verb.as_str(), target),
+        )
+    }
+
+    /// [`Verbs::permit`] for a collection. The selection alone says which objects it is about, and
+    /// they come whole, whatever subresource the target names.
+    pub(crate) async fn permit_selected(
+        &self,
+        caller: &Caller,
+        verb: Verb,
+        target: &Target,
+        selection: &Selection,
+    ) -> Result<(), VerbError> {
+        let request = Request {
+            subresource: "",
+            namespace: &target.namespace,
+            name: selection.demands_name().unwrap_or(""),
+            node: selection.demands_node().unwrap_or(""),
+            ..Request::of(verb.as_str(), target)
+        };
+        self.permit(&caller.identity, &request).await
+    }
+
+    /// [`Verbs::permit`] for a part of the cluster's own administration. It has a verb of its own,
+    /// so that a role which reads everything does not get a backup with the cluster's keys.
+    pub(crate) async fn permit_administration(
+        &self,
+        identity: &Identity,
+        resource: &str,
+    ) -> Result<(), VerbError> {
+        let request = Request {
+            verb: "administer",
+            group: "cluster.pontoon",
+            resource,
+            ..Request::default()
+        };
+        self.permit(identity, &request).await
+    }
+
+    /// Takes out of a forecast what is in namespaces where the user may not list pods.
+    pub(crate) fn conceal(&self, identity: &Identity, forecast: &mut Forecast) {
+        let view = self.replica.view();
+        let sees = |namespace: &str| {
+            let request = Request {
+                verb: "list",
+                resource: "pods",
+                namespace,
+                ..Request::default()
+            };
+            self.decide(&view, identity, &request).is_ok()
+        };
+        if sees("") {
+            return;
+        }
+        let count = |forecast: &Forecast| forecast.pods.len() + forecast.warnings.len();
+        let before = count(forecast);
+        forecast.pods.retain(|pod| sees(&pod.namespace));
+        // A warning begins with the key of its object: RESOURCE/NAMESPACE/NAME.
+        forecast
+            .warnings
+            .retain(|text| text.split('/').nth(1).is_some_and(&sees));
+        if count(forecast) < before {
+            forecast
+                .warnings
+                .push("effects on pods that you may not list are left out".into());
+        }
+    }
+}

@@ -1,0 +1,44 @@
+//! The rule that a user lacks, in a form to paste into a role.
+
+/// For a resource. The namespace is empty for the whole cluster.
+pub(crate) fn missing(verb: &str, group: &str, resource: &str, namespace: &str) -> String {
+    told(
+        &format!("apiGroups: [{group:?}], resources: [{resource:?}]"),
+        verb,
+        namespace,
+    )
+}
+
+/// For a URL.
+pub(crate) fn missing_path(verb: &str, path: &str) -> String {
+    told(&format!("nonResourceURLs: [{path:?}]"), verb, "")
+}
+
+fn told(what: &str, verb: &str, namespace: &str) -> String {
+    let binding = match namespace {
+        "" => "ClusterRoleBinding".to_owned(),
+        _ => format!("RoleBinding in the namespace {namespace:?}"),
+    };
+    format!("the user needs a {binding} to a role with the rule {{{what}, verbs: [{verb:?}]}}")
+}
+
+/// For a text that holds a refusal of the API, such as an error or a line of a pod's log.
+pub(crate) fn of_refusal(text: &str) -> Option<String> {
+    // Programs log the refusal inside a quoted text.
+    let text = text.replace('\\', "");
+    let (verb, rest) = text.rsplit_once("\" cannot ")?.1.split_once(' ')?;
+    match rest.split('"').collect::<Vec<_>>()[..] {
+        ["path ", path, ..] => Some(missing_path(verb, path)),
+        [
+            "resource ",
+            resource,
+            _,
+            group,
+            " in the namespace ",
+            namespace,
+            ..,
+        ] => Some(missing(verb, group, resource, namespace)),
+        ["resource ", resource, _, group, ..] => Some(missing(verb, group, resource, "")),
+        _ => None,
+    }
+}

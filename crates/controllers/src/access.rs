@@ -1,0 +1,62 @@
+//! The controllers of roles and credentials.
+
+mod aggregation;
+mod built_in;
+mod certificates;
+mod token_secrets;
+
+use crate::controller::{Controller, Intent, Plan};
+use pontoon_api::Part;
+use pontoon_objects::access::Issuer;
+use pontoon_state::Object;
+use serde_json::Value;
+use std::sync::Arc;
+
+pub(crate) fn controllers(
+    issuer: Arc<dyn Issuer>,
+    root_certificate: String,
+) -> Vec<Box<dyn Controller>> {
+    vec![
+        Box::new(built_in::BuiltInRoles),
+        Box::new(aggregation::RoleAggregation),
+        Box::new(certificates::CertificateSigner(issuer.clone())),
+        Box::new(token_secrets::TokenSecrets {
+            issuer,
+            root_certificate,
+        }),
+    ]
+}
+
+fn only(write: Intent) -> Plan {
+    Plan {
+        writes: vec![write],
+        ..Plan::default()
+    }
+}
+
+fn update(base: &Arc<Object>, object: Value, part: Part) -> Intent {
+    Intent::Update {
+        base: base.clone(),
+        object,
+        part,
+    }
+}
+
+fn delete(base: &Arc<Object>) -> Intent {
+    Intent::Delete {
+        base: base.clone(),
+        options: Default::default(),
+    }
+}
+
+/// Adds an item to a list that may be absent.
+fn push(list: &mut Value, item: Value) {
+    match list {
+        Value::Array(items) => items.push(item),
+        _ => *list = Value::Array(vec![item]),
+    }
+}
+
+fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}

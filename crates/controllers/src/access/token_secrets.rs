@@ -1,0 +1,103 @@
+//! A Secret of type `kubernetes.io/service-account-token` gets a token that lasts as long as the
+//! Secret. It waits for its account, and once it is filled it is deleted with that account.
+
+use super::{delete, only, update};
+use crate::controller::{Context, Controller, Plan, PlanError};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use pontoon_api::Part;
+use pontoon_objects::access::Issuer;
+use pontoon_state::records::{Member, Record as _, TokenKeys};
+use pontoon_state::{Change, Key, Object, View, level};
+use std::sync::Arc;
+
+const SECRETS: &str = "secrets";
+const ACCOUNTS: &str = "serviceaccounts";
+const TYPE: &str = "kubernetes.io/service-account-token";
+const ACCOUNT_NAME: &str = "kubernetes.io/service-account.name";
+const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
+
+pub(super) struct TokenSecrets {
+    pub(super) issuer: Arc<dyn Issuer>,
+    pub(super) root_certificate: String,
+}
+
+/// A search for the text spares decoding all other secrets.
+fn may_be_one(secret: &Object) -> bool {
+    memchr::memmem::find(&secret.json, TYPE.as_bytes()).is_some()
+}
+
+fn candidates(view: &View, namespace: Option<&str>) -> Vec<Key> {
+    let found = view
+        .list(SECRETS, namespace)
+        .filter(|secret| may_be_one(secret));
+    found.map(|secret| secret.key.clone()).collect()
+}
+
+impl Controller for TokenSecrets {
+    fn name(&self) -> &'static str {
+        "serviceaccount-token-controller"
+    }
+
+    fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
+        let key = &change.object().key;
+        match &*key.resource {
+            SECRETS if may_be_one(change.object()) => wake(key.clone()),
+            ACCOUNTS => candidates(view, Some(&key.namespace))
+                .into_iter()
+                .for_each(wake),
+            TokenKeys::RESOURCE | Member::RESOURCE => self.keys(view).into_iter().for_each(wake),
+            _ => {}
+        }
+    }
+
+    fn keys(&self, view: &View) -> Vec<Key> {
+        candidates(view, None)
+    }
+
+    fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
+        let Some(base) = view.get(key).filter(|base| !base.meta.deleting) else {
+            return Ok(Plan::default());
+        };
+        let stored = base.value()?;
+        if stored["type"] != TYPE
+            || stored["immutable"] == true
+            || level::of(view) < level::ANY_KIND
+        {
+            return Ok(Plan::default());
+        }
+        let annotation = |name| {
+            stored["metadata"]["annotations"][name]
+                .as_str()
+                .unwrap_or("")
+        };
+        let (name, uid) = (annotation(ACCOUNT_NAME), annotation(ACCOUNT_UID));
+        let token = BASE64_STANDARD
+            .decode(stored["data"]["token"].as_str().unwrap_or(""))
+            .unwrap_or_default();
+        let root = BASE64_STANDARD.encode(&self.root_certificate);
+        let account = view.get(&Key::new(ACCOUNTS, &key.namespace, name));
+        let Some(account) = account.filter(|account| uid.is_empty() || *account.meta.uid == *uid)
+        else {
+            // A Secret that was copied from another cluster is its user's data.
+            let is_ours = !uid.is_empty() && stored["data"]["ca.crt"] == root;
+            return Ok(if is_ours {
+                only(delete(base))
+            } else {
+                Plan::default()
+            });
+        };
+        if !token.is_empty() {
+            return Ok(Plan::default());
+        }
+        let token = self
+            .issuer
+            .token(view, name, key, context.now)
+            .map_err(PlanError::Impossible)?;
+        let mut object = stored;
+        object["metadata"]["annotations"][ACCOUNT_UID] = (*account.meta.uid).into();
+        object["data"]["token"] = BASE64_STANDARD.encode(token).into();
+        object["data"]["ca.crt"] = root.into();
+        object["data"]["namespace"] = BASE64_STANDARD.encode(&*key.namespace).into();
+        Ok(only(update(base, object, Part::Main)))
+    }
+}

@@ -1,0 +1,65 @@
+//! The settings of sign-in and of the audit log.
+
+use super::ConfigError;
+use anyhow::Context as _;
+use pontoon_apiserver::ApiServer;
+use pontoon_apiserver::audit::AuditLog;
+use pontoon_apiserver::authenticate::oidc::Oidc;
+use pontoon_identity::id_token::Provider;
+
+/// How people sign in, and where their requests are recorded.
+#[derive(Debug, Clone)]
+pub struct Access {
+    provider: Option<Provider>,
+    authorities: Option<String>,
+    audit_log: Option<String>,
+}
+
+impl Access {
+    pub(super) fn read(
+        given: impl Fn(&'static str) -> Option<String>,
+        wrong: impl Fn(&'static str, &str) -> ConfigError,
+    ) -> Result<Self, ConfigError> {
+        let text = |name| given(name).unwrap_or_default();
+        let provider = match (given("oidc-issuer-url"), given("oidc-client-id")) {
+            (None, None) => None,
+            (Some(_), None) => return Err(wrong("oidc-issuer-url", "needs oidc-client-id too")),
+            (None, Some(_)) => return Err(wrong("oidc-client-id", "needs oidc-issuer-url too")),
+            (Some(issuer), Some(client)) => Some(Provider {
+                // These defaults are Kubernetes'.
+                user_prefix: match given("oidc-username-prefix") {
+                    Some(prefix) if prefix != "-" => prefix,
+                    None if text("oidc-username-claim") != "email" => format!("{issuer}#"),
+                    _ => String::new(),
+                },
+                issuer,
+                client,
+                user_claim: text("oidc-username-claim"),
+                groups_claim: text("oidc-groups-claim"),
+                groups_prefix: text("oidc-groups-prefix"),
+            }),
+        };
+        Ok(Self {
+            provider,
+            authorities: given("oidc-ca-file"),
+            audit_log: given("audit-log-path"),
+        })
+    }
+
+    /// Opens the files that the settings name, and sets the server up before it serves.
+    pub(crate) fn install(&self, api: &ApiServer) -> anyhow::Result<()> {
+        if let Some(provider) = &self.provider {
+            let read = |path: &String| {
+                std::fs::read(path).with_context(|| format!("oidc-ca-file {path} cannot be read"))
+            };
+            let authorities = self.authorities.as_ref().map(read).transpose()?;
+            let oidc = Oidc::new(provider.clone(), authorities.as_deref());
+            api.sign_in_with(oidc.context("oidc-issuer-url or oidc-ca-file cannot be used")?);
+        }
+        if let Some(path) = &self.audit_log {
+            let log = AuditLog::open(path.as_ref());
+            api.audit_to(log.with_context(|| format!("audit-log-path {path} cannot be written"))?);
+        }
+        Ok(())
+    }
+}
