@@ -12,6 +12,7 @@ use crate::pods::PodCleanup;
 use crate::replica_set::ReplicaSetController;
 use crate::root_ca::RootCaPublisher;
 use crate::service_accounts::ServiceAccountController;
+use crate::volumes;
 
 /// The controllers of roles and credentials, which a server runs beside those of [`of_cluster`].
 #[must_use]
@@ -39,6 +40,11 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(EndpointSliceController),
         Box::new(EndpointsController),
         Box::new(MirrorController),
+        Box::new(volumes::ClaimController),
+        Box::new(volumes::VolumeController),
+        Box::new(volumes::EphemeralClaims),
+        Box::new(volumes::LocalClass),
+        Box::new(volumes::AttributesProtection),
         Box::new(GarbageCollector),
         Box::new(NamespaceController),
         Box::new(ServiceAccountController),

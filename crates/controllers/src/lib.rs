@@ -30,6 +30,7 @@ pub mod replica_set;
 pub mod root_ca;
 pub mod scheduling;
 pub mod service_accounts;
+pub mod volumes;
 
 pub use controller::{
     Context, Controller, EventNote, EventType, Intent, Liveness, Plan, PlanError, Requeue,

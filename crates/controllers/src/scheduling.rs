@@ -1,6 +1,8 @@
 //! Feeds the scheduler from the change feed, and turns its decisions into bindings and explanations.
 
+use crate::controller::Intent;
 use crate::limits::PODS_PER_ROUND;
+use crate::volumes::placing::Claimants;
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Service};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use pontoon_api::{NodeName, PodUid};
@@ -24,6 +26,7 @@ pub struct Placement {
 pub struct Scheduling {
     cluster: Cluster,
     queue: Queue,
+    claimants: Claimants,
 }
 
 impl Scheduling {
@@ -33,6 +36,7 @@ impl Scheduling {
         let mut scheduling = Self {
             cluster: Cluster::new(seed),
             queue: Queue::new(),
+            claimants: Claimants::default(),
         };
         for resource in [
             "namespaces",
@@ -50,6 +54,7 @@ impl Scheduling {
 
     /// Takes in a change.
     pub fn observe(&mut self, change: &Change) {
+        self.claimants.observe(change);
         if self.is_own_binding(change) {
             return;
         }
@@ -92,7 +97,9 @@ impl Scheduling {
                 read::<RuntimeClass>(object).map(|class| self.cluster.set_runtime_class(&class))
             }
             "pods" => read::<Pod>(object).map(|pod| {
-                self.queue.set_pod(&pod);
+                if !self.claimants.set_pod(&object.key, &pod) {
+                    self.queue.set_pod(&pod);
+                }
                 self.cluster.set_pod(&pod)
             }),
             _ => return,
@@ -121,12 +128,13 @@ impl Scheduling {
     /// Tries every pod again, whatever happened: the full pass, in case an event was missed.
     pub fn retry_all(&mut self) {
         self.queue.wake(Wake::ALL);
+        self.claimants.wake_all();
     }
 
     /// Whether a round would do anything.
     #[must_use]
     pub fn has_work(&self) -> bool {
-        self.queue.due() > 0
+        self.queue.due() > 0 || self.claimants.has_work()
     }
 
     /// How many pods wait, those in the middle of being bound included.
@@ -154,7 +162,26 @@ impl Scheduling {
             }),
             Decision::AlreadyPlaced { .. } => None,
         };
-        decisions.into_iter().filter_map(placement).collect()
+        let mut placements = decisions.into_iter().filter_map(placement).collect();
+        self.claimants.hold_back(&mut placements, &self.cluster);
+        placements
+    }
+
+    /// Reads the claims that have changed for waiting pods. It comes before each round.
+    pub fn read_claims(&mut self, view: &View) {
+        self.claimants
+            .resolve(view, &mut self.cluster, &mut self.queue);
+    }
+
+    /// A pod that a round has chosen a node for, and the writes that get it volumes there. If they
+    /// are not committed, [`Scheduling::unreserved`] must follow.
+    pub fn reservation(&mut self, view: &View) -> Option<(Key, Vec<Intent>)> {
+        self.claimants.reservation(view)
+    }
+
+    /// The volumes of a pod were not reserved: it is placed again.
+    pub fn unreserved(&mut self, pod: &Key) {
+        self.claimants.wake(pod);
     }
 
     /// A binding was not written: the pod counts nowhere, and is tried again if it still waits.
@@ -163,6 +190,7 @@ impl Scheduling {
         let wake = self.cluster.forget(&path, uid);
         self.queue.wake(wake);
         self.queue.retry(&path);
+        self.claimants.wake_rivals(key);
     }
 }
 

@@ -13,6 +13,7 @@
 //!
 //! Every step sees every write, so it returns at once from those that do not concern it.
 
+pub mod claims;
 mod lifecycle;
 mod pods;
 
@@ -36,6 +37,8 @@ const MUTATIONS: &[Mutation] = &[
     pods::mutate,
     // The requester of a certificate.
     crate::access::certificates::mutate,
+    // The default storage class.
+    claims::mutate,
 ];
 
 /// What the cluster's users have set up: policies and webhooks.
@@ -49,6 +52,8 @@ const VALIDATIONS: &[Validation] = &[
     crate::access::inherent::validate,
     crate::access::escalation::validate,
     crate::access::certificates::validate,
+    // Growth that a storage class does not allow.
+    claims::validate,
 ];
 
 /// What the cluster's users have set up: policies and webhooks.

@@ -122,6 +122,8 @@ enum Purpose {
     Refusal(Work),
     /// Placements, which are taken back when refused.
     Place(Vec<Placed>),
+    /// The volumes of this pod, on the node that was chosen for it.
+    Reserve(pontoon_state::Key),
     /// Events that are too many.
     Events,
     /// A compaction: nobody waits for it.
@@ -325,8 +327,10 @@ impl<'a> Leading<'a> {
             self.propose(Purpose::Events, transaction);
         }
         if self.placements.is_empty() && self.scheduling.has_work() {
+            self.scheduling.read_claims(&view);
             self.place();
         }
+        self.reserve_volumes(&view);
         while self.has_room() && !self.placements.is_empty() {
             self.propose_placements(&view);
         }
@@ -395,6 +399,19 @@ impl<'a> Leading<'a> {
                     self.traces.remove(&(SCHEDULING, placement.key.clone()));
                     self.untold.add(placement);
                 }
+            }
+        }
+    }
+
+    /// Each pod's reservation is a transaction of its own, because pods may ask for the same volume.
+    fn reserve_volumes(&mut self, view: &View) {
+        while self.has_room()
+            && let Some((pod, writes)) = self.scheduling.reservation(view)
+        {
+            match crate::transaction::build(writes, self.term, view, &self.owner.world) {
+                Ok(transaction) => self.propose(Purpose::Reserve(pod), transaction),
+                // The full pass tries again.
+                Err(error) => tracing::warn!(%error, %pod, "volumes cannot be reserved"),
             }
         }
     }
@@ -518,6 +535,8 @@ impl<'a> Leading<'a> {
         };
         match purpose {
             Purpose::Aside => {}
+            Purpose::Reserve(_) if matches!(result, Ok(Outcome::Committed { .. })) => {}
+            Purpose::Reserve(pod) => self.scheduling.unreserved(&pod),
             Purpose::Refusal(work) => self.turn(work, Turn::Failed, None, "failed"),
             Purpose::Events => self.ceiling.ended(),
             Purpose::Place(placed) => self.placements_ended(placed, &result),

@@ -193,8 +193,12 @@ impl<'a> Trial<'a> {
     }
 
     fn place(&mut self) {
+        self.scheduling.read_claims(&self.view);
         for placement in self.scheduling.round() {
             self.propose_placement(&placement);
+        }
+        while let Some((_, writes)) = self.scheduling.reservation(&self.view) {
+            self.carry_out(writes);
         }
     }
 

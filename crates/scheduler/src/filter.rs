@@ -11,6 +11,7 @@ pub mod runtime;
 pub mod spread;
 pub mod taints;
 pub mod unschedulable;
+pub mod volumes;
 
 use crate::cluster::NodeEntry;
 use crate::limits::MAX_REMEMBERED_CONSTRAINTS;
@@ -31,6 +32,8 @@ pub enum Rule {
     Affinity,
     /// The handler of the pod's RuntimeClass.
     Runtime,
+    /// The volumes of the pod's claims.
+    Volumes,
     /// Ports on the node.
     Ports,
     /// Cpu, memory, pods and all other countable things.
@@ -50,6 +53,7 @@ impl Rule {
             Self::Taints => "TaintToleration",
             Self::Affinity => "NodeAffinity",
             Self::Runtime => "RuntimeHandler",
+            Self::Volumes => "VolumeBinding",
             Self::Ports => "NodePorts",
             Self::Resources => "NodeResourcesFit",
             Self::Spread => "PodTopologySpread",
@@ -68,7 +72,7 @@ impl Rule {
         Wake::NODE_ADDED
             | match self {
                 Self::Unschedulable | Self::Taints => Wake::NODE_TAINTS,
-                Self::Affinity => Wake::NODE_LABELS,
+                Self::Affinity | Self::Volumes => Wake::NODE_LABELS,
                 Self::Runtime => Wake::NODE_RUNTIMES | Wake::RUNTIME_CLASS,
                 Self::Ports => Wake::POD_REMOVED,
                 Self::Resources => Wake::POD_REMOVED | Wake::NODE_RESOURCES,
@@ -113,6 +117,7 @@ pub fn refusal_of_node(constraint: &NodeConstraint, node: &NodeEntry) -> Option<
         .or_else(|| taints::refusal(constraint, node))
         .or_else(|| affinity::refusal(constraint, node))
         .or_else(|| runtime::refusal(constraint, node))
+        .or_else(|| volumes::refusal(constraint, node))
 }
 
 fn admits(constraint: &NodeConstraint, node: &NodeEntry) -> bool {
@@ -121,6 +126,7 @@ fn admits(constraint: &NodeConstraint, node: &NodeEntry) -> bool {
         && taints::untolerated(constraint, node).is_none()
         && affinity::admits(constraint, node)
         && runtime::admits(constraint, node)
+        && volumes::admits(constraint, node)
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -38,6 +38,7 @@ mod score;
 mod selector;
 pub mod shape;
 mod slots;
+pub mod volumes;
 pub mod wake;
 
 pub use cluster::Cluster;

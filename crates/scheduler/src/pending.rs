@@ -2,7 +2,7 @@
 
 use crate::cluster::pod_key;
 use crate::shape::{Shape, Shaped};
-use k8s_openapi::api::core::v1::{Pod, PodSpec};
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::PodUid;
 use std::sync::Arc;
 
@@ -89,16 +89,5 @@ pub fn unsupported(pod: &Pod) -> Vec<String> {
             "spec.resourceClaims[{at}]: dynamic resource allocation is not honoured ({name})"
         ));
     }
-    unsupported_volumes(spec, &mut found);
     found
-}
-
-fn unsupported_volumes(spec: &PodSpec, found: &mut Vec<String>) {
-    for (at, volume) in spec.volumes.iter().flatten().enumerate() {
-        if volume.persistent_volume_claim.is_some() || volume.ephemeral.is_some() {
-            found.push(format!(
-                "spec.volumes[{at}]: the topology of persistent volumes is not honoured"
-            ));
-        }
-    }
 }

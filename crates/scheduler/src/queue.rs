@@ -7,6 +7,7 @@ use crate::pending::{PendingPod, is_pending};
 use crate::place::Decision;
 use crate::shape::{Shape, Shaped};
 use crate::slots::TextMap;
+use crate::volumes::Needs;
 use crate::wake::Wake;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::PodUid;
@@ -63,6 +64,11 @@ impl Queue {
     /// the queue; one that does is due if it is new or changed in what placement looks at, which its status is
     /// not.
     pub fn set_pod(&mut self, pod: &Pod) {
+        self.set_pod_with(pod, Needs::default());
+    }
+
+    /// Like [`Queue::set_pod`], for a pod whose claims limit its nodes.
+    pub fn set_pod_with(&mut self, pod: &Pod, volumes: Needs) {
         let Some(key) = pod_key(pod) else {
             return;
         };
@@ -78,7 +84,9 @@ impl Queue {
         );
         let uid = PodUid::new(pod.metadata.uid.as_deref().unwrap_or_default());
         // Runtime classes are looked up when it is placed.
-        let shape = Shaped::new(Shape::of(pod, None));
+        let mut shape = Shape::of(pod, None);
+        Arc::make_mut(&mut shape.constraint).volumes = volumes;
+        let shape = Shaped::new(shape);
         let known = self.pods.get(&key);
         if known.is_some_and(|known| {
             (&known.uid, &known.shape, known.turn.0) == (&uid, &shape, priority)

@@ -5,6 +5,7 @@
 
 use crate::requests::{Amounts, Requests, is_sidecar};
 use crate::selector::{NodeTerm, Requirement, Selector};
+use crate::volumes::Needs;
 use k8s_openapi::api::core::v1::{
     Affinity, Container, NodeAffinity, Pod, PodAffinityTerm, PodSpec, Taint as ApiTaint,
     Toleration as ApiToleration, TopologySpreadConstraint, WeightedPodAffinityTerm,
@@ -173,6 +174,7 @@ pub(crate) struct NodeConstraint {
     pub terms: Option<Vec<NodeTerm>>,
     pub tolerations: Vec<Toleration>,
     pub handler: Handler,
+    pub volumes: Needs,
 }
 
 impl NodeConstraint {
@@ -307,6 +309,7 @@ fn constraint(
         terms,
         tolerations,
         handler,
+        volumes: Needs::default(),
     };
     match class {
         Some(class) if constraint.handler != Handler::Default => constraint.with_class(class),

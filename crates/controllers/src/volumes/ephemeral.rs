@@ -1,0 +1,85 @@
+//! Generic ephemeral volumes: claims that a pod owns, so that they go with it.
+
+use super::{Claim, Stored};
+use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
+use crate::glance::mentions;
+use crate::ownership::OwnerOf;
+use k8s_openapi::api::core::v1::Pod;
+use pontoon_api::volume::{self, CLAIMS};
+use pontoon_state::{Change, Key, Object, View};
+use serde_json::json;
+
+/// Makes the claims of ephemeral volumes.
+#[derive(Debug, Clone, Copy)]
+pub struct EphemeralClaims;
+
+fn has_template(pod: &Object) -> bool {
+    !pod.meta.deleting && mentions(pod, "\"volumeClaimTemplate\"")
+}
+
+impl Controller for EphemeralClaims {
+    fn name(&self) -> &'static str {
+        "ephemeral-volume-controller"
+    }
+
+    fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
+        let key = &change.object().key;
+        match &*key.resource {
+            "pods" if change.before.is_none() && has_template(change.object()) => wake(key.clone()),
+            // The name is `POD-VOLUME`, and both may have hyphens.
+            CLAIMS if change.after.is_none() => {
+                for (at, _) in key.name.match_indices('-') {
+                    wake(Key::new("pods", &key.namespace, &key.name[..at]));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn keys(&self, view: &View) -> Vec<Key> {
+        let pods = view.list("pods", None).filter(|pod| has_template(pod));
+        pods.map(|pod| pod.key.clone()).collect()
+    }
+
+    fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
+        let mut plan = Plan::default();
+        let Some(base) = view.get(key).filter(|pod| has_template(pod)) else {
+            return Ok(plan);
+        };
+        let pod = Stored::<Pod>::of(base)?;
+        let owner = OwnerOf {
+            object: base,
+            api_version: "v1",
+            kind: "Pod",
+        };
+        for (source, name) in volume::claims_of(&pod.object) {
+            let source = source.ephemeral.as_ref();
+            let Some(template) = source.and_then(|it| it.volume_claim_template.as_ref()) else {
+                continue;
+            };
+            let metadata = template.metadata.clone().unwrap_or_default();
+            match Claim::get(view, &Key::new(CLAIMS, &key.namespace, &name))? {
+                Some(claim) if volume::is_made_for(&claim.object, &pod.object) => {}
+                Some(_) => {
+                    let message =
+                        format!("the claim {name:?} exists and was not made for this pod");
+                    plan.events.extend(
+                        pod.tell(EventType::Warning, "FailedBinding", message)
+                            .events,
+                    );
+                }
+                None => plan.writes.push(Intent::Create(json!({
+                    "apiVersion": "v1",
+                    "kind": "PersistentVolumeClaim",
+                    "metadata": {
+                        "name": name, "namespace": &*key.namespace,
+                        "labels": metadata.labels, "annotations": metadata.annotations,
+                        "ownerReferences": [owner.reference()],
+                    },
+                    "spec": template.spec,
+                }))),
+            }
+        }
+        Ok(plan)
+    }
+}

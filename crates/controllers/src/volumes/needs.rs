@@ -1,0 +1,155 @@
+//! What the claims of a waiting pod ask of a node, and what must be written before the pod is
+//! bound there.
+
+use super::stock::Stock;
+use super::{Claim, Volume, annotate, provision};
+use crate::controller::{Intent, PlanError};
+use k8s_openapi::api::core::v1::{Node, Pod};
+use pontoon_api::Part;
+use pontoon_api::volume::{self, CLAIMS, VOLUMES};
+use pontoon_scheduler::volumes::{Need, Needs, Offer, Reach};
+use pontoon_state::{Key, View};
+use std::collections::BTreeMap;
+
+/// How far a claim has come. A pod is as far as the last of its claims.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Stage {
+    /// It has its volume.
+    #[default]
+    Bound,
+    /// Its volume is reserved, or is being made.
+    Coming,
+    /// It waits for the choice of a node.
+    Open,
+}
+
+/// The claims of a pod, each with its need at the same index.
+#[derive(Debug, Default)]
+pub(super) struct Wanted {
+    claims: Vec<(Claim, Stage)>,
+    pub(super) needs: Needs,
+}
+
+impl Wanted {
+    /// Reads the claims of a pod. The error says why no node can take it at present.
+    pub(super) fn of(view: &View, pod: &Pod) -> Result<Self, PlanError> {
+        let namespace = pod.metadata.namespace.as_deref().unwrap_or("");
+        let mut claims = BTreeMap::new();
+        for (source, name) in volume::claims_of(pod) {
+            let claim = Claim::get(view, &Key::new(CLAIMS, namespace, &name))?;
+            let claim = claim.ok_or_else(|| unusable(&name, "not found"))?;
+            if claim.base.meta.deleting {
+                return Err(unusable(&name, "is being deleted"));
+            }
+            if source.ephemeral.is_some() && !volume::is_made_for(&claim.object, pod) {
+                return Err(unusable(&name, "was not made for this pod"));
+            }
+            claims.insert((volume::requested(&claim.object), name), claim);
+        }
+        let mut wanted = Self::default();
+        for claim in claims.into_values() {
+            let (stage, offers) = offers(view, &claim)?;
+            let refusal = match stage {
+                Stage::Open => "node(s) didn't find available persistent volumes to bind",
+                _ => "node(s) didn't match PersistentVolume's node affinity",
+            };
+            wanted.needs.0.push(Need {
+                offers,
+                refusal: refusal.to_owned(),
+            });
+            wanted.claims.push((claim, stage));
+        }
+        Ok(wanted)
+    }
+
+    /// What keeps a pod from every node.
+    pub(super) fn blocked(refusal: String) -> Self {
+        let need = Need {
+            offers: Vec::new(),
+            refusal,
+        };
+        Self {
+            claims: Vec::new(),
+            needs: Needs(vec![need]),
+        }
+    }
+
+    pub(super) fn stage(&self) -> Stage {
+        self.claims
+            .iter()
+            .map(|(_, stage)| *stage)
+            .max()
+            .unwrap_or_default()
+    }
+
+    /// The claims that only one pod may use.
+    pub(super) fn exclusive(&self) -> impl Iterator<Item = &Key> {
+        self.claims.iter().filter_map(|(claim, _)| {
+            let modes = claim.object.spec.as_ref()?.access_modes.as_ref()?;
+            modes
+                .iter()
+                .any(|mode| mode == "ReadWriteOncePod")
+                .then_some(&claim.base.key)
+        })
+    }
+
+    /// The writes that give each open claim a free volume of the node, or the node for a new one.
+    /// There are none if the node does not fit any more.
+    pub(super) fn reserve(self, view: &View, node: &str) -> Result<Vec<Intent>, PlanError> {
+        let mut writes = Vec::new();
+        let Some(found) = view.get(&Key::new("nodes", "", node)) else {
+            return Ok(writes);
+        };
+        let labels = found.decode::<Node>()?.metadata.labels.unwrap_or_default();
+        let offers = self.needs.assign(node, &labels).unwrap_or_default();
+        for ((mut claim, stage), offer) in self.claims.into_iter().zip(offers) {
+            if let Some(name) = &offer.free_volume
+                && let Some(mut volume) = Volume::get(view, &Key::new(VOLUMES, "", name))?
+            {
+                volume.reserve(&claim);
+                writes.extend([volume.update(Part::Main)?, Intent::Unchanged(claim.base)]);
+            } else if stage == Stage::Open {
+                annotate(&mut claim.object.metadata, volume::SELECTED_NODE, node);
+                writes.push(claim.update(Part::Main)?);
+            }
+        }
+        Ok(writes)
+    }
+}
+
+fn unusable(claim: &str, why: &str) -> PlanError {
+    PlanError::Impossible(format!("persistentvolumeclaim {claim:?} {why}"))
+}
+
+fn offers(view: &View, claim: &Claim) -> Result<(Stage, Vec<Offer>), PlanError> {
+    let name = &claim.base.key.name;
+    let at = |reach| Offer {
+        free_volume: None,
+        reach,
+    };
+    if let Some(key) = claim.volume_key() {
+        let volume = Volume::get(view, &key)?.filter(|volume| volume.is_for(claim));
+        let volume =
+            volume.ok_or_else(|| unusable(name, "is not bound to the volume that it names"))?;
+        let stage = volume::bound_volume(&claim.object).map_or(Stage::Coming, |_| Stage::Bound);
+        return Ok((stage, vec![at(volume.reach())]));
+    }
+    let class = claim.class(view)?.filter(provision::waits_for_pod);
+    let class = class.ok_or_else(|| unusable(name, "is not bound yet"))?;
+    if let Some(node) = claim.selected_node() {
+        return Ok((Stage::Coming, vec![at(Reach::of(&[provision::only(node)]))]));
+    }
+    let stock = Stock::of(view);
+    if let Some(volume) = stock.reserved_for(claim) {
+        return Ok((Stage::Coming, vec![at(volume.reach())]));
+    }
+    let free = stock.free_for(claim).into_iter().map(|volume| Offer {
+        free_volume: Some(volume.base.key.name.clone()),
+        reach: volume.reach(),
+    });
+    Ok((
+        Stage::Open,
+        free.chain(provision::reach(&class, claim).map(at))
+            .collect(),
+    ))
+}

@@ -1,0 +1,119 @@
+//! The life of a volume: available, bound, released, gone.
+
+use super::{BOUND_BY_CONTROLLER, Claim, Volume, hold, keys_of, provision};
+use crate::controller::{Context, Controller, EventType, Plan, PlanError};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use pontoon_api::Part;
+use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
+use pontoon_state::{Change, Key, View};
+use std::time::Duration;
+
+/// When a volume that is reserved for a claim is looked at again. The claim does not name the
+/// volume yet, so its deletion wakes nothing.
+const RESERVED_PERIOD: Duration = Duration::from_secs(15);
+
+/// Keeps the phases and finalizers of volumes.
+#[derive(Debug, Clone, Copy)]
+pub struct VolumeController;
+
+impl Controller for VolumeController {
+    fn name(&self) -> &'static str {
+        "persistentvolume-controller"
+    }
+
+    fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
+        let object = change.object();
+        match &*object.key.resource {
+            VOLUMES => wake(object.key.clone()),
+            CLAIMS => {
+                if let Ok(claim) = Claim::of(object) {
+                    wake(
+                        claim
+                            .volume_key()
+                            .unwrap_or_else(|| provision::volume_key(&claim)),
+                    );
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn keys(&self, view: &View) -> Vec<Key> {
+        keys_of(view, VOLUMES)
+    }
+
+    fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
+        let Some(mut volume) = Volume::get(view, key)? else {
+            return Ok(Plan::default());
+        };
+        let claim = volume.claim_key().and_then(|key| view.get(&key));
+        let claim = claim.filter(|claim| volume.claim_uid() == Some(&*claim.meta.uid));
+        let phase = match claim
+            .map(Claim::of)
+            .transpose()?
+            .map(|claim| claim.volume_key())
+        {
+            None if volume.claim_uid().is_none() => "Available",
+            Some(None) => "Pending",
+            Some(Some(named)) if named == *key => "Bound",
+            // The claim took another volume, so this one was never used.
+            Some(Some(_)) if !is_provisioned(&volume) => return unreserve(volume),
+            _ if is_provisioned(&volume) || policy(&volume) == Some("Retain") => "Released",
+            _ => "Failed",
+        };
+        let status = volume.object.status.get_or_insert_default();
+        if status.phase.as_deref() != Some(phase) {
+            status.phase = Some(phase.to_owned());
+            status.last_phase_transition_time = Some(Time(context.now));
+            status.message = (phase == "Failed").then(|| {
+                "no provisioner made this volume, so none deletes its data; do that by hand"
+                    .to_owned()
+            });
+            return volume.write(Part::Status);
+        }
+        let stays = !volume.base.meta.deleting || phase == "Bound";
+        let has_data =
+            local::is_local(&volume.object) && (stays || local::takes_data_along(&volume.object));
+        let metadata = &mut volume.object.metadata;
+        if hold(metadata, volume::VOLUME_PROTECTION, stays)
+            | hold(metadata, local::FINALIZER, has_data)
+        {
+            return volume.write(Part::Main);
+        }
+        if phase == "Released" && stays && local::takes_data_along(&volume.object) {
+            let message =
+                "the claim is missing and the data is kept; delete this volume to delete the data";
+            return Ok(volume.tell(EventType::Warning, "VolumeKept", message));
+        }
+        let mut plan = Plan::default();
+        if phase == "Pending" {
+            plan.look_again(RESERVED_PERIOD);
+        }
+        Ok(plan)
+    }
+}
+
+fn policy(volume: &Volume) -> Option<&str> {
+    volume
+        .object
+        .spec
+        .as_ref()?
+        .persistent_volume_reclaim_policy
+        .as_deref()
+}
+
+fn is_provisioned(volume: &Volume) -> bool {
+    local::is_local(&volume.object)
+        || volume::annotation(&volume.object.metadata, volume::PROVISIONED_BY).is_some()
+}
+
+fn unreserve(mut volume: Volume) -> Result<Plan, PlanError> {
+    let annotations = volume.object.metadata.annotations.get_or_insert_default();
+    let claim = &mut volume.object.spec.get_or_insert_default().claim_ref;
+    if annotations.remove(BOUND_BY_CONTROLLER).is_some() {
+        *claim = None;
+    } else if let Some(claim) = claim {
+        claim.uid = None;
+    }
+    volume.write(Part::Main)
+}

@@ -1,0 +1,201 @@
+//! Pods with claims on their way through the scheduler.
+//!
+//! A pod with open claims is placed twice. The first placement is not written: it chooses the
+//! node for the volumes, and holds the pod's room there. When all claims are bound, the pod is
+//! placed again, and its volumes lead it to that node.
+
+use super::needs::{Stage, Wanted};
+use super::{Volume, claim_keys};
+use crate::controller::Intent;
+use crate::scheduling::Placement;
+use k8s_openapi::api::core::v1::Pod;
+use pontoon_api::volume::{CLAIMS, CLASSES, VOLUMES};
+use pontoon_api::{NodeName, PodUid};
+use pontoon_scheduler::{Cluster, Queue, is_pending};
+use pontoon_state::{Change, Key, View};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The pods that have claims.
+#[derive(Debug, Default)]
+pub(crate) struct Claimants {
+    claims: BTreeMap<Key, Vec<Key>>,
+    users: BTreeMap<Key, BTreeSet<Key>>,
+    waiting: BTreeMap<Key, Waiting>,
+    /// Pods whose claims must be read again.
+    stale: BTreeSet<Key>,
+    /// Claims for one pod that another pod waits for.
+    contested: BTreeSet<Key>,
+    /// First placements whose volumes are still to be reserved.
+    chosen: BTreeMap<Key, NodeName>,
+}
+
+#[derive(Debug)]
+struct Waiting {
+    pod: Box<Pod>,
+    wanted: Wanted,
+    /// Set while it counts on a node and no binding is on its way.
+    held: Option<PodUid>,
+}
+
+impl Claimants {
+    /// Takes in a pod. If this gives true, [`Claimants::resolve`] puts it into the queue.
+    pub(crate) fn set_pod(&mut self, key: &Key, pod: &Pod) -> bool {
+        let claims: Vec<Key> = claim_keys(pod).collect();
+        if claims.is_empty() {
+            return false;
+        }
+        for claim in &claims {
+            self.users
+                .entry(claim.clone())
+                .or_default()
+                .insert(key.clone());
+        }
+        self.claims.insert(key.clone(), claims);
+        let held = self.waiting.remove(key).and_then(|known| known.held);
+        if !is_pending(pod) {
+            self.wake_rivals(key);
+            return false;
+        }
+        let (pod, wanted) = (Box::new(pod.clone()), Wanted::default());
+        self.waiting
+            .insert(key.clone(), Waiting { pod, wanted, held });
+        self.stale.insert(key.clone());
+        true
+    }
+
+    pub(crate) fn observe(&mut self, change: &Change) {
+        let object = change.object();
+        match &*object.key.resource {
+            "pods" if change.after.is_none() => self.remove_pod(&object.key),
+            "pods" if object.meta.node.is_some() => drop(self.waiting.remove(&object.key)),
+            CLAIMS => self.wake_users(&object.key),
+            CLASSES => self.wake_all(),
+            VOLUMES => match Volume::of(object)
+                .ok()
+                .and_then(|volume| volume.claim_key())
+            {
+                Some(claim) => self.wake_users(&claim),
+                None => self.wake_all(),
+            },
+            _ => {}
+        }
+    }
+
+    fn remove_pod(&mut self, key: &Key) {
+        self.wake_rivals(key);
+        self.waiting.remove(key);
+        for claim in self.claims.remove(key).unwrap_or_default() {
+            if self
+                .users
+                .get_mut(&claim)
+                .is_some_and(|users| users.remove(key) && users.is_empty())
+            {
+                self.users.remove(&claim);
+            }
+        }
+    }
+
+    pub(crate) fn wake(&mut self, pod: &Key) {
+        self.stale.insert(pod.clone());
+    }
+
+    pub(crate) fn wake_all(&mut self) {
+        self.stale.extend(self.waiting.keys().cloned());
+    }
+
+    fn wake_users(&mut self, claim: &Key) {
+        self.stale
+            .extend(self.users.get(claim).into_iter().flatten().cloned());
+    }
+
+    /// Wakes the pods that wait for a claim which this pod may have let go.
+    pub(crate) fn wake_rivals(&mut self, pod: &Key) {
+        for claim in self.claims.get(pod).cloned().unwrap_or_default() {
+            if self.contested.remove(&claim) {
+                self.wake_users(&claim);
+            }
+        }
+    }
+
+    pub(crate) fn has_work(&self) -> bool {
+        !self.stale.is_empty() || !self.chosen.is_empty()
+    }
+
+    /// Tells the queue what the pods need whose claims have changed.
+    pub(crate) fn resolve(&mut self, view: &View, cluster: &mut Cluster, queue: &mut Queue) {
+        while let Some(key) = self.stale.pop_first() {
+            let Some(mut waiting) = self.waiting.remove(&key) else {
+                continue;
+            };
+            let wanted = Wanted::of(view, &waiting.pod);
+            waiting.wanted = wanted.unwrap_or_else(|why| Wanted::blocked(why.to_string()));
+            if let Some(claim) = self.taken(&key, &waiting.wanted, cluster) {
+                let name = &claim.name;
+                waiting.wanted = Wanted::blocked(format!(
+                    "persistentvolumeclaim {name:?} is ReadWriteOncePod and another pod uses it"
+                ));
+                self.contested.insert(claim);
+            }
+            queue.set_pod_with(&waiting.pod, waiting.wanted.needs.clone());
+            if let Some(uid) = waiting
+                .held
+                .take_if(|_| waiting.wanted.stage() != Stage::Coming)
+            {
+                self.chosen.remove(&key);
+                queue.wake(cluster.forget(&key.path(), &uid));
+                queue.retry(&key.path());
+            }
+            self.waiting.insert(key, waiting);
+        }
+    }
+
+    /// A claim for one pod that another pod has.
+    fn taken(&self, pod: &Key, wanted: &Wanted, cluster: &Cluster) -> Option<Key> {
+        let has_it = |other: &Key| {
+            let is_held = self.waiting.get(other).is_some_and(|it| it.held.is_some());
+            other != pod && !is_held && cluster.node_of(&other.path()).is_some()
+        };
+        let mut exclusive = wanted.exclusive();
+        exclusive
+            .find(|claim| self.users.get(*claim).into_iter().flatten().any(has_it))
+            .cloned()
+    }
+
+    /// Takes the placements out of a round that must not be written.
+    pub(crate) fn hold_back(&mut self, placements: &mut Vec<Placement>, cluster: &Cluster) {
+        if self.waiting.is_empty() {
+            return;
+        }
+        // Of the pods that got one exclusive claim in this round, the first keeps it.
+        placements.reverse();
+        placements.retain(|Placement { key, uid, node, .. }| {
+            let (Ok(node), Some(waiting)) = (node, self.waiting.get(key)) else {
+                return true;
+            };
+            match waiting.wanted.stage() {
+                Stage::Bound if self.taken(key, &waiting.wanted, cluster).is_none() => return true,
+                Stage::Bound => self.wake(key),
+                Stage::Coming => {}
+                Stage::Open => drop(self.chosen.insert(key.clone(), node.clone())),
+            }
+            if let Some(waiting) = self.waiting.get_mut(key) {
+                waiting.held = Some(uid.clone());
+            }
+            false
+        });
+        placements.reverse();
+    }
+
+    pub(crate) fn reservation(&mut self, view: &View) -> Option<(Key, Vec<Intent>)> {
+        while let Some((key, node)) = self.chosen.pop_first() {
+            let Some(waiting) = self.waiting.get(&key) else {
+                continue;
+            };
+            match Wanted::of(view, &waiting.pod).and_then(|it| it.reserve(view, node.as_str())) {
+                Ok(writes) if !writes.is_empty() => return Some((key, writes)),
+                _ => self.wake(&key),
+            }
+        }
+        None
+    }
+}

@@ -1,0 +1,182 @@
+//! New volumes for claims: an order to a node, or a request to the provisioner of the class.
+
+use super::{Claim, annotate};
+use crate::controller::EventType::{Normal, Warning};
+use crate::controller::{Intent, Plan, PlanError};
+use k8s_openapi::api::core::v1::{NodeSelectorRequirement, NodeSelectorTerm};
+use k8s_openapi::api::storage::v1::StorageClass;
+use pontoon_api::Part;
+use pontoon_api::volume::{self, local};
+use pontoon_scheduler::volumes::Reach;
+use pontoon_state::{Key, View};
+use serde_json::{Value, json};
+
+/// The provisioner of a class whose volumes are made by hand.
+const NOBODY: &str = "kubernetes.io/no-provisioner";
+
+/// The annotations of a claim that provisioners watch.
+const ASKED: [&str; 2] = [
+    "volume.kubernetes.io/storage-provisioner",
+    "volume.beta.kubernetes.io/storage-provisioner",
+];
+
+/// Whether claims of a class get their volume when their first pod is placed. Local volumes always
+/// do: before that, no node is better than another.
+pub(super) fn waits_for_pod(class: &StorageClass) -> bool {
+    class.provisioner == local::DRIVER
+        || class.volume_binding_mode.as_deref() == Some("WaitForFirstConsumer")
+}
+
+/// The nodes for which a class can make the volume of a claim.
+pub(super) fn reach(class: &StorageClass, claim: &Claim) -> Option<Reach> {
+    if class.provisioner == NOBODY || obstacle(class, claim).is_some() {
+        return None;
+    }
+    let keeps = (class.provisioner == local::DRIVER)
+        .then(|| among(local::NODE_KEEPS, vec!["true".to_owned()]));
+    if keeps.is_none() && class.allowed_topologies.is_none() {
+        return Some(Reach::default());
+    }
+    let allowed = class
+        .allowed_topologies
+        .clone()
+        .unwrap_or_else(|| vec![Default::default()]);
+    let terms = allowed.into_iter().map(|term| {
+        let labels = term.match_label_expressions.into_iter().flatten();
+        let labels = labels.map(|label| among(&label.key, label.values));
+        NodeSelectorTerm {
+            match_expressions: Some(labels.chain(keeps.clone()).collect()),
+            match_fields: None,
+        }
+    });
+    Some(Reach::of(&terms.collect::<Vec<_>>()))
+}
+
+/// The term that only this node matches.
+pub(super) fn only(node: &str) -> NodeSelectorTerm {
+    NodeSelectorTerm {
+        match_expressions: None,
+        match_fields: Some(vec![among("metadata.name", vec![node.to_owned()])]),
+    }
+}
+
+fn among(key: &str, values: Vec<String>) -> NodeSelectorRequirement {
+    NodeSelectorRequirement {
+        key: key.to_owned(),
+        operator: "In".to_owned(),
+        values: Some(values),
+    }
+}
+
+/// Where the volume that is made for a claim is stored.
+pub(super) fn volume_key(claim: &Claim) -> Key {
+    Key::new(volume::VOLUMES, "", &format!("pvc-{}", claim.base.meta.uid))
+}
+
+pub(super) fn plan(view: &View, mut claim: Claim, class: &StorageClass) -> Result<Plan, PlanError> {
+    if let Some(why) = obstacle(class, &claim) {
+        return Ok(claim.tell(Warning, "ProvisioningFailed", why));
+    }
+    match claim.selected_node() {
+        None if waits_for_pod(class) => {
+            let message = "waiting for first consumer to be created before binding";
+            Ok(claim.tell(Normal, "WaitForFirstConsumer", message))
+        }
+        Some(node) if view.get(&Key::new("nodes", "", node)).is_none() => {
+            claim
+                .object
+                .metadata
+                .annotations
+                .get_or_insert_default()
+                .remove(volume::SELECTED_NODE);
+            claim.write(Part::Main)
+        }
+        Some(node) if class.provisioner == local::DRIVER => {
+            let mut plan = Plan::default();
+            if view.get(&volume_key(&claim)).is_none() {
+                plan.writes
+                    .push(Intent::Create(local_volume(&claim, class, node)));
+            }
+            Ok(plan.only_while(&claim.base))
+        }
+        _ if class.provisioner == NOBODY => {
+            let message = "no free volume fits this claim, and its class makes none";
+            Ok(claim.tell(Warning, "ProvisioningFailed", message))
+        }
+        _ => {
+            let provisioner = &class.provisioner;
+            let message = format!(
+                "waiting for a volume from the provisioner {provisioner:?}; check that it runs"
+            );
+            let mut plan = claim.tell(Normal, "ExternalProvisioning", message);
+            if ASKED
+                .map(|name| annotate(&mut claim.object.metadata, name, provisioner))
+                .contains(&true)
+            {
+                plan.writes.push(claim.update(Part::Main)?);
+            }
+            Ok(plan)
+        }
+    }
+}
+
+/// Why the built-in provisioner cannot serve a claim.
+fn obstacle(class: &StorageClass, claim: &Claim) -> Option<String> {
+    let spec = claim
+        .object
+        .spec
+        .as_ref()
+        .filter(|_| class.provisioner == local::DRIVER)?;
+    let mut parameters = class.parameters.iter().flatten();
+    let unknown = parameters
+        .find(|(name, value)| *name != local::ENFORCE_SIZE || value.parse::<bool>().is_err());
+    if let Some((name, value)) = unknown {
+        let known = local::ENFORCE_SIZE;
+        return Some(format!(
+            "the class has the parameter {name}={value}; only {known}=true or false is known"
+        ));
+    }
+    let attributes = spec.volume_attributes_class_name.as_deref().unwrap_or("");
+    let asked = [
+        (
+            "volumeMode: Block",
+            spec.volume_mode.as_deref() == Some("Block"),
+        ),
+        ("dataSource", spec.data_source_ref.is_some()),
+        (
+            "selector",
+            spec.selector
+                .as_ref()
+                .is_some_and(|it| *it != Default::default()),
+        ),
+        ("volumeAttributesClassName", !attributes.is_empty()),
+    ];
+    let (field, _) = asked.iter().find(|(_, asked)| *asked)?;
+    Some(format!(
+        "{} makes no volumes for claims with spec.{field}",
+        local::DRIVER
+    ))
+}
+
+fn local_volume(claim: &Claim, class: &StorageClass, node: &str) -> Value {
+    let name = &*volume_key(claim).name;
+    json!({
+        "apiVersion": "v1",
+        "kind": "PersistentVolume",
+        "metadata": {
+            "name": name,
+            "labels": {local::NODE: node},
+            "annotations": {volume::PROVISIONED_BY: local::DRIVER},
+            "finalizers": [local::FINALIZER],
+        },
+        "spec": {
+            "accessModes": claim.object.spec.as_ref().map(|spec| &spec.access_modes),
+            "capacity": {"storage": volume::requested(&claim.object).to_string()},
+            "claimRef": claim.reference(),
+            "csi": {"driver": local::DRIVER, "volumeHandle": name, "volumeAttributes": class.parameters},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [only(node)]}},
+            "persistentVolumeReclaimPolicy": class.reclaim_policy,
+            "storageClassName": claim.class_name(),
+        },
+    })
+}
