@@ -5,6 +5,7 @@
 use crate::kind::Kind;
 use typed::Typed;
 
+pub mod admission;
 mod autoscaler;
 mod certificate_request;
 mod config_map;
@@ -73,6 +74,12 @@ static ALL: &[&dyn Kind] = &[
     &Typed::<role_binding::RoleBindings>::new(),
     &Typed::<role::Roles>::new(),
     &Typed::<lease::Leases>::new(),
+    &Typed::<admission::MutatingPolicies>::new(),
+    &Typed::<admission::MutatingBindings>::new(),
+    &Typed::<admission::MutatingWebhooks>::new(),
+    &Typed::<admission::ValidatingPolicies>::new(),
+    &Typed::<admission::ValidatingBindings>::new(),
+    &Typed::<admission::ValidatingWebhooks>::new(),
     &Typed::<runtime_class::RuntimeClasses>::new(),
     &Typed::<endpoint_slice::EndpointSlices>::new(),
 ];

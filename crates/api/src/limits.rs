@@ -8,6 +8,12 @@ pub const OBJECT_BYTES: usize = 1_572_864;
 /// larger than the object made of it, as pretty-printed JSON and YAML are.
 pub const BODY_BYTES: usize = 3 << 20;
 
+/// Match conditions of one webhook or policy, as in Kubernetes.
+pub const MATCH_CONDITIONS: usize = 64;
+
+/// Audit annotations of one policy, as in Kubernetes.
+pub const AUDIT_ANNOTATIONS: usize = 20;
+
 /// Most operations in one JSON patch: Kubernetes' cap since CVE-2019-1002100.
 pub const PATCH_OPERATIONS: usize = 10_000;
 

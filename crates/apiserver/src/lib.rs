@@ -27,6 +27,7 @@ pub mod grpc;
 pub mod limits;
 mod metrics;
 pub mod node_service;
+mod outbound;
 pub mod planner;
 pub mod registrar;
 pub mod request;

@@ -149,6 +149,15 @@ pub const TUNNEL_FRAMES: usize = 32;
 /// Tunnels one node may have open or waiting.
 pub const TUNNELS_PER_NODE: usize = 256;
 
+/// The answer of a webhook, beyond twice its question: the largest body as a patch in base64.
+pub const WEBHOOK_ANSWER_BYTES: usize = 4 << 20;
+
+/// Idle connections to all webhooks. Each may hold one of a node's tunnels.
+pub const WEBHOOK_CONNECTIONS_KEPT: usize = 64;
+
+/// How long such a connection is kept: less than the minute after which proxies drop it.
+pub const WEBHOOK_IDLE: Duration = Duration::from_secs(30);
+
 /// Between the last bytes of an HTTP body that breaks off and its abort: an abort discards what is not sent yet.
 pub const ABORT_DELAY: Duration = Duration::from_millis(100);
 

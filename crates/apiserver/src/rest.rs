@@ -13,7 +13,7 @@ mod health;
 mod negotiate;
 mod openapi;
 mod options;
-mod proxy;
+pub(crate) mod proxy;
 mod query;
 mod read;
 mod reviews;

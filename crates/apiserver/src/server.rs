@@ -7,6 +7,7 @@ use crate::authenticate::oidc::Oidc;
 use crate::authorize::Authorizer;
 use crate::gates::Gates;
 use crate::node_service::{NodeLiveness, NodeService, Others};
+use crate::outbound::WebhookClient;
 use crate::planner::Planner;
 use crate::registrar::{Registrar, Settings};
 use crate::rest::{Discovery, OpenApi};
@@ -132,7 +133,7 @@ impl ApiServer {
             parts.others,
             stopping.clone(),
         )?;
-        Ok(Arc::new(Self {
+        let server = Arc::new(Self {
             verbs,
             accounts,
             oidc: OnceLock::new(),
@@ -149,7 +150,10 @@ impl ApiServer {
             advertise: parts.advertise,
             sessions,
             stopping,
-        }))
+        });
+        let webhooks = WebhookClient::new(Arc::downgrade(&server));
+        server.verbs.webhooks.get_or_init(|| Arc::new(webhooks));
+        Ok(server)
     }
 
     /// Accepts the ID tokens of a provider. Only the first call counts.

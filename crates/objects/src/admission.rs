@@ -15,8 +15,10 @@
 
 pub mod claims;
 mod lifecycle;
+mod pod_security;
 mod pods;
 
+use crate::limits::{WARNING_BYTES, WARNINGS};
 use crate::{Answer, Origin, Question, Request, Stop, Target, User};
 use jiff::Timestamp;
 use pontoon_state::{Key, View};
@@ -54,6 +56,7 @@ const VALIDATIONS: &[Validation] = &[
     crate::access::certificates::validate,
     // Growth that a storage class does not allow.
     claims::validate,
+    pod_security::validate,
 ];
 
 /// What the cluster's users have set up: policies and webhooks.
@@ -91,6 +94,19 @@ pub struct Review<'a> {
     /// The time of the request.
     pub now: Timestamp,
     warnings: RefCell<Vec<String>>,
+}
+
+impl Operation {
+    /// Its name in rules and in reviews.
+    #[must_use]
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::Create => "CREATE",
+            Self::Update => "UPDATE",
+            Self::Delete => "DELETE",
+            Self::Connect => "CONNECT",
+        }
+    }
 }
 
 impl<'a> Review<'a> {
@@ -137,7 +153,18 @@ impl<'a> Review<'a> {
 
     /// Tells the writer something in a `Warning` header.
     pub fn warn(&self, text: impl Into<String>) {
-        self.warnings.borrow_mut().push(text.into());
+        let (mut text, mut warnings) = (text.into(), self.warnings.borrow_mut());
+        text.truncate(text.floor_char_boundary(WARNING_BYTES));
+        if warnings.len() < WARNINGS && !warnings.contains(&text) {
+            warnings.push(text);
+        }
+    }
+
+    /// Adds an annotation to the request's entry in the audit log.
+    pub fn audit(&self, key: String, value: String) {
+        if let Some(audit) = self.request.audit {
+            audit(key, value);
+        }
     }
 
     /// See [`Request::ask`].

@@ -13,6 +13,39 @@ pub const GENERATE_ATTEMPTS: usize = 8;
 /// Longest `generateName` that is kept: 63 less five letters, as in Kubernetes.
 pub const GENERATE_PREFIX_BYTES: usize = 58;
 
+/// Warnings of one phase of admission. They travel in headers, and some clients take only 100.
+pub const WARNINGS: usize = 16;
+
+/// The length of such a warning. All that a plain pod lacks for the restricted level fits.
+pub const WARNING_BYTES: usize = 1024;
+
+/// Pods that are checked when a namespace gets a stricter level, as in Kubernetes.
+pub const PODS_CHECKED_ON_LABELLING: usize = 3000;
+
+/// Containers or volumes that one violation of Pod Security names. More would not be read.
+pub const OFFENDERS_NAMED: usize = 10;
+
+/// The cost of the match conditions of one webhook or policy, as in Kubernetes.
+pub const MATCH_CONDITIONS_COST: u64 = 2_500_000;
+
+/// Objects that a binding may select as parameters. Each write decodes them all.
+pub const POLICY_PARAMS: usize = 1000;
+
+/// The message of a policy, as in Kubernetes. A longer one gives way to the default.
+pub const POLICY_MESSAGE_BYTES: usize = 5 << 10;
+
+/// The part of a webhook's message that is passed on. Policy engines send some pages.
+pub const WEBHOOK_MESSAGE_BYTES: usize = 32 << 10;
+
+/// Kinds against which the types of one policy are checked, as in Kubernetes.
+pub const KINDS_TYPE_CHECKED: usize = 10;
+
+/// The depth to which a schema takes part in that check. Some schemas contain themselves.
+pub const SCHEMA_LEVELS_TYPE_CHECKED: usize = 16;
+
+/// Fields of a schema that take part in that check. A pod has about 1,500.
+pub const SCHEMA_NODES_TYPE_CHECKED: usize = 10_000;
+
 /// Bytes of the `Status` in a gRPC trailer: well below the 16 KiB of headers that clients take.
 pub const STATUS_TRAILER_BYTES: usize = 6 << 10;
 

@@ -61,6 +61,8 @@ pub struct Request {
     pub addresses: Option<ServiceAddresses>,
     /// A further step of admission.
     pub plugin: Option<Plugin>,
+    /// Takes the key and the value of an annotation for the audit log.
+    pub audit: Option<fn(String, String)>,
     /// All objects of an apply as they were sent. One of them may refer to another.
     pub brought: BTreeMap<Key, Arc<Value>>,
     pub(crate) choices: Choices,
@@ -104,6 +106,7 @@ impl Request {
             trace: String::new(),
             addresses: None,
             plugin: None,
+            audit: None,
             brought: BTreeMap::new(),
             choices: Choices::new(world.clone()),
             answers: HashMap::new(),

@@ -232,6 +232,7 @@ impl ControlPlane {
         let mut controllers = catalog::of_cluster(root.to_owned());
         controllers.extend(catalog::of_access(api.clone(), root.to_owned()));
         let reconciler = Reconciler::new(replica, controllers, liveness, world.clone());
+        let reconciler = reconciler.asking(api.verbs().webhooks());
         tasks.spawn(reconciler.keeping(config.history).run(stopped));
         Ok(Self {
             data_dir,

@@ -64,6 +64,13 @@ fn workload() -> Value {
 
 /// A good object of each kind.
 fn samples() -> Vec<(&'static str, Value)> {
+    let everything = json!({"resourceRules": [
+        {"operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*"]},
+    ]});
+    let webhooks = json!({"webhooks": [{
+        "name": "a.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
+        "clientConfig": {"service": {"namespace": "a", "name": "b"}},
+    }]});
     vec![
         (
             "configmaps",
@@ -112,6 +119,29 @@ fn samples() -> Vec<(&'static str, Value)> {
         (
             "pods",
             json!({"spec": {"containers": [{"name": "c", "image": "app"}]}}),
+        ),
+        ("mutatingwebhookconfigurations", webhooks.clone()),
+        ("validatingwebhookconfigurations", webhooks),
+        (
+            "mutatingadmissionpolicies",
+            json!({"spec": {
+                "matchConstraints": everything, "reinvocationPolicy": "Never",
+                "mutations": [{"patchType": "JSONPatch", "jsonPatch": {"expression": "[]"}}],
+            }}),
+        ),
+        (
+            "validatingadmissionpolicies",
+            json!({"spec": {
+                "matchConstraints": everything, "validations": [{"expression": "true"}],
+            }}),
+        ),
+        (
+            "mutatingadmissionpolicybindings",
+            json!({"spec": {"policyName": "p"}}),
+        ),
+        (
+            "validatingadmissionpolicybindings",
+            json!({"spec": {"policyName": "p", "validationActions": ["Deny"]}}),
         ),
         ("secrets", json!({"stringData": {"a": "b"}})),
         ("serviceaccounts", json!({})),

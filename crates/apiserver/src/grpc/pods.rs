@@ -39,7 +39,7 @@ impl PodsFront {
         (namespace, name): (&str, &str),
         verb: Verb,
         subresource: &str,
-    ) -> Result<Arc<Object>, VerbError> {
+    ) -> Result<(Arc<Object>, Target), VerbError> {
         let kind = kinds::by_plural("", "v1", "pods").ok_or(VerbError::NoSuchResource)?;
         let namespace = if namespace.is_empty() {
             "default"
@@ -49,10 +49,12 @@ impl PodsFront {
         let mut target = Target::new(kind, namespace, name);
         target.subresource = subresource.to_owned();
         self.server.verbs.permit_verb(caller, verb, &target).await?;
-        self.server
+        let pod = self
+            .server
             .verbs
             .get_unchecked(&target, Freshness::Newest)
-            .await
+            .await?;
+        Ok((pod, target))
     }
 }
 
@@ -92,7 +94,7 @@ impl Pods for PodsFront {
         let caller = caller(&request)?;
         let sent = request.into_inner();
         let permit = self.server.gates.watch()?;
-        let pod = self
+        let (pod, _) = self
             .pod(&caller, (&sent.namespace, &sent.pod), Verb::Get, "log")
             .await?;
         let options = LogOptions {
@@ -141,7 +143,7 @@ impl Pods for PodsFront {
                 "the first message of exec must be its start",
             ));
         };
-        let pod = self
+        let (pod, target) = self
             .pod(
                 &caller,
                 (&start.namespace, &start.pod),
@@ -155,6 +157,11 @@ impl Pods for PodsFront {
             stdin: start.stdin,
             tty: start.tty,
         };
+        let options = self
+            .server
+            .verbs
+            .admit_exec(&caller, &target, options)
+            .await?;
         let tunnel = self.server.nodes.exec(&pod, options).await?;
         let (sender, receiver) = mpsc::channel(TUNNEL_FRAMES);
         tokio::spawn(exec(tunnel, input, sender, permit));
@@ -173,13 +180,18 @@ impl Pods for PodsFront {
                 "the first message of a port-forward must be its start",
             ));
         };
-        let pod = self
+        let (pod, target) = self
             .pod(
                 &caller,
                 (&start.namespace, &start.pod),
                 Verb::Create,
                 "portforward",
             )
+            .await?;
+        let options = serde_json::json!({"ports": [start.port]});
+        self.server
+            .verbs
+            .admit_connection(&caller, &target, options)
             .await?;
         let tunnel = self.server.nodes.forward(&pod, start.port).await?;
         let (sender, receiver) = mpsc::channel(TUNNEL_FRAMES);

@@ -88,6 +88,12 @@ pub(super) async fn enter(
         .verbs
         .get_unchecked(target, Freshness::Newest)
         .await?;
+    if target.subresource == "portforward" {
+        server
+            .verbs
+            .admit_connection(&asked.caller, target, json!({}))
+            .await?;
+    }
     Ok(Entered {
         permit,
         pod,
@@ -113,6 +119,7 @@ pub(super) async fn answer(
     target: &Target,
     query: &Query,
 ) -> Result<Answer, VerbError> {
+    let caller = asked.caller.clone();
     let Entered {
         permit,
         pod,
@@ -137,6 +144,7 @@ pub(super) async fn answer(
         stdin: wanted.stdin,
         tty,
     };
+    let options = server.verbs.admit_exec(&caller, target, options).await?;
     let tunnel = if target.subresource == "attach" {
         server.nodes.attach(&pod, options).await?
     } else {

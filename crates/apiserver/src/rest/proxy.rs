@@ -28,7 +28,7 @@ const SLICES: &str = "endpointslices.discovery.k8s.io";
 const SERVICE_LABEL: &str = "kubernetes.io/service-name";
 
 /// Bytes of a connection on their way between the server and the tunnel.
-const BUFFER_BYTES: usize = 64 << 10;
+pub(crate) const BUFFER_BYTES: usize = 64 << 10;
 
 /// Headers that concern one connection (RFC 9110, 7.6.1).
 const HOP_BY_HOP: [HeaderName; 6] = [
@@ -116,6 +116,11 @@ pub(super) async fn answer(
     let found = server
         .verbs
         .get_unchecked(&target, Freshness::Newest)
+        .await?;
+    let options = serde_json::json!({"path": way.rest});
+    server
+        .verbs
+        .admit_connection(&asked.caller, &target, options)
         .await?;
     let (pod, port) = if way.plural == "pods" {
         let port = port_of_pod(&found, &way.port)?;
@@ -205,7 +210,7 @@ fn port_of_pod(pod: &Object, port: &str) -> Result<u32, VerbError> {
 }
 
 /// A pod that serves a port of a service, and the pod's own port.
-fn endpoint(
+pub(crate) fn endpoint(
     server: &ApiServer,
     service: &Object,
     port: &str,
@@ -274,7 +279,7 @@ async fn exchange(tunnel: Tunnel, request: Request<Body>) -> Result<Response<Bod
 }
 
 /// Carries a connection's bytes until either side ends it.
-async fn carry(tunnel: Tunnel, stream: DuplexStream) {
+pub(crate) async fn carry(tunnel: Tunnel, stream: DuplexStream) {
     let (send, mut receive, _open) = tunnel.split();
     let (mut read, mut write) = tokio::io::split(stream);
     let up = async {

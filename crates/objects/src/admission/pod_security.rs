@@ -1,0 +1,245 @@
+//! Pod Security admission: the labels of a namespace hold its pods to a standard (KEP-2579).
+
+mod checks;
+
+use crate::json::namespace_key;
+use crate::limits::PODS_CHECKED_ON_LABELLING;
+use crate::{Review, Stop};
+use pontoon_api::FieldError;
+use pontoon_api::kind::Refusal;
+use pontoon_api::validation::Path;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::fmt;
+
+const PREFIX: &str = "pod-security.kubernetes.io/";
+const LATEST: u32 = u32::MAX;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Level {
+    Privileged,
+    Baseline,
+    Restricted,
+}
+
+/// A level as a minor version of Kubernetes defined it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Standard {
+    level: Level,
+    minor: u32,
+}
+
+/// The labels of a namespace that concern Pod Security, without their prefix.
+struct Labels(BTreeMap<String, String>);
+
+pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    let (Some(object), target) = (object, review.target) else {
+        return Ok(());
+    };
+    if target.is("", "namespaces") {
+        return namespace(review, object);
+    }
+    let Some(pod) = pod_in(review, object) else {
+        return Ok(());
+    };
+    let labels = Labels::in_force(review);
+    let breach = |mode: &str| {
+        let standard = labels.standard(mode);
+        let found = checks::violations(standard, pod);
+        let found: Vec<_> = found
+            .iter()
+            .map(|(reason, detail)| format!("{reason} ({detail})"))
+            .collect();
+        (!found.is_empty()).then(|| format!("PodSecurity \"{standard}\": {}", found.join(", ")))
+    };
+    if labels.0.is_empty() {
+        return Ok(());
+    }
+    if let Some(breach) = breach("audit") {
+        review.audit(
+            format!("{PREFIX}audit-violations"),
+            format!("would violate {breach}"),
+        );
+    }
+    if target.is("", "pods")
+        && let Some(breach) = breach("enforce")
+    {
+        return Err(target.forbidden(format!("violates {breach}")).into());
+    }
+    if let Some(breach) = breach("warn") {
+        review.warn(format!("would violate {breach}"));
+    }
+    Ok(())
+}
+
+/// The pod or the template that a write brings.
+fn pod_in<'a>(review: &Review<'_>, object: &'a Value) -> Option<&'a Value> {
+    let kind = review.target.descriptor();
+    let pointer = match (kind.group, kind.plural, review.target.subresource.as_str()) {
+        // A pod from before the label can still lose its finalizers, and change its labels.
+        ("", "pods", "" | "ephemeralcontainers") => {
+            let images = |pod| checks::containers(pod).map(|container| &container["image"]);
+            let runs_the_same = review.old.is_some_and(|old| images(old).eq(images(object)));
+            return (!runs_the_same).then_some(object);
+        }
+        ("", "podtemplates", "") => "/template",
+        ("batch", "cronjobs", "") => "/spec/jobTemplate/spec/template",
+        ("", "replicationcontrollers", "") | ("apps" | "batch", _, "") => "/spec/template",
+        _ => return None,
+    };
+    object.pointer(pointer)
+}
+
+fn namespace(review: &Review<'_>, object: &Value) -> Result<(), Stop> {
+    let (new, old) = (
+        Labels::of(object),
+        Labels::of(review.old.unwrap_or(&Value::Null)),
+    );
+    let changed = new
+        .0
+        .iter()
+        .filter(|(key, value)| old.0.get(*key) != Some(value));
+    let errors: Vec<_> = changed
+        .filter_map(|(key, value)| mistake(key, value))
+        .collect();
+    if !errors.is_empty() {
+        return Err(review.target.refused(Refusal::Invalid(errors)).into());
+    }
+    let (new, old) = (new.standard("enforce"), old.standard("enforce"));
+    if new.level > old.level || (new.level != Level::Privileged && new.minor != old.minor) {
+        warn_of_pods(review, new)?;
+    }
+    Ok(())
+}
+
+fn mistake(key: &str, value: &str) -> Option<FieldError> {
+    let detail = match key {
+        "enforce" | "audit" | "warn" if level(value).is_none() => {
+            "must be one of privileged, baseline, restricted"
+        }
+        "enforce-version" | "audit-version" | "warn-version" if minor(value).is_none() => {
+            "must be \"latest\" or \"v1.x\""
+        }
+        _ => return None,
+    };
+    Some(FieldError::invalid(
+        &Path::new(&format!("metadata.labels[{PREFIX}{key}]")),
+        value,
+        detail,
+    ))
+}
+
+/// Names the pods that are there and that the new standard would not let in.
+fn warn_of_pods(review: &Review<'_>, standard: Standard) -> Result<(), Stop> {
+    let namespace = review.target.name.as_str();
+    let mut pods = review.view.list("pods", Some(namespace));
+    let mut by_reasons = BTreeMap::<String, Vec<&str>>::new();
+    for pod in pods.by_ref().take(PODS_CHECKED_ON_LABELLING) {
+        let found = checks::violations(standard, &pod.value()?);
+        let reasons: Vec<_> = found.iter().map(|(reason, _)| *reason).collect();
+        if !reasons.is_empty() {
+            by_reasons
+                .entry(reasons.join(", "))
+                .or_default()
+                .push(&pod.key.name);
+        }
+    }
+    if pods.next().is_some() {
+        review.warn(format!(
+            "only {PODS_CHECKED_ON_LABELLING} pods were checked against the new PodSecurity level"
+        ));
+    }
+    if !by_reasons.is_empty() {
+        review.warn(format!(
+            "existing pods in namespace {namespace:?} violate the new PodSecurity enforce level \"{standard}\""
+        ));
+    }
+    for (reasons, names) in by_reasons {
+        review.warn(match names.len() - 1 {
+            0 => format!("{}: {reasons}", names[0]),
+            1 => format!("{} (and 1 other pod): {reasons}", names[0]),
+            others => format!("{} (and {others} other pods): {reasons}", names[0]),
+        });
+    }
+    Ok(())
+}
+
+fn level(text: &str) -> Option<Level> {
+    match text {
+        "privileged" => Some(Level::Privileged),
+        "baseline" => Some(Level::Baseline),
+        "restricted" => Some(Level::Restricted),
+        _ => None,
+    }
+}
+
+fn minor(text: &str) -> Option<u32> {
+    if text == "latest" {
+        Some(LATEST)
+    } else {
+        text.strip_prefix("v1.")?.parse().ok()
+    }
+}
+
+impl Labels {
+    fn new<'a>(labels: impl Iterator<Item = (&'a str, &'a str)>) -> Self {
+        Self(
+            labels
+                .filter_map(|(key, value)| Some((key.strip_prefix(PREFIX)?.into(), value.into())))
+                .collect(),
+        )
+    }
+
+    fn of(namespace: &Value) -> Self {
+        let labels = namespace["metadata"]["labels"]
+            .as_object()
+            .into_iter()
+            .flatten();
+        Self::new(labels.map(|(key, value)| (key.as_str(), value.as_str().unwrap_or(""))))
+    }
+
+    /// Those of the request's namespace. A stored namespace is not decoded for them.
+    fn in_force(review: &Review<'_>) -> Self {
+        let key = namespace_key(&review.target.namespace);
+        match review.view.get(&key) {
+            Some(stored) => Self::new(
+                stored
+                    .meta
+                    .labels
+                    .iter()
+                    .map(|(key, value)| (&**key, &**value)),
+            ),
+            None => Self::of(&review.find(&key).unwrap_or_default()),
+        }
+    }
+
+    /// The standard of `enforce`, `audit` or `warn`. A level that is not known is the strictest.
+    fn standard(&self, mode: &str) -> Standard {
+        let unlabelled = match mode {
+            "warn" if !self.0.contains_key(mode) => self.standard("enforce"),
+            _ => Standard {
+                level: Level::Privileged,
+                minor: LATEST,
+            },
+        };
+        let version = self.0.get(&format!("{mode}-version"));
+        Standard {
+            level: self.0.get(mode).map_or(unlabelled.level, |text| {
+                level(text).unwrap_or(Level::Restricted)
+            }),
+            minor: version
+                .and_then(|text| minor(text))
+                .unwrap_or(unlabelled.minor),
+        }
+    }
+}
+
+impl fmt::Display for Standard {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let level = format!("{:?}", self.level).to_lowercase();
+        match self.minor {
+            LATEST => write!(f, "{level}:latest"),
+            minor => write!(f, "{level}:v1.{minor}"),
+        }
+    }
+}
