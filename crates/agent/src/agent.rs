@@ -7,10 +7,12 @@ use crate::node::{Capacity, Reserve};
 use crate::nodes::Nodes;
 use crate::other_nodes::OtherNodes;
 use crate::pods::Pods;
+use crate::provisioner::Provisioner;
 use crate::report::Reporter;
 use crate::services::{Names, Services};
 use crate::session::{Dial, Session};
 use crate::tunnel::Tunnels;
+use crate::volumes::local::LocalVolumes;
 use parking_lot::RwLock;
 use pontoon_api::name::NodeName;
 use pontoon_dns::resolv::ResolvConf;
@@ -201,6 +203,7 @@ fn context(config: Config, ledger: Arc<Ledger>) -> Result<Context, StartError> {
         services: Arc::new(Services::new(config.node.clone(), config.names.clone())),
         nodes: Arc::default(),
         others: OtherNodes::default(),
+        provisioner: Arc::new(Provisioner::new(LocalVolumes::new(&config.directory))),
         names: config.names,
         node: config.node,
         world: config.world,

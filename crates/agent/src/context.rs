@@ -4,6 +4,7 @@ use crate::ledger::{Ledger, Settings};
 use crate::node::Capacity;
 use crate::nodes::Nodes;
 use crate::other_nodes::OtherNodes;
+use crate::provisioner::Provisioner;
 use crate::report::Reporter;
 use crate::services::{Names, Services};
 use crate::session::Connection;
@@ -39,6 +40,7 @@ pub(crate) struct Context {
     pub(crate) services: Arc<Services>,
     pub(crate) nodes: Arc<Nodes>,
     pub(crate) others: OtherNodes,
+    pub(crate) provisioner: Arc<Provisioner>,
     pub(crate) names: Arc<dyn Names>,
     /// The connection of the session, while there is one.
     pub(crate) line: watch::Sender<Option<Connection>>,

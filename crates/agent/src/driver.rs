@@ -157,6 +157,7 @@ impl Driver {
         let capacity = self.context.capacity;
         let host_ips = self.context.host_ips();
         let pod_ips = self.view.place.read().ips.clone();
+        let local = self.context.provisioner.volumes.clone();
         let prepared = tokio::task::spawn_blocking(move || {
             let facts = Facts {
                 pod: &current.pod,
@@ -167,6 +168,7 @@ impl Driver {
                 node_memory_bytes: capacity.allocatable_memory_bytes(),
                 services: &[],
             };
+            volumes::claims::attach(&directory, &facts, &local)?;
             volumes::prepare(&directory, &facts, &tokens)
         })
         .await;

@@ -38,12 +38,14 @@ mod pod;
 mod pods;
 mod privileges;
 mod probes;
+mod provisioner;
 pub mod references;
 mod report;
 pub mod services;
 mod session;
 mod termination;
 mod tunnel;
+mod usage;
 mod view;
 pub mod volumes;
 

@@ -154,3 +154,18 @@ pub const RENEW_PERIOD: Duration = Duration::from_secs(3_600);
 /// Longest wait for other nodes before a pod is told to end. They change their rules within
 /// milliseconds. A node that hangs must not hold up the pods of all others.
 pub const FAREWELL_MAX: Duration = Duration::from_secs(3);
+
+/// Orders for volumes that run at once; more wait. They share one disk.
+pub const VOLUME_ORDERS_COUNT: usize = 8;
+
+/// After this long an event says that an order for a volume hangs. Formatting takes seconds.
+pub const VOLUME_ORDER_PATIENCE: Duration = Duration::from_secs(60);
+
+/// The smallest image of a volume: the journal of ext4 alone takes 4 MiB.
+pub const VOLUME_IMAGE_MIN_BYTES: u64 = 16 << 20;
+
+/// How often usage is measured: more often than an autoscaler looks.
+pub const USAGE_PERIOD: Duration = Duration::from_secs(10);
+
+/// Pods that are measured at once. A daemon may take a while for each.
+pub const USAGE_AT_ONCE_COUNT: usize = 16;

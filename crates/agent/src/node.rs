@@ -77,7 +77,7 @@ impl Capacity {
     }
 }
 
-fn meminfo(field: &str) -> Option<u64> {
+pub(crate) fn meminfo(field: &str) -> Option<u64> {
     let text = fs::read_to_string("/proc/meminfo").ok()?;
     let line = text.lines().find(|line| line.starts_with(field))?;
     let kib: u64 = line.split_whitespace().nth(1)?.parse().ok()?;
@@ -158,6 +158,12 @@ pub(crate) async fn object(
     .into_iter()
     .map(|(key, value)| (key.to_owned(), value.to_owned()))
     .collect();
+    if context.default_runtime().uses_files() {
+        all.insert(
+            pontoon_api::volume::local::NODE_KEEPS.to_owned(),
+            "true".to_owned(),
+        );
+    }
     all.extend(labels.clone());
     let settings = context.settings.read().clone();
     let pod_cidr = settings.map(|s| s.pod_cidr).filter(|cidr| !cidr.is_empty());

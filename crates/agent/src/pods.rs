@@ -372,6 +372,15 @@ impl Pods {
         state.driven.get(uid).map(|driven| Arc::clone(&driven.view))
     }
 
+    pub(crate) fn views(&self) -> Vec<Arc<PodView>> {
+        let state = self.state.lock();
+        state
+            .driven
+            .values()
+            .map(|driven| Arc::clone(&driven.view))
+            .collect()
+    }
+
     fn sender(&self, uid: &str) -> Option<mpsc::Sender<Message>> {
         let state = self.state.lock();
         state.driven.get(uid).map(|driven| driven.messages.clone())

@@ -1,7 +1,7 @@
 //! What a pod refers to, as it travels with its assignment.
 
 use bytes::Bytes;
-use k8s_openapi::api::core::v1::{ConfigMap, Pod, Secret};
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolume, PersistentVolumeClaim, Pod, Secret};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -15,6 +15,10 @@ pub struct References {
     pub secrets: BTreeMap<String, Secret>,
     /// The handler of each RuntimeClass.
     pub handlers: BTreeMap<String, String>,
+    /// Claims of the pod's namespace.
+    pub claims: BTreeMap<String, PersistentVolumeClaim>,
+    /// The volumes of these claims.
+    pub volumes: BTreeMap<String, PersistentVolume>,
 }
 
 #[derive(Deserialize)]
@@ -52,6 +56,16 @@ impl References {
                 let secret: Secret = serde_json::from_slice(json)?;
                 let name = secret.metadata.name.clone().unwrap_or_default();
                 self.secrets.insert(name, secret);
+            }
+            "PersistentVolumeClaim" => {
+                let claim: PersistentVolumeClaim = serde_json::from_slice(json)?;
+                let name = claim.metadata.name.clone().unwrap_or_default();
+                self.claims.insert(name, claim);
+            }
+            "PersistentVolume" => {
+                let volume: PersistentVolume = serde_json::from_slice(json)?;
+                let name = volume.metadata.name.clone().unwrap_or_default();
+                self.volumes.insert(name, volume);
             }
             "RuntimeClass" => {
                 let class: RuntimeClass = serde_json::from_slice(json)?;

@@ -145,7 +145,10 @@ impl Session {
         let heartbeat = self.greeted(&mut down).await?;
         self.context.line.send_replace(Some(connection.clone()));
         let lines = Arc::new(Lines::new(connection, Arc::clone(&self.dial)));
-        let reading = self.read(&mut down, &lines);
+        let reading = self.read(&mut down, &lines, up.downgrade());
+        // A task of its own, so that a slow runtime delays no heartbeat. It ends with the session.
+        let mut measuring = tokio::task::JoinSet::new();
+        measuring.spawn(crate::usage::report(Arc::clone(&self.pods), up.clone()));
         let sending = self.send(up, heartbeat, conditions);
         tokio::select! {
             error = reading => Err(error),
@@ -201,17 +204,22 @@ impl Session {
         }
     }
 
-    async fn read(&self, down: &mut Streaming<Down>, lines: &Arc<Lines>) -> SessionError {
+    async fn read(
+        &self,
+        down: &mut Streaming<Down>,
+        lines: &Arc<Lines>,
+        up: mpsc::WeakSender<Up>,
+    ) -> SessionError {
         loop {
             match down.message().await {
-                Ok(Some(message)) => self.take(message, lines).await,
+                Ok(Some(message)) => self.take(message, lines, &up).await,
                 Ok(None) => return SessionError::Ended,
                 Err(status) => return SessionError::Status(status),
             }
         }
     }
 
-    async fn take(&self, down: Down, lines: &Arc<Lines>) {
+    async fn take(&self, down: Down, lines: &Arc<Lines>, up: &mpsc::WeakSender<Up>) {
         match down.message {
             Some(down::Message::Assign(assign)) => {
                 self.pods.assign(assign).await;
@@ -237,6 +245,9 @@ impl Session {
             }
             Some(down::Message::NodesSettled(settled)) => {
                 self.context.others.settled(settled.revision);
+            }
+            Some(down::Message::Volume(order)) => {
+                Arc::clone(&self.context.provisioner).take(order, up.clone());
             }
             // A second greeting says nothing new; DNS hosts are reserved.
             Some(down::Message::Welcome(_) | down::Message::DnsHost(_)) | None => {}

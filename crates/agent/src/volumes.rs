@@ -1,7 +1,7 @@
 //! A pod's volumes on the node's disk: emptyDir, hostPath, and directories made of ConfigMaps, Secrets, tokens and the downward
 //! API, which change as a whole when what they are made of changes.
 //!
-//! The runtime mounts the directories into the containers. Persistent volumes are not supported.
+//! The runtime mounts the directories into the containers. `claims.rs` has the persistent volumes.
 //! An emptyDir of medium `Memory` is a tmpfs if the agent may mount one. Otherwise it is on the disk, and an event says so.
 //!
 //! Everything here blocks; call it where blocking is allowed.
@@ -22,6 +22,8 @@ use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::path::{Component, Path, PathBuf};
 
 mod atomic;
+pub(crate) mod claims;
+pub(crate) mod local;
 mod memory;
 mod nested;
 mod ownership;
@@ -105,7 +107,11 @@ pub fn remove(directory: &Path) -> io::Result<()> {
 fn path_of(directory: &Path, volume: &Volume) -> PathBuf {
     match &volume.host_path {
         Some(source) => PathBuf::from(&source.path),
-        None => directory.join(&volume.name),
+        None => {
+            let path = directory.join(&volume.name);
+            // A claim is a link to its data.
+            fs::read_link(&path).unwrap_or(path)
+        }
     }
 }
 
@@ -115,6 +121,9 @@ fn prepare_one(
     tokens: &Tokens,
     volume: &Volume,
 ) -> Result<Option<String>, Problem> {
+    if claims::is_claim(volume) {
+        return Ok(None);
+    }
     let path = path_of(directory, volume);
     if let Some(source) = &volume.host_path {
         return host_path(source).map(|()| None);
@@ -125,7 +134,7 @@ fn prepare_one(
     }
     let Some(payload) = payload(facts, tokens, volume)? else {
         return Err(Problem::Words(
-            "this node has no such kind of volume: it knows emptyDir, configMap, secret, downwardAPI, projected and hostPath"
+            "this node has no such kind of volume: it knows emptyDir, configMap, secret, downwardAPI, projected, hostPath and claims"
                 .to_owned(),
         ));
     };
@@ -455,7 +464,9 @@ pub fn mounts(
         mounts.push(Mount {
             host_path,
             container_path: PathBuf::from(&mount.mount_path),
-            read_only: is_made(volume) || mount.read_only == Some(true),
+            read_only: is_made(volume)
+                || claims::is_read_only(volume)
+                || mount.read_only == Some(true),
         });
     }
     sort(&mut mounts);

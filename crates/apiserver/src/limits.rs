@@ -21,6 +21,18 @@ pub const OIDC_KEYS_AGE: Duration = Duration::from_secs(300);
 /// Bytes of a document of the provider. Large providers send 20 KiB.
 pub const OIDC_DOCUMENT_BYTES: usize = 256 << 10;
 
+/// How often a node is told again of an order for a volume that is not done.
+pub const VOLUME_ORDER_PERIOD: Duration = Duration::from_secs(5);
+
+/// The largest report of usage: room for 10,000 containers on a node.
+pub const USAGE_BYTES: usize = 1 << 20;
+
+/// How long a report of usage counts: a node may miss a few, as when it changes its server.
+pub const USAGE_KEPT: Duration = Duration::from_secs(60);
+
+/// How often reports of usage go to the other servers, and how long that may take.
+pub const USAGE_SHARE_PERIOD: Duration = Duration::from_secs(2);
+
 /// Requests that wait for the audit log: a second at full speed. More are counted as lost.
 pub const AUDIT_QUEUE: usize = 16_384;
 

@@ -5,7 +5,7 @@
 //! tunnels that the agent opens when its session says so.
 //!
 //! Invariants:
-//! - a session writes only to its own Node and to pods bound to it;
+//! - a session writes only to its own Node, and to the pods and local volumes on it;
 //! - a node has one session on a server: a newer one ends the older;
 //! - liveness is soft state: heartbeats are not written, and reach the leader from whichever server has the session;
 //! - any server reaches any connected node.
@@ -25,6 +25,8 @@ mod settled;
 mod signs;
 mod streams;
 mod tunnels;
+mod usage;
+mod volumes;
 
 use crate::accounts::Accounts;
 use crate::authenticate::administrator;
@@ -58,6 +60,7 @@ struct Inner {
     cluster_domain: String,
     ranges: ranges::PodRanges,
     liveness: NodeLiveness,
+    usage: usage::Readings,
     /// What agents told of lately.
     recorder: Mutex<Recorder>,
     others: Arc<dyn Others>,
@@ -101,6 +104,7 @@ impl NodeService {
             cluster_domain,
             ranges,
             liveness: NodeLiveness::default(),
+            usage: usage::Readings::default(),
             recorder: Mutex::default(),
             others,
             cut_off: watch::Sender::new(false),

@@ -271,6 +271,11 @@ impl<'a> Trial<'a> {
             }
             woken.into_iter().for_each(|work| self.wake(work));
             let key = &change.object().key;
+            if &*key.resource == pontoon_api::volume::VOLUMES
+                && let Some(volume) = &change.after
+            {
+                self.play_provisioner(volume);
+            }
             if &*key.resource == PODS {
                 self.touched.insert(key.clone());
                 if let Some(pod) = &change.after {

@@ -199,7 +199,13 @@ impl Driver {
         let detached = self.context.dataplane.detach(&uid).await;
         detached.map_err(|error| format!("network: {error}"))?;
         let directory = self.context.pod_directory(&self.view.pod.uid);
-        remove_tree(&directory).await
+        remove_tree(&directory).await?;
+        if pontoon_api::volume::claims_of(&self.snapshot().pod).count() > 0 {
+            let local = self.context.provisioner.volumes.clone();
+            let released = tokio::task::spawn_blocking(move || local.release_unused()).await;
+            released.map_err(|panicked| panicked.to_string())?;
+        }
+        Ok(())
     }
 
     pub(super) async fn remove_sandbox(&self) -> Input {

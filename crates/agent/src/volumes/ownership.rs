@@ -1,7 +1,6 @@
 //! Files of a volume for the pod's `fsGroup`, as kubelet gives them (`pkg/volume/volume_linux.go`).
 //!
-//! `fsGroupChangePolicy` says when a volume that outlives its pod is walked again. The volumes of this node are made for one pod, so each is
-//! walked once, whatever the policy, as kubelet does with the same kinds.
+//! A volume that is made for one pod is walked once. `fsGroupChangePolicy` counts only for claims.
 
 use std::fs::{self, Permissions};
 use std::io;

@@ -1,7 +1,8 @@
 //! What goes down a session: first where the servers are and everything that concerns the node, then each change of it.
 
-use super::{down, references, routes};
+use super::{down, references, routes, volumes};
 use bytes::Bytes;
+use pontoon_api::volume::{VOLUMES, local};
 use pontoon_api::{Revision, admission};
 use pontoon_state::records::{MEMBERS, Wish, members};
 use pontoon_state::{Change, ChangeSet, Key, Object, View};
@@ -31,6 +32,8 @@ pub(super) struct NodeFeed {
     referrers: BTreeMap<Key, BTreeSet<Key>>,
     /// What each assigned pod refers to.
     referred: BTreeMap<Key, BTreeSet<Key>>,
+    /// The local volumes of the node that may have an order.
+    ordered: BTreeSet<Key>,
 }
 
 impl NodeFeed {
@@ -40,6 +43,7 @@ impl NodeFeed {
             wishes,
             referrers: BTreeMap::new(),
             referred: BTreeMap::new(),
+            ordered: BTreeSet::new(),
         }
     }
 
@@ -57,10 +61,31 @@ impl NodeFeed {
         for pod in &pods {
             messages.extend(self.assign(view, pod, ""));
         }
+        let kept = view.labelled(VOLUMES, None, local::NODE, &self.node);
+        self.ordered.extend(kept.map(|volume| volume.key.clone()));
         messages.push(down(Message::Synced(wire::Synced {
             revision: view.revision().0,
         })));
         messages
+    }
+
+    pub(super) fn has_orders(&self) -> bool {
+        !self.ordered.is_empty()
+    }
+
+    /// The orders for volumes that are not done.
+    pub(super) fn orders(&mut self, view: &View) -> Vec<wire::Down> {
+        let mut messages = Vec::new();
+        for key in std::mem::take(&mut self.ordered) {
+            messages.extend(self.order(view, key));
+        }
+        messages
+    }
+
+    fn order(&mut self, view: &View, volume: Key) -> Option<wire::Down> {
+        let message = volumes::message(view, &self.node, &volume)?;
+        self.ordered.insert(volume);
+        Some(message)
     }
 
     /// What a set of changes means to the node. `view` is at least as new as the set.
@@ -70,6 +95,9 @@ impl NodeFeed {
         let mut services = BTreeSet::new();
         for change in &set.changes {
             let key = &change.object().key;
+            if &*key.resource == VOLUMES && volumes::is_on(change.object(), &self.node) {
+                messages.extend(self.order(view, key.clone()));
+            }
             match &*key.resource {
                 "pods" => match self.pod_change(change) {
                     PodChange::Assign => {
@@ -131,7 +159,12 @@ impl NodeFeed {
 
     fn assign(&mut self, view: &View, pod: &Object, trace: &str) -> Option<wire::Down> {
         let mut value = pod.value().ok()?;
-        let keys = references::of(&value);
+        let mut keys = references::of(&value);
+        let volumes: Vec<Key> = keys
+            .iter()
+            .filter_map(|key| references::volume_of(view, key))
+            .collect();
+        keys.extend(volumes);
         self.forget(&pod.key);
         for key in &keys {
             self.referrers

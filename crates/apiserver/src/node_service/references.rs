@@ -1,10 +1,11 @@
 //! What a pod refers to: the objects its node needs beside it.
 
-use pontoon_state::Key;
+use pontoon_api::volume::{CLAIMS, VOLUMES};
+use pontoon_state::{Key, View};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-/// ConfigMaps, Secrets, the ServiceAccount and the RuntimeClass that a pod names.
+/// ConfigMaps, Secrets, claims, the ServiceAccount and the RuntimeClass that a pod names.
 pub(super) fn of(pod: &Value) -> BTreeSet<Key> {
     let namespace = pod["metadata"]["namespace"].as_str().unwrap_or("");
     let mut found = Found {
@@ -30,6 +31,11 @@ pub(super) fn of(pod: &Value) -> BTreeSet<Key> {
     for volume in items(&spec["volumes"]) {
         found.add("configmaps", &volume["configMap"]["name"]);
         found.add("secrets", &volume["secret"]["secretName"]);
+        found.add(CLAIMS, &volume["persistentVolumeClaim"]["claimName"]);
+        if volume["ephemeral"].is_object() {
+            let parts = [&pod["metadata"], volume].map(|it| it["name"].as_str().unwrap_or(""));
+            found.add(CLAIMS, &parts.join("-").into());
+        }
         for source in items(&volume["projected"]["sources"]) {
             found.add("configmaps", &source["configMap"]["name"]);
             found.add("secrets", &source["secret"]["name"]);
@@ -45,6 +51,15 @@ pub(super) fn of(pod: &Value) -> BTreeSet<Key> {
             .insert(Key::new("runtimeclasses.node.k8s.io", "", class));
     }
     found.keys
+}
+
+/// The volume that an object names, if it is a claim.
+pub(super) fn volume_of(view: &View, key: &Key) -> Option<Key> {
+    if &*key.resource != CLAIMS {
+        return None;
+    }
+    let claim = view.get(key)?.value().ok()?;
+    Some(Key::new(VOLUMES, "", claim["spec"]["volumeName"].as_str()?))
 }
 
 struct Found<'a> {

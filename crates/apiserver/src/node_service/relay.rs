@@ -44,6 +44,16 @@ impl Relay for RelayFront {
         Ok(Response::new(wire::HeardResponse {}))
     }
 
+    async fn usage(
+        &self,
+        request: Request<wire::UsageRequest>,
+    ) -> Result<Response<wire::UsageResponse>, Status> {
+        for usage in request.into_inner().nodes {
+            self.0.keep_usage(&usage.node, &usage.report);
+        }
+        Ok(Response::new(wire::UsageResponse {}))
+    }
+
     async fn locate(
         &self,
         request: Request<wire::LocateRequest>,

@@ -3,7 +3,7 @@
 use super::feed::{NodeFeed, Wishes};
 use super::{Handle, Inner, NodeService, down};
 use crate::accounts::OfPod;
-use crate::limits::{HEARTBEAT, SESSION_MESSAGES, TUNNEL_OPEN};
+use crate::limits::{HEARTBEAT, SESSION_MESSAGES, TUNNEL_OPEN, VOLUME_ORDER_PERIOD};
 use crate::metrics::Open;
 use bytes::Bytes;
 use pontoon_identity::Identity;
@@ -247,6 +247,8 @@ impl Inner {
                 }
             }
             Some(Up::Events(batch)) => self.write_events(node, &batch.events).await,
+            Some(Up::Volume(report)) => self.write_volume(node, &report).await?,
+            Some(Up::Usage(json)) => self.take_usage(node, json),
             Some(Up::Settled(settled)) => {
                 said.settled.send_replace(settled.revision);
             }
@@ -270,14 +272,23 @@ impl Inner {
         let mut feed = NodeFeed::new(node, wishes);
         let mut messages = feed.present(&view);
         drop(view);
+        let mut repeat = tokio::time::interval(VOLUME_ORDER_PERIOD);
         loop {
             for message in messages.drain(..) {
                 if sender.send(Ok(message)).await.is_err() {
                     return Status::cancelled("the agent went");
                 }
             }
+            let next = tokio::select! {
+                next = watch.next() => next,
+                _ = repeat.tick(), if feed.has_orders() => {
+                    repeat.reset();
+                    messages = feed.orders(&self.verbs.replica.view());
+                    continue;
+                }
+            };
             // An agent too slow for the feed gets everything anew in its next session.
-            let sets = match watch.next().await {
+            let sets = match next {
                 Ok(sets) => sets,
                 Err(error) => return Status::out_of_range(error.to_string()),
             };

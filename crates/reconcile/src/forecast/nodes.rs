@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStatus, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_api::Part;
+use pontoon_api::volume::{self, local};
 use pontoon_controllers::Intent;
 use pontoon_state::{Object, View};
 use pontoon_world::World;
@@ -32,6 +33,21 @@ impl Trial<'_> {
         let intents: Vec<Intent> = starting.filter_map(|pod| ready(pod, &self.world)).collect();
         if !intents.is_empty() {
             self.carry_out(intents);
+        }
+    }
+
+    /// Confirms the size of a local volume, as its node would.
+    pub(super) fn play_provisioner(&mut self, base: &Arc<Object>) {
+        if let (Ok(typed), Ok(mut object)) = (base.decode(), base.value())
+            && local::is_behind(&typed)
+        {
+            let bytes = volume::capacity(&typed).units();
+            object["metadata"]["annotations"][local::BYTES] = bytes.to_string().into();
+            self.carry_out(vec![Intent::Update {
+                base: base.clone(),
+                object,
+                part: Part::Main,
+            }]);
         }
     }
 

@@ -9,7 +9,11 @@ use crate::procfs;
 
 pub(super) fn measure(group: Option<&Group>, program: i32, at: Timestamp) -> ContainerStats {
     let (cpu, memory, pids) = group.map_or((None, None, None), Group::usage);
-    let session = session_usage(program);
+    // Reading every process of the node for each container is the last resort.
+    let session = match (cpu, memory, pids) {
+        (Some(cpu), Some(memory), Some(pids)) => (cpu, memory, pids),
+        _ => session_usage(program),
+    };
     ContainerStats {
         at,
         cpu_usage_nanos: cpu.unwrap_or(session.0),

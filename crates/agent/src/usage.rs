@@ -1,0 +1,119 @@
+//! Measures what the node and its containers use, and tells the server of the session.
+
+use crate::limits::{USAGE_AT_ONCE_COUNT, USAGE_PERIOD};
+use crate::node::meminfo;
+use crate::pods::Pods;
+use crate::view::PodView;
+use futures::StreamExt as _;
+use pontoon_api::usage::{Report, Usage};
+use pontoon_runtime::ContainerId;
+use pontoon_wire::node::v1::{Up, up};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::mpsc;
+
+/// The unit of times in /proc/stat: `USER_HZ` is 100 on every architecture that Pontoon runs on.
+const TICK_NANOS: u64 = 10_000_000;
+
+/// The counters of a container or of the node, at a monotonic time.
+#[derive(Debug, Clone, Copy)]
+struct Sample {
+    at: Duration,
+    cpu_nanos: u64,
+    bytes: u64,
+}
+
+impl Sample {
+    fn since(self, before: Self) -> Usage {
+        let used = u128::from(self.cpu_nanos.saturating_sub(before.cpu_nanos));
+        let rate = used * 1_000_000_000 / self.at.saturating_sub(before.at).as_nanos().max(1);
+        Usage {
+            nanocores: u64::try_from(rate).unwrap_or(u64::MAX),
+            bytes: self.bytes,
+        }
+    }
+}
+
+/// Reports for as long as a session lasts. A hollow node uses nothing and says nothing.
+pub(crate) async fn report(pods: Arc<Pods>, up: mpsc::Sender<Up>) {
+    let world = &pods.context().world;
+    if !pods.context().default_runtime().uses_files() {
+        return;
+    }
+    let mut node_before = None;
+    let mut before = BTreeMap::new();
+    loop {
+        let mut report = Report::default();
+        let known = std::mem::take(&mut before);
+        let looks: Vec<_> = pods
+            .views()
+            .into_iter()
+            .map(|view| measure(&pods, view))
+            .collect();
+        let mut looks = futures::stream::iter(looks).buffer_unordered(USAGE_AT_ONCE_COUNT);
+        while let Some(look) = looks.next().await {
+            let Some((uid, samples)) = look else { continue };
+            // A part of a pod's containers would look like a pod that uses little.
+            let whole: Option<BTreeMap<_, _>> = samples
+                .iter()
+                .map(|(name, id, sample)| Some((name.clone(), sample.since(*known.get(id)?))))
+                .collect();
+            report
+                .pods
+                .extend(whole.filter(|all| !all.is_empty()).map(|all| (uid, all)));
+            before.extend(samples.into_iter().map(|(_, id, sample)| (id, sample)));
+        }
+        let node = of_node(world.clock().monotonic());
+        if let Some((node, earlier)) = node.zip(std::mem::replace(&mut node_before, node)) {
+            report.at = world.now();
+            report.node = node.since(earlier);
+            let window = node.at.saturating_sub(earlier.at).as_millis();
+            report.window_millis = u32::try_from(window).unwrap_or(u32::MAX);
+            let json = serde_json::to_vec(&report).expect("a report has only texts and numbers");
+            // A full queue has more urgent messages, and the next report comes soon.
+            let _ = up.try_send(Up {
+                message: Some(up::Message::Usage(json.into())),
+            });
+        }
+        tokio::time::sleep(USAGE_PERIOD).await;
+    }
+}
+
+/// A pod's uid, and a sample of each running container. `None` if the runtime withholds one.
+async fn measure(
+    pods: &Pods,
+    view: Arc<PodView>,
+) -> Option<(String, Vec<(String, ContainerId, Sample)>)> {
+    let mut samples = Vec::new();
+    for (name, attempt) in view.attempts() {
+        if attempt.running {
+            let stats = tokio::time::timeout(USAGE_PERIOD, view.runtime.stats(&attempt.id));
+            let stats = stats.await.ok()?.ok()?;
+            let sample = Sample {
+                at: pods.context().world.clock().monotonic(),
+                cpu_nanos: stats.cpu_usage_nanos,
+                bytes: stats.memory_working_set_bytes,
+            };
+            samples.push((name, attempt.id, sample));
+        }
+    }
+    Some((view.pod.uid.clone(), samples))
+}
+
+fn of_node(at: Duration) -> Option<Sample> {
+    let text = std::fs::read_to_string("/proc/stat").ok()?;
+    let ticks: Vec<u64> = text
+        .split_whitespace()
+        .skip(1)
+        .map_while(|it| it.parse().ok())
+        .collect();
+    let [user, nice, system, _idle, _iowait, irq, softirq, ..] = ticks[..] else {
+        return None;
+    };
+    Some(Sample {
+        at,
+        cpu_nanos: (user + nice + system + irq + softirq).saturating_mul(TICK_NANOS),
+        bytes: meminfo("MemTotal:")?.saturating_sub(meminfo("MemAvailable:")?),
+    })
+}

@@ -1,0 +1,165 @@
+//! The claims of a pod. Each is a symbolic link among the pod's volumes, so removing the pod never
+//! touches the data, and the links on the disk say which volumes are in use.
+//!
+//! Claims and volumes come with the assignment and are in the ledger: no server is needed here.
+
+use super::local::LocalVolumes;
+use super::ownership::{self, GroupMay};
+use super::{Problem, VolumeError, disk, fs_group, host_path};
+use crate::environment::Facts;
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Volume};
+use pontoon_api::volume::{self, local};
+use std::fs;
+use std::io;
+use std::os::unix::fs::{MetadataExt, symlink};
+use std::path::{Path, PathBuf};
+
+/// Makes the volume of each claim ready, and links it in `directory`. Idempotent.
+pub(crate) fn attach(
+    directory: &Path,
+    facts: &Facts<'_>,
+    own: &LocalVolumes,
+) -> Result<(), VolumeError> {
+    volume::claims_of(facts.pod).try_for_each(|(source, claim)| {
+        attach_one(directory, facts, own, source, &claim).map_err(|problem| VolumeError {
+            volume: source.name.clone(),
+            message: problem.to_string(),
+        })
+    })
+}
+
+pub(super) fn is_claim(source: &Volume) -> bool {
+    source.persistent_volume_claim.is_some() || source.ephemeral.is_some()
+}
+
+pub(super) fn is_read_only(source: &Volume) -> bool {
+    source
+        .persistent_volume_claim
+        .as_ref()
+        .is_some_and(|claim| claim.read_only == Some(true))
+}
+
+/// Where the claims of all pods lead.
+pub(super) fn links(pods: &Path) -> io::Result<Vec<PathBuf>> {
+    let mut targets = Vec::new();
+    for pod in entries(pods)? {
+        targets.extend(links_in(&pod.join("volumes"))?);
+    }
+    Ok(targets)
+}
+
+fn links_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    Ok(entries(directory)?
+        .iter()
+        .filter_map(|entry| fs::read_link(entry).ok())
+        .collect())
+}
+
+fn entries(directory: &Path) -> io::Result<Vec<PathBuf>> {
+    match fs::read_dir(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        listed => listed?.map(|entry| Ok(entry?.path())).collect(),
+    }
+}
+
+fn attach_one(
+    directory: &Path,
+    facts: &Facts<'_>,
+    own: &LocalVolumes,
+    source: &Volume,
+    claim: &str,
+) -> Result<(), Problem> {
+    let refused = |why: &str| Problem::Words(format!("persistentvolumeclaim {claim:?} {why}"));
+    let (found, volume) = bound(facts, source, claim).map_err(refused)?;
+    let name = volume.metadata.name.as_deref().unwrap_or("");
+    let spec = volume.spec.clone().unwrap_or_default();
+    let link = directory.join(&source.name);
+    if spec.volume_mode.as_deref() == Some("Block") {
+        return Err(refused(
+            "has volumeMode Block, which this node does not support",
+        ));
+    }
+    // It stays locked until the link is there.
+    let home = local::is_local(volume)
+        .then(|| own.open(name))
+        .transpose()
+        .map_err(disk(name))?;
+    let path = match (&home, &spec.host_path, &spec.local) {
+        (Some(home), ..) => home.attach().map_err(disk(name))?,
+        (_, Some(source), _) => host_path(source).map(|()| PathBuf::from(&source.path))?,
+        (.., Some(source)) => PathBuf::from(&source.path),
+        _ => {
+            return Err(refused(
+                "has a kind of volume that this node does not support: it knows local and hostPath",
+            ));
+        }
+    };
+    if !path.is_absolute() || (spec.host_path.is_none() && !path.is_dir()) {
+        return Err(refused(&format!(
+            "needs the directory {}, which this node lacks",
+            path.display()
+        )));
+    }
+    if link.is_symlink() {
+        return Ok(());
+    }
+    if found.metadata.deletion_timestamp.is_some() {
+        return Err(refused("is being deleted"));
+    }
+    let is_shared = own.is_used(&path).map_err(disk(name))?;
+    let is_exclusive = spec
+        .access_modes
+        .iter()
+        .flatten()
+        .any(|mode| mode == "ReadWriteOncePod");
+    if is_shared && is_exclusive && !links_in(directory).map_err(disk(name))?.contains(&path) {
+        return Err(refused("is ReadWriteOncePod and another pod uses it"));
+    }
+    // Kubelet too leaves the owners of a hostPath alone, and those of a volume that is in use.
+    if spec.host_path.is_none() && !is_shared && !is_read_only(source) {
+        give_to_group(&path, facts).map_err(disk(name))?;
+    }
+    fs::create_dir_all(directory)
+        .and_then(|()| symlink(&path, &link))
+        .map_err(disk(name))
+}
+
+/// A claim and its volume, if each names the other.
+fn bound<'a>(
+    facts: &Facts<'a>,
+    source: &Volume,
+    claim: &str,
+) -> Result<(&'a PersistentVolumeClaim, &'a PersistentVolume), &'static str> {
+    let claim = facts.references.claims.get(claim).ok_or("not found")?;
+    if source.ephemeral.is_some() && !volume::is_made_for(claim, facts.pod) {
+        return Err("was not made for this pod");
+    }
+    let volume = volume::bound_volume(claim).and_then(|name| facts.references.volumes.get(name));
+    let volume = volume.filter(|volume| {
+        let named = volume
+            .spec
+            .as_ref()
+            .and_then(|spec| spec.claim_ref.as_ref());
+        named.is_some_and(|named| named.uid == claim.metadata.uid)
+    });
+    Ok((claim, volume.ok_or("is not bound")?))
+}
+
+fn give_to_group(path: &Path, facts: &Facts<'_>) -> io::Result<()> {
+    let Some(group) = fs_group(facts) else {
+        return Ok(());
+    };
+    let spec = facts.pod.spec.as_ref();
+    let policy = spec.and_then(|spec| {
+        spec.security_context
+            .as_ref()?
+            .fs_group_change_policy
+            .as_deref()
+    });
+    let root = fs::metadata(path)?;
+    let matches = root.gid() == group && GroupMay::Write.mode(root.mode(), true) == root.mode();
+    if matches && policy == Some("OnRootMismatch") {
+        return Ok(());
+    }
+    ownership::give(&path.canonicalize()?, group, GroupMay::Write)
+}

@@ -1,0 +1,230 @@
+//! The volumes of the built-in provisioner, in `volumes/` of the agent's directory.
+//!
+//! `NAME/data` is a plain volume. A volume whose size is enforced has a file system in
+//! `NAME/image`, which is mounted at `NAME/mount` while pods use it. They get `NAME/mount/data`,
+//! because databases refuse a directory with `lost+found` in it.
+//!
+//! Invariants:
+//! - a volume appears whole, by a rename, and is never formatted again;
+//! - only [`LocalVolumes::make`] makes one: a pod never gets an empty directory for lost data;
+//! - only [`LocalVolumes::delete`] deletes one, and not while a pod links to it.
+
+mod image;
+
+use super::claims::links;
+use image::Image;
+use rustix::fs::{FlockOperation, flock};
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::path::{Path, PathBuf};
+
+/// The volumes of one agent. Every method blocks.
+#[derive(Debug, Clone)]
+pub(crate) struct LocalVolumes {
+    volumes: PathBuf,
+    pods: PathBuf,
+}
+
+/// The directory of one volume, locked for as long as this lives.
+pub(super) struct Home {
+    path: PathBuf,
+    lock: File,
+}
+
+impl LocalVolumes {
+    pub(crate) fn new(agent_directory: &Path) -> Self {
+        let directory = agent_directory
+            .canonicalize()
+            .unwrap_or_else(|_| agent_directory.to_owned());
+        Self {
+            volumes: directory.join("volumes"),
+            pods: directory.join("pods"),
+        }
+    }
+
+    fn path(&self, name: &str) -> io::Result<PathBuf> {
+        if !pontoon_api::validation::format::dns_subdomain(name).is_empty() {
+            return Err(io::Error::other(format!(
+                "{name:?} is not the name of a volume"
+            )));
+        }
+        Ok(self.volumes.join(name))
+    }
+
+    pub(super) fn open(&self, name: &str) -> io::Result<Home> {
+        let path = self.path(name)?;
+        Home::lock(&path, FlockOperation::LockExclusive).map_err(|error| {
+            io::Error::new(
+                error.kind(),
+                format!(
+                    "the data of the volume is not at {}: {error}",
+                    path.display()
+                ),
+            )
+        })
+    }
+
+    /// Whether a pod of this node has a volume at or below this path.
+    pub(super) fn is_used(&self, path: &Path) -> io::Result<bool> {
+        Ok(links(&self.pods)?
+            .iter()
+            .any(|target| target.starts_with(path)))
+    }
+
+    /// Makes a volume unless it exists. With `bytes` it tries to enforce that size, and says why if
+    /// this node cannot.
+    pub(crate) fn make(&self, name: &str, bytes: Option<u64>) -> io::Result<Option<String>> {
+        let (path, draft) = (self.path(name)?, self.draft(name));
+        if path.try_exists()? {
+            return Ok(None);
+        }
+        remove(&draft)?;
+        fs::DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(&draft)?;
+        let home = Home::lock(&draft, FlockOperation::LockExclusive)?;
+        let refusal = bytes
+            .map(|bytes| Image(&home).make(bytes))
+            .transpose()?
+            .flatten();
+        fs::create_dir(home.data())?;
+        fs::set_permissions(home.data(), fs::Permissions::from_mode(0o777))?;
+        File::open(home.data())?.sync_all()?;
+        Image(&home).unmount()?;
+        home.lock.sync_all()?;
+        fs::rename(&draft, &path)?;
+        for directory in self.volumes.ancestors().take(2) {
+            File::open(directory)?.sync_all()?;
+        }
+        Ok(refusal)
+    }
+
+    fn draft(&self, name: &str) -> PathBuf {
+        self.volumes.join(format!(".{name}"))
+    }
+
+    /// Makes a volume at least this large.
+    pub(crate) fn grow(&self, name: &str, bytes: u64) -> io::Result<()> {
+        let home = self.open(name)?;
+        if !Image(&home).exists() {
+            return Ok(());
+        }
+        Image(&home).grow(bytes, self.is_used(&home.path)?)
+    }
+
+    /// The directory that pods get.
+    pub(crate) fn directory(&self, name: &str) -> io::Result<PathBuf> {
+        Ok(self.open(name)?.data())
+    }
+
+    /// Deletes a volume and its data.
+    pub(crate) fn delete(&self, name: &str) -> io::Result<()> {
+        let path = self.path(name)?;
+        remove(&self.draft(name))?;
+        if !path.try_exists()? {
+            return Ok(());
+        }
+        let home = self.open(name)?;
+        if self.is_used(&path)? {
+            return Err(io::Error::other("a pod of this node still uses the volume"));
+        }
+        home.remove()
+    }
+
+    /// Unmounts the volumes that no pod uses. One that stays mounted does no harm.
+    pub(crate) fn release_unused(&self) {
+        let Ok(used) = links(&self.pods) else { return };
+        for entry in fs::read_dir(&self.volumes).into_iter().flatten().flatten() {
+            let path = entry.path();
+            if !used.iter().any(|target| target.starts_with(&path))
+                && let Ok(home) = Home::lock(&path, FlockOperation::NonBlockingLockExclusive)
+                && Image(&home).is_mounted()
+                && self.is_used(&path).is_ok_and(|used| !used)
+                && let Err(error) = Image(&home).unmount()
+            {
+                tracing::warn!(path = %path.display(), %error, "an unused volume stays mounted");
+            }
+        }
+    }
+}
+
+impl Home {
+    fn lock(path: &Path, how: FlockOperation) -> io::Result<Self> {
+        let lock = File::open(path)?;
+        flock(&lock, how)?;
+        Ok(Self {
+            path: path.to_owned(),
+            lock,
+        })
+    }
+
+    fn data(&self) -> PathBuf {
+        let image = Image(self);
+        let root = if image.exists() {
+            image.mount_point()
+        } else {
+            self.path.clone()
+        };
+        root.join("data")
+    }
+
+    /// Mounts the volume if it needs that, and gives the directory for pods.
+    pub(super) fn attach(&self) -> io::Result<PathBuf> {
+        if Image(self).exists() {
+            Image(self).mount()?;
+        }
+        Ok(self.data())
+    }
+
+    fn remove(self) -> io::Result<()> {
+        Image(&self).unmount()?;
+        fs::remove_dir_all(&self.path)
+    }
+}
+
+fn remove(draft: &Path) -> io::Result<()> {
+    if draft.try_exists()? {
+        Home::lock(draft, FlockOperation::LockExclusive)?.remove()?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn a_repeated_order_keeps_the_data_and_a_used_volume_is_not_deleted() {
+        let directory = tempfile::tempdir().unwrap();
+        let volumes = LocalVolumes::new(directory.path());
+        volumes.make("a", None).unwrap();
+        let data = volumes.directory("a").unwrap();
+        fs::write(data.join("row"), "1").unwrap();
+        volumes.make("a", Some(1 << 30)).unwrap();
+        let pod = directory.path().join("pods/uid");
+        fs::create_dir_all(pod.join("volumes")).unwrap();
+        std::os::unix::fs::symlink(&data, pod.join("volumes/data")).unwrap();
+        assert!(volumes.delete("a").is_err());
+        crate::volumes::remove(&pod).unwrap();
+        assert_eq!(fs::read_to_string(data.join("row")).unwrap(), "1");
+        volumes.delete("a").unwrap();
+        assert!(!data.exists());
+        volumes.delete("a").unwrap();
+    }
+
+    #[test]
+    fn lost_data_is_not_replaced_and_names_do_not_lead_elsewhere() {
+        let directory = tempfile::tempdir().unwrap();
+        let volumes = LocalVolumes::new(&directory.path().join("agent"));
+        volumes.make("a", None).unwrap();
+        assert!(volumes.open("lost").is_err());
+        assert!(volumes.grow("lost", 1).is_err());
+        for name in ["", ".", "..", "a/data"] {
+            assert!(volumes.delete(name).is_err(), "{name:?}");
+        }
+        assert!(volumes.directory("a").unwrap().is_dir());
+    }
+}
