@@ -11,6 +11,7 @@ packages=(
   slirp4netns                       # outbound traffic of a cluster without root
   redis-server                      # the guestbook's database
   faketime                          # wrong clocks, for tests
+  e2fsprogs mount                   # volumes with a size, for tests
   docker-registry apache2-utils     # a registry with logins, for tests
   skopeo umoci busybox-static       # images, for tests
   containerd runc                   # the runtime containerd, for tests

@@ -25,5 +25,6 @@ mod repair;
 mod rollouts;
 mod rootless;
 mod scenes;
+mod storage;
 mod streams;
 mod traces;
