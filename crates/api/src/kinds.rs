@@ -10,6 +10,13 @@ mod autoscaler;
 mod certificate_request;
 mod config_map;
 mod csi;
+mod controller_revision;
+mod cron_job;
+mod daemon_set;
+mod job;
+mod pod_template;
+mod replication_controller;
+mod stateful_set;
 mod deployment;
 pub mod duration;
 mod endpoint_slice;
@@ -54,11 +61,18 @@ static ALL: &[&dyn Kind] = &[
     &Typed::<volume_claim::VolumeClaims>::new(),
     &Typed::<persistent_volume::PersistentVolumes>::new(),
     &Typed::<pod::Pods>::new(),
+    &Typed::<pod_template::PodTemplates>::new(),
+    &Typed::<replication_controller::ReplicationControllers>::new(),
     &Typed::<secret::Secrets>::new(),
     &Typed::<service_account::ServiceAccounts>::new(),
     &Typed::<service::Services>::new(),
+    &Typed::<controller_revision::ControllerRevisions>::new(),
+    &Typed::<daemon_set::DaemonSets>::new(),
     &Typed::<deployment::Deployments>::new(),
     &Typed::<replica_set::ReplicaSets>::new(),
+    &Typed::<stateful_set::StatefulSets>::new(),
+    &Typed::<cron_job::CronJobs>::new(),
+    &Typed::<job::Jobs>::new(),
     &Typed::<events_v1::EventsV1>::new(),
     &Typed::<autoscaler::Autoscalers>::new(),
     &Typed::<autoscaler::v1::AutoscalersV1>::new(),

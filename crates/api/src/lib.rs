@@ -10,6 +10,8 @@
 //! - validation reports all errors at once.
 
 pub mod admission;
+pub mod batch;
+pub mod rollout;
 pub mod claim;
 pub mod decode;
 pub mod deletion;

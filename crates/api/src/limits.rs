@@ -17,6 +17,27 @@ pub const AUDIT_ANNOTATIONS: usize = 20;
 /// Most operations in one JSON patch: Kubernetes' cap since CVE-2019-1002100.
 pub const PATCH_OPERATIONS: usize = 10_000;
 
+/// Days that are searched for a run of a schedule: up to eight years lie between two leap days.
+pub const SCHEDULE_DAYS: usize = 8 * 366;
+
+/// Longest name of a CronJob. Its Jobs add up to 11 characters, and their names must fit a label.
+pub const CRON_JOB_NAME_BYTES: usize = 52;
+
+/// Indexes of a Job that may run at once, or fail. Their list must fit the status. Kubernetes' limit.
+pub const JOB_INDEXES: i32 = 100_000;
+
+/// The same for a Job with more than [`JOB_INDEXES`] completions and a back-off limit per index.
+pub const JOB_INDEXES_OF_LARGE: i32 = 10_000;
+
+/// Longest list of indexes in a success policy: Kubernetes' limit.
+pub const JOB_INDEXES_BYTES: usize = 64 << 10;
+
+/// Rules in a policy of a Job, and conditions in a rule: Kubernetes' limit.
+pub const JOB_RULES: usize = 20;
+
+/// Exit codes in a rule: a process has no more ways to fail.
+pub const JOB_EXIT_CODES: usize = 255;
+
 /// Deepest nesting of a JSON or YAML document: serde_json's own recursion limit.
 pub const DOCUMENT_DEPTH: usize = 128;
 

@@ -5,7 +5,8 @@ use super::typed::Definition;
 use super::without_effect::Patterns;
 use super::{label_selector, pod, workload};
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
-use crate::validation::{self, Errors, FieldError, Path, format};
+use crate::rollout;
+use crate::validation::{self, Errors, FieldError, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{
     Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment,
@@ -89,6 +90,11 @@ impl Definition for Deployments {
             self::strategy(strategy, &path.child("strategy"), errors);
         }
         numbers(spec, &path, errors);
+        let kind = spec.strategy.as_ref().and_then(|strategy| strategy.type_.as_deref());
+        if rollout::Policy::read(&object.metadata, errors).canary.is_some() && kind == Some("Recreate") {
+            let detail = "a canary runs beside the old pods, so it needs RollingUpdate";
+            errors.push(FieldError::invalid(&path.child("strategy.type"), kind, detail));
+        }
     }
 
     fn validate_status(object: &Deployment, errors: &mut Errors) {
@@ -185,36 +191,13 @@ fn rolling_update(update: &RollingUpdateDeployment, path: &Path<'_>, errors: &mu
     let unavailable = update.max_unavailable.as_ref().unwrap_or(&zero);
     let surge = update.max_surge.as_ref().unwrap_or(&zero);
     let field = path.child("maxUnavailable");
-    amount(unavailable, &field, errors);
-    amount(surge, &path.child("maxSurge"), errors);
-    let none = |value: &IntOrString| share(value) == Some(0) || *value == IntOrString::Int(0);
-    if none(unavailable) && none(surge) {
+    workload::portion(unavailable, &field, errors);
+    workload::amount(surge, &path.child("maxSurge"), errors);
+    if workload::is_zero(unavailable) && workload::is_zero(surge) {
         errors.push(FieldError::invalid(
             &field,
             unavailable,
             "may not be 0 when `maxSurge` is 0",
         ));
-    }
-    if share(unavailable).is_some_and(|share| share > 100) {
-        errors.push(FieldError::invalid(
-            &field,
-            unavailable,
-            "must not be greater than 100%",
-        ));
-    }
-}
-
-/// The number of a percentage.
-fn share(value: &IntOrString) -> Option<u64> {
-    match value {
-        IntOrString::Int(_) => None,
-        IntOrString::String(text) => text.strip_suffix('%')?.parse().ok(),
-    }
-}
-
-fn amount(value: &IntOrString, field: &Path<'_>, errors: &mut Errors) {
-    match value {
-        IntOrString::Int(number) => validation::non_negative(errors, field, (*number).into()),
-        IntOrString::String(text) => validation::each(errors, field, text, format::percent(text)),
     }
 }

@@ -18,20 +18,15 @@ const VERB_LAYER: &[&str] = &[
 
 /// Resources whose cases are left out because Pontoon does not serve them yet.
 const UNSERVED: &[&str] = &[
-    "cronjobs",
     "customresourcedefinitions",
-    "daemonsets",
     "ingresses",
-    "jobs",
     "limitranges",
     "networkpolicies",
     "poddisruptionbudgets",
     "priorityclasses",
-    "replicationcontrollers",
     "resourcequotas",
     "rolebindings",
     "roles",
-    "statefulsets",
 ];
 
 fn cases() -> impl Iterator<Item = Value> {

@@ -1,11 +1,14 @@
-//! What Deployments and ReplicaSets share: names, columns, a selector, a template, and their cells.
+//! What the kinds that make pods share: names, columns, a selector, a template, and their cells.
 
 use super::pod::{spec, warnings};
 use super::{label_selector, metadata};
 use crate::kind::{Column, Descriptor, Scope, Verb};
-use crate::validation::{self, Errors, FieldError, Path};
+use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{PodSpec, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use serde_json::Value;
+use std::collections::BTreeMap;
 
 /// What the descriptors of workloads in `apps/v1` have in common; each fills in its own names.
 pub(super) const DESCRIPTOR: Descriptor = Descriptor {
@@ -28,47 +31,57 @@ pub(super) const IMAGES: Column = Column::text("Images", "Images of its containe
 pub(super) const SELECTOR: Column =
     Column::text("Selector", "Labels of the pods it selects.").wide();
 
-/// Checks a selector, and that it selects the pods of its own template.
+/// Checks the selector and the template of a Deployment or ReplicaSet.
 pub(super) fn selector_and_template(
     selector: &LabelSelector,
     template: Option<&PodTemplateSpec>,
     what: &str,
     errors: &mut Errors,
 ) {
-    let path = Path::new("spec");
-    let field = path.child("selector");
+    self::selector(selector, what, errors);
+    lasting_template(selector, template, "ReplicaSet", errors);
+}
+
+/// Checks a selector that must not select everything.
+pub(super) fn selector(selector: &LabelSelector, what: &str, errors: &mut Errors) {
+    let field = Path::new("spec.selector");
     label_selector::validate(selector, &field, errors);
     if label_selector::is_empty(selector) {
         let detail = format!("empty selector is invalid for {what}");
         errors.push(FieldError::invalid(&field, selector, detail));
     }
-    let empty = Default::default();
-    let labels = template
-        .and_then(|template| template.metadata.as_ref())
-        .and_then(|metadata| metadata.labels.as_ref());
-    let labels = labels.unwrap_or(&empty);
-    let Some(matches) = label_selector::matches(selector, labels) else {
-        errors.push(FieldError::invalid(
-            &field,
-            selector,
-            "invalid label selector",
-        ));
-        return;
-    };
-    let field = path.child("template");
-    let Some(template) = template else {
-        errors.push(FieldError::required(&field, ""));
-        return;
-    };
-    if !label_selector::is_empty(selector) && !matches {
-        let field = field.child("metadata");
-        let detail = "`selector` does not match template `labels`";
-        errors.push(FieldError::invalid(&field.child("labels"), labels, detail));
-    }
-    self::template(template, &field, errors);
 }
 
-fn template(template: &PodTemplateSpec, path: &Path<'_>, errors: &mut Errors) {
+/// Checks that a selector selects the pods of its own template.
+pub(super) fn selects(selector: &LabelSelector, template: &PodTemplateSpec, errors: &mut Errors) {
+    let labels = labels(template).cloned().unwrap_or_default();
+    if label_selector::matches(selector, &labels) == Some(false) {
+        let detail = "`selector` does not match template `labels`";
+        errors.push(FieldError::invalid(&Path::new("spec.template.metadata.labels"), labels, detail));
+    }
+}
+
+/// Checks the template of a kind whose pods run until they are deleted.
+pub(super) fn lasting_template(selector: &LabelSelector, template: Option<&PodTemplateSpec>, kind: &str, errors: &mut Errors) {
+    if label_selector::matches(selector, &BTreeMap::new()).is_none() {
+        return errors.push(FieldError::invalid(&Path::new("spec.selector"), selector, "invalid label selector"));
+    }
+    let path = Path::new("spec.template");
+    let Some(template) = template else {
+        return errors.push(FieldError::required(&path, ""));
+    };
+    selects(selector, template, errors);
+    self::template(template, &path, errors);
+    let Some(pod) = &template.spec else { return };
+    choice(pod.restart_policy.as_deref(), &path.child("spec.restartPolicy"), &["Always"], errors);
+    if pod.active_deadline_seconds.is_some() {
+        let detail = format!("activeDeadlineSeconds in {kind} is not Supported");
+        errors.push(FieldError::forbidden(&path.child("spec.activeDeadlineSeconds"), detail));
+    }
+}
+
+/// Checks any template of pods.
+pub(super) fn template(template: &PodTemplateSpec, path: &Path<'_>, errors: &mut Errors) {
     // Kubernetes leaves the metadata out of these paths.
     if let Some(metadata) = &template.metadata {
         if let Some(labels) = &metadata.labels {
@@ -86,16 +99,6 @@ fn template(template: &PodTemplateSpec, path: &Path<'_>, errors: &mut Errors) {
     if ephemeral.is_some_and(|list| !list.is_empty()) {
         let field = path.child("ephemeralContainers");
         let detail = "ephemeral containers not allowed in pod template";
-        errors.push(FieldError::forbidden(&field, detail));
-    }
-    let policy = pod.restart_policy.as_deref();
-    if let Some(policy) = policy.filter(|policy| *policy != "Always") {
-        let field = path.child("restartPolicy");
-        errors.push(FieldError::not_supported(&field, policy, &["Always"]));
-    }
-    if pod.active_deadline_seconds.is_some() {
-        let field = path.child("activeDeadlineSeconds");
-        let detail = "activeDeadlineSeconds in ReplicaSet is not Supported";
         errors.push(FieldError::forbidden(&field, detail));
     }
 }
@@ -155,4 +158,59 @@ pub(super) fn containers(template: Option<&PodTemplateSpec>) -> (String, String)
         .map(|container| container.image.as_deref().unwrap_or(""))
         .collect();
     (names.join(","), images.join(","))
+}
+
+/// The labels of a template's pods.
+pub(super) fn labels(template: &PodTemplateSpec) -> Option<&BTreeMap<String, String>> {
+    template.metadata.as_ref()?.labels.as_ref()
+}
+
+/// Labels as tables show them.
+pub(super) fn shown(labels: Option<&BTreeMap<String, String>>) -> Value {
+    label_selector::shown(&LabelSelector { match_labels: labels.cloned(), match_expressions: None }).into()
+}
+
+/// Checks that none of these fields below `path` is negative.
+pub(super) fn non_negative(path: &Path<'_>, numbers: &[(&str, Option<i32>)], errors: &mut Errors) {
+    for (name, number) in numbers {
+        validation::non_negative(errors, &path.child(name), number.unwrap_or(0).into());
+    }
+}
+
+/// Checks that a value, if there is one, is among the known ones.
+pub(super) fn choice(value: Option<&str>, field: &Path<'_>, known: &[&str], errors: &mut Errors) {
+    match value {
+        Some("") => errors.push(FieldError::required(field, &format!("valid values: {known:?}"))),
+        Some(value) if !known.contains(&value) => errors.push(FieldError::not_supported(field, value, known)),
+        _ => {}
+    }
+}
+
+/// The number of a percentage.
+fn share(value: &IntOrString) -> Option<u64> {
+    match value {
+        IntOrString::Int(_) => None,
+        IntOrString::String(text) => text.strip_suffix('%')?.parse().ok(),
+    }
+}
+
+/// Checks a number or a percentage.
+pub(super) fn amount(value: &IntOrString, field: &Path<'_>, errors: &mut Errors) {
+    match value {
+        IntOrString::Int(number) => validation::non_negative(errors, field, (*number).into()),
+        IntOrString::String(text) => validation::each(errors, field, text, format::percent(text)),
+    }
+}
+
+/// Checks a number, or a percentage up to 100.
+pub(super) fn portion(value: &IntOrString, field: &Path<'_>, errors: &mut Errors) {
+    amount(value, field, errors);
+    if share(value) > Some(100) {
+        errors.push(FieldError::invalid(field, value, "must not be greater than 100%"));
+    }
+}
+
+/// Whether it is 0 or 0%.
+pub(super) fn is_zero(value: &IntOrString) -> bool {
+    share(value) == Some(0) || *value == IntOrString::Int(0)
 }
