@@ -45,7 +45,7 @@ pub struct Cluster {
     /// Where the next search for nodes starts.
     pub(crate) cursor: usize,
     pub(crate) nodes: Vec<NodeEntry>,
-    by_name: TextMap<NodeName, Slot>,
+    pub(crate) by_name: TextMap<NodeName, Slot>,
     vacant: Vec<Slot>,
     live: usize,
     /// Nodes with a PreferNoSchedule taint: where there is none, no pod is scored for it.

@@ -39,6 +39,7 @@ mod selector;
 pub mod shape;
 mod slots;
 pub mod volumes;
+pub mod suitability;
 pub mod wake;
 
 pub use cluster::Cluster;

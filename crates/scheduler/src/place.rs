@@ -192,6 +192,10 @@ impl<'a> Round<'a> {
         for hard in &mut class.hard {
             hard.refresh(&self.counters);
         }
+        if let Some(node) = class.shape.constraint.only_node() {
+            let slot = *self.cluster.by_name.get(node)?;
+            return admits(self.cluster, class, &self.counters, slot).then_some(slot);
+        }
         self.candidates.clear();
         let slots = self.cluster.nodes.len();
         let mut slot = self.cluster.cursor.checked_rem(slots)?;

@@ -152,6 +152,16 @@ impl NodeTerm {
         }
     }
 
+    /// The one node that the term allows by name, if it names one.
+    pub fn only_node(&self) -> Option<&str> {
+        self.fields.iter().find_map(|field| match &field.test {
+            Test::In(names) if field.key == NAME_FIELD && names.len() == 1 => {
+                Some(names[0].as_str())
+            }
+            _ => None,
+        })
+    }
+
     /// Whether the node of this name and these labels satisfies the term. An empty term matches no node.
     pub fn matches(&self, name: &str, labels: &Labels) -> bool {
         if self.labels.is_empty() && self.fields.is_empty() {

@@ -188,6 +188,20 @@ impl NodeConstraint {
         self
     }
 
+    /// Whether the node selector and the required affinity allow a node.
+    pub fn selects(&self, name: &str, labels: &BTreeMap<String, String>) -> bool {
+        let matches = |terms: &Vec<NodeTerm>| terms.iter().any(|term| term.matches(name, labels));
+        self.selector.matches(labels) && self.terms.as_ref().is_none_or(matches)
+    }
+
+    /// The one node that the affinity allows by name, as that of a DaemonSet's pod does.
+    pub fn only_node(&self) -> Option<&str> {
+        match self.terms.as_deref()? {
+            [term] => term.only_node(),
+            _ => None,
+        }
+    }
+
     pub fn tolerates(&self, taint: &Taint) -> bool {
         self.tolerations.iter().any(|one| one.tolerates(taint))
     }

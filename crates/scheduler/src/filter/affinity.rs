@@ -5,13 +5,7 @@ use crate::cluster::NodeEntry;
 use crate::shape::NodeConstraint;
 
 pub fn admits(constraint: &NodeConstraint, node: &NodeEntry) -> bool {
-    let labels = &node.description.labels;
-    constraint.selector.matches(labels)
-        && constraint.terms.as_ref().is_none_or(|terms| {
-            terms
-                .iter()
-                .any(|term| term.matches(node.name.as_str(), labels))
-        })
+    constraint.selects(node.name.as_str(), &node.description.labels)
 }
 
 pub fn refusal(constraint: &NodeConstraint, node: &NodeEntry) -> Option<Refusal> {
