@@ -1,6 +1,6 @@
 //! Which keys to look at, and when. Knows no clock: time comes in as a [`Duration`] since the loop began.
 
-use crate::limits::{BACKOFF_FIRST, BACKOFF_LONGEST};
+use crate::limits::{BACKOFF_FIRST, BACKOFF_LONGEST, BACKOFF_WOKEN};
 use pontoon_state::Key;
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap, VecDeque};
@@ -29,6 +29,8 @@ struct Entry {
     again: bool,
     swept: bool,
     failures: u32,
+    /// When its last turn ended.
+    ended: Duration,
     successes: u32,
     due: Option<Duration>,
 }
@@ -78,8 +80,13 @@ impl Queue {
         // One that has a timer would have come back by itself.
         let is_awaited = entry.queued || entry.again || entry.due.is_some();
         entry.swept = swept && (entry.swept || !is_awaited);
-        // A failing key keeps its wait: changes must not turn back-off into a busy loop. The timer will come.
+        // A change may mend a failing key, but must not turn its back-off into a busy loop.
         if entry.failures > 0 && entry.due.is_some() {
+            let soon = entry.ended + BACKOFF_WOKEN;
+            if !swept && entry.due > Some(soon) {
+                entry.due = Some(soon);
+                self.timers.push(Reverse((soon, work)));
+            }
             return;
         }
         if entry.in_flight {
@@ -114,6 +121,7 @@ impl Queue {
     ) {
         let entry = self.entries.entry(work.clone()).or_default();
         entry.in_flight = false;
+        entry.ended = now;
         let mut again = std::mem::take(&mut entry.again);
         match turn {
             Turn::Unchanged => (entry.failures, entry.successes) = (0, 0),
@@ -196,6 +204,19 @@ mod tests {
 
     fn work(name: &str) -> Work {
         (0, Key::new("things", "", name))
+    }
+
+    #[test]
+    fn a_change_shortens_a_long_back_off() {
+        let (mut queue, work) = (Queue::default(), (0, Key::new("jobs.batch", "a", "b")));
+        for _ in 0..20 {
+            queue.done(work.clone(), Turn::Failed, None, Duration::ZERO);
+        }
+        queue.release(BACKOFF_WOKEN);
+        queue.wake(work);
+        assert_eq!(queue.len(), 0);
+        queue.release(BACKOFF_WOKEN);
+        assert_eq!(queue.len(), 1);
     }
 
     #[test]
