@@ -11,7 +11,6 @@
 
 pub mod admission;
 pub mod batch;
-pub mod rollout;
 pub mod claim;
 pub mod decode;
 pub mod deletion;
@@ -25,6 +24,7 @@ pub mod quantity;
 pub mod recorder;
 pub mod reviews;
 pub mod revision;
+pub mod rollout;
 pub mod schema;
 pub mod selector;
 pub mod status;

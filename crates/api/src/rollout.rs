@@ -65,28 +65,49 @@ impl Policy {
         };
         for (name, value) in metadata.annotations.iter().flatten() {
             if let Err(detail) = policy.set(name, value) {
-                errors.push(FieldError::invalid(&Path::new("metadata.annotations").key(name), value, detail));
+                errors.push(FieldError::invalid(
+                    &Path::new("metadata.annotations").key(name),
+                    value,
+                    detail,
+                ));
             }
         }
         policy
     }
 
     fn set(&mut self, name: &str, value: &str) -> Result<(), &'static str> {
-        let flag = || value.parse::<bool>().map_err(|_| "must be \"true\" or \"false\"");
+        let flag = || {
+            value
+                .parse::<bool>()
+                .map_err(|_| "must be \"true\" or \"false\"")
+        };
         match name {
             CANARY => self.canary = Some(amount(value)?),
             PROMOTION if matches!(value, "auto" | "manual") => self.is_manual = value == "manual",
             PROMOTION => return Err("must be \"auto\" or \"manual\""),
-            PROMOTE => self.promoted = Some(value.parse().map_err(|_| "must be the number of a revision")?),
+            PROMOTE => {
+                self.promoted = Some(
+                    value
+                        .parse()
+                        .map_err(|_| "must be the number of a revision")?,
+                )
+            }
             HEALTHY_FOR => self.healthy_seconds = seconds(value)?,
             READY_WITHIN => self.ready_seconds = Some(seconds(value)?),
             AUTO_ROLLBACK => self.rolls_back = flag()?,
-            MAX_RESTARTS => self.max_restarts = value.parse::<u16>().map_err(|_| "must be a number from 0 to 65535")?.into(),
+            MAX_RESTARTS => {
+                self.max_restarts = value
+                    .parse::<u16>()
+                    .map_err(|_| "must be a number from 0 to 65535")?
+                    .into()
+            }
             ON_CONFIG_CHANGE => _ = flag()?,
             ROLLED_BACK | STANDING | CONFIG => {}
             _ if name.starts_with(PREFIX) => {
-                return Err("unknown annotation; there are canary, promotion, promote, healthy-for, \
-                     auto-rollback, max-restarts, ready-within and on-config-change");
+                return Err(
+                    "unknown annotation; there are canary, promotion, promote, healthy-for, \
+                     auto-rollback, max-restarts, ready-within and on-config-change",
+                );
             }
             _ => {}
         }
@@ -96,10 +117,16 @@ impl Policy {
 
 /// Warnings for the annotations of a StatefulSet or DaemonSet that only a Deployment honours.
 pub(crate) fn only_for_deployments(metadata: &ObjectMeta) -> impl Iterator<Item = String> {
-    let names = metadata.annotations.iter().flatten().map(|(name, _)| name.as_str());
+    let names = metadata
+        .annotations
+        .iter()
+        .flatten()
+        .map(|(name, _)| name.as_str());
     names
         .filter(|name| name.starts_with(PREFIX) && ![ON_CONFIG_CHANGE, CONFIG].contains(name))
-        .map(|name| format!("metadata.annotations[{name}]: only a Deployment honours it; it has no effect"))
+        .map(|name| {
+            format!("metadata.annotations[{name}]: only a Deployment honours it; it has no effect")
+        })
 }
 
 fn amount(text: &str) -> Result<IntOrString, &'static str> {
@@ -111,8 +138,13 @@ fn amount(text: &str) -> Result<IntOrString, &'static str> {
 }
 
 fn seconds(text: &str) -> Result<i32, &'static str> {
-    let duration = text.parse::<SignedDuration>().ok().filter(|duration| !duration.is_negative());
-    duration.and_then(|duration| duration.as_secs().try_into().ok()).ok_or("must be a duration such as 30s, 5m or 1h")
+    let duration = text
+        .parse::<SignedDuration>()
+        .ok()
+        .filter(|duration| !duration.is_negative());
+    duration
+        .and_then(|duration| duration.as_secs().try_into().ok())
+        .ok_or("must be a duration such as 30s, 5m or 1h")
 }
 
 #[cfg(test)]
@@ -121,8 +153,18 @@ mod tests {
 
     #[test]
     fn a_wrong_annotation_is_named() {
-        for (name, value) in [(CANARY, "0"), (CANARY, "120%"), (HEALTHY_FOR, "5"), (READY_WITHIN, "-1s"), (AUTO_ROLLBACK, "yes"), ("rollout.pontoon/canery", "1")] {
-            let metadata = ObjectMeta { annotations: Some([(name.to_owned(), value.to_owned())].into()), ..ObjectMeta::default() };
+        for (name, value) in [
+            (CANARY, "0"),
+            (CANARY, "120%"),
+            (HEALTHY_FOR, "5"),
+            (READY_WITHIN, "-1s"),
+            (AUTO_ROLLBACK, "yes"),
+            ("rollout.pontoon/canery", "1"),
+        ] {
+            let metadata = ObjectMeta {
+                annotations: Some([(name.to_owned(), value.to_owned())].into()),
+                ..ObjectMeta::default()
+            };
             let mut errors = Errors::new();
             Policy::read(&metadata, &mut errors);
             assert_eq!(errors[0].field, format!("metadata.annotations[{name}]"));

@@ -65,6 +65,17 @@ pub struct LabelSelector {
 }
 
 impl LabelSelector {
+    /// The selector in an object's `spec.selector`. That of a Service or ReplicationController is a
+    /// plain map of labels.
+    #[must_use]
+    pub fn of_spec(object: &serde_json::Value) -> Option<Self> {
+        let selector = &object["spec"]["selector"];
+        match serde::Deserialize::deserialize(selector) {
+            Ok(labels) => Some(Self::from_map(&labels)),
+            Err(_) => Self::from_typed(&serde::Deserialize::deserialize(selector).ok()?).ok(),
+        }
+    }
+
     /// Reads the text form.
     ///
     /// # Errors

@@ -1,15 +1,19 @@
 //! The one list of controllers.
 
+use crate::config_rollout::ConfigRollout;
 use crate::controller::Controller;
+use crate::cron_job::CronJobController;
+use crate::daemon_set::DaemonSetController;
 use crate::deployment::DeploymentController;
 use crate::endpoints::{EndpointSliceController, EndpointsController, MirrorController};
 use crate::event_expiry::EventExpiry;
 use crate::finished_pods::FinishedPods;
+use crate::job::JobController;
 use crate::namespaces::NamespaceController;
 use crate::node_health::NodeHealthController;
 use crate::owners::GarbageCollector;
 use crate::pods::PodCleanup;
-use crate::replica_set::ReplicaSetController;
+use crate::replica_set::{ReplicaSetController, ReplicationController};
 use crate::root_ca::RootCaPublisher;
 use crate::service_accounts::ServiceAccountController;
 use crate::volumes;
@@ -22,6 +26,7 @@ pub fn of_access(
 ) -> Vec<Box<dyn Controller>> {
     crate::access::controllers(issuer, root_certificate)
 }
+use crate::stateful_set::StatefulSetController;
 
 /// Every controller of a cluster whose authority has this certificate, in PEM.
 #[must_use]
@@ -37,6 +42,12 @@ pub fn all() -> Vec<Box<dyn Controller>> {
     vec![
         Box::new(DeploymentController),
         Box::new(ReplicaSetController),
+        Box::new(ReplicationController),
+        Box::new(StatefulSetController),
+        Box::new(DaemonSetController),
+        Box::new(JobController),
+        Box::new(CronJobController),
+        Box::new(ConfigRollout),
         Box::new(EndpointSliceController),
         Box::new(EndpointsController),
         Box::new(MirrorController),

@@ -1,7 +1,8 @@
 //! The shape every controller has.
 
+use crate::limits::LONGEST_TIMER;
 use crate::node_health::Survey;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use pontoon_api::Part;
 use pontoon_api::deletion::Options;
 use pontoon_state::{Change, DecodeError, Key, Object, View};
@@ -90,6 +91,48 @@ impl Plan {
             Requeue::After(sooner) if sooner <= wait => Requeue::After(sooner),
             _ => Requeue::After(wait),
         };
+    }
+
+    /// Whether so many seconds have passed since `since`. If not, it looks again when they have.
+    pub(crate) fn has_waited(&mut self, since: Timestamp, seconds: i64, now: Timestamp) -> bool {
+        let left = SignedDuration::from_secs(seconds).saturating_sub(now.duration_since(since));
+        if left.is_positive() {
+            self.look_again(left.unsigned_abs().min(LONGEST_TIMER));
+        }
+        !left.is_positive()
+    }
+
+    /// Changes an object, apart from its status.
+    pub(crate) fn edit(
+        &mut self,
+        base: &Arc<Object>,
+        change: impl FnOnce(&mut Value),
+    ) -> Result<(), PlanError> {
+        let mut object = base.value()?;
+        change(&mut object);
+        self.writes.push(Intent::Update {
+            base: base.clone(),
+            object,
+            part: Part::Main,
+        });
+        Ok(())
+    }
+
+    /// Adds an event.
+    pub(crate) fn note(
+        &mut self,
+        about: &Arc<Object>,
+        kind: EventType,
+        reason: &str,
+        message: String,
+    ) {
+        self.events.push(EventNote {
+            about: about.clone(),
+            kind,
+            reason: reason.to_owned(),
+            message,
+            made: None,
+        });
     }
 
     /// Has what the plan writes, if anything, written only while `base` is as it was: what the plan went by, and who it is for.

@@ -10,17 +10,28 @@ mod history;
 mod progress;
 mod rollout;
 mod scale;
+mod trial;
 
-use crate::controller::{Context, Controller, EventNote, EventType, Intent, Plan, PlanError};
-use crate::ownership::{OwnerOf, claim, selector};
+pub(crate) use history::template_hash;
+pub(crate) use rollout::resolve;
+
+use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
+use crate::glance::mentions;
+use crate::ownership::{OwnerKind, OwnerOf, claim, selector};
 use crate::replica_set;
 use history::Revisions;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec, ReplicaSet};
 use pontoon_api::Part;
+use pontoon_api::rollout::{PREFIX, STANDING};
 use pontoon_state::{Change, Key, Object, View};
 use std::sync::Arc;
 
 pub(crate) const RESOURCE: &str = "deployments.apps";
+const KIND: OwnerKind = OwnerKind {
+    api_version: "apps/v1",
+    kind: "Deployment",
+    resource: RESOURCE,
+};
 pub(crate) const REVISION: &str = "deployment.kubernetes.io/revision";
 pub(crate) const DESIRED: &str = "deployment.kubernetes.io/desired-replicas";
 pub(crate) const MAX: &str = "deployment.kubernetes.io/max-replicas";
@@ -36,36 +47,20 @@ impl Controller for DeploymentController {
     }
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
-        let object = change.object();
-        match &*object.key.resource {
-            RESOURCE => wake(object.key.clone()),
-            replica_set::RESOURCE => {
-                for set in [&change.before, &change.after].into_iter().flatten() {
-                    wake_owner(set, view, wake);
-                }
-            }
-            // Recreate waits for old pods to be gone.
-            "pods" if change.after.is_none() => {
-                if let Some(owner) = object
-                    .controller()
-                    .filter(|owner| &*owner.kind == "ReplicaSet")
-                    && let Some(set) = view.get(&Key::new(
-                        replica_set::RESOURCE,
-                        &object.key.namespace,
-                        &owner.name,
-                    ))
-                {
-                    wake_owner(set, view, wake);
-                }
-            }
-            _ => {}
+        KIND.wakes(&[replica_set::RESOURCE], change, view, wake);
+        // Recreate waits for old pods to be gone, and a trial watches the new ones.
+        if let Some(set) = replica_set::KIND
+            .controller_of(change.object())
+            .and_then(|key| view.get(&key))
+            && (change.after.is_none() || mentions(set, PREFIX))
+            && let Some(deployment) = KIND.controller_of(set)
+        {
+            wake(deployment);
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(RESOURCE, None)
-            .map(|object| object.key.clone())
-            .collect()
+        KIND.keys(view)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -76,11 +71,7 @@ impl Controller for DeploymentController {
         let Some(spec) = deployment.spec.clone() else {
             return Ok(Plan::default());
         };
-        let owner = OwnerOf {
-            object,
-            api_version: "apps/v1",
-            kind: "Deployment",
-        };
+        let owner = KIND.owner(object);
         let claimed = claim(
             view,
             &owner,
@@ -108,29 +99,14 @@ impl Controller for DeploymentController {
     }
 }
 
-fn wake_owner(set: &Object, view: &View, wake: &mut dyn FnMut(Key)) {
-    match set.controller() {
-        Some(owner) if &*owner.kind == "Deployment" => {
-            wake(Key::new(RESOURCE, &set.key.namespace, &owner.name))
-        }
-        Some(_) => {}
-        None => view
-            .list(RESOURCE, Some(&set.key.namespace))
-            .filter(|deployment| selects(deployment, set))
-            .for_each(|deployment| wake(deployment.key.clone())),
+/// Sets or removes an annotation.
+pub(crate) fn annotate(object: &mut serde_json::Value, name: &str, value: Option<&str>) {
+    let annotations = &mut object["metadata"]["annotations"];
+    if let Some(value) = value {
+        annotations[name] = value.into();
+    } else if let Some(annotations) = annotations.as_object_mut() {
+        annotations.remove(name);
     }
-}
-
-fn selects(deployment: &Object, set: &Object) -> bool {
-    let spec = deployment
-        .decode::<Deployment>()
-        .ok()
-        .and_then(|deployment| deployment.spec);
-    spec.and_then(|spec| selector(&spec.selector).ok())
-        .is_some_and(|selector| {
-            !selector.is_empty()
-                && selector.matches(|label| set.meta.labels.get(label).map(|value| &**value))
-        })
 }
 
 /// One ReplicaSet of a Deployment.
@@ -191,6 +167,11 @@ impl Set {
             .map(String::as_str)
     }
 
+    /// Whether it is the revision that a failed trial returns to.
+    pub(crate) fn is_good(&self) -> bool {
+        self.annotation(STANDING) == Some(trial::GOOD)
+    }
+
     /// Its revision in the Deployment's history; 0 when it has none.
     pub(crate) fn revision(&self) -> i64 {
         self.annotation(REVISION)
@@ -243,7 +224,11 @@ impl<'a> Rollout<'a> {
         let mut plan = Plan::default();
         let revisions = Revisions::of(self);
         if self.owner.object.meta.deleting {
-            self.write_status(&mut plan, &revisions)?;
+            self.write_status(&mut plan, &revisions, None)?;
+            return Ok(plan);
+        }
+        let stage = self.try_revision(&mut plan, &revisions)?;
+        if !plan.writes.is_empty() {
             return Ok(plan);
         }
         if self.is_paused() || self.is_scaling() {
@@ -253,11 +238,13 @@ impl<'a> Rollout<'a> {
             }
         } else if self.is_recreate() {
             self.recreate(&mut plan, &revisions)?;
+        } else if let Some(size) = stage.as_ref().and_then(|stage| stage.canary) {
+            self.roll_canary(&mut plan, &revisions, size)?;
         } else {
             self.roll(&mut plan, &revisions)?;
         }
         if plan.writes.is_empty() {
-            self.write_status(&mut plan, &revisions)?;
+            self.write_status(&mut plan, &revisions, stage.as_ref())?;
         }
         Ok(plan)
     }
@@ -280,14 +267,7 @@ impl<'a> Rollout<'a> {
     }
 
     pub(crate) fn note(&self, plan: &mut Plan, kind: EventType, reason: &str, message: String) {
-        let about = self.owner.object.clone();
-        plan.events.push(EventNote {
-            about,
-            kind,
-            reason: reason.to_owned(),
-            message,
-            made: None,
-        });
+        plan.note(self.owner.object, kind, reason, message);
     }
 
     /// Changes a set's size, with the annotations that go with it.

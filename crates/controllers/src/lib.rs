@@ -13,12 +13,16 @@
 
 mod access;
 pub mod catalog;
+pub mod config_rollout;
 pub mod controller;
+pub mod cron_job;
+pub mod daemon_set;
 pub mod deployment;
 pub mod endpoints;
 pub mod event_expiry;
 pub mod finished_pods;
 mod glance;
+pub mod job;
 pub mod limits;
 pub mod namespaces;
 pub mod node_health;
@@ -27,10 +31,13 @@ mod ownership;
 mod pod;
 pub mod pods;
 pub mod replica_set;
+mod revisions;
 pub mod root_ca;
 pub mod scheduling;
 pub mod service_accounts;
 pub mod volumes;
+pub mod stateful_set;
+mod workload;
 
 pub use controller::{
     Context, Controller, EventNote, EventType, Intent, Liveness, Plan, PlanError, Requeue,

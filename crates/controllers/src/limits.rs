@@ -8,8 +8,30 @@ pub const PODS_PER_ROUND: usize = 2_048;
 /// When a ReplicaSet whose pods are not admitted tries again: what they lack may be made after them.
 pub const ADMISSION_RETRY: Duration = Duration::from_secs(10);
 
-/// Most pods a ReplicaSet creates or deletes in one plan: `burstReplicas` of Kubernetes' controller.
+/// Most pods a workload creates or deletes in one plan: `burstReplicas` of Kubernetes' controller.
 pub const BURST_REPLICAS: usize = 500;
+
+/// A pod of a StatefulSet or DaemonSet is replaced no sooner after its creation. A node that
+/// refuses every pod would cause a busy loop otherwise.
+pub const SHORTEST_POD_LIFE_SECONDS: i64 = 3;
+
+/// How long a Job waits after its first failed pod: Kubernetes' `DefaultJobPodFailureBackOff`.
+pub const JOB_BACKOFF_FIRST_SECONDS: i64 = 10;
+
+/// How long it waits at most: Kubernetes' `MaxJobPodFailureBackOff`.
+pub const JOB_BACKOFF_LONGEST_SECONDS: i64 = 600;
+
+/// How often a CronJob reads the clock. Timers do not notice when the time of day jumps.
+pub const CLOCK_CHECK: Duration = Duration::from_secs(30);
+
+/// Longest timer for a deadline. Users may name any number of seconds, and timers cannot hold all.
+pub const LONGEST_TIMER: Duration = Duration::from_secs(3_600);
+
+/// What a generated name keeps of its prefix: 63 less five letters.
+pub const POD_STEM_BYTES: usize = 58;
+
+/// What a revision's name keeps of its owner's. With the hash it must fit a label.
+pub const REVISION_STEM_BYTES: usize = 52;
 
 /// Bytes of objects after which a plan that writes many of them leaves the rest to the next one: far below what one transaction
 /// may have, with the largest object behind them.

@@ -86,7 +86,7 @@ fn is_waiting(object: &Object) -> bool {
     object.meta.deleting && (has_finalizer(object, ORPHAN) || has_finalizer(object, FOREGROUND))
 }
 
-fn has_finalizer(object: &Object, name: &str) -> bool {
+pub(crate) fn has_finalizer(object: &Object, name: &str) -> bool {
     object
         .meta
         .finalizers
@@ -106,7 +106,7 @@ fn owner_key(dependent: &Object, owner: &Owner) -> Option<Key> {
     Some(Key::new(&descriptor.resource(), namespace, &owner.name))
 }
 
-fn without_finalizer(object: &Arc<Object>, name: &str) -> Result<Intent, PlanError> {
+pub(crate) fn without_finalizer(object: &Arc<Object>, name: &str) -> Result<Intent, PlanError> {
     let mut value = object.value()?;
     if let Some(metadata) = value["metadata"].as_object_mut()
         && let Some(serde_json::Value::Array(finalizers)) = metadata.get_mut("finalizers")

@@ -4,14 +4,113 @@
 //! what another controls.
 
 use crate::controller::{Intent, PlanError};
+use crate::limits::PLAN_BYTES;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{
     LabelSelector as TypedSelector, OwnerReference,
 };
 use pontoon_api::Part;
 use pontoon_api::selector::LabelSelector;
-use pontoon_state::{Object, View};
+use pontoon_state::{Change, Key, Object, Owner, View};
 use serde_json::{Value, json};
 use std::sync::Arc;
+
+/// A built-in kind whose objects control others.
+#[derive(Clone, Copy)]
+pub(crate) struct OwnerKind {
+    pub(crate) api_version: &'static str,
+    pub(crate) kind: &'static str,
+    pub(crate) resource: &'static str,
+}
+
+impl OwnerKind {
+    pub(crate) fn owner(self, object: &Arc<Object>) -> OwnerOf<'_> {
+        OwnerOf {
+            object,
+            api_version: self.api_version,
+            kind: self.kind,
+        }
+    }
+
+    /// Whether a reference names this kind, and not a custom kind of the same name.
+    pub(crate) fn is(self, owner: &Owner) -> bool {
+        let [theirs, ours] = [&*owner.api_version, self.api_version]
+            .map(|version| version.split_once('/').map(|(group, _)| group));
+        *owner.kind == *self.kind && theirs == ours
+    }
+
+    /// The key of an object's controller, if that is of this kind.
+    pub(crate) fn controller_of(self, object: &Object) -> Option<Key> {
+        let owner = object.controller().filter(|owner| self.is(owner))?;
+        Some(Key::new(self.resource, &object.key.namespace, &owner.name))
+    }
+
+    pub(crate) fn keys(self, view: &View) -> Vec<Key> {
+        view.list(self.resource, None)
+            .map(|object| object.key.clone())
+            .collect()
+    }
+
+    /// Wakes an owner for a change of itself, of its `dependents`, of one that it may adopt, and of
+    /// the limits of a quota, which may have refused its pods.
+    pub(crate) fn wakes(
+        self,
+        dependents: &[&str],
+        change: &Change,
+        view: &View,
+        wake: &mut dyn FnMut(Key),
+    ) {
+        let key = &change.object().key;
+        let neighbours = || view.list(self.resource, Some(&key.namespace));
+        let spec =
+            |object: &Option<Arc<Object>>| Some(object.as_ref()?.value().ok()?["spec"].take());
+        if *key.resource == *self.resource {
+            wake(key.clone());
+        } else if &*key.resource == "resourcequotas" && spec(&change.before) != spec(&change.after)
+        {
+            neighbours().for_each(|owner| wake(owner.key.clone()));
+        } else if dependents.contains(&&*key.resource) {
+            let versions = change.before.iter().chain(&change.after);
+            versions
+                .filter_map(|object| self.controller_of(object))
+                .for_each(&mut *wake);
+            if let Some(orphan) = fresh_orphan(change) {
+                neighbours()
+                    .filter(|owner| selects(owner, orphan))
+                    .for_each(|owner| wake(owner.key.clone()));
+            }
+        }
+    }
+}
+
+/// The changed object, if nobody controls it and somebody may want it who did not before.
+fn fresh_orphan(change: &Change) -> Option<&Arc<Object>> {
+    let after = change
+        .after
+        .as_ref()
+        .filter(|after| after.controller().is_none())?;
+    let differs = |before: &Arc<Object>| {
+        before.controller().is_some() || before.meta.labels != after.meta.labels
+    };
+    change.before.as_ref().is_none_or(differs).then_some(after)
+}
+
+fn selects(owner: &Object, orphan: &Object) -> bool {
+    #[derive(serde::Deserialize, serde::Serialize)]
+    struct Spec {
+        selector: Value,
+    }
+    #[derive(serde::Deserialize, serde::Serialize)]
+    struct Selecting {
+        spec: Spec,
+    }
+    let owner = owner.decode::<Selecting>().ok();
+    owner
+        .and_then(|owner| LabelSelector::of_spec(&json!(owner)))
+        .is_some_and(|selector| {
+            !selector.is_empty()
+                && selector.matches(|label| orphan.meta.labels.get(label).map(|value| &**value))
+        })
+}
 
 /// The owner as its dependents name it.
 pub(crate) struct OwnerOf<'a> {
@@ -63,14 +162,18 @@ pub(crate) fn claim(
     is_wanted: impl Fn(&Object) -> bool,
 ) -> Result<Claimed, PlanError> {
     let mut claimed = Claimed::default();
+    let mut bytes = 0;
+    let mut has_room = |object: &Object| {
+        bytes += object.json.len();
+        bytes <= PLAN_BYTES
+    };
     let matches = |object: &Object| {
         !selector.is_empty()
             && selector.matches(|label| object.meta.labels.get(label).map(|value| &**value))
     };
-    for object in view
-        .owned_by(&owner.object.meta.uid)
-        .filter(|object| *object.key.resource == *resource)
-    {
+    for object in view.owned_by(&owner.object.meta.uid).filter(|object| {
+        *object.key.resource == *resource && object.key.namespace == owner.object.key.namespace
+    }) {
         if object
             .controller()
             .is_none_or(|controller| controller.uid != owner.object.meta.uid)
@@ -79,7 +182,7 @@ pub(crate) fn claim(
         }
         if matches(object) {
             claimed.owned.push(object.clone());
-        } else if !owner.object.meta.deleting && !object.meta.deleting {
+        } else if !owner.object.meta.deleting && !object.meta.deleting && has_room(object) {
             claimed
                 .writes
                 .push(release(object, &owner.object.meta.uid)?);
@@ -91,6 +194,7 @@ pub(crate) fn claim(
                 && !object.meta.deleting
                 && matches(object)
                 && is_wanted(object)
+                && has_room(object)
             {
                 claimed.writes.push(adopt(object, owner)?);
             }
@@ -120,11 +224,7 @@ pub(crate) fn selected<'a>(
 
 fn adopt(object: &Arc<Object>, owner: &OwnerOf<'_>) -> Result<Intent, PlanError> {
     let mut value = object.value()?;
-    let reference = serde_json::to_value(owner.reference())?;
-    match value["metadata"]["ownerReferences"].as_array_mut() {
-        Some(references) => references.push(reference),
-        None => value["metadata"]["ownerReferences"] = json!([reference]),
-    }
+    add_reference(&mut value, owner);
     Ok(Intent::Update {
         base: object.clone(),
         object: value,
@@ -140,6 +240,16 @@ fn release(object: &Arc<Object>, owner: &str) -> Result<Intent, PlanError> {
         object: value,
         part: Part::Main,
     })
+}
+
+/// Makes `owner` the controller of an object.
+pub(crate) fn add_reference(object: &mut Value, owner: &OwnerOf<'_>) {
+    drop_references(object, |uid| *uid == *owner.object.meta.uid);
+    let reference = json!(owner.reference());
+    match object["metadata"]["ownerReferences"].as_array_mut() {
+        Some(references) => references.push(reference),
+        None => object["metadata"]["ownerReferences"] = json!([reference]),
+    }
 }
 
 /// Removes the owner references whose uid `drops` names.

@@ -1,9 +1,64 @@
 //! Facts of pods that several controllers ask for.
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{Pod, PodCondition};
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition, PodSpec, PodStatus};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use pontoon_state::{DecodeError, Object};
+use serde::Deserialize;
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 use std::time::Duration;
+
+#[derive(Deserialize)]
+struct Outline {
+    metadata: OutlineMeta,
+    status: Option<PodStatus>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct OutlineMeta {
+    annotations: Option<BTreeMap<String, String>>,
+    creation_timestamp: Option<Time>,
+    deletion_timestamp: Option<Time>,
+    deletion_grace_period_seconds: Option<i64>,
+}
+
+/// A pod with only its status, node, times and annotations. It skips the spec and the managed
+/// fields, which are most of a pod, so a plan can read thousands.
+pub(crate) fn outline(object: &Object) -> Result<Pod, DecodeError> {
+    let Outline { metadata, status } = object.decode()?;
+    Ok(Pod {
+        metadata: ObjectMeta {
+            annotations: metadata.annotations,
+            creation_timestamp: metadata.creation_timestamp,
+            deletion_timestamp: metadata.deletion_timestamp,
+            deletion_grace_period_seconds: metadata.deletion_grace_period_seconds,
+            ..ObjectMeta::default()
+        },
+        spec: Some(PodSpec {
+            node_name: object.meta.node.as_deref().map(str::to_owned),
+            ..PodSpec::default()
+        }),
+        status,
+    })
+}
+
+/// The statuses of its containers and init containers.
+pub(crate) fn containers(pod: &Pod) -> impl Iterator<Item = &ContainerStatus> {
+    let lists = pod
+        .status
+        .iter()
+        .flat_map(|status| [&status.container_statuses, &status.init_container_statuses]);
+    lists.flatten().flatten()
+}
+
+/// How often its containers were restarted, all together.
+pub(crate) fn restarts(pod: &Pod) -> i32 {
+    containers(pod)
+        .map(|status| status.restart_count)
+        .fold(0, i32::saturating_add)
+}
 
 /// The condition of a type, if the pod has it.
 pub(crate) fn condition<'a>(pod: &'a Pod, kind: &str) -> Option<&'a PodCondition> {

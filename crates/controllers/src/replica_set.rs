@@ -1,4 +1,4 @@
-//! ReplicaSets: as many active pods as asked for.
+//! ReplicaSets and ReplicationControllers: as many active pods as asked for.
 //!
 //! Follows Kubernetes' ReplicaSet controller: adoption and release by selector, creation that starts slowly (1, 2, 4, ...
 //! as plans succeed), and deletion of the pods that are missed least first. A template whose pods would not be admitted makes none:
@@ -7,15 +7,14 @@
 use crate::controller::{
     Context, Controller, EventNote, EventType, Intent, Plan, PlanError, Requeue,
 };
-use crate::limits::{ADMISSION_RETRY, BURST_REPLICAS, PLAN_BYTES};
-use crate::ownership::{OwnerOf, claim, selector};
+use crate::limits::{ADMISSION_RETRY, BURST_REPLICAS};
+use crate::ownership::{OwnerKind, claim, selector};
 use crate::pod::{self, Availability};
+use crate::workload::{self, PODS};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{ReplicaSet, ReplicaSetCondition, ReplicaSetStatus};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use pontoon_api::deletion::Options;
-use pontoon_api::selector::LabelSelector;
 use pontoon_api::{Part, admission};
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
@@ -25,7 +24,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) const RESOURCE: &str = "replicasets.apps";
-const PODS: &str = "pods";
+pub(crate) const KIND: OwnerKind = OwnerKind {
+    api_version: "apps/v1",
+    kind: "ReplicaSet",
+    resource: RESOURCE,
+};
+const LEGACY: OwnerKind = OwnerKind {
+    api_version: "v1",
+    kind: "ReplicationController",
+    resource: "replicationcontrollers",
+};
 const RUNTIME_CLASSES: &str = "runtimeclasses.node.k8s.io";
 const SERVICE_ACCOUNTS: &str = "serviceaccounts";
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
@@ -36,158 +44,126 @@ const FAILED_CREATE: &str = "FailedCreate";
 #[derive(Debug, Clone, Copy)]
 pub struct ReplicaSetController;
 
+/// The same for ReplicationControllers.
+#[derive(Debug, Clone, Copy)]
+pub struct ReplicationController;
+
 impl Controller for ReplicaSetController {
     fn name(&self) -> &'static str {
         "replicaset-controller"
     }
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
-        match &*change.object().key.resource {
-            RESOURCE => wake(change.object().key.clone()),
-            PODS => {
-                let (before, after) = (change.before.as_ref(), change.after.as_ref());
-                let is_whose_it_was = before.zip(after).is_some_and(|(before, after)| {
-                    before.meta.labels == after.meta.labels
-                        && before.meta.owners == after.meta.owners
-                });
-                if is_whose_it_was {
-                    // Who had it still has it; whoever did not want it still does not.
-                    let owned = after.filter(|pod| pod.controller().is_some());
-                    owned
-                        .into_iter()
-                        .for_each(|pod| wake_owner(pod, view, wake));
-                } else {
-                    before
-                        .into_iter()
-                        .chain(after)
-                        .for_each(|pod| wake_owner(pod, view, wake));
-                }
-            }
-            _ => {}
-        }
+        KIND.wakes(&[PODS], change, view, wake);
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(RESOURCE, None)
-            .map(|object| object.key.clone())
-            .collect()
+        KIND.keys(view)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
-        let Some(object) = view.get(key) else {
-            return Ok(Plan::default());
-        };
-        let set: ReplicaSet = object.decode()?;
-        let owner = OwnerOf {
-            object,
-            api_version: "apps/v1",
-            kind: "ReplicaSet",
-        };
-        let Some(spec) = &set.spec else {
-            return Ok(Plan::default());
-        };
-        let selector = selector(&spec.selector)?;
-        // What has ended is no replica of anybody.
-        let is_running = |pod: &Object| pod.decode().is_ok_and(|pod| !pod::is_terminal(&pod));
-        let claimed = claim(view, &owner, &selector, PODS, is_running)?;
-        let pods = read_pods(&claimed.owned)?;
-        let mut plan = Plan {
-            writes: claimed.writes,
-            ..Plan::default()
-        };
-        if !plan.writes.is_empty() {
-            // What is adopted or released counts from the next plan on; that change wakes this key.
-            return Ok(plan.only_while(object));
-        }
-        let mut failure = None;
-        if !object.meta.deleting {
-            let wanted = usize::try_from(spec.replicas.unwrap_or(1)).unwrap_or(0);
-            let active = pods.iter().filter(|(_, pod)| pod::is_active(pod));
-            let active: Vec<(Arc<Object>, Pod)> = active.cloned().collect();
-            if active.len() < wanted {
-                let body = body(&owner, &set)?;
-                failure = refusal(view, &body);
-                if failure.is_none() {
-                    let missing = (wanted - active.len())
-                        .min(BURST_REPLICAS)
-                        .min(1 << context.successes.min(16));
-                    create(&mut plan, object, &body, missing);
+        plan(view, key, context, None)
+    }
+
+    fn refused(&self, view: &View, key: &Key, context: &Context<'_>, message: &str) -> Plan {
+        plan(view, key, context, Some(message)).unwrap_or_default()
+    }
+}
+
+impl Controller for ReplicationController {
+    fn name(&self) -> &'static str {
+        "replication-controller"
+    }
+
+    fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
+        LEGACY.wakes(&[PODS], change, view, wake);
+    }
+
+    fn keys(&self, view: &View) -> Vec<Key> {
+        LEGACY.keys(view)
+    }
+
+    fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
+        plan(view, key, context, None)
+    }
+
+    fn refused(&self, view: &View, key: &Key, context: &Context<'_>, message: &str) -> Plan {
+        plan(view, key, context, Some(message)).unwrap_or_default()
+    }
+}
+
+/// The plan for a set. After admission has `refused` one, it only writes the status.
+fn plan(
+    view: &View,
+    key: &Key,
+    context: &Context<'_>,
+    refused: Option<&str>,
+) -> Result<Plan, PlanError> {
+    let Some(object) = view.get(key) else {
+        return Ok(Plan::default());
+    };
+    let (kind, set) = read(object)?;
+    let Some(spec) = &set.spec else {
+        return Ok(Plan::default());
+    };
+    let owner = kind.owner(object);
+    // What has ended is no replica of anybody.
+    let is_running = |pod: &Object| pod::outline(pod).is_ok_and(|pod| !pod::is_terminal(&pod));
+    let claimed = claim(view, &owner, &selector(&spec.selector)?, PODS, is_running)?;
+    let mut plan = Plan::default();
+    if !claimed.writes.is_empty() && refused.is_none() {
+        // What is adopted or released counts from the next plan on; that change wakes this key.
+        plan.writes = claimed.writes;
+        return Ok(plan.only_while(object));
+    }
+    let mut pods = Vec::with_capacity(claimed.owned.len());
+    for pod in &claimed.owned {
+        pods.push((pod.clone(), pod::outline(pod)?));
+    }
+    let wanted = usize::try_from(spec.replicas.unwrap_or(1)).unwrap_or(0);
+    let active = pods.iter().filter(|(_, pod)| pod::is_active(pod));
+    let mut failure = None;
+    match (wanted.checked_sub(active.clone().count()), refused) {
+        _ if object.meta.deleting => {}
+        (Some(1..), Some(why)) => failure = Some(why.to_owned()),
+        (_, Some(why)) => plan.note(object, EventType::Warning, "FailedUpdate", why.to_owned()),
+        (Some(0), None) => {}
+        (Some(missing), None) => {
+            let pod = workload::pod_of(&owner, &spec.template.clone().unwrap_or_default());
+            failure = refusal(view, &serde_json::to_value(&pod)?);
+            if failure.is_none() {
+                for _ in 0..missing.min(workload::allowance(view, object, context)) {
+                    workload::create(&mut plan, object, &pod)?;
                 }
-            } else {
-                delete_surplus(&mut plan, view, object, &active, wanted, context.now)?;
             }
         }
-        if !plan.writes.is_empty() {
-            // Whoever asked for another size meanwhile goes by the pods that there were: none may come or go behind its back.
-            return Ok(plan.only_while(object));
-        }
-        // The status follows once the pods are as many as they should be, or nothing else is to be done.
-        update_status(&mut plan, object, &set, &pods, failure, context.now)?;
-        Ok(plan)
-    }
-}
-
-fn wake_owner(pod: &Object, view: &View, wake: &mut dyn FnMut(Key)) {
-    match pod.controller() {
-        Some(owner) if &*owner.kind == "ReplicaSet" => {
-            wake(Key::new(RESOURCE, &pod.key.namespace, &owner.name))
-        }
-        Some(_) => {}
-        None => {
-            for set in view.list(RESOURCE, Some(&pod.key.namespace)) {
-                if selects(set, pod) {
-                    wake(set.key.clone());
-                }
-            }
+        (None, None) => {
+            let active: Vec<_> = active.cloned().collect();
+            delete_surplus(&mut plan, view, object, &active, wanted, context.now)?;
         }
     }
-}
-
-fn selects(set: &Object, pod: &Object) -> bool {
-    let selector = set
-        .decode::<ReplicaSet>()
-        .ok()
-        .and_then(|set| LabelSelector::from_typed(&set.spec?.selector).ok());
-    selector.is_some_and(|selector| {
-        !selector.is_empty()
-            && selector.matches(|label| pod.meta.labels.get(label).map(|value| &**value))
-    })
-}
-
-fn read_pods(objects: &[Arc<Object>]) -> Result<Vec<(Arc<Object>, Pod)>, PlanError> {
-    objects
-        .iter()
-        .map(|object| Ok((object.clone(), object.decode()?)))
-        .collect()
-}
-
-/// The pod that a set's template makes, as it is sent: without a name.
-fn body(owner: &OwnerOf<'_>, set: &ReplicaSet) -> Result<Value, PlanError> {
-    let template = set.spec.as_ref().and_then(|spec| spec.template.as_ref());
-    let metadata = template
-        .and_then(|template| template.metadata.clone())
-        .unwrap_or_default();
-    let mut pod = json!({
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {
-            "generateName": format!("{}-", owner.object.key.name),
-            "namespace": &*owner.object.key.namespace,
-            "labels": metadata.labels,
-            "annotations": metadata.annotations,
-            "finalizers": metadata.finalizers,
-            "ownerReferences": [owner.reference()],
-        },
-        "spec": serde_json::to_value(template.and_then(|template| template.spec.as_ref()))?,
-    });
-    // Absent fields of typed metadata become nulls in a JSON literal; an object is sent without them.
-    if let Some(metadata) = pod["metadata"].as_object_mut() {
-        metadata.retain(|_, value| !value.is_null());
+    if !plan.writes.is_empty() {
+        // Whoever asked for another size meanwhile goes by the pods that there were.
+        return Ok(plan.only_while(object));
     }
-    Ok(pod)
+    // The status follows once the pods are as many as they should be, or nothing else is to be done.
+    update_status(&mut plan, object, &set, &pods, failure, context.now)?;
+    Ok(plan)
 }
 
-/// Why such a pod would not be admitted, if so.
+/// A ReplicaSet, or a ReplicationController in the shape of one.
+fn read(object: &Object) -> Result<(OwnerKind, ReplicaSet), PlanError> {
+    if &*object.key.resource == RESOURCE {
+        return Ok((KIND, object.decode()?));
+    }
+    let mut value = object.value()?;
+    value["spec"]["selector"] = json!({"matchLabels": value["spec"]["selector"]});
+    let set = json!({"spec": value["spec"], "status": value["status"]});
+    Ok((LEGACY, serde_json::from_value(set)?))
+}
+
+/// Why the pod must wait for its service account or runtime class, if so. These often come a moment
+/// after the set, so their absence is no failure of the plan. Admission judges everything else.
 fn refusal(view: &View, pod: &Value) -> Option<String> {
     let class = |name: &str| {
         let class = view.get(&Key::new(RUNTIME_CLASSES, "", name))?;
@@ -198,26 +174,15 @@ fn refusal(view: &View, pod: &Value) -> Option<String> {
         let account = view.get(&Key::new(SERVICE_ACCOUNTS, namespace, name))?;
         account.value().ok()
     };
-    let mut tried = pod.clone();
+    let mut tried = json!({"spec": {
+        "serviceAccountName": pod["spec"]["serviceAccountName"],
+        "runtimeClassName": pod["spec"]["runtimeClassName"],
+    }});
     let refused = admission::service_account(&mut tried, namespace, None, account)
         .and_then(|()| admission::create(&mut tried, class))
         .err()?;
     let name = pod["metadata"]["generateName"].as_str().unwrap_or_default();
     Some(format!("pods \"{name}\" is forbidden: {refused}"))
-}
-
-fn create(plan: &mut Plan, set: &Arc<Object>, pod: &Value, count: usize) {
-    let most = PLAN_BYTES / set.json.len().max(1);
-    for _ in 0..count.min(most.max(1)) {
-        plan.events.push(EventNote {
-            about: set.clone(),
-            kind: EventType::Normal,
-            reason: "SuccessfulCreate".into(),
-            message: "Created pod: ".into(),
-            made: Some(plan.writes.len()),
-        });
-        plan.writes.push(Intent::Create(pod.clone()));
-    }
 }
 
 /// Deletes those of a set's `active` pods that are missed least, until `wanted` are left.
@@ -237,17 +202,7 @@ pub(crate) fn delete_surplus(
     let mut ranked: Vec<&(Arc<Object>, Pod)> = active.iter().collect();
     ranked.sort_by_cached_key(|(object, pod)| (rank(pod, &on_node, now), object.key.name.clone()));
     for (object, _) in ranked.into_iter().take(surplus) {
-        plan.writes.push(Intent::Delete {
-            base: object.clone(),
-            options: Options::default(),
-        });
-        plan.events.push(EventNote {
-            about: set.clone(),
-            kind: EventType::Normal,
-            reason: "SuccessfulDelete".into(),
-            message: format!("Deleted pod: {}", object.key.name),
-            made: None,
-        });
+        workload::delete(plan, set, object);
     }
     Ok(())
 }
@@ -269,7 +224,7 @@ fn neighbours(view: &View, set: &Object) -> Result<BTreeMap<Arc<str>, usize>, Pl
     {
         if let Some(node) = &pod.meta.node
             && !pod.meta.deleting
-            && !pod::is_terminal(&pod.decode()?)
+            && !pod::is_terminal(&pod::outline(pod)?)
         {
             *on_node.entry(node.clone()).or_insert(0) += 1;
         }
@@ -406,7 +361,7 @@ fn counts(
         fully_labeled_replicas: some(labelled),
         ready_replicas: some(ready),
         available_replicas: some(available),
-        terminating_replicas: Some(terminating),
+        terminating_replicas: (&*object.key.resource == RESOURCE).then_some(terminating),
         conditions: None,
     };
     (status, next)
@@ -418,7 +373,13 @@ fn tell_failure(status: &mut ReplicaSetStatus, failure: Option<&str>, now: Times
     let told = conditions
         .iter()
         .find(|condition| condition.type_ == REPLICA_FAILURE);
-    if told.and_then(|condition| condition.message.as_deref()) != failure {
+    // A refusal begins with the pod's name, which is another one at each try.
+    let [told, cause] = [
+        told.and_then(|condition| condition.message.as_deref()),
+        failure,
+    ]
+    .map(|text| text.map(|text| text.split_once("\" is ").map_or(text, |(_, cause)| cause)));
+    if told != cause {
         conditions.retain(|condition| condition.type_ != REPLICA_FAILURE);
         conditions.extend(failure.map(|why| ReplicaSetCondition {
             type_: REPLICA_FAILURE.into(),

@@ -168,7 +168,10 @@ impl<'a> Trial<'a> {
                     .insert(format!("{}: {}", work.1, note.message));
             }
         }
-        if let Requeue::After(wait) = plan.requeue {
+        // Later runs of a CronJob are no part of a change, and a Job's pods never end in a forecast.
+        if let Requeue::After(wait) = plan.requeue
+            && !work.1.resource.ends_with(".batch")
+        {
             let due = jiff::SignedDuration::try_from(wait)
                 .ok()
                 .and_then(|wait| now.checked_add(wait).ok());

@@ -15,7 +15,9 @@ impl Indexes {
         let number = |text: &str| match text.parse::<i32>() {
             Ok(index) if index >= completions => Err(format!("too large index: {text:?}")),
             Ok(index) if index >= 0 => Ok(index),
-            _ => Err(format!("{text:?} is not an index; write a list such as 0,2-4")),
+            _ => Err(format!(
+                "{text:?} is not an index; write a list such as 0,2-4"
+            )),
         };
         let mut indexes = Self::default();
         let mut previous = -1;
@@ -72,8 +74,14 @@ impl Indexes {
     #[must_use]
     pub fn shared(&self, other: &Self) -> i32 {
         let within = |(first, last): (&i32, &i32)| -> i32 {
-            let ranges = other.0.range(..=*last).rev().take_while(|(_, to)| *to >= first);
-            ranges.map(|(from, to)| to.min(last) - from.max(first) + 1).sum()
+            let ranges = other
+                .0
+                .range(..=*last)
+                .rev()
+                .take_while(|(_, to)| *to >= first);
+            ranges
+                .map(|(from, to)| to.min(last) - from.max(first) + 1)
+                .sum()
         };
         self.0.iter().map(within).sum()
     }
@@ -81,8 +89,13 @@ impl Indexes {
     /// Adds a range that overlaps no other.
     fn join(&mut self, first: i32, last: i32) {
         let last = self.0.remove(&last.saturating_add(1)).unwrap_or(last);
-        let before = self.0.range(..first).next_back().filter(|(_, end)| **end == first - 1);
-        self.0.insert(before.map_or(first, |(start, _)| *start), last);
+        let before = self
+            .0
+            .range(..first)
+            .next_back()
+            .filter(|(_, end)| **end == first - 1);
+        self.0
+            .insert(before.map_or(first, |(start, _)| *start), last);
     }
 }
 

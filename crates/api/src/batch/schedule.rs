@@ -12,7 +12,9 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use std::iter::successors;
 
-const MONTHS: &[&str] = &["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
+const MONTHS: &[&str] = &[
+    "jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec",
+];
 const WEEKDAYS: &[&str] = &["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
 /// When something is to run.
@@ -58,7 +60,9 @@ impl Schedule {
             return Err("cannot use TZ or CRON_TZ in schedule, use timeZone field instead".into());
         }
         if let Some(period) = text.strip_prefix("@every ") {
-            let period: SignedDuration = period.parse().map_err(|_| "@every needs a duration such as 1h30m")?;
+            let period: SignedDuration = period
+                .parse()
+                .map_err(|_| "@every needs a duration such as 1h30m")?;
             return Ok(Self(Rule::EverySeconds(period.as_secs().max(1))));
         }
         let text = match text {
@@ -71,7 +75,10 @@ impl Schedule {
         };
         let fields: Vec<&str> = text.split_whitespace().collect();
         let [minutes, hours, days, months, weekdays] = fields[..] else {
-            return Err(format!("expected exactly 5 fields (minute, hour, day, month, weekday), found {}", fields.len()));
+            return Err(format!(
+                "expected exactly 5 fields (minute, hour, day, month, weekday), found {}",
+                fields.len()
+            ));
         };
         Ok(Self(Rule::Calendar(Calendar {
             minutes: Field::parse(minutes, "minute", (0, 59), &[])?,
@@ -86,10 +93,20 @@ impl Schedule {
     #[must_use]
     pub fn next(&self, after: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
         match &self.0 {
-            Rule::EverySeconds(period) => Timestamp::from_second(after.as_second().checked_add(*period)?).ok(),
-            Rule::Calendar(calendar) => successors(Some(zone.to_datetime(after).date()), |day| day.tomorrow().ok())
-                .take(SCHEDULE_DAYS)
-                .find_map(|day| calendar.runs(day, zone).into_iter().filter(|run| *run > after).min()),
+            Rule::EverySeconds(period) => {
+                Timestamp::from_second(after.as_second().checked_add(*period)?).ok()
+            }
+            Rule::Calendar(calendar) => successors(Some(zone.to_datetime(after).date()), |day| {
+                day.tomorrow().ok()
+            })
+            .take(SCHEDULE_DAYS)
+            .find_map(|day| {
+                calendar
+                    .runs(day, zone)
+                    .into_iter()
+                    .filter(|run| *run > after)
+                    .min()
+            }),
         }
     }
 
@@ -101,9 +118,17 @@ impl Schedule {
                 let passed = now.as_second() - after.as_second();
                 Timestamp::from_second(now.as_second() - passed % period).ok()
             }
-            Rule::Calendar(calendar) => successors(Some(zone.to_datetime(now).date()), |day| day.yesterday().ok())
-                .take(SCHEDULE_DAYS)
-                .find_map(|day| calendar.runs(day, zone).into_iter().filter(|run| *run <= now).max()),
+            Rule::Calendar(calendar) => successors(Some(zone.to_datetime(now).date()), |day| {
+                day.yesterday().ok()
+            })
+            .take(SCHEDULE_DAYS)
+            .find_map(|day| {
+                calendar
+                    .runs(day, zone)
+                    .into_iter()
+                    .filter(|run| *run <= now)
+                    .max()
+            }),
         };
         run.filter(|run| *run > after)
     }
@@ -114,7 +139,11 @@ impl Calendar {
         let of_month = self.days.has(day.day());
         let of_week = self.weekdays.has(day.weekday().to_sunday_zero_offset());
         // Where both name days, either is enough (POSIX crontab).
-        let is_named = if self.days.is_star || self.weekdays.is_star { of_month && of_week } else { of_month || of_week };
+        let is_named = if self.days.is_star || self.weekdays.is_star {
+            of_month && of_week
+        } else {
+            of_month || of_week
+        };
         let mut runs = Vec::new();
         if !is_named || !self.months.has(day.month()) {
             return runs;
@@ -133,18 +162,31 @@ impl Calendar {
 }
 
 impl Field {
-    fn parse(text: &str, what: &str, (least, most): (usize, usize), names: &[&str]) -> Result<Self, String> {
+    fn parse(
+        text: &str,
+        what: &str,
+        (least, most): (usize, usize),
+        names: &[&str],
+    ) -> Result<Self, String> {
         let number = |text: &str| {
-            let named = names.iter().position(|name| name.eq_ignore_ascii_case(text));
-            named.map(|at| at + least).or_else(|| text.parse().ok())
+            let named = names
+                .iter()
+                .position(|name| name.eq_ignore_ascii_case(text));
+            named
+                .map(|at| at + least)
+                .or_else(|| text.parse().ok())
                 .filter(|number| (least..=most).contains(number))
                 .ok_or_else(|| format!("{what} {text:?} is not a number from {least} to {most}"))
         };
-        let mut field = Self { bits: 0, is_star: false };
+        let mut field = Self {
+            bits: 0,
+            is_star: false,
+        };
         for part in text.split(',').filter(|part| !part.is_empty()) {
             let (range, step) = part.split_once('/').unwrap_or((part, "1"));
             let step = step.parse().ok().filter(|step| *step > 0);
-            let step = step.ok_or_else(|| format!("the step in {what} {part:?} is not a positive number"))?;
+            let step = step
+                .ok_or_else(|| format!("the step in {what} {part:?} is not a positive number"))?;
             let is_star = matches!(range, "*" | "?");
             let (first, last) = match range.split_once('-') {
                 Some((first, last)) => (number(first)?, number(last)?),
@@ -153,10 +195,14 @@ impl Field {
                 None => (number(range)?, number(range)?),
             };
             if first > last {
-                return Err(format!("the range in {what} {part:?} ends before it begins"));
+                return Err(format!(
+                    "the range in {what} {part:?} ends before it begins"
+                ));
             }
             field.is_star |= is_star && step == 1;
-            (first..=last).step_by(step).for_each(|number| field.bits |= 1 << number);
+            (first..=last)
+                .step_by(step)
+                .for_each(|number| field.bits |= 1 << number);
         }
         Ok(field)
     }
@@ -174,29 +220,87 @@ mod tests {
     #[test]
     fn runs_are_found_forwards_and_backwards() {
         for (text, zone, after, next) in [
-            ("*/15 9-17 * * MON-FRI", "UTC", "2026-01-02T17:45Z", "2026-01-05T09:00Z"),
-            ("0 0 13 * fri", "UTC", "2026-01-09T00:00Z", "2026-01-13T00:00Z"),
-            ("5/20 * ? * *", "UTC", "2026-01-01T00:26Z", "2026-01-01T00:45Z"),
-            ("0 0 29 2 *", "UTC", "2096-03-01T00:00Z", "2104-02-29T00:00Z"),
-            ("@daily", "Asia/Kolkata", "2026-01-01T00:00Z", "2026-01-01T18:30Z"),
-            ("@every 1h30m", "UTC", "2026-01-01T00:07Z", "2026-01-01T01:37Z"),
+            (
+                "*/15 9-17 * * MON-FRI",
+                "UTC",
+                "2026-01-02T17:45Z",
+                "2026-01-05T09:00Z",
+            ),
+            (
+                "0 0 13 * fri",
+                "UTC",
+                "2026-01-09T00:00Z",
+                "2026-01-13T00:00Z",
+            ),
+            (
+                "5/20 * ? * *",
+                "UTC",
+                "2026-01-01T00:26Z",
+                "2026-01-01T00:45Z",
+            ),
+            (
+                "0 0 29 2 *",
+                "UTC",
+                "2096-03-01T00:00Z",
+                "2104-02-29T00:00Z",
+            ),
+            (
+                "@daily",
+                "Asia/Kolkata",
+                "2026-01-01T00:00Z",
+                "2026-01-01T18:30Z",
+            ),
+            (
+                "@every 1h30m",
+                "UTC",
+                "2026-01-01T00:07Z",
+                "2026-01-01T01:37Z",
+            ),
             // Berlin has no 02:30 on 29 March, and two on 25 October.
-            ("30 2 * * *", "Europe/Berlin", "2026-03-28T01:30Z", "2026-03-29T01:30Z"),
-            ("30 2 * * *", "Europe/Berlin", "2026-10-25T00:30Z", "2026-10-26T01:30Z"),
-            ("30 * * * *", "Europe/Berlin", "2026-10-25T00:30Z", "2026-10-25T01:30Z"),
+            (
+                "30 2 * * *",
+                "Europe/Berlin",
+                "2026-03-28T01:30Z",
+                "2026-03-29T01:30Z",
+            ),
+            (
+                "30 2 * * *",
+                "Europe/Berlin",
+                "2026-10-25T00:30Z",
+                "2026-10-26T01:30Z",
+            ),
+            (
+                "30 * * * *",
+                "Europe/Berlin",
+                "2026-10-25T00:30Z",
+                "2026-10-25T01:30Z",
+            ),
         ] {
             let (schedule, zone) = (Schedule::parse(text).unwrap(), time_zone(zone).unwrap());
-            let (after, next): (Timestamp, Timestamp) = (after.parse().unwrap(), next.parse().unwrap());
+            let (after, next): (Timestamp, Timestamp) =
+                (after.parse().unwrap(), next.parse().unwrap());
             let second = SignedDuration::from_secs(1);
             assert_eq!(schedule.next(after, &zone), Some(next), "{text}");
-            assert_eq!(schedule.latest(after, next + second, &zone), Some(next), "{text}");
+            assert_eq!(
+                schedule.latest(after, next + second, &zone),
+                Some(next),
+                "{text}"
+            );
             assert_eq!(schedule.latest(after, next - second, &zone), None, "{text}");
         }
     }
 
     #[test]
     fn what_kubernetes_refuses_is_refused() {
-        for text in ["60 * * * *", "*/0 * * * *", "5-1 * * * *", "0 0 L * *", "0 0 * * 7", "@reboot", "@every day"] {
+        for text in [
+            "60 * * * *",
+            "*/0 * * * *",
+            "5-1 * * * *",
+            "0 0 L * *",
+            "0 0 * * 7",
+            "@reboot",
+            "@every day",
+        ] {
             assert!(Schedule::parse(text).is_err(), "{text}");
         }
     }

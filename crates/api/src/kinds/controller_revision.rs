@@ -33,23 +33,38 @@ impl Definition for ControllerRevisions {
     fn validate(object: &ControllerRevision, errors: &mut Errors) {
         validation::non_negative(errors, &Path::new("revision"), object.revision);
         if !object.data.as_ref().is_some_and(|data| data.0.is_object()) {
-            errors.push(FieldError::required(&Path::new("data"), "data must be a JSON object"));
+            errors.push(FieldError::required(
+                &Path::new("data"),
+                "data must be a JSON object",
+            ));
         }
     }
 
-    fn validate_update(new: &ControllerRevision, old: &ControllerRevision, _part: Part, errors: &mut Errors) {
+    fn validate_update(
+        new: &ControllerRevision,
+        old: &ControllerRevision,
+        _part: Part,
+        errors: &mut Errors,
+    ) {
         validation::immutable(errors, &Path::new("data"), &new.data, &old.data);
     }
 
     fn cells(object: &ControllerRevision, now: Timestamp) -> Vec<Value> {
         let mut owners = object.metadata.owner_references.iter().flatten();
-        let controller = owners.find(|owner| owner.controller == Some(true)).map(|owner| {
-            let kind = owner.kind.to_lowercase();
-            match owner.api_version.split_once('/') {
-                Some((group, _)) => format!("{kind}.{group}/{}", owner.name),
-                None => format!("{kind}/{}", owner.name),
-            }
-        });
-        vec![object.metadata.name.clone().into(), controller.as_deref().unwrap_or("<none>").into(), object.revision.into(), age(&object.metadata, now)]
+        let controller = owners
+            .find(|owner| owner.controller == Some(true))
+            .map(|owner| {
+                let kind = owner.kind.to_lowercase();
+                match owner.api_version.split_once('/') {
+                    Some((group, _)) => format!("{kind}.{group}/{}", owner.name),
+                    None => format!("{kind}/{}", owner.name),
+                }
+            });
+        vec![
+            object.metadata.name.clone().into(),
+            controller.as_deref().unwrap_or("<none>").into(),
+            object.revision.into(),
+            age(&object.metadata, now),
+        ]
     }
 }

@@ -28,7 +28,10 @@ static DESCRIPTOR: Descriptor = Descriptor {
         Column::NAME,
         Column::text("Schedule", "When it runs."),
         Column::text("Timezone", "The zone of the schedule."),
-        Column { kind: "boolean", ..Column::text("Suspend", "Whether it starts nothing.") },
+        Column {
+            kind: "boolean",
+            ..Column::text("Suspend", "Whether it starts nothing.")
+        },
         Column::integer("Active", "How many of its Jobs run."),
         Column::text("Last Schedule", "Time since the last run was due."),
         Column::AGE,
@@ -66,16 +69,35 @@ impl Definition for CronJobs {
         } else if let Err(why) = Schedule::parse(&spec.schedule) {
             errors.push(FieldError::invalid(&field, &spec.schedule, why));
         }
-        validation::non_negative(errors, &path.child("startingDeadlineSeconds"), spec.starting_deadline_seconds.unwrap_or(0));
-        if let Some(zone) = spec.time_zone.as_deref().filter(|zone| time_zone(zone).is_none()) {
+        validation::non_negative(
+            errors,
+            &path.child("startingDeadlineSeconds"),
+            spec.starting_deadline_seconds.unwrap_or(0),
+        );
+        if let Some(zone) = spec
+            .time_zone
+            .as_deref()
+            .filter(|zone| time_zone(zone).is_none())
+        {
             let detail = "unknown time zone; use an IANA name such as Europe/Berlin";
             errors.push(FieldError::invalid(&path.child("timeZone"), zone, detail));
         }
-        workload::choice(spec.concurrency_policy.as_deref(), &path.child("concurrencyPolicy"), &["Allow", "Forbid", "Replace"], errors);
+        workload::choice(
+            spec.concurrency_policy.as_deref(),
+            &path.child("concurrencyPolicy"),
+            &["Allow", "Forbid", "Replace"],
+            errors,
+        );
         if let Some(job) = &spec.job_template.spec {
             template(job, &path.child("jobTemplate.spec"), errors);
         }
-        let numbers = [("successfulJobsHistoryLimit", spec.successful_jobs_history_limit), ("failedJobsHistoryLimit", spec.failed_jobs_history_limit)];
+        let numbers = [
+            (
+                "successfulJobsHistoryLimit",
+                spec.successful_jobs_history_limit,
+            ),
+            ("failedJobsHistoryLimit", spec.failed_jobs_history_limit),
+        ];
         workload::non_negative(&path, &numbers, errors);
     }
 
@@ -83,7 +105,11 @@ impl Definition for CronJobs {
         let name = object.metadata.name.as_deref().unwrap_or_default();
         if name.len() > CRON_JOB_NAME_BYTES {
             let detail = format!("must be no more than {CRON_JOB_NAME_BYTES} characters");
-            errors.push(FieldError::invalid(&Path::new("metadata.name"), name, detail));
+            errors.push(FieldError::invalid(
+                &Path::new("metadata.name"),
+                name,
+                detail,
+            ));
         }
     }
 
@@ -91,7 +117,11 @@ impl Definition for CronJobs {
         let job = object.spec.job_template.spec.as_ref();
         let pod = job.and_then(|job| job.template.spec.as_ref());
         let mut warnings = pod.map_or_else(Vec::new, |pod| pod::warnings::of(pod, &Path::new(POD)));
-        let never = |schedule: Schedule| schedule.next(Timestamp::UNIX_EPOCH, &TimeZone::UTC).is_none();
+        let never = |schedule: Schedule| {
+            schedule
+                .next(Timestamp::UNIX_EPOCH, &TimeZone::UTC)
+                .is_none()
+        };
         if Schedule::parse(&object.spec.schedule).is_ok_and(never) {
             warnings.push("spec.schedule: this day never comes; no Job will start".to_owned());
         }
@@ -100,13 +130,21 @@ impl Definition for CronJobs {
 
     fn cells(object: &CronJob, now: Timestamp) -> Vec<Value> {
         let (spec, status) = (&object.spec, object.status.clone().unwrap_or_default());
-        let (names, images) = workload::containers(spec.job_template.spec.as_ref().map(|job| &job.template));
-        let last = status.last_schedule_time.map(|time| since(Some(time.0), now));
+        let (names, images) =
+            workload::containers(spec.job_template.spec.as_ref().map(|job| &job.template));
+        let last = status
+            .last_schedule_time
+            .map(|time| since(Some(time.0), now));
         vec![
             object.metadata.name.clone().into(),
             spec.schedule.clone().into(),
             spec.time_zone.as_deref().unwrap_or("<none>").into(),
-            if spec.suspend == Some(true) { "True" } else { "False" }.into(),
+            if spec.suspend == Some(true) {
+                "True"
+            } else {
+                "False"
+            }
+            .into(),
             status.active.map_or(0, |active| active.len()).into(),
             last.as_deref().unwrap_or("<none>").into(),
             age(&object.metadata, now),
@@ -120,9 +158,17 @@ impl Definition for CronJobs {
 fn template(job: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
     job::spec::validate(job, path, errors);
     if let Some(selector) = &job.selector {
-        errors.push(FieldError::invalid(&path.child("selector"), selector, "`selector` will be auto-generated"));
+        errors.push(FieldError::invalid(
+            &path.child("selector"),
+            selector,
+            "`selector` will be auto-generated",
+        ));
     }
     if job.manual_selector == Some(true) {
-        errors.push(FieldError::not_supported(&path.child("manualSelector"), true, &["nil", "false"]));
+        errors.push(FieldError::not_supported(
+            &path.child("manualSelector"),
+            true,
+            &["nil", "false"],
+        ));
     }
 }

@@ -71,7 +71,12 @@ impl Definition for DaemonSets {
         }
         let specs = object.spec.as_ref().zip(old.spec.as_ref());
         let changed = specs.is_some_and(|(new, old)| new.template != old.template);
-        set_template_generation(object, template_generation(old).unwrap_or(1).saturating_add(changed.into()));
+        set_template_generation(
+            object,
+            template_generation(old)
+                .unwrap_or(1)
+                .saturating_add(changed.into()),
+        );
     }
 
     fn spec_changed(new: &DaemonSet, old: &DaemonSet) -> bool {
@@ -87,16 +92,25 @@ impl Definition for DaemonSets {
         if let Some(strategy) = &spec.update_strategy {
             self::strategy(strategy, &path.child("updateStrategy"), errors);
         }
-        let numbers = [("minReadySeconds", spec.min_ready_seconds), ("revisionHistoryLimit", spec.revision_history_limit)];
+        let numbers = [
+            ("minReadySeconds", spec.min_ready_seconds),
+            ("revisionHistoryLimit", spec.revision_history_limit),
+        ];
         workload::non_negative(&path, &numbers, errors);
     }
 
     fn validate_status(object: &DaemonSet, errors: &mut Errors) {
         let Some(status) = &object.status else { return };
         let numbers = [
-            ("currentNumberScheduled", Some(status.current_number_scheduled)),
+            (
+                "currentNumberScheduled",
+                Some(status.current_number_scheduled),
+            ),
             ("numberMisscheduled", Some(status.number_misscheduled)),
-            ("desiredNumberScheduled", Some(status.desired_number_scheduled)),
+            (
+                "desiredNumberScheduled",
+                Some(status.desired_number_scheduled),
+            ),
             ("numberReady", Some(status.number_ready)),
             ("updatedNumberScheduled", status.updated_number_scheduled),
             ("numberAvailable", status.number_available),
@@ -114,7 +128,12 @@ impl Definition for DaemonSets {
 
     fn validate_update(new: &DaemonSet, old: &DaemonSet, _part: Part, errors: &mut Errors) {
         if let (Some(new), Some(old)) = (&new.spec, &old.spec) {
-            validation::immutable(errors, &Path::new("spec.selector"), &new.selector, &old.selector);
+            validation::immutable(
+                errors,
+                &Path::new("spec.selector"),
+                &new.selector,
+                &old.selector,
+            );
         }
     }
 
@@ -129,17 +148,25 @@ impl Definition for DaemonSets {
             status.number_ready.into(),
             status.updated_number_scheduled.unwrap_or(0).into(),
             status.number_available.unwrap_or(0).into(),
-            workload::shown(spec.and_then(|spec| spec.template.spec.as_ref()?.node_selector.as_ref())),
+            workload::shown(
+                spec.and_then(|spec| spec.template.spec.as_ref()?.node_selector.as_ref()),
+            ),
             age(&object.metadata, now),
             names.into(),
             images.into(),
-            spec.map(|spec| label_selector::shown(&spec.selector)).into(),
+            spec.map(|spec| label_selector::shown(&spec.selector))
+                .into(),
         ]
     }
 }
 
 fn template_generation(set: &DaemonSet) -> Option<i64> {
-    set.metadata.annotations.as_ref()?.get(TEMPLATE_GENERATION)?.parse().ok()
+    set.metadata
+        .annotations
+        .as_ref()?
+        .get(TEMPLATE_GENERATION)?
+        .parse()
+        .ok()
 }
 
 fn set_template_generation(set: &mut DaemonSet, generation: i64) {
@@ -151,16 +178,31 @@ fn strategy(strategy: &DaemonSetUpdateStrategy, path: &Path<'_>, errors: &mut Er
     let rolling = match (strategy.type_.as_deref(), &strategy.rolling_update) {
         (Some("OnDelete"), _) => return,
         (Some("RollingUpdate"), Some(rolling)) => rolling,
-        _ => return errors.push(FieldError::not_supported(path, strategy, &["RollingUpdate", "OnDelete"])),
+        _ => {
+            return errors.push(FieldError::not_supported(
+                path,
+                strategy,
+                &["RollingUpdate", "OnDelete"],
+            ));
+        }
     };
-    let (Some(unavailable), Some(surge)) = (&rolling.max_unavailable, &rolling.max_surge) else { return };
+    let (Some(unavailable), Some(surge)) = (&rolling.max_unavailable, &rolling.max_surge) else {
+        return;
+    };
     let at_unavailable = path.child("rollingUpdate.maxUnavailable");
     let at_surge = path.child("rollingUpdate.maxSurge");
     workload::portion(unavailable, &at_unavailable, errors);
     workload::portion(surge, &at_surge, errors);
     match (workload::is_zero(unavailable), workload::is_zero(surge)) {
-        (true, true) => errors.push(FieldError::required(&at_unavailable, "cannot be 0 when maxSurge is 0")),
-        (false, false) => errors.push(FieldError::invalid(&at_surge, surge, "may not be set when maxUnavailable is non-zero")),
+        (true, true) => errors.push(FieldError::required(
+            &at_unavailable,
+            "cannot be 0 when maxSurge is 0",
+        )),
+        (false, false) => errors.push(FieldError::invalid(
+            &at_surge,
+            surge,
+            "may not be set when maxUnavailable is non-zero",
+        )),
         _ => {}
     }
 }

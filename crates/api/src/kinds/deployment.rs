@@ -90,10 +90,21 @@ impl Definition for Deployments {
             self::strategy(strategy, &path.child("strategy"), errors);
         }
         numbers(spec, &path, errors);
-        let kind = spec.strategy.as_ref().and_then(|strategy| strategy.type_.as_deref());
-        if rollout::Policy::read(&object.metadata, errors).canary.is_some() && kind == Some("Recreate") {
+        let kind = spec
+            .strategy
+            .as_ref()
+            .and_then(|strategy| strategy.type_.as_deref());
+        if rollout::Policy::read(&object.metadata, errors)
+            .canary
+            .is_some()
+            && kind == Some("Recreate")
+        {
             let detail = "a canary runs beside the old pods, so it needs RollingUpdate";
-            errors.push(FieldError::invalid(&path.child("strategy.type"), kind, detail));
+            errors.push(FieldError::invalid(
+                &path.child("strategy.type"),
+                kind,
+                detail,
+            ));
         }
     }
 

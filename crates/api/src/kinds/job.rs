@@ -45,7 +45,10 @@ impl Definition for Jobs {
     type Object = Job;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
-    const BEHAVIOUR: Behaviour = Behaviour { orphans_by_default: true, ..Behaviour::USUAL };
+    const BEHAVIOUR: Behaviour = Behaviour {
+        orphans_by_default: true,
+        ..Behaviour::USUAL
+    };
     const GENERATION: bool = true;
     const WITHOUT_EFFECT: &'static [Patterns] = &[("spec.template.spec", pod::WITHOUT_EFFECT)];
 
@@ -60,11 +63,16 @@ impl Definition for Jobs {
             spec.parallelism = Some(1);
             spec.completions.get_or_insert(1);
         }
-        spec.backoff_limit.get_or_insert(spec.backoff_limit_per_index.map_or(6, |_| i32::MAX));
+        spec.backoff_limit
+            .get_or_insert(spec.backoff_limit_per_index.map_or(6, |_| i32::MAX));
         spec.suspend.get_or_insert(false);
         spec.manual_selector.get_or_insert(false);
         pod::defaults::set(&mut spec.completion_mode, "NonIndexed");
-        let replaces = if spec.pod_failure_policy.is_some() { "Failed" } else { "TerminatingOrFailed" };
+        let replaces = if spec.pod_failure_policy.is_some() {
+            "Failed"
+        } else {
+            "TerminatingOrFailed"
+        };
         pod::defaults::set(&mut spec.pod_replacement_policy, replaces);
     }
 
@@ -107,11 +115,19 @@ impl Definition for Jobs {
                 workload::selects(selector, &spec.template, errors);
             }
         }
-        if let (true, Some(completions @ 1..), Some(name)) = (batch::is_indexed(spec), spec.completions, &object.metadata.name) {
+        if let (true, Some(completions @ 1..), Some(name)) = (
+            batch::is_indexed(spec),
+            spec.completions,
+            &object.metadata.name,
+        ) {
             let hostname = format!("{name}-{}", completions - 1);
             if !format::dns_label(&hostname).is_empty() {
                 let detail = format!("the hostname of its last pod is not a DNS label: {hostname}");
-                errors.push(FieldError::invalid(&Path::new("metadata.name"), name, detail));
+                errors.push(FieldError::invalid(
+                    &Path::new("metadata.name"),
+                    name,
+                    detail,
+                ));
             }
         }
     }
@@ -127,7 +143,9 @@ impl Definition for Jobs {
     }
 
     fn validate_update(new: &Job, old: &Job, part: Part, errors: &mut Errors) {
-        let (Some(spec), Some(old_spec)) = (&new.spec, &old.spec) else { return };
+        let (Some(spec), Some(old_spec)) = (&new.spec, &old.spec) else {
+            return;
+        };
         let [status, old_status] = [new, old].map(|job| job.status.clone().unwrap_or_default());
         match part {
             Part::Status => status::validate_update(spec, &status, &old_status, errors),
@@ -141,7 +159,8 @@ impl Definition for Jobs {
         let state = match batch::finished(&status) {
             Some(condition) => &condition.type_,
             None if object.metadata.deletion_timestamp.is_some() => "Terminating",
-            None => ["Suspended", "FailureTarget", "SuccessCriteriaMet"].into_iter()
+            None => ["Suspended", "FailureTarget", "SuccessCriteriaMet"]
+                .into_iter()
                 .find(|kind| batch::holds(&status, kind).is_some())
                 .unwrap_or("Running"),
         };
@@ -151,7 +170,10 @@ impl Definition for Jobs {
             (completions, _) => format!("{succeeded}/{}", completions.unwrap_or(1)),
         };
         let end = status.completion_time.as_ref().map_or(now, |time| time.0);
-        let duration = status.start_time.as_ref().map(|time| since(Some(time.0), end));
+        let duration = status
+            .start_time
+            .as_ref()
+            .map(|time| since(Some(time.0), end));
         let (names, images) = workload::containers(Some(&spec.template));
         vec![
             object.metadata.name.clone().into(),
@@ -168,15 +190,35 @@ impl Definition for Jobs {
 
 /// The labels that tie a pod to its Job.
 fn own_labels(job: &ObjectMeta) -> BTreeMap<String, String> {
-    [("controller-uid", &job.uid), ("job-name", &job.name), (CONTROLLER_UID, &job.uid), ("batch.kubernetes.io/job-name", &job.name)]
-        .map(|(label, value)| (label.to_owned(), value.clone().unwrap_or_default()))
-        .into()
+    [
+        ("controller-uid", &job.uid),
+        ("job-name", &job.name),
+        (CONTROLLER_UID, &job.uid),
+        ("batch.kubernetes.io/job-name", &job.name),
+    ]
+    .map(|(label, value)| (label.to_owned(), value.clone().unwrap_or_default()))
+    .into()
 }
 
 fn generate_selector(job: &mut Job) {
-    let Some(spec) = job.spec.as_mut().filter(|spec| spec.manual_selector != Some(true)) else { return };
-    let labels = spec.template.metadata.get_or_insert_default().labels.get_or_insert_default();
-    let selected = spec.selector.get_or_insert_default().match_labels.get_or_insert_default();
+    let Some(spec) = job
+        .spec
+        .as_mut()
+        .filter(|spec| spec.manual_selector != Some(true))
+    else {
+        return;
+    };
+    let labels = spec
+        .template
+        .metadata
+        .get_or_insert_default()
+        .labels
+        .get_or_insert_default();
+    let selected = spec
+        .selector
+        .get_or_insert_default()
+        .match_labels
+        .get_or_insert_default();
     for (label, value) in own_labels(&job.metadata) {
         if label == CONTROLLER_UID {
             selected.entry(label.clone()).or_insert(value.clone());
@@ -186,19 +228,27 @@ fn generate_selector(job: &mut Job) {
 }
 
 fn generated_selector(job: &ObjectMeta, spec: &JobSpec, errors: &mut Errors) {
-    let Some(selector) = &spec.selector else { return };
+    let Some(selector) = &spec.selector else {
+        return;
+    };
     let own = own_labels(job);
     let path = Path::new("spec.template.metadata.labels");
     for (label, value) in &own {
         let detail = format!("must be '{value}'");
         match workload::labels(&spec.template).and_then(|labels| labels.get(label)) {
             None => errors.push(FieldError::required(&path.key(label), &detail)),
-            Some(found) if found != value => errors.push(FieldError::invalid(&path.key(label), found, detail)),
+            Some(found) if found != value => {
+                errors.push(FieldError::invalid(&path.key(label), found, detail))
+            }
             Some(_) => {}
         }
     }
     if label_selector::matches(selector, &own) == Some(false) {
         let detail = "`selector` not auto-generated; remove it, or set manualSelector";
-        errors.push(FieldError::invalid(&Path::new("spec.selector"), selector, detail));
+        errors.push(FieldError::invalid(
+            &Path::new("spec.selector"),
+            selector,
+            detail,
+        ));
     }
 }

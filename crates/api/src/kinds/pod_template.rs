@@ -18,8 +18,14 @@ static DESCRIPTOR: Descriptor = Descriptor {
     categories: &[],
     columns: &[
         Column::NAME,
-        Column { priority: 0, ..workload::CONTAINERS },
-        Column { priority: 0, ..workload::IMAGES },
+        Column {
+            priority: 0,
+            ..workload::CONTAINERS
+        },
+        Column {
+            priority: 0,
+            ..workload::IMAGES
+        },
         Column::text("Pod Labels", "Labels of its pods."),
     ],
     ..workload::DESCRIPTOR
@@ -29,7 +35,10 @@ impl Definition for PodTemplates {
     type Object = PodTemplate;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
-    const BEHAVIOUR: Behaviour = Behaviour { answers_deleted: true, ..Behaviour::USUAL };
+    const BEHAVIOUR: Behaviour = Behaviour {
+        answers_deleted: true,
+        ..Behaviour::USUAL
+    };
     const GENERATION: bool = true;
 
     fn default(object: &mut PodTemplate) {
@@ -49,6 +58,11 @@ impl Definition for PodTemplates {
     fn cells(object: &PodTemplate, _now: Timestamp) -> Vec<Value> {
         let template = object.template.as_ref();
         let (names, images) = workload::containers(template);
-        vec![object.metadata.name.clone().into(), names.into(), images.into(), workload::shown(template.and_then(workload::labels))]
+        vec![
+            object.metadata.name.clone().into(),
+            names.into(),
+            images.into(),
+            workload::shown(template.and_then(workload::labels)),
+        ]
     }
 }

@@ -19,7 +19,10 @@ static DESCRIPTOR: Descriptor = Descriptor {
     plural: "replicationcontrollers",
     singular: "replicationcontroller",
     short_names: &["rc"],
-    subresources: &[Subresource::SCALE, Subresource::status("ReplicationController")],
+    subresources: &[
+        Subresource::SCALE,
+        Subresource::status("ReplicationController"),
+    ],
     ..*replica_set::ReplicaSets::DESCRIPTOR
 };
 
@@ -27,7 +30,10 @@ impl Definition for ReplicationControllers {
     type Object = ReplicationController;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
-    const BEHAVIOUR: Behaviour = Behaviour { orphans_by_default: true, ..Behaviour::USUAL };
+    const BEHAVIOUR: Behaviour = Behaviour {
+        orphans_by_default: true,
+        ..Behaviour::USUAL
+    };
     const GENERATION: bool = true;
     const WITHOUT_EFFECT: &'static [Patterns] = &[("spec.template.spec", pod::WITHOUT_EFFECT)];
 
@@ -40,7 +46,9 @@ impl Definition for ReplicationControllers {
     fn default(object: &mut ReplicationController) {
         let spec = object.spec.get_or_insert_default();
         spec.replicas.get_or_insert(1);
-        let Some(template) = &mut spec.template else { return };
+        let Some(template) = &mut spec.template else {
+            return;
+        };
         pod::defaults::template(template);
         if let Some(labels) = workload::labels(template) {
             spec.selector.get_or_insert_with(|| labels.clone());
@@ -51,18 +59,39 @@ impl Definition for ReplicationControllers {
     fn validate(object: &ReplicationController, errors: &mut Errors) {
         let Some(spec) = &object.spec else { return };
         let path = Path::new("spec");
-        workload::non_negative(&path, &[("minReadySeconds", spec.min_ready_seconds), ("replicas", spec.replicas)], errors);
+        workload::non_negative(
+            &path,
+            &[
+                ("minReadySeconds", spec.min_ready_seconds),
+                ("replicas", spec.replicas),
+            ],
+            errors,
+        );
         if spec.selector.is_none() {
             errors.push(FieldError::required(&path.child("selector"), ""));
         }
-        let selector = LabelSelector { match_labels: spec.selector.clone(), match_expressions: None };
-        workload::lasting_template(&selector, spec.template.as_ref(), "ReplicationController", errors);
+        let selector = LabelSelector {
+            match_labels: spec.selector.clone(),
+            match_expressions: None,
+        };
+        workload::lasting_template(
+            &selector,
+            spec.template.as_ref(),
+            "ReplicationController",
+            errors,
+        );
     }
 
     fn validate_status(object: &ReplicationController, errors: &mut Errors) {
         if let Some(status) = &object.status {
             let others = [("fullyLabeledReplicas", status.fully_labeled_replicas)];
-            workload::counts(status.replicas, status.ready_replicas, status.available_replicas, &others, errors);
+            workload::counts(
+                status.replicas,
+                status.ready_replicas,
+                status.available_replicas,
+                &others,
+                errors,
+            );
         }
     }
 

@@ -5,13 +5,15 @@
 use super::duration::age;
 use super::typed::{Definition, spec_and_status};
 use super::without_effect::Patterns;
-use super::{pod, workload};
+use super::{pod, volume_claim, workload};
 use crate::kind::{Column, Descriptor, Part, Subresource};
 use crate::rollout;
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{StatefulSet, StatefulSetSpec, StatefulSetUpdateStrategy};
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, PersistentVolumeClaimVolumeSource, PodTemplateSpec, Volume};
+use k8s_openapi::api::core::v1::{
+    PersistentVolumeClaim, PersistentVolumeClaimVolumeSource, PodTemplateSpec, Volume,
+};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde_json::Value;
 
@@ -61,18 +63,24 @@ impl Definition for StatefulSets {
         if let Some(rolling) = &mut strategy.rolling_update {
             rolling.partition.get_or_insert(0);
         }
-        let retention = spec.persistent_volume_claim_retention_policy.get_or_insert_default();
+        let retention = spec
+            .persistent_volume_claim_retention_policy
+            .get_or_insert_default();
         pod::defaults::set(&mut retention.when_deleted, "Retain");
         pod::defaults::set(&mut retention.when_scaled, "Retain");
         for claim in spec.volume_claim_templates.iter_mut().flatten() {
-            pod::defaults::set(&mut claim.spec.get_or_insert_default().volume_mode, "Filesystem");
+            volume_claim::default_spec(claim.spec.get_or_insert_default());
             pod::defaults::set(&mut claim.status.get_or_insert_default().phase, "Pending");
         }
     }
 
     /// Kubernetes writes this number even when it is zero.
     fn settle(object: &mut StatefulSet, _old: Option<&StatefulSet>) -> Errors {
-        object.status.get_or_insert_default().available_replicas.get_or_insert(0);
+        object
+            .status
+            .get_or_insert_default()
+            .available_replicas
+            .get_or_insert(0);
         Errors::new()
     }
 
@@ -82,35 +90,73 @@ impl Definition for StatefulSets {
         rollout::Policy::read(&object.metadata, errors);
         let policy = spec.pod_management_policy.as_deref();
         if !matches!(policy, Some("OrderedReady" | "Parallel")) {
-            errors.push(FieldError::invalid(&path.child("podManagementPolicy"), policy, "must be 'OrderedReady' or 'Parallel'"));
+            errors.push(FieldError::invalid(
+                &path.child("podManagementPolicy"),
+                policy,
+                "must be 'OrderedReady' or 'Parallel'",
+            ));
         }
         if let Some(strategy) = &spec.update_strategy {
             self::strategy(strategy, &path.child("updateStrategy"), errors);
         }
         if let Some(retention) = &spec.persistent_volume_claim_retention_policy {
             let path = path.child("persistentVolumeClaimRetentionPolicy");
-            for (name, value) in [("whenDeleted", &retention.when_deleted), ("whenScaled", &retention.when_scaled)] {
-                workload::choice(value.as_deref(), &path.child(name), &["Retain", "Delete"], errors);
+            for (name, value) in [
+                ("whenDeleted", &retention.when_deleted),
+                ("whenScaled", &retention.when_scaled),
+            ] {
+                workload::choice(
+                    value.as_deref(),
+                    &path.child(name),
+                    &["Retain", "Delete"],
+                    errors,
+                );
             }
         }
-        //CLAIMS
+        let field = path.child("volumeClaimTemplates");
+        let claims = spec.volume_claim_templates.iter().flatten();
+        for (index, claim) in claims.filter_map(|claim| claim.spec.as_ref()).enumerate() {
+            volume_claim::validate_spec(claim, &field.index(index).child("spec"), errors);
+        }
         let numbers = [
             ("replicas", spec.replicas),
             ("minReadySeconds", spec.min_ready_seconds),
-            ("ordinals.start", spec.ordinals.as_ref().and_then(|ordinals| ordinals.start)),
+            (
+                "ordinals.start",
+                spec.ordinals.as_ref().and_then(|ordinals| ordinals.start),
+            ),
         ];
         workload::non_negative(&path, &numbers, errors);
         if let Some(name) = spec.service_name.as_deref().filter(|name| !name.is_empty()) {
-            validation::each(errors, &path.child("serviceName"), name, format::dns_label(name));
+            validation::each(
+                errors,
+                &path.child("serviceName"),
+                name,
+                format::dns_label(name),
+            );
         }
         workload::selector(&spec.selector, "statefulset", errors);
-        workload::lasting_template(&spec.selector, Some(&with_claims(spec)), "StatefulSet", errors);
+        workload::lasting_template(
+            &spec.selector,
+            Some(&with_claims(spec)),
+            "StatefulSet",
+            errors,
+        );
     }
 
     fn validate_status(object: &StatefulSet, errors: &mut Errors) {
         if let Some(status) = &object.status {
-            let others = [("currentReplicas", status.current_replicas), ("updatedReplicas", status.updated_replicas)];
-            workload::counts(status.replicas, status.ready_replicas, status.available_replicas, &others, errors);
+            let others = [
+                ("currentReplicas", status.current_replicas),
+                ("updatedReplicas", status.updated_replicas),
+            ];
+            workload::counts(
+                status.replicas,
+                status.ready_replicas,
+                status.available_replicas,
+                &others,
+                errors,
+            );
         }
     }
 
@@ -121,7 +167,9 @@ impl Definition for StatefulSets {
     }
 
     fn validate_update(new: &StatefulSet, old: &StatefulSet, _part: Part, errors: &mut Errors) {
-        let (Some(new), Some(old)) = (&new.spec, &old.spec) else { return };
+        let (Some(new), Some(old)) = (&new.spec, &old.spec) else {
+            return;
+        };
         if new.selector != old.selector
             || new.service_name != old.service_name
             || new.pod_management_policy != old.pod_management_policy
@@ -136,11 +184,21 @@ impl Definition for StatefulSets {
     }
 
     fn cells(object: &StatefulSet, now: Timestamp) -> Vec<Value> {
-        let ready = object.status.as_ref().and_then(|status| status.ready_replicas).unwrap_or(0);
+        let ready = object
+            .status
+            .as_ref()
+            .and_then(|status| status.ready_replicas)
+            .unwrap_or(0);
         let spec = object.spec.as_ref();
         let desired = spec.and_then(|spec| spec.replicas).unwrap_or(0);
         let (names, images) = workload::containers(spec.map(|spec| &spec.template));
-        vec![object.metadata.name.clone().into(), format!("{ready}/{desired}").into(), age(&object.metadata, now), names.into(), images.into()]
+        vec![
+            object.metadata.name.clone().into(),
+            format!("{ready}/{desired}").into(),
+            age(&object.metadata, now),
+            names.into(),
+            images.into(),
+        ]
     }
 }
 
@@ -150,11 +208,16 @@ fn with_claims(spec: &StatefulSetSpec) -> PodTemplateSpec {
     let pod = template.spec.get_or_insert_default();
     (pod.hostname, pod.subdomain) = (None, None);
     let claims = spec.volume_claim_templates.iter().flatten();
-    let names: std::collections::BTreeSet<String> = claims.map(|claim| claim.metadata.name.clone().unwrap_or_default()).collect();
+    let names: std::collections::BTreeSet<String> = claims
+        .map(|claim| claim.metadata.name.clone().unwrap_or_default())
+        .collect();
     let volumes = pod.volumes.get_or_insert_default();
     volumes.retain(|volume| !names.contains(&volume.name));
     volumes.extend(names.into_iter().map(|name| Volume {
-        persistent_volume_claim: Some(PersistentVolumeClaimVolumeSource { claim_name: name.clone(), read_only: None }),
+        persistent_volume_claim: Some(PersistentVolumeClaimVolumeSource {
+            claim_name: name.clone(),
+            read_only: None,
+        }),
         name,
         ..Volume::default()
     }));
@@ -163,18 +226,35 @@ fn with_claims(spec: &StatefulSetSpec) -> PodTemplateSpec {
 
 fn claims_only_grow(new: &StatefulSetSpec, old: &StatefulSetSpec) -> bool {
     fn take_size(claim: &mut PersistentVolumeClaim) -> Option<Quantity> {
-        claim.spec.as_mut()?.resources.as_mut()?.requests.as_mut()?.remove("storage")
+        claim
+            .spec
+            .as_mut()?
+            .resources
+            .as_mut()?
+            .requests
+            .as_mut()?
+            .remove("storage")
     }
-    let size = |claim: &mut PersistentVolumeClaim| take_size(claim).map(|size| pod::resources::amount(&size).nanos());
-    let [mut new, mut old] = [new, old].map(|spec| spec.volume_claim_templates.clone().unwrap_or_default());
-    new.iter_mut().zip(&mut old).all(|(new, old)| size(new) >= size(old)) && new == old
+    let size = |claim: &mut PersistentVolumeClaim| {
+        take_size(claim).map(|size| pod::resources::amount(&size).nanos())
+    };
+    let [mut new, mut old] =
+        [new, old].map(|spec| spec.volume_claim_templates.clone().unwrap_or_default());
+    new.iter_mut()
+        .zip(&mut old)
+        .all(|(new, old)| size(new) >= size(old))
+        && new == old
 }
 
 fn strategy(strategy: &StatefulSetUpdateStrategy, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("rollingUpdate");
     match (strategy.type_.as_deref(), &strategy.rolling_update) {
         (Some("OnDelete" | "RollingUpdate"), None) => {}
-        (Some("OnDelete"), Some(rolling)) => errors.push(FieldError::invalid(&field, rolling, "only allowed for updateStrategy 'RollingUpdate'")),
+        (Some("OnDelete"), Some(rolling)) => errors.push(FieldError::invalid(
+            &field,
+            rolling,
+            "only allowed for updateStrategy 'RollingUpdate'",
+        )),
         (Some("RollingUpdate"), Some(rolling)) => {
             workload::non_negative(&field, &[("partition", rolling.partition)], errors);
             if let Some(unavailable) = &rolling.max_unavailable {
@@ -185,6 +265,10 @@ fn strategy(strategy: &StatefulSetUpdateStrategy, path: &Path<'_>, errors: &mut 
                 }
             }
         }
-        _ => errors.push(FieldError::invalid(path, strategy, "must be 'RollingUpdate' or 'OnDelete'")),
+        _ => errors.push(FieldError::invalid(
+            path,
+            strategy,
+            "must be 'RollingUpdate' or 'OnDelete'",
+        )),
     }
 }

@@ -57,14 +57,27 @@ pub(super) fn selects(selector: &LabelSelector, template: &PodTemplateSpec, erro
     let labels = labels(template).cloned().unwrap_or_default();
     if label_selector::matches(selector, &labels) == Some(false) {
         let detail = "`selector` does not match template `labels`";
-        errors.push(FieldError::invalid(&Path::new("spec.template.metadata.labels"), labels, detail));
+        errors.push(FieldError::invalid(
+            &Path::new("spec.template.metadata.labels"),
+            labels,
+            detail,
+        ));
     }
 }
 
 /// Checks the template of a kind whose pods run until they are deleted.
-pub(super) fn lasting_template(selector: &LabelSelector, template: Option<&PodTemplateSpec>, kind: &str, errors: &mut Errors) {
+pub(super) fn lasting_template(
+    selector: &LabelSelector,
+    template: Option<&PodTemplateSpec>,
+    kind: &str,
+    errors: &mut Errors,
+) {
     if label_selector::matches(selector, &BTreeMap::new()).is_none() {
-        return errors.push(FieldError::invalid(&Path::new("spec.selector"), selector, "invalid label selector"));
+        return errors.push(FieldError::invalid(
+            &Path::new("spec.selector"),
+            selector,
+            "invalid label selector",
+        ));
     }
     let path = Path::new("spec.template");
     let Some(template) = template else {
@@ -73,10 +86,18 @@ pub(super) fn lasting_template(selector: &LabelSelector, template: Option<&PodTe
     selects(selector, template, errors);
     self::template(template, &path, errors);
     let Some(pod) = &template.spec else { return };
-    choice(pod.restart_policy.as_deref(), &path.child("spec.restartPolicy"), &["Always"], errors);
+    choice(
+        pod.restart_policy.as_deref(),
+        &path.child("spec.restartPolicy"),
+        &["Always"],
+        errors,
+    );
     if pod.active_deadline_seconds.is_some() {
         let detail = format!("activeDeadlineSeconds in {kind} is not Supported");
-        errors.push(FieldError::forbidden(&path.child("spec.activeDeadlineSeconds"), detail));
+        errors.push(FieldError::forbidden(
+            &path.child("spec.activeDeadlineSeconds"),
+            detail,
+        ));
     }
 }
 
@@ -167,7 +188,11 @@ pub(super) fn labels(template: &PodTemplateSpec) -> Option<&BTreeMap<String, Str
 
 /// Labels as tables show them.
 pub(super) fn shown(labels: Option<&BTreeMap<String, String>>) -> Value {
-    label_selector::shown(&LabelSelector { match_labels: labels.cloned(), match_expressions: None }).into()
+    label_selector::shown(&LabelSelector {
+        match_labels: labels.cloned(),
+        match_expressions: None,
+    })
+    .into()
 }
 
 /// Checks that none of these fields below `path` is negative.
@@ -180,8 +205,13 @@ pub(super) fn non_negative(path: &Path<'_>, numbers: &[(&str, Option<i32>)], err
 /// Checks that a value, if there is one, is among the known ones.
 pub(super) fn choice(value: Option<&str>, field: &Path<'_>, known: &[&str], errors: &mut Errors) {
     match value {
-        Some("") => errors.push(FieldError::required(field, &format!("valid values: {known:?}"))),
-        Some(value) if !known.contains(&value) => errors.push(FieldError::not_supported(field, value, known)),
+        Some("") => errors.push(FieldError::required(
+            field,
+            &format!("valid values: {known:?}"),
+        )),
+        Some(value) if !known.contains(&value) => {
+            errors.push(FieldError::not_supported(field, value, known))
+        }
         _ => {}
     }
 }
@@ -206,7 +236,11 @@ pub(super) fn amount(value: &IntOrString, field: &Path<'_>, errors: &mut Errors)
 pub(super) fn portion(value: &IntOrString, field: &Path<'_>, errors: &mut Errors) {
     amount(value, field, errors);
     if share(value) > Some(100) {
-        errors.push(FieldError::invalid(field, value, "must not be greater than 100%"));
+        errors.push(FieldError::invalid(
+            field,
+            value,
+            "must not be greater than 100%",
+        ));
     }
 }
 

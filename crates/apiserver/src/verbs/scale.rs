@@ -141,9 +141,7 @@ fn scale_of(object: &Value) -> Value {
     }
     let count = |value: &Value| value.as_i64().unwrap_or(0);
     let mut status = json!({"replicas": count(&object["status"]["replicas"])});
-    let selector = serde_json::from_value(object["spec"]["selector"].clone())
-        .ok()
-        .and_then(|typed| pontoon_api::selector::LabelSelector::from_typed(&typed).ok());
+    let selector = pontoon_api::selector::LabelSelector::of_spec(object);
     if let Some(selector) = selector {
         status["selector"] = selector.to_string().into();
     }

@@ -5,6 +5,7 @@ use crate::controller::{Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use pontoon_api::Part;
 use pontoon_api::deletion::Options;
+use pontoon_api::rollout::{CONFIG, PROMOTE, ROLLED_BACK, STANDING};
 use pontoon_api::schema::Schema;
 use pontoon_state::Key;
 use serde_json::{Value, json};
@@ -19,12 +20,16 @@ const REVISION_HISTORY: &str = "deployment.kubernetes.io/revision-history";
 const REVISION_HISTORY_LETTERS: usize = 2_000;
 
 /// The annotations of a Deployment that its ReplicaSets do not take over.
-const NOT_COPIED: [&str; 5] = [
+const NOT_COPIED: [&str; 9] = [
     "kubectl.kubernetes.io/last-applied-configuration",
     REVISION,
     REVISION_HISTORY,
     DESIRED,
     MAX,
+    CONFIG,
+    PROMOTE,
+    ROLLED_BACK,
+    STANDING,
 ];
 
 /// The sets of a Deployment by what they are to it.
@@ -86,7 +91,7 @@ fn with_revision(history: &str, revision: &str) -> String {
     revisions[too_many..].join(",")
 }
 
-fn without_hash(template: &PodTemplateSpec) -> PodTemplateSpec {
+pub(super) fn without_hash(template: &PodTemplateSpec) -> PodTemplateSpec {
     let mut template = template.clone();
     if let Some(labels) = template
         .metadata
@@ -106,7 +111,10 @@ fn fnv1a(bytes: &[u8]) -> u32 {
 }
 
 /// The label and name part that stands for a template; `collisions` makes another one of the same template.
-fn template_hash(template: &PodTemplateSpec, collisions: Option<i32>) -> Result<String, PlanError> {
+pub(crate) fn template_hash(
+    template: &PodTemplateSpec,
+    collisions: Option<i32>,
+) -> Result<String, PlanError> {
     let mut bytes = serde_json::to_vec(&without_hash(template))?;
     if let Some(collisions) = collisions {
         bytes.extend_from_slice(&collisions.to_le_bytes());
@@ -120,7 +128,7 @@ fn template_hash(template: &PodTemplateSpec, collisions: Option<i32>) -> Result<
 
 impl Rollout<'_> {
     /// The revision a new set gets, or the new set should have: one above the old ones.
-    fn next_revision(&self, revisions: &Revisions<'_>) -> i64 {
+    pub(super) fn next_revision(&self, revisions: &Revisions<'_>) -> i64 {
         revisions
             .old
             .iter()
@@ -277,7 +285,7 @@ impl Rollout<'_> {
         let mut old: Vec<&&Set> = revisions
             .old
             .iter()
-            .filter(|set| !set.object.meta.deleting)
+            .filter(|set| !set.object.meta.deleting && !set.is_good())
             .collect();
         old.sort_by_key(|set| (set.revision(), set.created()));
         let surplus = old.len().saturating_sub(limit);

@@ -1,15 +1,19 @@
 //! What a Deployment says of itself: counts, and the conditions Available and Progressing.
 
-use super::{EventType, REVISION, Revisions, Rollout, Set};
+use super::trial::Stage;
+use super::{EventType, REVISION, Revisions, Rollout, Set, annotate};
 use crate::controller::{Intent, Plan, PlanError};
 use crate::replica_set::REPLICA_FAILURE;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::apps::v1::{DeploymentCondition, DeploymentStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::Part;
+use pontoon_api::rollout::{ROLLED_BACK, TRIAL};
 
 const PROGRESSING: &str = "Progressing";
 const AVAILABLE: &str = "Available";
+const CREATED: &str = "NewReplicaSetCreated";
+const HELD: &str = "CanaryAvailable";
 const TIMED_OUT: &str = "ProgressDeadlineExceeded";
 
 impl Rollout<'_> {
@@ -19,12 +23,58 @@ impl Rollout<'_> {
         &self,
         plan: &mut Plan,
         revisions: &Revisions<'_>,
+        stage: Option<&Stage>,
     ) -> Result<(), PlanError> {
         let before = self.deployment.status.clone().unwrap_or_default();
         let mut status = self.counts(revisions, &before);
         let mut conditions = before.conditions.clone().unwrap_or_default();
+        let now = self.context.now;
+        if let Some(new) = revisions.new.filter(|_| conditions.is_empty()) {
+            let message = format!("Created new replica set \"{}\"", new.object.key.name);
+            set(
+                &mut conditions,
+                PROGRESSING,
+                "True",
+                CREATED,
+                message,
+                now,
+                true,
+            );
+        }
         self.set_available(&mut conditions, &status);
-        self.set_progressing(plan, &mut conditions, &status, &before, revisions);
+        if stage.is_some_and(Stage::is_holding) && !self.is_paused() {
+            let message = "The deadline does not run while the canary is available.".to_owned();
+            set(
+                &mut conditions,
+                PROGRESSING,
+                "True",
+                HELD,
+                message,
+                now,
+                false,
+            );
+        } else {
+            self.set_progressing(plan, &mut conditions, &status, &before, revisions);
+        }
+        match stage {
+            None => conditions.retain(|condition| condition.type_ != TRIAL),
+            Some(Stage {
+                reason, message, ..
+            }) => {
+                let told = self
+                    .condition(TRIAL)
+                    .and_then(|trial| trial.message.as_ref());
+                set(
+                    &mut conditions,
+                    TRIAL,
+                    "True",
+                    reason,
+                    message.clone(),
+                    now,
+                    told != Some(message),
+                );
+            }
+        }
         self.set_failure(&mut conditions, revisions);
         status.conditions = Some(conditions);
         let revision = self.unwritten_revision(revisions);
@@ -34,6 +84,11 @@ impl Rollout<'_> {
             if let Some(revision) = revision {
                 value["metadata"]["annotations"][REVISION] = revision.into();
             }
+            if !revisions.new.is_some_and(Set::is_good)
+                && value["metadata"]["annotations"].is_object()
+            {
+                annotate(&mut value, ROLLED_BACK, None);
+            }
             plan.writes.push(Intent::Update {
                 base: self.owner.object.clone(),
                 object: value,
@@ -41,6 +96,20 @@ impl Rollout<'_> {
             });
         }
         Ok(())
+    }
+
+    /// A condition as it is stored.
+    pub(super) fn condition(&self, kind: &str) -> Option<&DeploymentCondition> {
+        let conditions = self.deployment.status.as_ref()?.conditions.as_ref()?;
+        conditions.iter().find(|condition| condition.type_ == kind)
+    }
+
+    /// Whether the rollout to this set has passed its deadline.
+    pub(super) fn has_timed_out(&self, new: &Set) -> bool {
+        let late = self
+            .condition(PROGRESSING)
+            .filter(|condition| condition.reason.as_deref() == Some(TIMED_OUT));
+        mentions(late, &new.object.key.name)
     }
 
     fn counts(&self, revisions: &Revisions<'_>, before: &DeploymentStatus) -> DeploymentStatus {
@@ -184,7 +253,7 @@ impl Rollout<'_> {
         }
         let progressed = has_progressed(status, before)
             || was.is_empty()
-            || was == "DeploymentPaused"
+            || matches!(was, "DeploymentPaused" | HELD)
             || !mentions(found.as_ref(), &name);
         if progressed || (was == "NewReplicaSetAvailable" && updated(status) < self.replicas()) {
             let message = format!("ReplicaSet \"{name}\" is progressing.");
@@ -289,6 +358,11 @@ fn set(
         last_update_time: Some(now),
     };
     match found {
+        // Kubernetes lists Progressing first only until it first changes.
+        Some(at) if conditions[at].reason.as_deref() == Some(CREATED) => {
+            conditions.remove(at);
+            conditions.push(condition);
+        }
         Some(at) => conditions[at] = condition,
         None => conditions.push(condition),
     }

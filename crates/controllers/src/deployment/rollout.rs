@@ -11,7 +11,7 @@ use pontoon_state::Object;
 use std::sync::Arc;
 
 /// A number or a share of the replicas. Surge rounds up and unavailability down, as Kubernetes documents the fields.
-fn resolve(value: Option<&IntOrString>, replicas: i32, up: bool) -> i32 {
+pub(crate) fn resolve(value: Option<&IntOrString>, replicas: i32, up: bool) -> i32 {
     match value {
         None => resolve(Some(&IntOrString::String("25%".into())), replicas, up),
         Some(IntOrString::Int(number)) => (*number).max(0),
@@ -147,19 +147,50 @@ impl Rollout<'_> {
         if size != new.desired() {
             return self.resize(plan, new, size);
         }
-        self.shrink_old(plan, revisions, new)?;
+        self.shrink_old(plan, revisions, new, i32::MAX)?;
         if plan.writes.is_empty() && self.is_complete(revisions) {
             self.clean_up(plan, revisions)?;
         }
         Ok(())
     }
 
+    /// One step towards a canary of `size` pods. They come on top of the replicas as far as
+    /// maxSurge allows, so a canary that fails takes no capacity away.
+    pub(super) fn roll_canary(
+        &self,
+        plan: &mut Plan,
+        revisions: &Revisions<'_>,
+        size: i32,
+    ) -> Result<(), PlanError> {
+        let allowed = self.new_size(revisions).min(size);
+        let (true, Some(new)) = (self.ensure_new(plan, revisions, allowed)?, revisions.new) else {
+            return Ok(());
+        };
+        let old = || revisions.old.iter().copied();
+        let kept = self.replicas() - (size - self.max_surge()).max(0);
+        let surplus = old().map(Set::desired).sum::<i32>() - kept;
+        // A change of size is shared in proportion, which may leave the canary too large.
+        let may_shrink = old().map(Set::available).sum::<i32>() >= kept.min(kept + surplus);
+        let allowed = allowed.max(new.desired() - self.max_surge().max(self.max_unavailable()));
+        let room =
+            self.replicas() + self.max_surge() - revisions.all().map(Set::desired).sum::<i32>();
+        match old().max_by_key(|set| set.desired()) {
+            Some(largest) if surplus < 0 && room > 0 => {
+                self.resize(plan, largest, largest.desired() + room.min(-surplus))
+            }
+            _ if allowed > new.desired() || (allowed < new.desired() && may_shrink) => {
+                self.resize(plan, new, allowed)
+            }
+            _ => self.shrink_old(plan, revisions, new, surplus.max(0)),
+        }
+    }
+
     /// The pods of a set that are not on their way out.
-    fn active_pods(&self, set: &Set) -> Result<Vec<(Arc<Object>, Pod)>, PlanError> {
+    pub(super) fn active_pods(&self, set: &Set) -> Result<Vec<(Arc<Object>, Pod)>, PlanError> {
         let mut active = Vec::new();
         for object in self.view.owned_by(&set.object.meta.uid) {
             if &*object.key.resource == "pods" {
-                let pod: Pod = object.decode()?;
+                let pod = pod::outline(object)?;
                 if pod::is_active(&pod) {
                     active.push((object.clone(), pod));
                 }
@@ -181,7 +212,7 @@ impl Rollout<'_> {
         )
     }
 
-    /// Takes replicas from the old sets: first those that are not available anyway, then as many as may be missed.
+    /// Takes up to `most` replicas from the old sets: first those that are not available anyway, then as many as may be missed.
     ///
     /// The pods go in the same transaction, each only as it was seen. (Kubernetes leaves that to the set, which may find that the pod that was not
     /// available has become so, and then deletes one that is missed.)
@@ -190,13 +221,15 @@ impl Rollout<'_> {
         plan: &mut Plan,
         revisions: &Revisions<'_>,
         new: &Set,
+        mut most: i32,
     ) -> Result<(), PlanError> {
-        let old: Vec<&Set> = revisions
+        let mut old: Vec<&Set> = revisions
             .old
             .iter()
             .copied()
             .filter(|set| set.desired() > 0)
             .collect();
+        old.sort_by_key(|set| set.is_good());
         let mut counts = Vec::new();
         let mut pods = Vec::new();
         for set in &old {
@@ -207,6 +240,8 @@ impl Rollout<'_> {
         let minimum = self.replicas() - self.max_unavailable();
         let sizes = shrunk(&counts, self.count(new, &self.active_pods(new)?), minimum);
         for ((set, size), pods) in old.iter().zip(sizes).zip(&pods) {
+            let size = size.max(set.desired() - most);
+            most -= set.desired() - size;
             if size != set.desired() {
                 self.resize(plan, set, size)?;
                 let wanted = usize::try_from(size).unwrap_or(0);
@@ -257,7 +292,7 @@ impl Rollout<'_> {
                 .owned_by(&set.object.meta.uid)
                 .filter(|object| &*object.key.resource == "pods")
             {
-                if !pod::is_terminal(&object.decode::<Pod>()?) {
+                if !pod::is_terminal(&pod::outline(object)?) {
                     return Ok(true);
                 }
             }

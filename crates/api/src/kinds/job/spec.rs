@@ -11,7 +11,11 @@ pub(super) const NEEDS_INDEXES: &str = "requires indexed completion mode";
 
 pub(in crate::kinds) fn default(spec: &mut JobSpec) {
     pod::defaults::template(&mut spec.template);
-    for rule in spec.pod_failure_policy.iter_mut().flat_map(|policy| &mut policy.rules) {
+    for rule in spec
+        .pod_failure_policy
+        .iter_mut()
+        .flat_map(|policy| &mut policy.rules)
+    {
         for pattern in rule.on_pod_conditions.iter_mut().flatten() {
             pod::defaults::set(&mut pattern.status, "True");
         }
@@ -19,18 +23,47 @@ pub(in crate::kinds) fn default(spec: &mut JobSpec) {
 }
 
 pub(in crate::kinds) fn validate(spec: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
-    workload::non_negative(path, &[("parallelism", spec.parallelism), ("completions", spec.completions)], errors);
-    validation::non_negative(errors, &path.child("activeDeadlineSeconds"), spec.active_deadline_seconds.unwrap_or(0));
-    workload::non_negative(path, &[("backoffLimit", spec.backoff_limit), ("ttlSecondsAfterFinished", spec.ttl_seconds_after_finished)], errors);
-    let per_index = [("backoffLimitPerIndex", spec.backoff_limit_per_index), ("maxFailedIndexes", spec.max_failed_indexes)];
+    workload::non_negative(
+        path,
+        &[
+            ("parallelism", spec.parallelism),
+            ("completions", spec.completions),
+        ],
+        errors,
+    );
+    validation::non_negative(
+        errors,
+        &path.child("activeDeadlineSeconds"),
+        spec.active_deadline_seconds.unwrap_or(0),
+    );
+    workload::non_negative(
+        path,
+        &[
+            ("backoffLimit", spec.backoff_limit),
+            ("ttlSecondsAfterFinished", spec.ttl_seconds_after_finished),
+        ],
+        errors,
+    );
+    let per_index = [
+        ("backoffLimitPerIndex", spec.backoff_limit_per_index),
+        ("maxFailedIndexes", spec.max_failed_indexes),
+    ];
     workload::non_negative(path, &per_index, errors);
     if spec.max_failed_indexes.is_some() && spec.backoff_limit_per_index.is_none() {
-        errors.push(FieldError::required(&path.child("backoffLimitPerIndex"), "when maxFailedIndexes is specified"));
+        errors.push(FieldError::required(
+            &path.child("backoffLimitPerIndex"),
+            "when maxFailedIndexes is specified",
+        ));
     }
     if let Some(manager) = &spec.managed_by {
         managed_by(manager, &path.child("managedBy"), errors);
     }
-    workload::choice(spec.completion_mode.as_deref(), &path.child("completionMode"), &["NonIndexed", "Indexed"], errors);
+    workload::choice(
+        spec.completion_mode.as_deref(),
+        &path.child("completionMode"),
+        &["NonIndexed", "Indexed"],
+        errors,
+    );
     if batch::is_indexed(spec) {
         indexed(spec, path, errors);
     } else {
@@ -45,10 +78,16 @@ pub(in crate::kinds) fn validate(spec: &JobSpec, path: &Path<'_>, errors: &mut E
 
 fn managed_by(manager: &str, field: &Path<'_>, errors: &mut Errors) {
     let is_path = |(domain, rest): (&str, &str)| {
-        format::dns_subdomain(domain).is_empty() && !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_graphic())
+        format::dns_subdomain(domain).is_empty()
+            && !rest.is_empty()
+            && rest.bytes().all(|byte| byte.is_ascii_graphic())
     };
     if !manager.split_once('/').is_some_and(is_path) {
-        errors.push(FieldError::invalid(field, manager, "must be a domain-prefixed path (such as \"acme.io/foo\")"));
+        errors.push(FieldError::invalid(
+            field,
+            manager,
+            "must be a domain-prefixed path (such as \"acme.io/foo\")",
+        ));
     }
     if manager.len() > format::LABEL_BYTES {
         errors.push(FieldError::too_long(field, format::LABEL_BYTES));
@@ -57,15 +96,32 @@ fn managed_by(manager: &str, field: &Path<'_>, errors: &mut Errors) {
 
 fn indexed(spec: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
     let Some(completions) = spec.completions else {
-        return errors.push(FieldError::required(&path.child("completions"), "when completion mode is Indexed"));
+        return errors.push(FieldError::required(
+            &path.child("completions"),
+            "when completion mode is Indexed",
+        ));
     };
     let is_large = completions > JOB_INDEXES && spec.backoff_limit_per_index.is_some();
     if is_large && spec.max_failed_indexes.is_none() {
         let detail = format!("must be specified when completions is above {JOB_INDEXES}");
-        errors.push(FieldError::required(&path.child("maxFailedIndexes"), &detail));
+        errors.push(FieldError::required(
+            &path.child("maxFailedIndexes"),
+            &detail,
+        ));
     }
-    let most = if is_large { JOB_INDEXES_OF_LARGE } else { JOB_INDEXES };
-    for (name, value, most) in [("parallelism", spec.parallelism, most), ("maxFailedIndexes", spec.max_failed_indexes, most.min(completions))] {
+    let most = if is_large {
+        JOB_INDEXES_OF_LARGE
+    } else {
+        JOB_INDEXES
+    };
+    for (name, value, most) in [
+        ("parallelism", spec.parallelism, most),
+        (
+            "maxFailedIndexes",
+            spec.max_failed_indexes,
+            most.min(completions),
+        ),
+    ] {
         if value > Some(most) {
             let detail = format!("must be less than or equal to {most} with {completions} indexes");
             errors.push(FieldError::invalid(&path.child(name), value, detail));
@@ -74,8 +130,16 @@ fn indexed(spec: &JobSpec, path: &Path<'_>, errors: &mut Errors) {
 }
 
 fn restart_policy(spec: &JobSpec, field: &Path<'_>, errors: &mut Errors) {
-    match spec.template.spec.as_ref().and_then(|pod| pod.restart_policy.as_deref()) {
-        None | Some("Always") => errors.push(FieldError::required(field, "valid values: \"OnFailure\", \"Never\"")),
+    match spec
+        .template
+        .spec
+        .as_ref()
+        .and_then(|pod| pod.restart_policy.as_deref())
+    {
+        None | Some("Always") => errors.push(FieldError::required(
+            field,
+            "valid values: \"OnFailure\", \"Never\"",
+        )),
         Some(policy @ "OnFailure") if spec.pod_failure_policy.is_some() => {
             let detail = "only \"Never\" is supported when podFailurePolicy is specified";
             errors.push(FieldError::invalid(field, policy, detail));

@@ -8,67 +8,141 @@ use k8s_openapi::api::batch::v1::{JobSpec, JobStatus};
 const PATH: Path<'static> = Path::new("status");
 
 pub(super) fn validate(spec: &JobSpec, status: &JobStatus, errors: &mut Errors) {
-    let live = [("active", status.active), ("terminating", status.terminating)];
+    let live = [
+        ("active", status.active),
+        ("terminating", status.terminating),
+    ];
     workload::non_negative(&PATH, &live, errors);
-    workload::non_negative(&PATH, &[("succeeded", status.succeeded), ("failed", status.failed), ("ready", status.ready)], errors);
+    workload::non_negative(
+        &PATH,
+        &[
+            ("succeeded", status.succeeded),
+            ("failed", status.failed),
+            ("ready", status.ready),
+        ],
+        errors,
+    );
     for (name, count) in live {
         if count > Some(0) && batch::finished(status).is_some() {
-            errors.push(FieldError::invalid(&PATH.child(name), count, "must be 0 for a finished job"));
+            errors.push(FieldError::invalid(
+                &PATH.child(name),
+                count,
+                "must be 0 for a finished job",
+            ));
         }
     }
     if status.ready.unwrap_or(0) > status.active.unwrap_or(0).max(0) {
-        errors.push(FieldError::invalid(&PATH.child("ready"), status.ready, "cannot set more ready pods than active"));
+        errors.push(FieldError::invalid(
+            &PATH.child("ready"),
+            status.ready,
+            "cannot set more ready pods than active",
+        ));
     }
     conditions(status, errors);
-    let completions = spec.completions.filter(|_| batch::is_indexed(spec)).unwrap_or(0);
-    let lists = [("completedIndexes", &status.completed_indexes), ("failedIndexes", &status.failed_indexes)];
+    let completions = spec
+        .completions
+        .filter(|_| batch::is_indexed(spec))
+        .unwrap_or(0);
+    let lists = [
+        ("completedIndexes", &status.completed_indexes),
+        ("failedIndexes", &status.failed_indexes),
+    ];
     let [completed, failed] = lists.map(|(name, text)| {
         Indexes::parse(text.as_deref().unwrap_or_default(), completions)
             .map_err(|why| errors.push(FieldError::invalid(&PATH.child(name), text, why)))
             .unwrap_or_default()
     });
     if completed.shared(&failed) > 0 {
-        errors.push(FieldError::invalid(&PATH.child("failedIndexes"), &status.failed_indexes, "overlaps completedIndexes"));
+        errors.push(FieldError::invalid(
+            &PATH.child("failedIndexes"),
+            &status.failed_indexes,
+            "overlaps completedIndexes",
+        ));
     }
 }
 
 fn conditions(status: &JobStatus, errors: &mut Errors) {
     let has = |kind| holds(status, kind).is_some();
     let field = PATH.child("conditions");
-    for (end, first) in [("Complete", "SuccessCriteriaMet"), ("Failed", "FailureTarget")] {
+    for (end, first) in [
+        ("Complete", "SuccessCriteriaMet"),
+        ("Failed", "FailureTarget"),
+    ] {
         if has(end) && !has(first) {
-            errors.push(FieldError::invalid(&field, end, format!("needs the condition {first}=True")));
+            errors.push(FieldError::invalid(
+                &field,
+                end,
+                format!("needs the condition {first}=True"),
+            ));
         }
     }
     if has("SuccessCriteriaMet") && has("FailureTarget") {
-        errors.push(FieldError::invalid(&field, "FailureTarget", "cannot be true together with SuccessCriteriaMet"));
+        errors.push(FieldError::invalid(
+            &field,
+            "FailureTarget",
+            "cannot be true together with SuccessCriteriaMet",
+        ));
     }
     let field = PATH.child("completionTime");
     match &status.completion_time {
         None if has("Complete") => errors.push(FieldError::required(&field, "for a Complete job")),
-        Some(time) if !has("Complete") => errors.push(FieldError::invalid(&field, time, "needs the condition Complete=True")),
-        Some(time) if Some(time) < status.start_time.as_ref() => errors.push(FieldError::invalid(&field, time, "must be equal to or after `startTime`")),
+        Some(time) if !has("Complete") => errors.push(FieldError::invalid(
+            &field,
+            time,
+            "needs the condition Complete=True",
+        )),
+        Some(time) if Some(time) < status.start_time.as_ref() => errors.push(FieldError::invalid(
+            &field,
+            time,
+            "must be equal to or after `startTime`",
+        )),
         _ => {}
     }
 }
 
-pub(super) fn validate_update(spec: &JobSpec, new: &JobStatus, old: &JobStatus, errors: &mut Errors) {
+pub(super) fn validate_update(
+    spec: &JobSpec,
+    new: &JobStatus,
+    old: &JobStatus,
+    errors: &mut Errors,
+) {
     for kind in ["Failed", "Complete", "FailureTarget", "SuccessCriteriaMet"] {
         if holds(old, kind).is_some() && holds(new, kind).is_none() {
-            errors.push(FieldError::invalid(&PATH.child("conditions"), kind, "cannot disable a terminal condition"));
+            errors.push(FieldError::invalid(
+                &PATH.child("conditions"),
+                kind,
+                "cannot disable a terminal condition",
+            ));
         }
     }
     // An Indexed Job that shrinks loses the successes of its highest indexes.
     let kept = old.succeeded.filter(|_| !batch::is_indexed(spec));
-    for (name, new, old) in [("failed", new.failed, old.failed), ("succeeded", new.succeeded, kept)] {
+    for (name, new, old) in [
+        ("failed", new.failed, old.failed),
+        ("succeeded", new.succeeded, kept),
+    ] {
         if new.unwrap_or(0) < old.unwrap_or(0) {
-            errors.push(FieldError::invalid(&PATH.child(name), new.unwrap_or(0), "cannot decrease the counter"));
+            errors.push(FieldError::invalid(
+                &PATH.child(name),
+                new.unwrap_or(0),
+                "cannot decrease the counter",
+            ));
         }
     }
     if old.completion_time.is_some() {
-        immutable(errors, &PATH.child("completionTime"), &new.completion_time, &old.completion_time);
+        immutable(
+            errors,
+            &PATH.child("completionTime"),
+            &new.completion_time,
+            &old.completion_time,
+        );
     }
     if old.start_time.is_some() && spec.suspend != Some(true) && holds(old, "Suspended").is_none() {
-        immutable(errors, &PATH.child("startTime"), &new.start_time, &old.start_time);
+        immutable(
+            errors,
+            &PATH.child("startTime"),
+            &new.start_time,
+            &old.start_time,
+        );
     }
 }

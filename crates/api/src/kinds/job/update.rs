@@ -11,22 +11,65 @@ pub(super) fn validate(new: &JobSpec, old: &JobSpec, status: &JobStatus, errors:
     if !batch::is_indexed(new) {
         immutable(errors, &field, &new.completions, &old.completions);
     } else if new.completions != old.completions && new.completions != new.parallelism {
-        errors.push(FieldError::invalid(&field, new.completions, "can only be modified in tandem with spec.parallelism"));
+        errors.push(FieldError::invalid(
+            &field,
+            new.completions,
+            "can only be modified in tandem with spec.parallelism",
+        ));
     }
-    immutable(errors, &path.child("selector"), &new.selector, &old.selector);
+    immutable(
+        errors,
+        &path.child("selector"),
+        &new.selector,
+        &old.selector,
+    );
     let rests = old.suspend == Some(true)
         && status.active.unwrap_or(0) == 0
         && (status.start_time.is_none() || batch::holds(status, "Suspended").is_some());
     if !rests {
-        immutable(errors, &path.child("template"), &new.template, &old.template);
+        immutable(
+            errors,
+            &path.child("template"),
+            &new.template,
+            &old.template,
+        );
     } else if fixed_part(new) != fixed_part(old) {
-        errors.push(FieldError::invalid(&path.child("template.spec"), &new.template.spec, IMMUTABLE));
+        errors.push(FieldError::invalid(
+            &path.child("template.spec"),
+            &new.template.spec,
+            IMMUTABLE,
+        ));
     }
-    immutable(errors, &path.child("completionMode"), &new.completion_mode, &old.completion_mode);
-    immutable(errors, &path.child("podFailurePolicy"), &new.pod_failure_policy, &old.pod_failure_policy);
-    immutable(errors, &path.child("backoffLimitPerIndex"), &new.backoff_limit_per_index, &old.backoff_limit_per_index);
-    immutable(errors, &path.child("managedBy"), &new.managed_by, &old.managed_by);
-    immutable(errors, &path.child("successPolicy"), &new.success_policy, &old.success_policy);
+    immutable(
+        errors,
+        &path.child("completionMode"),
+        &new.completion_mode,
+        &old.completion_mode,
+    );
+    immutable(
+        errors,
+        &path.child("podFailurePolicy"),
+        &new.pod_failure_policy,
+        &old.pod_failure_policy,
+    );
+    immutable(
+        errors,
+        &path.child("backoffLimitPerIndex"),
+        &new.backoff_limit_per_index,
+        &old.backoff_limit_per_index,
+    );
+    immutable(
+        errors,
+        &path.child("managedBy"),
+        &new.managed_by,
+        &old.managed_by,
+    );
+    immutable(
+        errors,
+        &path.child("successPolicy"),
+        &new.success_policy,
+        &old.success_policy,
+    );
 }
 
 /// The pod without what a queue may set while the Job is suspended: placement and resources.
@@ -34,7 +77,12 @@ fn fixed_part(job: &JobSpec) -> PodSpec {
     let mut pod = job.template.spec.clone().unwrap_or_default();
     pod.affinity.get_or_insert_default().node_affinity = None;
     (pod.node_selector, pod.tolerations, pod.scheduling_gates) = (None, None, None);
-    for container in pod.init_containers.iter_mut().flatten().chain(&mut pod.containers) {
+    for container in pod
+        .init_containers
+        .iter_mut()
+        .flatten()
+        .chain(&mut pod.containers)
+    {
         container.resources = None;
     }
     pod

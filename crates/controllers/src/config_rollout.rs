@@ -1,0 +1,144 @@
+//! Rolls the pods of a workload when a ConfigMap or Secret that they use changes, if it asks for that.
+//!
+//! An annotation of the workload has a digest of each source. When one differs, an annotation of
+//! the template changes, and the workload's own controller rolls that out. The digests are not in
+//! the template, so a rollback does not start the same rollout again.
+
+use crate::controller::{Context, Controller, EventType, Plan, PlanError};
+use crate::glance::mentions;
+use crate::{daemon_set, deployment, stateful_set};
+use pontoon_api::rollout::{CONFIG, ON_CONFIG_CHANGE, PREFIX};
+use pontoon_state::{Change, Key, Object, View};
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+const WORKLOADS: [&str; 3] = [
+    deployment::RESOURCE,
+    stateful_set::KIND.resource,
+    daemon_set::KIND.resource,
+];
+
+/// See the module.
+#[derive(Debug, Clone, Copy)]
+pub struct ConfigRollout;
+
+impl Controller for ConfigRollout {
+    fn name(&self) -> &'static str {
+        "config-rollout"
+    }
+
+    fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
+        let key = &change.object().key;
+        if matches!(&*key.resource, "configmaps" | "secrets") {
+            annotated(view, Some(&key.namespace))
+                .filter(|workload| mentions(workload, &key.name))
+                .for_each(|workload| wake(workload.key.clone()));
+        } else if WORKLOADS.contains(&&*key.resource) && mentions(change.object(), PREFIX) {
+            wake(key.clone());
+        }
+    }
+
+    fn keys(&self, view: &View) -> Vec<Key> {
+        annotated(view, None)
+            .map(|workload| workload.key.clone())
+            .collect()
+    }
+
+    fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
+        let mut plan = Plan::default();
+        let Some(object) = view.get(key).filter(|object| !object.meta.deleting) else {
+            return Ok(plan);
+        };
+        let workload = object.value()?;
+        let annotations = &workload["metadata"]["annotations"];
+        let before = annotations[CONFIG].as_str().unwrap_or_default();
+        let known: BTreeMap<&str, &str> = before
+            .split(',')
+            .filter_map(|entry| entry.split_once('='))
+            .collect();
+        let mut used = BTreeSet::new();
+        if annotations[ON_CONFIG_CHANGE] == "true" {
+            sources(&workload["spec"]["template"]["spec"], &mut used);
+        }
+        let (mut entries, mut changed) = (Vec::new(), Vec::new());
+        for (resource, name) in used {
+            let path = format!("{resource}/{name}");
+            let known = known.get(path.as_str()).copied();
+            // New pods could not start without a source, so its deletion rolls nothing.
+            let present = match view.get(&Key::new(resource, &key.namespace, name)) {
+                Some(source) => content(source)?,
+                None => known.unwrap_or("absent").to_owned(),
+            };
+            entries.push(format!("{path}={present}"));
+            changed.extend(known.filter(|known| *known != present).map(|_| path));
+        }
+        let after = entries.join(",");
+        if after != before {
+            plan.edit(object, |workload| {
+                deployment::annotate(
+                    workload,
+                    CONFIG,
+                    Some(after.as_str()).filter(|text| !text.is_empty()),
+                );
+                if !changed.is_empty() {
+                    // Each change gives a new template, also one that restores earlier content.
+                    let stamp = digest(&json!([after, object.meta.generation]));
+                    deployment::annotate(&mut workload["spec"]["template"], CONFIG, Some(&stamp));
+                }
+            })?;
+        }
+        if !changed.is_empty() {
+            plan.note(
+                object,
+                EventType::Normal,
+                "ConfigChanged",
+                format!("Rolling pods: {} changed", changed.join(", ")),
+            );
+        }
+        Ok(plan)
+    }
+}
+
+fn annotated<'a>(
+    view: &'a View,
+    namespace: Option<&'a str>,
+) -> impl Iterator<Item = &'a Arc<Object>> {
+    let workloads = WORKLOADS
+        .into_iter()
+        .flat_map(move |resource| view.list(resource, namespace));
+    workloads.filter(|workload| mentions(workload, PREFIX))
+}
+
+/// Finds the sources of variables and volumes in a pod's spec, as resource and name.
+fn sources<'a>(value: &'a Value, found: &mut BTreeSet<(&'static str, &'a str)>) {
+    value
+        .as_array()
+        .into_iter()
+        .flatten()
+        .for_each(|item| sources(item, found));
+    for (member, value) in value.as_object().into_iter().flatten() {
+        let name = || value["name"].as_str().or(value["secretName"].as_str());
+        match member.as_str() {
+            "configMap" | "configMapRef" | "configMapKeyRef" => {
+                found.extend(name().map(|name| ("configmaps", name)))
+            }
+            "secret" | "secretRef" | "secretKeyRef" => {
+                found.extend(name().map(|name| ("secrets", name)))
+            }
+            _ => sources(value, found),
+        }
+    }
+}
+
+/// A Secret's digest includes its uid, so who reads only the workload cannot test guesses of it.
+fn content(source: &Object) -> Result<String, PlanError> {
+    let value = source.value()?;
+    let salt = (&*source.key.resource == "secrets").then_some(&source.meta.uid);
+    Ok(digest(&json!([salt, value["data"], value["binaryData"]])))
+}
+
+fn digest(value: &Value) -> String {
+    format!("{:.16x}", Sha256::digest(value.to_string()))
+}

@@ -1,0 +1,302 @@
+//! CronJobs: a Job at set times.
+//!
+//! Follows Kubernetes' controller. A Job and `status.lastScheduleTime` are written in one
+//! transaction, and only later times are due. So no run starts twice, whatever the clock does. Of
+//! the runs that were missed, only the last one starts.
+
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::job;
+use crate::limits::CLOCK_CHECK;
+use crate::ownership::OwnerKind;
+use crate::workload::{self, Step};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use k8s_openapi::api::batch::v1::{CronJob, CronJobSpec, CronJobStatus, Job, JobStatus};
+use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use pontoon_api::batch::{self, Schedule};
+use pontoon_api::deletion::{Options, Propagation};
+use pontoon_state::{Change, Key, Object, View};
+use std::sync::Arc;
+
+const KIND: OwnerKind = OwnerKind {
+    api_version: "batch/v1",
+    kind: "CronJob",
+    resource: "cronjobs.batch",
+};
+
+const SCHEDULED: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";
+
+/// See the module.
+#[derive(Debug, Clone, Copy)]
+pub struct CronJobController;
+
+impl Controller for CronJobController {
+    fn name(&self) -> &'static str {
+        "cronjob-controller"
+    }
+
+    fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
+        let key = &change.object().key;
+        if *key.resource == *KIND.resource {
+            wake(key.clone());
+        } else if *key.resource == *job::KIND.resource {
+            let jobs = change.before.iter().chain(&change.after);
+            jobs.filter_map(|job| KIND.controller_of(job))
+                .for_each(wake);
+        }
+    }
+
+    fn keys(&self, view: &View) -> Vec<Key> {
+        KIND.keys(view)
+    }
+
+    fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
+        workload::plan(view, key, context, decide)
+    }
+
+    fn refused(&self, view: &View, key: &Key, context: &Context<'_>, message: &str) -> Plan {
+        workload::refused(view, key, context, message, decide)
+    }
+}
+
+/// A Job of a CronJob.
+struct Run<'a> {
+    object: &'a Arc<Object>,
+    status: JobStatus,
+    /// The schedule started it, not a person, and it has not finished.
+    is_active: bool,
+}
+
+fn decide(step: &mut Step<'_>) -> Result<(), PlanError> {
+    let CronJob {
+        metadata,
+        spec,
+        status,
+    } = step.object.decode()?;
+    let before = status.unwrap_or_default();
+    let runs = runs(step)?;
+    let active: Vec<_> = runs
+        .iter()
+        .filter(|run| run.is_active)
+        .map(|run| run.object)
+        .collect();
+    let successes = runs.iter().map(|run| run.status.completion_time.clone());
+    let mut status = CronJobStatus {
+        active: (!active.is_empty()).then(|| active.iter().map(|job| reference(job)).collect()),
+        last_successful_time: successes.fold(before.last_successful_time.clone(), Ord::max),
+        ..before.clone()
+    };
+    for run in &runs {
+        let was_active = || {
+            before
+                .active
+                .iter()
+                .flatten()
+                .any(|job| job.uid.as_deref() == Some(&run.object.meta.uid))
+        };
+        if let Some(end) = batch::finished(&run.status).filter(|_| was_active()) {
+            step.tell(
+                "SawCompletedJob",
+                format!(
+                    "Saw completed job: {}, condition: {}",
+                    run.object.key.name, end.type_
+                ),
+            );
+        }
+    }
+    if !step.object.meta.deleting {
+        for (end, limit) in [
+            ("Complete", spec.successful_jobs_history_limit),
+            ("Failed", spec.failed_jobs_history_limit),
+        ] {
+            let kept = limit
+                .and_then(|limit| limit.try_into().ok())
+                .unwrap_or(usize::MAX);
+            let ended = runs
+                .iter()
+                .rev()
+                .filter(|run| batch::holds(&run.status, end).is_some());
+            ended.skip(kept).for_each(|run| delete(step, run.object));
+        }
+    }
+    // Old Jobs go first, so that the plan has room for those that a run replaces.
+    if spec.suspend != Some(true) && step.allowance > 0 && step.plan.writes.is_empty() {
+        let last = before
+            .last_schedule_time
+            .clone()
+            .or(metadata.creation_timestamp);
+        if let Some(due) = run_if_due(step, &spec, last.map_or(step.now, |time| time.0), &active)? {
+            status.last_schedule_time = Some(Time(due));
+        }
+    }
+    step.write_status(&status, &before)
+}
+
+/// The Jobs of the CronJob, oldest first.
+fn runs<'a>(step: &Step<'a>) -> Result<Vec<Run<'a>>, PlanError> {
+    let mut runs = Vec::new();
+    for object in step.view.owned_by(&step.object.meta.uid) {
+        if *object.key.resource == *job::KIND.resource
+            && KIND.controller_of(object).as_ref() == Some(&step.object.key)
+        {
+            let Job {
+                metadata, status, ..
+            } = object.decode()?;
+            let status = status.unwrap_or_default();
+            let is_scheduled = metadata
+                .annotations
+                .is_some_and(|annotations| annotations.contains_key(SCHEDULED));
+            let is_active = is_scheduled && batch::finished(&status).is_none();
+            runs.push((
+                metadata.creation_timestamp,
+                Run {
+                    object,
+                    status,
+                    is_active,
+                },
+            ));
+        }
+    }
+    runs.sort_by_key(|(created, _)| created.clone());
+    Ok(runs.into_iter().map(|(_, run)| run).collect())
+}
+
+/// Starts the latest run after `last`, if one is due and may start. Gives its time.
+fn run_if_due(
+    step: &mut Step<'_>,
+    spec: &CronJobSpec,
+    last: Timestamp,
+    active: &[&Arc<Object>],
+) -> Result<Option<Timestamp>, PlanError> {
+    let schedule = Schedule::parse(&spec.schedule).map_err(PlanError::Impossible)?;
+    let Some(zone) = spec
+        .time_zone
+        .as_deref()
+        .map_or(Some(TimeZone::UTC), batch::time_zone)
+    else {
+        step.warn("UnknownTimeZone", "This server does not know spec.timeZone");
+        return Ok(None);
+    };
+    let due = schedule.latest(last, step.now, &zone);
+    if let Some(next) = schedule.next(due.unwrap_or(last), &zone) {
+        step.plan.look_again(
+            next.duration_since(step.now)
+                .unsigned_abs()
+                .min(CLOCK_CHECK),
+        );
+    }
+    let Some(due) = due else {
+        if last > step.now && last.duration_since(step.now).unsigned_abs() > CLOCK_CHECK {
+            step.warn(
+                "ClockWentBack",
+                format!("No run starts until the clock has passed {last} again"),
+            );
+        }
+        return Ok(None);
+    };
+    if spec
+        .starting_deadline_seconds
+        .is_some_and(|deadline| step.now.as_second() - due.as_second() > deadline)
+    {
+        step.warn(
+            "MissSchedule",
+            format!("The run of {due} did not start within startingDeadlineSeconds"),
+        );
+        return Ok(None);
+    }
+    let name = format!("{}-{}", step.object.key.name, due.as_second() / 60);
+    if step
+        .view
+        .get(&Key::new(
+            job::KIND.resource,
+            &step.object.key.namespace,
+            &name,
+        ))
+        .is_some()
+    {
+        step.tell(
+            "JobAlreadyExists",
+            format!("Job {name} exists, and stands for this run"),
+        );
+        return Ok(Some(due));
+    }
+    match spec.concurrency_policy.as_deref() {
+        Some("Forbid") if !active.is_empty() => {
+            step.tell(
+                "JobAlreadyActive",
+                "The next run waits for the active one: concurrencyPolicy is Forbid",
+            );
+            return Ok(None);
+        }
+        Some("Replace") => active.iter().for_each(|job| delete(step, job)),
+        _ => {}
+    }
+    if let Some(first) = schedule.next(last, &zone).filter(|first| *first < due) {
+        step.warn(
+            "MissSchedule",
+            format!("Runs since {first} were missed; only that of {due} starts"),
+        );
+    }
+    let time = match zone.to_offset(due) {
+        offset if offset.is_zero() => due.to_string(),
+        offset => due.display_with_offset(offset).to_string(),
+    };
+    create(step, spec, name, time)?;
+    Ok(Some(due))
+}
+
+fn create(
+    step: &mut Step<'_>,
+    spec: &CronJobSpec,
+    name: String,
+    time: String,
+) -> Result<(), PlanError> {
+    step.tell("SuccessfulCreate", format!("Created job {name}"));
+    let mut template = spec.job_template.metadata.clone().unwrap_or_default();
+    template
+        .annotations
+        .get_or_insert_default()
+        .insert(SCHEDULED.into(), time);
+    let job = Job {
+        metadata: ObjectMeta {
+            name: Some(name),
+            namespace: Some(step.object.key.namespace.to_string()),
+            labels: template.labels,
+            annotations: template.annotations,
+            owner_references: Some(vec![KIND.owner(step.object).reference()]),
+            ..ObjectMeta::default()
+        },
+        spec: spec.job_template.spec.clone(),
+        status: None,
+    };
+    step.plan
+        .writes
+        .push(Intent::Create(serde_json::to_value(job)?));
+    Ok(())
+}
+
+fn delete(step: &mut Step<'_>, job: &Arc<Object>) {
+    if !job.meta.deleting && step.has_room_for(job) {
+        let options = Options {
+            grace_seconds: None,
+            propagation: Some(Propagation::Background),
+        };
+        step.plan.writes.push(Intent::Delete {
+            base: job.clone(),
+            options,
+        });
+        step.tell("SuccessfulDelete", format!("Deleted job {}", job.key.name));
+    }
+}
+
+fn reference(job: &Object) -> ObjectReference {
+    ObjectReference {
+        api_version: Some(job::KIND.api_version.into()),
+        kind: Some(job::KIND.kind.into()),
+        namespace: Some(job.key.namespace.to_string()),
+        name: Some(job.key.name.to_string()),
+        uid: Some(job.meta.uid.to_string()),
+        ..ObjectReference::default()
+    }
+}

@@ -1,0 +1,248 @@
+//! Revisions on trial: a canary, its promotion, and the return to the last good revision.
+//!
+//! One ReplicaSet is marked as good. Any other template is on trial until all its pods have stayed
+//! ready, and then takes over the mark. The good template is never on trial, so a return to it has
+//! no canary and cannot be rolled back itself.
+
+use super::history::without_hash;
+use super::rollout::resolve;
+use super::{EventType, Revisions, Rollout, Set, annotate};
+use crate::controller::{Plan, PlanError};
+use crate::pod;
+use crate::workload::count;
+use k8s_openapi::api::core::v1::Pod;
+use pontoon_api::rollout::{Policy, ROLLED_BACK, STANDING, TRIAL};
+use pontoon_state::Object;
+use std::sync::Arc;
+
+pub(super) const GOOD: &str = "good";
+const PROMOTED: &str = "promoted";
+const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
+
+/// The reasons of the condition while all pods of a canary are available.
+const HOLDING: [&str; 2] = ["CanaryWatched", "CanaryAwaitsPromotion"];
+
+/// How far a trial has come.
+pub(crate) struct Stage {
+    /// The size of the canary, until it is promoted.
+    pub(super) canary: Option<i32>,
+    pub(super) reason: &'static str,
+    pub(super) message: String,
+}
+
+impl Stage {
+    /// Whether the rollout stands still on purpose.
+    pub(super) fn is_holding(&self) -> bool {
+        HOLDING.contains(&self.reason)
+    }
+}
+
+type Pods = [(Arc<Object>, Pod)];
+
+impl Rollout<'_> {
+    /// Judges the present template. Gives its stage if it is on trial. If the plan has writes
+    /// afterwards, they are all that this step does.
+    pub(super) fn try_revision(
+        &self,
+        plan: &mut Plan,
+        revisions: &Revisions<'_>,
+    ) -> Result<Option<Stage>, PlanError> {
+        let policy = Policy::read(&self.deployment.metadata, &mut Vec::new());
+        let good = self
+            .good(revisions)
+            .filter(|_| policy.rolls_back || policy.canary.is_some());
+        let is_old = |good: &&Set| {
+            revisions
+                .new
+                .is_none_or(|new| new.object.key != good.object.key)
+        };
+        let Some(good) = good.filter(is_old) else {
+            self.mark(plan, good, None)?;
+            return Ok(None);
+        };
+        let revision = self
+            .next_revision(revisions)
+            .max(revisions.new.map_or(0, Set::revision));
+        let pods = revisions
+            .new
+            .map(|new| self.active_pods(new))
+            .transpose()?
+            .unwrap_or_default();
+        let mut promoted = revisions
+            .new
+            .filter(|new| new.annotation(STANDING) == Some(PROMOTED));
+        let has_old = revisions.old.iter().any(|set| set.desired() > 0);
+        let asked = policy
+            .canary
+            .as_ref()
+            .filter(|_| has_old && promoted.is_none());
+        let canary =
+            asked.map(|asked| resolve(Some(asked), self.replicas(), true).min(self.replicas()));
+        let size = canary.unwrap_or(self.replicas()).max(1);
+        let is_healthy = self.ready_for(plan, &pods, policy.healthy_seconds) >= size;
+        if let Some(new) = revisions.new.filter(|_| !self.is_paused()) {
+            if policy.rolls_back
+                && let Some(why) = self.fault(plan, &policy, new, &pods)
+            {
+                let back = good.revision();
+                self.roll_back(
+                    plan,
+                    good,
+                    format!("revision {revision} was rolled back to revision {back}: {why}"),
+                )?;
+                return Ok(None);
+            }
+            if canary.is_none() && is_healthy && self.is_complete(revisions) {
+                self.note(
+                    plan,
+                    EventType::Normal,
+                    "RevisionGood",
+                    format!("Revision {revision} stayed healthy"),
+                );
+                self.mark(plan, Some(new), None)?;
+                return Ok(None);
+            }
+            if canary.is_some()
+                && (policy.promoted == Some(revision) || (is_healthy && !policy.is_manual))
+            {
+                self.note(
+                    plan,
+                    EventType::Normal,
+                    "CanaryPromoted",
+                    format!("Revision {revision} goes to all pods"),
+                );
+                promoted = Some(new);
+            }
+        }
+        self.mark(plan, Some(good), promoted)?;
+        let (available, seconds) = (self.ready_for(plan, &pods, 0), policy.healthy_seconds);
+        let (reason, message) = match canary {
+            None if self.replicas() == 0 => return Ok(None),
+            None => (
+                "Watched",
+                format!("all pods must stay ready for {seconds}s"),
+            ),
+            Some(_) if available < size => (
+                "CanaryStarting",
+                format!("{available} of {size} canary pods are available"),
+            ),
+            Some(_) if policy.is_manual => (
+                HOLDING[1],
+                "the canary waits for `pontoon rollout promote`".to_owned(),
+            ),
+            Some(_) => (
+                HOLDING[0],
+                format!("the canary must stay ready for {seconds}s"),
+            ),
+        };
+        Ok(Some(Stage {
+            canary,
+            reason,
+            message: format!("revision {revision}: {message}"),
+        }))
+    }
+
+    /// The marked set. A Deployment that has just asked for trials has none, and trusts what serves.
+    fn good<'r>(&self, revisions: &Revisions<'r>) -> Option<&'r Set> {
+        let serving = revisions
+            .old
+            .iter()
+            .copied()
+            .filter(|set| set.desired() > 0 && set.available() > 0);
+        revisions
+            .all()
+            .find(|set| set.is_good())
+            .or_else(|| serving.min_by_key(|set| set.revision()))
+            .or(revisions
+                .new
+                .filter(|_| self.replicas() > 0 && self.is_complete(revisions)))
+    }
+
+    /// Gives these two sets their marks, and takes them from all others.
+    fn mark(
+        &self,
+        plan: &mut Plan,
+        good: Option<&Set>,
+        promoted: Option<&Set>,
+    ) -> Result<(), PlanError> {
+        for set in &self.sets {
+            let is =
+                |other: Option<&Set>| other.is_some_and(|other| other.object.key == set.object.key);
+            let mark = is(good)
+                .then_some(GOOD)
+                .or(is(promoted).then_some(PROMOTED));
+            if set.annotation(STANDING) != mark {
+                plan.edit(&set.object, |set| annotate(set, STANDING, mark))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// How many pods are available and have been ready for so long.
+    fn ready_for(&self, plan: &mut Plan, pods: &Pods, seconds: i32) -> i32 {
+        let seconds = seconds.max(self.spec.min_ready_seconds.unwrap_or(0));
+        count(pods.iter().filter(|(_, pod)| {
+            let availability = pod::availability(pod, seconds, self.context.now);
+            if let pod::Availability::In(wait) = availability {
+                plan.look_again(wait);
+            }
+            availability == pod::Availability::Available
+        }))
+    }
+
+    /// Why the revision has failed, if it has.
+    fn fault(&self, plan: &mut Plan, policy: &Policy, new: &Set, pods: &Pods) -> Option<String> {
+        let held_since = self
+            .condition(TRIAL)
+            .filter(|trial| HOLDING.contains(&trial.reason.as_deref().unwrap_or_default()))
+            .and_then(|trial| trial.last_update_time.as_ref())
+            .filter(|_| new.annotation(STANDING).is_none());
+        for (object, pod) in pods {
+            let (name, restarts) = (&object.key.name, pod::restarts(pod));
+            if restarts > policy.max_restarts {
+                return Some(format!(
+                    "pod {name} restarted (restarts: {restarts}, allowed: {})",
+                    policy.max_restarts
+                ));
+            }
+            let Some(created) = pod
+                .metadata
+                .creation_timestamp
+                .as_ref()
+                .filter(|_| !pod::is_ready(pod))
+            else {
+                continue;
+            };
+            let since =
+                pod::condition(pod, "Ready").and_then(|ready| ready.last_transition_time.as_ref());
+            if held_since
+                .is_some_and(|held| created < held || (created == held && since > Some(held)))
+            {
+                return Some(format!("canary pod {name} stopped being ready"));
+            }
+            if let Some(seconds) = policy.ready_seconds
+                && plan.has_waited(since.unwrap_or(created).0, seconds.into(), self.context.now)
+            {
+                return Some(format!("pod {name} was not ready within {seconds}s"));
+            }
+        }
+        self.has_timed_out(new)
+            .then(|| "it made no progress within progressDeadlineSeconds".to_owned())
+    }
+
+    fn roll_back(&self, plan: &mut Plan, good: &Set, message: String) -> Result<(), PlanError> {
+        let template = good
+            .set
+            .spec
+            .as_ref()
+            .and_then(|spec| spec.template.as_ref());
+        let template = serde_json::to_value(template.map(without_hash))?;
+        plan.edit(self.owner.object, |deployment| {
+            deployment["spec"]["template"] = template;
+            annotate(deployment, CHANGE_CAUSE, good.annotation(CHANGE_CAUSE));
+            annotate(deployment, ROLLED_BACK, Some(&message));
+        })?;
+        self.note(plan, EventType::Warning, "RolledBack", message);
+        Ok(())
+    }
+}
