@@ -35,8 +35,8 @@ mod revisions;
 pub mod root_ca;
 pub mod scheduling;
 pub mod service_accounts;
-pub mod volumes;
 pub mod stateful_set;
+pub mod volumes;
 mod workload;
 
 pub use controller::{

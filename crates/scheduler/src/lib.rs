@@ -38,8 +38,8 @@ mod score;
 mod selector;
 pub mod shape;
 mod slots;
-pub mod volumes;
 pub mod suitability;
+pub mod volumes;
 pub mod wake;
 
 pub use cluster::Cluster;
