@@ -269,3 +269,6 @@ pub const BACKUP_MESSAGE_BYTES: usize = 512 << 10;
 
 /// How long a backup waits for a client to read on, before the view is given up.
 pub const BACKUP_PATIENCE: Duration = Duration::from_secs(60);
+
+/// Longest `fieldManager`, in bytes: Kubernetes' limit.
+pub const MANAGER_BYTES: usize = 128;

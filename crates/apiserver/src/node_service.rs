@@ -147,6 +147,7 @@ impl Inner {
     fn own_request(&self) -> Request {
         let mut request = self.verbs.request(&own_caller(), Verb::Update, None, false);
         request.origin = Origin::Server;
+        request.manager = "kubelet".into();
         request
     }
 }

@@ -11,10 +11,12 @@ mod delete;
 mod delete_collection;
 mod get;
 mod list;
+pub(crate) mod manager;
 mod pages;
 mod patch;
 mod repeat;
 mod scale;
+mod server_side;
 mod update;
 mod watch;
 
@@ -38,6 +40,7 @@ use tokio::sync::Semaphore;
 pub use apply::{Action, Applied, Planned};
 pub use delete::Deleted;
 pub use list::Listed;
+pub use manager::managed_by;
 pub(crate) use pontoon_objects::json::{encoded, meta_mut, meta_text, timestamp};
 pub use watch::{Event, EventKind, WatchStream};
 
@@ -117,6 +120,9 @@ impl Verbs {
         dry_run: bool,
     ) -> Request {
         let mut request = Request::new(user_of(&caller.identity), Origin::Client, &self.world);
+        if let Some(manager) = manager::current() {
+            request.manager = manager;
+        }
         request.dry_run = dry_run;
         request.tag = tag.filter(|_| !dry_run);
         request.trace = pontoon_telemetry::trace::current().unwrap_or_default();

@@ -105,10 +105,14 @@ pub struct OutputArgs {
 ///
 /// # Errors
 /// When a template does not fit the object.
-pub(crate) fn document(format: &Format, found: &Found) -> Result<String, CliError> {
+pub(crate) fn document(
+    format: &Format,
+    found: &Found,
+    managed_fields: bool,
+) -> Result<String, CliError> {
     match format {
         Format::Name => Ok(name::line(&found.resource, &found.value)),
-        _ => value(format, &presentable(&found.value)),
+        _ => value(format, &presentable(format, &found.value, managed_fields)),
     }
 }
 
@@ -116,7 +120,11 @@ pub(crate) fn document(format: &Format, found: &Found) -> Result<String, CliErro
 ///
 /// # Errors
 /// As [`document`].
-pub(crate) fn documents(format: &Format, found: &[Found]) -> Result<String, CliError> {
+pub(crate) fn documents(
+    format: &Format,
+    found: &[Found],
+    managed_fields: bool,
+) -> Result<String, CliError> {
     match format {
         Format::Name => Ok(found
             .iter()
@@ -125,7 +133,7 @@ pub(crate) fn documents(format: &Format, found: &[Found]) -> Result<String, CliE
         _ => {
             let items: Vec<Value> = found
                 .iter()
-                .map(|found| presentable(&found.value))
+                .map(|found| presentable(format, &found.value, managed_fields))
                 .collect();
             let list = json!({
                 "apiVersion": "v1",
@@ -159,13 +167,19 @@ fn printable(text: &str) -> String {
     text.replace('\u{1b}', "^[").replace('\r', "\\r")
 }
 
-/// Without the bookkeeping that kubectl hides, too.
-fn presentable(value: &Value) -> Value {
+/// As with kubectl, documents leave managed fields out unless asked, and templates see them.
+fn presentable(format: &Format, value: &Value, managed_fields: bool) -> Value {
     let mut value = value.clone();
-    if let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) {
-        metadata.remove("managedFields");
+    if !managed_fields && matches!(format, Format::Json | Format::Yaml) {
+        hide_managed_fields(&mut value);
     }
     value
+}
+
+pub(crate) fn hide_managed_fields(object: &mut Value) {
+    if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
+        metadata.remove("managedFields");
+    }
 }
 
 #[cfg(test)]

@@ -24,6 +24,14 @@ pub fn encoded(object: &Value) -> Result<Encoded, VerbError> {
     Ok(encoded)
 }
 
+/// As [`encoded`]. An object that fits only without its managed fields loses them, as in Kubernetes.
+pub(crate) fn encoded_to_fit(object: &mut Value) -> Result<Encoded, VerbError> {
+    match encoded(object) {
+        Err(VerbError::TooLarge(_)) if crate::fields::take(object).is_some() => encoded(object),
+        other => other,
+    }
+}
+
 /// The key of a namespace.
 pub fn namespace_key(name: &str) -> Key {
     Key::new("namespaces", "", name)

@@ -16,6 +16,7 @@ mod amounts;
 mod catalogue;
 mod choices;
 mod error;
+pub mod fields;
 pub mod json;
 pub mod limits;
 pub mod quota;

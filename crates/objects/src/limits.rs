@@ -66,3 +66,22 @@ pub const QUESTION_ROUNDS: usize = 256;
 
 /// Questions of one write that are on their way at once.
 pub const QUESTIONS_AT_ONCE: usize = 32;
+
+/// Updaters that the managed fields of an object list by name: Kubernetes' number.
+pub const UPDATE_MANAGERS: usize = 10;
+
+/// Longest name, version or subresource in managed fields. The longest API version has 317 bytes.
+pub const MANAGED_TEXT_BYTES: usize = 320;
+
+/// Longest path in managed fields. They lie five levels down in their object, and that must still
+/// be read inside a list or a review, within 128 levels.
+pub const MANAGED_DEPTH: usize = 116;
+
+/// Conflicts that the refusal of an apply names. It counts all.
+pub const CONFLICTS_NAMED: usize = 256;
+
+/// Longest path of a conflict. A key can be as long as an object, and is in every path below it.
+pub const CONFLICT_PATH_BYTES: usize = 1024;
+
+/// All annotations of an object together: Kubernetes' `TotalAnnotationSizeLimitB`.
+pub const ANNOTATIONS_BYTES: usize = 256 << 10;

@@ -47,6 +47,8 @@ pub struct Request {
     pub user: User,
     /// Where it comes from.
     pub origin: Origin,
+    /// The name under which managed fields list it.
+    pub manager: String,
     /// When it began.
     pub now: Timestamp,
     /// Do everything but store.
@@ -99,6 +101,7 @@ impl Request {
         Self {
             user,
             origin,
+            manager: "pontoon".to_owned(),
             now: world.now(),
             dry_run: false,
             tag: None,

@@ -4,13 +4,16 @@
 //! refusal, or in questions for webhooks. The [`Writer`](crate::Writer) does the rest.
 
 mod create;
+mod managed;
 
-use crate::json::{encoded, meta_mut, set_condition};
+use crate::fields::Recorded;
+use crate::json::{encoded_to_fit, meta_mut, set_condition};
 use crate::quota::{self, Charges};
 use crate::services::ServiceAddresses;
 use crate::{Operation, Origin, Question, Request, Review, Target, VerbError};
 use pontoon_api::Part;
 use pontoon_api::deletion::{self, Deletion};
+use pontoon_state::encoding::Encoded;
 use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{DecodeError, Key, Object, Precondition, Transaction, View, Write};
 use serde_json::Value;
@@ -168,7 +171,19 @@ impl<'a> Draft<'a> {
         &mut self,
         target: &Target,
         current: &Current<'_>,
+        body: Value,
+        part: Part,
+    ) -> Result<Drafted, Stop> {
+        let (body, recorded) = self.record(target, Some(current), body)?;
+        self.update_recorded(target, current, body, recorded, part)
+    }
+
+    fn update_recorded(
+        &mut self,
+        target: &Target,
+        current: &Current<'_>,
         mut body: Value,
+        recorded: Recorded,
         part: Part,
     ) -> Result<Drafted, Stop> {
         let metadata = meta_mut(&mut body)?;
@@ -176,7 +191,6 @@ impl<'a> Draft<'a> {
             "resourceVersion".into(),
             current.object.revision.to_string().into(),
         );
-        metadata.remove("managedFields");
         let old = Some(&current.value);
         let review = Review::new(self.view, self.request, Operation::Update, target, old);
         review.mutate(&mut body)?;
@@ -186,8 +200,9 @@ impl<'a> Draft<'a> {
         if !deletion::is_released(target.kind.built_in_name(), &admitted.object) {
             self.allocate(target, &mut admitted.object, old)?;
         }
+        recorded.attach(&mut admitted.object, old);
         review.validate(Some(&admitted.object))?;
-        let mut drafted = self.amend(target, current, admitted.object)?;
+        let mut drafted = self.store(target, current, admitted.object)?;
         drafted.warnings = [admitted.warnings, review.into_warnings()].concat();
         Ok(drafted)
     }
@@ -201,17 +216,23 @@ impl<'a> Draft<'a> {
         &mut self,
         target: &Target,
         current: &Current<'_>,
-        object: Value,
+        mut object: Value,
+    ) -> Result<Drafted, VerbError> {
+        self.record_amendment(target, &current.value, &mut object);
+        self.store(target, current, object)
+    }
+
+    fn store(
+        &mut self,
+        target: &Target,
+        current: &Current<'_>,
+        mut object: Value,
     ) -> Result<Drafted, VerbError> {
         let key = current.object.key.clone();
         let effect = if deletion::is_released(target.kind.built_in_name(), &object) {
             self.remove(current.object);
             Effect::Removed
-        } else if object == current.value {
-            self.require(current.object);
-            Effect::Unchanged
-        } else {
-            let form = encoded(&object)?;
+        } else if let Some(form) = changed(&mut object, &current.value)? {
             self.charges
                 .add(self.view, target, Some(&current.value), &object)?;
             if !(seeded::makes(Bug::UpdateUnconditional) && self.request.origin == Origin::Client) {
@@ -219,6 +240,9 @@ impl<'a> Draft<'a> {
             }
             self.transaction.writes.push(Write::Put(key.clone(), form));
             Effect::Changed
+        } else {
+            self.require(current.object);
+            Effect::Unchanged
         };
         Ok(Drafted {
             key,
@@ -261,12 +285,12 @@ impl<'a> Draft<'a> {
                         warnings: Vec::new(),
                     }
                 }
-                Deletion::Unchanged => self.amend(target, current, old.clone())?,
+                Deletion::Unchanged => self.store(target, current, old.clone())?,
                 Deletion::Mark(mut marked) => {
                     if let Some(condition) = condition {
                         set_condition(&mut marked, condition.clone());
                     }
-                    self.amend(target, current, marked)?
+                    self.store(target, current, marked)?
                 }
             };
         drafted.warnings = review.into_warnings();
@@ -326,4 +350,14 @@ impl<'a> Draft<'a> {
             self.request.entropy(),
         )
     }
+}
+
+/// An object laid out for the store, unless it is stored already.
+fn changed(object: &mut Value, stored: &Value) -> Result<Option<Encoded>, VerbError> {
+    if object == stored {
+        return Ok(None);
+    }
+    // The only difference may be managed fields that do not fit.
+    let form = encoded_to_fit(object)?;
+    Ok((object != stored).then_some(form))
 }

@@ -17,6 +17,8 @@ pub(crate) type Built = (Transaction, Vec<Key>);
 /// The request of a controller that planned in `term`.
 pub(crate) fn request(controller: &str, term: Term, world: &World) -> Request {
     let mut request = Request::new(User::controller(controller), Origin::Controller, world);
+    // Tools that ignore the fields of controllers know them by Kubernetes' names.
+    request.manager = "kube-controller-manager".into();
     request.fence = Some(term);
     request
 }
@@ -30,6 +32,7 @@ pub(crate) fn build(
 ) -> Result<Transaction, VerbError> {
     let mut request = request(crate::placing::SCHEDULER, term, world);
     request.origin = Origin::Server;
+    request.manager = "kube-scheduler".into();
     match draft(&intents, &request, view) {
         Ok((transaction, _)) => Ok(transaction),
         Err(Stop::Refused(error)) => Err(error),

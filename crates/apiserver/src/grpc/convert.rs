@@ -116,6 +116,12 @@ pub(super) fn options(sent: Option<wire::WriteOptions>) -> Result<WriteOptions, 
     })
 }
 
+/// The field manager of a write; may be empty.
+pub(super) fn manager(sent: Option<&wire::WriteOptions>) -> String {
+    sent.map(|sent| sent.field_manager.clone())
+        .unwrap_or_default()
+}
+
 /// An object that was sent.
 ///
 /// # Errors

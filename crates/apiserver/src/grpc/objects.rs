@@ -1,6 +1,6 @@
 //! `pontoon.v1.Objects`.
 
-use super::convert::{caller, document, from_json, named, object, options, target};
+use super::convert::{caller, document, from_json, manager, named, object, options, target};
 use super::exchange;
 use crate::error::VerbError;
 use crate::metrics::Finished;
@@ -13,11 +13,13 @@ use crate::respond;
 use crate::reviews::Question;
 use crate::selection::Selection;
 use crate::server::ApiServer;
+use crate::verbs::managed_by;
 use crate::verbs::{Action, Applied, Event, EventKind};
 use futures::{Stream, StreamExt as _};
 use pontoon_api::decode::Document;
 use pontoon_api::deletion::Propagation;
 use pontoon_api::{Revision, Scope, kinds};
+use pontoon_objects::fields::Mode;
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::objects_server::Objects;
@@ -118,23 +120,46 @@ impl ObjectsFront {
         request: wire::PatchRequest,
     ) -> Result<wire::WriteResponse, VerbError> {
         let target = named(request.target)?;
+        let manager = manager(request.options.as_ref());
         let options = options(request.options)?;
         let sent = document(&request.patch)?;
         let patch = match wire::patch_request::Type::try_from(request.r#type) {
             Ok(wire::patch_request::Type::Json) => PatchBody::Json(sent.value),
             Ok(wire::patch_request::Type::Merge) => PatchBody::Merge(sent.value),
             Ok(wire::patch_request::Type::Strategic) => PatchBody::Strategic(sent.value),
+            Ok(
+                how @ (wire::patch_request::Type::Apply | wire::patch_request::Type::ForcedApply),
+            ) => {
+                if manager.is_empty() {
+                    return Err(VerbError::BadRequest(
+                        "an apply needs options.field_manager".into(),
+                    ));
+                }
+                let mode = if how == wire::patch_request::Type::Apply {
+                    Mode::Careful
+                } else {
+                    Mode::Force
+                };
+                let work = self
+                    .server
+                    .verbs
+                    .apply_patch(caller, &target, sent, mode, &options);
+                return managed_by(manager, work).await.map(written);
+            }
             _ => {
                 return Err(VerbError::UnsupportedMediaType(
-                    "JSON, MERGE, STRATEGIC".into(),
+                    "JSON, MERGE, STRATEGIC, APPLY, FORCED_APPLY".into(),
                 ));
             }
         };
-        self.server
-            .verbs
-            .patch(caller, &target, patch, sent.duplicates, &options)
-            .await
-            .map(written)
+        managed_by(
+            manager,
+            self.server
+                .verbs
+                .patch(caller, &target, patch, sent.duplicates, &options),
+        )
+        .await
+        .map(written)
     }
 
     pub(super) async fn write_over(
@@ -143,13 +168,15 @@ impl ObjectsFront {
         request: wire::UpdateRequest,
     ) -> Result<wire::WriteResponse, VerbError> {
         let target = named(request.target)?;
+        let manager = manager(request.options.as_ref());
         let options = options(request.options)?;
         let body = document(&request.json)?;
-        self.server
-            .verbs
-            .update(caller, &target, body, &options)
-            .await
-            .map(written)
+        managed_by(
+            manager,
+            self.server.verbs.update(caller, &target, body, &options),
+        )
+        .await
+        .map(written)
     }
 
     pub(super) async fn write_new(
@@ -180,6 +207,7 @@ impl ObjectsFront {
             });
         }
         let target = target(request.target)?;
+        let manager = manager(request.options.as_ref());
         let options = options(request.options)?;
         let body = document(&request.json)?;
         match target.subresource.as_str() {
@@ -217,11 +245,14 @@ impl ObjectsFront {
         }
         let mut collection = target;
         collection.name.clear();
-        self.server
-            .verbs
-            .create(caller, &collection, body, &options)
-            .await
-            .map(written)
+        managed_by(
+            manager,
+            self.server
+                .verbs
+                .create(caller, &collection, body, &options),
+        )
+        .await
+        .map(written)
     }
 
     pub(super) async fn remove(
@@ -286,13 +317,13 @@ impl ObjectsFront {
         caller: &Caller,
         request: wire::ApplyRequest,
     ) -> Result<wire::PlanResponse, VerbError> {
+        let manager = manager(request.options.as_ref());
         let options = options(request.options)?;
         let verbs = &self.server.verbs;
         let _turn = verbs.turn_to_apply(&request.objects).await;
         let documents = documents(&request.objects)?;
-        let mut planned = verbs
-            .plan(caller, documents, &request.default_namespace, &options)
-            .await?;
+        let work = verbs.plan(caller, documents, &request.default_namespace, &options);
+        let mut planned = managed_by(manager, work).await?;
         verbs.conceal(&caller.identity, &mut planned.forecast);
         Ok(wire::PlanResponse {
             results: planned.applied.into_iter().map(result).collect(),
@@ -308,13 +339,13 @@ impl ObjectsFront {
         caller: &Caller,
         request: wire::ApplyRequest,
     ) -> Result<wire::ApplyResponse, VerbError> {
+        let manager = manager(request.options.as_ref());
         let options = options(request.options)?;
         let verbs = &self.server.verbs;
         let _turn = verbs.turn_to_apply(&request.objects).await;
         let documents = documents(&request.objects)?;
-        let (applied, revision) = verbs
-            .apply(caller, documents, &request.default_namespace, &options)
-            .await?;
+        let work = verbs.apply(caller, documents, &request.default_namespace, &options);
+        let (applied, revision) = managed_by(manager, work).await?;
         Ok(wire::ApplyResponse {
             results: applied.into_iter().map(result).collect(),
             revision: revision.0,

@@ -244,7 +244,7 @@ fn only_status(change: &Change) -> bool {
         members
             .get_mut("metadata")
             .and_then(Value::as_object_mut)?
-            .remove("resourceVersion");
+            .retain(|name, _| name != "resourceVersion" && name != "managedFields");
         Some(value)
     };
     match (plain(before), plain(after)) {

@@ -7,15 +7,14 @@ use crate::request::{
     WriteOptions,
 };
 use crate::selection::Selection;
+use crate::verbs::manager;
 use pontoon_api::deletion::Propagation;
 use pontoon_api::validation::{Errors, Path};
 use pontoon_api::{FieldError, FieldErrorKind, Revision};
+use pontoon_objects::fields::Mode;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::time::Duration;
-
-/// Longest `fieldManager`, in bytes: Kubernetes' limit.
-const MANAGER_BYTES: usize = 128;
 
 /// 422 for options of `kind` when there is anything wrong with them: everything at once.
 fn judge(kind: &str, errors: Errors) -> Result<(), VerbError> {
@@ -207,7 +206,45 @@ pub(super) fn write(query: &Query, kind: &str) -> Result<WriteOptions, VerbError
         let why = "may not be specified for non-apply patch";
         errors.push(FieldError::forbidden(&Path::new("force"), why));
     }
-    manager(query.get("fieldManager").unwrap_or(""), &mut errors);
+    of_every_write(query, kind, errors)
+}
+
+/// Options of a server-side apply.
+pub(super) fn apply(query: &Query) -> Result<(WriteOptions, Mode), VerbError> {
+    let mut errors = Errors::new();
+    if query.get("fieldManager").is_none_or(str::is_empty) {
+        errors.push(FieldError::required(
+            &Path::new("fieldManager"),
+            "is required for apply patch",
+        ));
+    }
+    let mode = if query.flag("force") {
+        Mode::Force
+    } else {
+        Mode::Careful
+    };
+    Ok((of_every_write(query, "PatchOptions", errors)?, mode))
+}
+
+/// The field manager of a write. The options of the write refuse a name that is not valid.
+pub(super) fn manager(query: &Query, headers: &http::HeaderMap) -> String {
+    match query.get("fieldManager") {
+        Some(name) if !name.is_empty() && manager::mistakes(name).is_empty() => name.to_owned(),
+        _ => {
+            let agent = headers
+                .get(http::header::USER_AGENT)
+                .and_then(|agent| agent.to_str().ok());
+            manager::of_user_agent(agent.unwrap_or(""))
+        }
+    }
+}
+
+fn of_every_write(
+    query: &Query,
+    kind: &str,
+    mut errors: Errors,
+) -> Result<WriteOptions, VerbError> {
+    errors.extend(manager::mistakes(query.get("fieldManager").unwrap_or("")));
     let dry_run = dry_run(query.all("dryRun"), &mut errors);
     let validation = validation(query.get("fieldValidation"), &mut errors);
     judge(kind, errors)?;
@@ -215,20 +252,6 @@ pub(super) fn write(query: &Query, kind: &str) -> Result<WriteOptions, VerbError
         dry_run,
         validation,
     })
-}
-
-fn manager(name: &str, errors: &mut Errors) {
-    let field = Path::new("fieldManager");
-    if name.len() > MANAGER_BYTES {
-        errors.push(FieldError::too_long(&field, MANAGER_BYTES));
-    }
-    for (at, c) in name.char_indices().filter(|(_, c)| c.is_control()) {
-        let detail = format!(
-            "invalid character U+{:04X} (at position {at})",
-            u32::from(c)
-        );
-        errors.push(FieldError::invalid(&field, name, detail));
-    }
 }
 
 fn dry_run<'a>(values: impl Iterator<Item = &'a str>, errors: &mut Errors) -> bool {

@@ -11,7 +11,7 @@ use crate::error::VerbError;
 use crate::request::{PatchBody, Target, Written};
 use crate::respond;
 use crate::server::ApiServer;
-use crate::verbs::Deleted;
+use crate::verbs::{Deleted, managed_by};
 use http::{Method, StatusCode};
 use pontoon_api::decode::{self, Document};
 use serde_json::{Value, json};
@@ -36,6 +36,7 @@ pub(super) async fn answer(
         include,
         server.verbs.world.now(),
     )?;
+    let manager = options::manager(&query, &asked.parts.headers);
     let work = Work {
         server,
         asked,
@@ -45,9 +46,9 @@ pub(super) async fn answer(
         maker,
     };
     match work.asked.method {
-        Method::POST => work.post().await,
-        Method::PUT => work.put().await,
-        Method::PATCH => work.patch().await,
+        Method::POST => managed_by(manager, work.post()).await,
+        Method::PUT => managed_by(manager, work.put()).await,
+        Method::PATCH => managed_by(manager, work.patch()).await,
         Method::DELETE => work.delete().await,
         _ => Err(VerbError::MethodNotAllowed),
     }
@@ -124,15 +125,9 @@ impl Work<'_> {
             "application/json-patch+json" => PatchBody::Json,
             "application/merge-patch+json" => PatchBody::Merge,
             "application/strategic-merge-patch+json" => PatchBody::Strategic,
-            "application/apply-patch+yaml" | "application/apply-patch+cbor" => {
-                return Err(VerbError::UnsupportedMediaType(format!(
-                    "{PATCHES}. Server-side apply is not served yet: use client-side apply (kubectl apply without \
-                     --server-side), or `pontoon apply`, which is atomic"
-                )));
-            }
+            "application/apply-patch+yaml" => return self.apply().await,
             _ => return Err(VerbError::UnsupportedMediaType(PATCHES.into())),
         };
-        // Behind the media type: a server-side apply has options of its own, and must be told what is wrong with it.
         let options = options::write(&self.query, "PatchOptions")?;
         let bytes = body::read(std::mem::take(&mut self.asked.body)).await?;
         body::check_encoding(&bytes)?;
@@ -143,6 +138,21 @@ impl Work<'_> {
             .server
             .verbs
             .patch(caller, &self.target, make(value), duplicates, &options)
+            .await?;
+        self.done(written)
+    }
+
+    async fn apply(mut self) -> Result<Answer, VerbError> {
+        let (options, mode) = options::apply(&self.query)?;
+        let bytes = body::read(std::mem::take(&mut self.asked.body)).await?;
+        body::check_encoding(&bytes)?;
+        // Most clients send JSON, which its own parser reads much faster.
+        let sent = decode::json(&bytes).or_else(|_| decode::yaml(&bytes));
+        let sent =
+            sent.map_err(|error| VerbError::BadRequest(format!("error decoding YAML: {error}")))?;
+        let verbs = &self.server.verbs;
+        let written = verbs
+            .apply_patch(&self.asked.caller, &self.target, sent, mode, &options)
             .await?;
         self.done(written)
     }
@@ -246,4 +256,4 @@ impl Work<'_> {
 }
 
 /// The media types of patches.
-const PATCHES: &str = "application/json-patch+json, application/merge-patch+json, application/strategic-merge-patch+json";
+const PATCHES: &str = "application/json-patch+json, application/merge-patch+json, application/strategic-merge-patch+json, application/apply-patch+yaml";

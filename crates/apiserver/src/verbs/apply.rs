@@ -1,11 +1,10 @@
 //! apply: many objects created or merged in one atomic transaction, all or none. Pontoon's own verb.
 //!
-//! Each object that exists is changed by a three-way merge, as `kubectl apply` does it: what the last applied
-//! configuration had and this one has not is removed, what this one says is set, the rest stays.
+//! Each object gets a server-side apply that takes its fields over ([`Mode::TakeOver`]).
 
 use super::repeat::Outcome;
 use super::update::{check_revision, plain_json};
-use super::{Verbs, check_fields, fit_to_target, meta_mut, meta_text};
+use super::{Verbs, check_fields, fit_to_target, meta_text};
 use crate::error::VerbError;
 use crate::limits::{
     APPLY_BYTES_BESIDE_OTHERS, APPLY_OBJECTS, APPLY_OBJECTS_BESIDE_OTHERS, APPLY_STRETCH,
@@ -14,19 +13,16 @@ use crate::planner::Forecast;
 use crate::request::{Caller, Target, Verb, WriteOptions};
 use bytes::Bytes;
 use pontoon_api::decode::Document;
-use pontoon_api::patch::three_way;
 use pontoon_api::{Part, Revision, kinds};
-use pontoon_objects::json::OBJECT_TOO_LARGE;
+use pontoon_objects::fields::{LAST_APPLIED, Mode};
+use pontoon_objects::json::{self, OBJECT_TOO_LARGE};
 use pontoon_objects::write::Current;
 use pontoon_objects::{Draft, Drafted, Effect, Request, Start, Stop};
 use pontoon_state::{Change, Key, RequestTag, View};
-use serde_json::{Map, Value, json};
+use serde_json::Value;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use tokio::sync::SemaphorePermit;
-
-/// Where the last applied configuration is kept: `kubectl`'s own place, so that both tools go together.
-const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// What became of one object of an apply.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -220,9 +216,7 @@ impl Verbs {
             }
             None => {
                 self.authorize(caller, Verb::Create, target)?;
-                let mut body = Value::clone(&item.sent);
-                remember(&mut body, &item.sent)?;
-                draft.create(target, body)?
+                draft.apply(target, None, &item.sent, Part::Main, Mode::TakeOver)?
             }
         };
         Ok(Applied {
@@ -249,10 +243,18 @@ fn draft_change(
             .conflict("the object is being deleted; wait until it is gone, then apply again")
             .into());
     }
-    let body = merged(target, &target.shown_value(&current.value), &item.sent)?;
-    check_revision(target, &body, current.object)?;
-    let mut drafted = draft.update(target, current, body, Part::Main)?;
-    if current.value["metadata"]["annotations"][LAST_APPLIED].is_null() {
+    check_revision(target, &item.sent, current.object)?;
+    let mut drafted = draft.apply(
+        target,
+        Some(current),
+        &item.sent,
+        Part::Main,
+        Mode::TakeOver,
+    )?;
+    let metadata = &current.value["metadata"];
+    let applied =
+        json::items(&metadata["managedFields"]).any(|entry| entry["operation"] == "Apply");
+    if !applied && metadata["annotations"][LAST_APPLIED].is_null() {
         drafted.warnings.push(format!(
             "{} was not made by apply: what its file leaves out stays as it is this time, and is told from what others set from now on",
             drafted.key
@@ -373,38 +375,4 @@ fn item(
         sent: Arc::new(sent),
         warnings,
     })
-}
-
-/// Writes the sent configuration into the annotation that the next apply compares with.
-fn remember(object: &mut Value, sent: &Value) -> Result<(), VerbError> {
-    let mut plain = sent.clone();
-    // As `kubectl apply` writes it, with annotations even where there are none: the two must not take each other's for a change.
-    let annotations = annotations_mut(&mut plain)?;
-    annotations.remove(LAST_APPLIED);
-    let text = format!("{plain}\n");
-    annotations_mut(object)?.insert(LAST_APPLIED.into(), text.into());
-    Ok(())
-}
-
-/// An object's annotations, made where there are none.
-fn annotations_mut(object: &mut Value) -> Result<&mut Map<String, Value>, VerbError> {
-    let annotations = meta_mut(object)?
-        .entry("annotations")
-        .or_insert(Value::Null);
-    if !annotations.is_object() {
-        *annotations = json!({});
-    }
-    Ok(annotations.as_object_mut().expect("it is an object now"))
-}
-
-/// The stored object after a three-way merge with what is sent.
-fn merged(target: &Target, stored: &Value, sent: &Value) -> Result<Value, VerbError> {
-    let last = stored["metadata"]["annotations"][LAST_APPLIED]
-        .as_str()
-        .unwrap_or("{}");
-    let last: Value = serde_json::from_str(last).unwrap_or_else(|_| json!({}));
-    let mut wanted = sent.clone();
-    remember(&mut wanted, sent)?;
-    // Compared with what is wanted, which has annotations always: a file that has none any more takes back its own, not others'.
-    Ok(three_way(target.descriptor().kind, &last, &wanted, stored))
 }

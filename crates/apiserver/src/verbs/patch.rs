@@ -4,7 +4,7 @@ use super::update::{Edit, Manner, part_of, wrong_name};
 use super::{Verbs, check_fields, fit_namespace, fit_type, meta_text};
 use crate::error::VerbError;
 use crate::request::{Caller, PatchBody, Target, Verb, WriteOptions, Written};
-use pontoon_api::patch::{PatchError, PatchType, apply};
+use pontoon_api::patch::{PatchError, PatchType, apply_with};
 use pontoon_api::{FieldError, FieldErrorKind};
 use serde_json::Value;
 
@@ -58,7 +58,7 @@ pub(super) fn patched(
         PatchBody::Merge(patch) => (patch, PatchType::Merge),
         PatchBody::Strategic(patch) => (patch, PatchType::Strategic),
     };
-    apply(target.descriptor().kind, object, patch, how).map_err(|error| match error {
+    apply_with(&target.kind.schema(), object, patch, how).map_err(|error| match error {
         PatchError::Malformed(detail) => VerbError::BadRequest(detail),
         PatchError::TooLarge(detail) => VerbError::TooLarge(detail),
         error @ PatchError::DoesNotApply(_) => VerbError::Unprocessable(error.to_string()),

@@ -94,13 +94,35 @@ impl Verbs {
                 })
             })
             .await?;
-        let object: Value = serde_json::from_slice(&written.json)
-            .map_err(|error| VerbError::Internal(error.to_string()))?;
-        Ok(Written {
-            json: plain_json(&scale_of(&object))?,
-            ..written
-        })
+        answer(written)
     }
+}
+
+/// The Scale of an object that was written.
+pub(super) fn answer(written: Written) -> Result<Written, VerbError> {
+    let object: Value = serde_json::from_slice(&written.json)
+        .map_err(|error| VerbError::Internal(error.to_string()))?;
+    Ok(Written {
+        json: plain_json(&scale_of(&object))?,
+        ..written
+    })
+}
+
+/// An applied Scale as a configuration of its object.
+pub(super) fn configuration(target: &Target, scale: &Value) -> Result<Value, VerbError> {
+    let mut object = json!({});
+    for member in ["resourceVersion", "uid"] {
+        if let Some(value) = scale["metadata"].get(member) {
+            object["metadata"][member] = value.clone();
+        }
+    }
+    if scale["spec"]["replicas"].is_null() {
+        return Err(VerbError::BadRequest(
+            "an applied Scale needs spec.replicas".into(),
+        ));
+    }
+    object["spec"]["replicas"] = replicas(target, scale)?.into();
+    Ok(object)
 }
 
 fn replicas(target: &Target, scale: &Value) -> Result<i64, VerbError> {

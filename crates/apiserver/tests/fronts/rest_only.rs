@@ -585,22 +585,6 @@ async fn methods_that_a_path_does_not_have_are_refused() {
             "{method} {path}"
         );
     }
-    let apply = rest
-        .patch(
-            "/api/v1/namespaces/default?fieldManager=kubectl&force=true",
-            "application/apply-patch+yaml",
-            &json!({}),
-        )
-        .await;
-    assert_eq!(apply.code, 415);
-    assert!(
-        apply.json()["message"]
-            .as_str()
-            .unwrap()
-            .contains("Server-side apply is not served yet"),
-        "{}",
-        apply.text
-    );
     assert_eq!(
         rest.accepting("/api/v1/namespaces", "application/vnd.kubernetes.protobuf")
             .await

@@ -56,7 +56,7 @@ pub struct WritingArgs {
     /// What to do with unknown fields.
     #[arg(long, value_enum, default_value = "strict")]
     pub validate: Validate,
-    /// The name of the field manager. Objects do not record it.
+    /// The name under which the objects record who set their fields.
     #[arg(long, default_value = "pontoon", value_name = "NAME")]
     pub field_manager: String,
 }

@@ -7,7 +7,7 @@ use crate::{
     console::Console,
     error::CliError,
     exit, files, manifests,
-    output::yaml,
+    output::{hide_managed_fields, yaml},
     session::{Found, Session, found},
     subjects::{Subject, SubjectArgs},
 };
@@ -58,7 +58,8 @@ impl EditArgs {
 }
 
 async fn edit(session: &Session, console: &mut Console, subject: &Subject) -> Result<(), CliError> {
-    let before = subject.get(session).await?;
+    let mut before = subject.get(session).await?;
+    hide_managed_fields(&mut before.value);
     let original = yaml::block(&before.value);
     let mut file = tempfile::Builder::new()
         .prefix("pontoon-edit-")

@@ -185,7 +185,7 @@ impl EventsArgs {
             .filter(|format| !matches!(format, Format::Table | Format::Wide))
         {
             None => console.print(&table.rows(events, headings, session.now()))?,
-            Some(format) => console.print(&output::documents(format, events)?)?,
+            Some(format) => console.print(&output::documents(format, events, false)?)?,
         }
         Ok(())
     }

@@ -52,6 +52,9 @@ pub struct GetArgs {
     /// Show all labels in the last column.
     #[arg(long)]
     pub show_labels: bool,
+    /// Keep metadata.managedFields in JSON and YAML.
+    #[arg(long)]
+    pub show_managed_fields: bool,
     /// Show the type before each name.
     #[arg(long)]
     pub show_kind: bool,
@@ -227,8 +230,8 @@ impl GetArgs {
         let items: Vec<Found> = groups.into_iter().flat_map(|group| group.items).collect();
         let text = match items.as_slice() {
             [] if single => return Ok(()),
-            [only] if single => output::document(format, only)?,
-            many => output::documents(format, many)?,
+            [only] if single => output::document(format, only, self.show_managed_fields)?,
+            many => output::documents(format, many, self.show_managed_fields)?,
         };
         console.print(&text)?;
         Ok(())

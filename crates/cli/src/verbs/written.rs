@@ -62,8 +62,8 @@ pub fn report(
         Some(format) => {
             let objects: Vec<Found> = written.iter().map(|(found, _)| found.clone()).collect();
             let text = match objects.as_slice() {
-                [only] => output::document(format, only)?,
-                many => output::documents(format, many)?,
+                [only] => output::document(format, only, false)?,
+                many => output::documents(format, many, false)?,
             };
             console.print(&text)?;
         }

@@ -2,7 +2,8 @@
 
 use super::{Draft, Drafted, Effect, Stop};
 use crate::admission::living_namespace;
-use crate::json::{encoded, meta_mut, meta_text, timestamp};
+use crate::fields::Recorded;
+use crate::json::{encoded_to_fit, meta_mut, meta_text, timestamp};
 use crate::limits::{GENERATE_ATTEMPTS, GENERATE_PREFIX_BYTES};
 use crate::{Operation, Review, Target, VerbError};
 use pontoon_state::{Object, Precondition, Write, level};
@@ -33,7 +34,18 @@ impl Draft<'_> {
     pub fn create_amended(
         &mut self,
         target: &Target,
+        body: Value,
+        amend: impl FnOnce(Value) -> Result<Value, VerbError>,
+    ) -> Result<Drafted, Stop> {
+        let (body, recorded) = self.record(target, None, body)?;
+        self.create_recorded(target, body, recorded, amend)
+    }
+
+    pub(super) fn create_recorded(
+        &mut self,
+        target: &Target,
         mut body: Value,
+        recorded: Recorded,
         amend: impl FnOnce(Value) -> Result<Value, VerbError>,
     ) -> Result<Drafted, Stop> {
         let (view, request) = (self.view, self.request);
@@ -53,11 +65,12 @@ impl Draft<'_> {
         let admitted = admitted.map_err(|refusal| target.refused(refusal))?;
         let mut object = amend(admitted.object)?;
         self.allocate(&target, &mut object, None)?;
+        recorded.attach(&mut object, None);
         review.validate(Some(&object))?;
         warnings.extend(admitted.warnings);
         warnings.extend(review.into_warnings());
 
-        let (key, form) = (target.key(), encoded(&object)?);
+        let (key, form) = (target.key(), encoded_to_fit(&mut object)?);
         if let Some(found) = view.get(&key) {
             return Err(taken(&target, found).into());
         }

@@ -36,8 +36,9 @@ struct Subject<'a> {
     body: Option<&'a str>,
 }
 
-/// Patches that are computed from a kind's schema and those that need none. Server-side apply's is not among them.
-const PATCHES: [&str; 3] = [
+/// Patches that are computed from a kind's schema and those that need none.
+const PATCHES: [&str; 4] = [
+    "application/apply-patch+yaml",
     "application/json-patch+json",
     "application/merge-patch+json",
     "application/strategic-merge-patch+json",

@@ -96,7 +96,7 @@ impl GetArgs {
                     } else {
                         &rows
                     };
-                    console.print(&output::document(format, item)?)?;
+                    console.print(&output::document(format, item, self.show_managed_fields)?)?;
                 }
             }
         }

@@ -1,0 +1,113 @@
+//! The parts of a value that can have managers of their own, and the steps that lead to them.
+
+use super::set::Set;
+use pontoon_api::schema::{Identity, List, Schema};
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+
+/// A value as its schema divides it.
+pub(super) enum Parts<'a> {
+    /// A scalar, something atomic, or a value of the wrong type.
+    Whole,
+    Members(&'a Map<String, Value>),
+    Items(&'a List, &'a [Value]),
+}
+
+impl<'a> Parts<'a> {
+    pub(super) fn of(schema: &'a Schema, value: &'a Value) -> Self {
+        match (schema, value) {
+            _ if is_atomic(schema) => Self::Whole,
+            (Schema::Any | Schema::Object(_), Value::Object(members)) => Self::Members(members),
+            (Schema::List(list), Value::Array(items)) => Self::Items(list, items),
+            _ => Self::Whole,
+        }
+    }
+}
+
+pub(super) fn is_atomic(schema: &Schema) -> bool {
+    match schema {
+        Schema::Any => false,
+        Schema::Object(object) => object.atomic,
+        Schema::List(list) => list.identity == Identity::Atomic,
+        Schema::Scalar(_) | Schema::OneOf(_) => true,
+    }
+}
+
+/// The type of a member; `None` for an unknown field, which the kind will drop.
+pub(super) fn known<'a>(schema: &'a Schema, name: &str) -> Option<&'a Schema> {
+    match schema {
+        Schema::Object(object) => object.member(name),
+        _ => Some(&Schema::Any),
+    }
+}
+
+pub(super) fn member_step(name: &str) -> String {
+    ["f:", name].concat()
+}
+
+pub(super) fn item_step(list: &List, item: &Value) -> String {
+    if list.identity == Identity::Set {
+        return format!("v:{item}");
+    }
+    let keys: Value = list
+        .keys_of(item)
+        .map(|(key, value)| (key, value.clone()))
+        .collect();
+    format!("k:{keys}")
+}
+
+/// The items by their steps. Items with the same key are managed together, as one atomic value.
+pub(super) fn by_step<'a>(list: &List, items: &'a [Value]) -> BTreeMap<String, Vec<&'a Value>> {
+    let mut steps: BTreeMap<String, Vec<&Value>> = BTreeMap::new();
+    for item in items {
+        steps.entry(item_step(list, item)).or_default().push(item);
+    }
+    steps
+}
+
+/// The fields that an apply configuration names. A declared field that only leads to others is not
+/// among them.
+pub(super) fn named(schema: &Schema, value: &Value) -> Set {
+    let mut set = Set::default();
+    match Parts::of(schema, value) {
+        Parts::Whole => set.member = true,
+        Parts::Members(members) => {
+            set.member = members.is_empty();
+            for (name, value) in members {
+                if let Some(of_member) = known(schema, name) {
+                    let mut inner = named(of_member, value);
+                    inner.member |= schema.field(name).is_none();
+                    set.put(member_step(name), inner);
+                }
+            }
+        }
+        Parts::Items(list, items) => {
+            for (step, items) in by_step(list, items) {
+                let inner = match items[..] {
+                    [item] => Set {
+                        member: true,
+                        ..named(&list.items, item)
+                    },
+                    _ => Set::ITSELF,
+                };
+                set.put(step, inner);
+            }
+        }
+    }
+    set
+}
+
+/// Where a definition has made a value atomic, the manager of a part of it gets the whole.
+pub(super) fn fit(schema: &Schema, set: &mut Set) {
+    for (step, inner) in &mut set.children {
+        let schema = match schema {
+            Schema::List(list) => &list.items,
+            _ => schema.member(step.strip_prefix("f:").unwrap_or(step)),
+        };
+        if is_atomic(schema) {
+            *inner = Set::ITSELF;
+        } else {
+            fit(schema, inner);
+        }
+    }
+}

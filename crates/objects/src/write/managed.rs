@@ -1,0 +1,119 @@
+//! Where a draft meets [managed fields](crate::fields): server-side apply, and the record of every
+//! other write.
+
+use super::{Current, Draft, Drafted, Stop};
+use crate::fields::{self, Convert, Mode, Recorded, Tracker};
+use crate::{Catalogue, Origin, Target, VerbError};
+use pontoon_api::Part;
+use pontoon_api::schema::Schema;
+use serde_json::Value;
+
+impl Draft<'_> {
+    /// Applies a configuration as the request's manager. Without `current`, it creates the object.
+    ///
+    /// # Errors
+    /// 409 for conflicts with other managers, 500 for a configuration of the wrong shape, and those
+    /// of [`Draft::create`] and [`Draft::update`].
+    pub fn apply(
+        &mut self,
+        target: &Target,
+        current: Option<&Current<'_>>,
+        sent: &Value,
+        part: Part,
+        mode: Mode,
+    ) -> Result<Drafted, Stop> {
+        let remembered = (mode == Mode::TakeOver).then(|| fields::remembered(sent));
+        let live = current.map(|current| target.shown_value(&current.value));
+        let convert = |object: &Value, version: &str| self.in_version(target, object, version);
+        let tracker = self.tracker(target, &convert);
+        let (body, recorded) =
+            tracker.apply(live.as_deref(), remembered.as_ref().unwrap_or(sent), mode)?;
+        let body = defaulted(target, body)?;
+        match current {
+            Some(current) => self.update_recorded(target, current, body, recorded, part),
+            None => self.create_recorded(target, body, recorded, Ok),
+        }
+    }
+
+    /// Defaults a body, and records the fields that it changes. What admission adds afterwards has
+    /// no manager.
+    pub(super) fn record(
+        &self,
+        target: &Target,
+        current: Option<&Current<'_>>,
+        mut body: Value,
+    ) -> Result<(Value, Recorded), Stop> {
+        let sent = fields::take(&mut body);
+        let own = self.request.origin != Origin::Client;
+        // The cluster's own events are many, and nobody applies to them.
+        if own && target.is("", "events") {
+            return Ok((body, Recorded::default()));
+        }
+        // A controller's update starts from the stored object, which has its defaults.
+        if !own || current.is_none() {
+            body = defaulted(target, body)?;
+        }
+        let live = current.map(|current| target.shown_value(&current.value));
+        let convert = |object: &Value, version: &str| self.in_version(target, object, version);
+        let recorded =
+            self.tracker(target, &convert)
+                .update(live.as_deref(), &body, sent.filter(|_| !own))?;
+        Ok((body, recorded))
+    }
+
+    /// Records a change to the stored form of an object. As in Kubernetes, a binding is not recorded.
+    pub(super) fn record_amendment(&self, target: &Target, old: &Value, object: &mut Value) {
+        if target.subresource != "binding"
+            && let Ok(recorded) =
+                self.tracker(target, &|_, _| Ok(None))
+                    .update(Some(old), object, None)
+        {
+            recorded.attach(object, Some(old));
+        }
+    }
+
+    fn tracker<'t>(&'t self, target: &'t Target, convert: Convert<'t>) -> Tracker<'t> {
+        Tracker::new(target, &self.request.manager, self.request.now, convert)
+    }
+
+    /// An object of the target's kind in another version that is served.
+    fn in_version(
+        &self,
+        target: &Target,
+        object: &Value,
+        version: &str,
+    ) -> Result<Option<(Schema, Value)>, Stop> {
+        let catalogue = Catalogue::of(self.view);
+        let kind = |version: &str| {
+            let found = catalogue.by_kind(version, target.descriptor().kind);
+            found.filter(|found| found.storage() == target.kind.storage())
+        };
+        let Some((from, to)) = object["apiVersion"]
+            .as_str()
+            .and_then(kind)
+            .zip(kind(version))
+        else {
+            return Ok(None);
+        };
+        let mut object = object.clone();
+        if object["apiVersion"] != version {
+            for step in [
+                from.form().map(|form| form.store),
+                to.form().map(|form| form.show),
+            ]
+            .into_iter()
+            .flatten()
+            {
+                object = step(object);
+            }
+        }
+        Ok(Some((to.schema(), object)))
+    }
+}
+
+fn defaulted(target: &Target, body: Value) -> Result<Value, VerbError> {
+    target
+        .kind
+        .defaulted(body)
+        .map_err(|refusal| target.refused(refusal))
+}
