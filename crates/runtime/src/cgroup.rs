@@ -15,6 +15,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 mod limits;
 
+pub use limits::{quota_micros, shares};
+
 use crate::contract::spec::ResourceLimits;
 use crate::limits::CGROUP_KILL_ROUNDS;
 

@@ -4,11 +4,13 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use std::io;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::error::RuntimeError;
 
 pub mod capabilities;
+pub mod device;
 pub mod exec;
 pub mod id;
 pub mod image;
@@ -122,6 +124,14 @@ pub trait Runtime: Send + Sync + 'static {
     /// # Errors
     /// [`RuntimeError::NotFound`] when the network namespace is gone, [`RuntimeError::NotPermitted`] otherwise.
     async fn create_sandbox(&self, spec: &SandboxSpec) -> Result<SandboxId, RuntimeError>;
+
+    /// The network namespace of a sandbox, if the runtime cannot join [`SandboxSpec::netns`] and has
+    /// made its own. Before it starts a container, the caller moves the pod's network there, so that
+    /// [`SandboxSpec::netns`] names this namespace. If the caller dies before that, the next one
+    /// finds the sandbox not ready.
+    fn own_network(&self, _sandbox: &SandboxId) -> Option<PathBuf> {
+        None
+    }
 
     /// Starts one attempt of a container and returns once its program has been executed (or has already ended).
     ///

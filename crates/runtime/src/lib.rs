@@ -3,7 +3,8 @@
 //!
 //! It has the [`Runtime`] trait with its types, a [`fake`] in memory for tests of the agent, and
 //! the [`conformance`] suite. The fake and every real runtime pass this suite. What several
-//! runtimes need is here too: [`log`] files and control groups ([`cgroup`]).
+//! runtimes need is here too: [`log`] files, control groups ([`cgroup`]), [`records`] on disk,
+//! [`signals`], and what daemons over [`runc`] have in common.
 //!
 //! Nothing here starts a process. Restart policy, back-off and probes belong to the agent.
 //!
@@ -21,9 +22,13 @@ pub mod error;
 pub mod fake;
 pub mod limits;
 pub mod log;
+pub mod records;
+pub mod runc;
+pub mod signals;
 
 pub use contract::Runtime;
 pub use contract::capabilities::{Capabilities, Capability, Support};
+pub use contract::device::Device;
 pub use contract::exec::{ExecExit, ExecInput, ExecOutput, ExecSession, ExecSpec, TerminalSize};
 pub use contract::id::{ContainerId, SandboxId};
 pub use contract::image::{ImageRequest, ImageStatus, ImageUser, StoredImage};

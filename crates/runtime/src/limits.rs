@@ -29,3 +29,16 @@ pub const CONFORMANCE_WAIT_SECONDS: u64 = 30;
 /// Rounds of killing the processes of a control group before giving up. Each round kills one generation; only a
 /// program that forks faster than it dies gets this far.
 pub const CGROUP_KILL_ROUNDS: usize = 10_000;
+
+/// Largest /etc/passwd or /etc/group that is read, in bytes. Those of large images have a few
+/// kilobytes; an image must not fill the agent's memory.
+pub const ACCOUNTS_BYTES: u64 = 4 * 1024 * 1024;
+
+/// Attempts to take a state directory before it counts as in use: half a second.
+pub const LOCK_ATTEMPTS: usize = 50;
+
+/// Looks at a process that is on a processor, for a moment at which it waits: a fifth of a second.
+pub const REST_ATTEMPTS: usize = 20;
+
+/// Pause between two attempts of these kinds.
+pub const ATTEMPT_PAUSE: std::time::Duration = std::time::Duration::from_millis(10);

@@ -1,4 +1,4 @@
-//! Where things lie under the state directory, and how files appear there whole or not at all.
+//! Where things lie under the state directory.
 //!
 //! ```text
 //! STATE/lock                              held by the one agent that owns the directory
@@ -19,14 +19,15 @@
 //! ```
 
 use pontoon_runtime::{ContainerId, SandboxId};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use sha2::{Digest as _, Sha256};
 use std::fmt::Write as _;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::fs;
 use std::path::{Path, PathBuf};
+
+pub(crate) use pontoon_runtime::records::{
+    is_file_name, make_private_directory, open_lock, read_record, take_lock, write_record,
+    write_whole,
+};
 
 macro_rules! directory {
     ($(#[$doc:meta])* $name:ident { $($member:ident = $file:literal;)+ }) => {
@@ -134,68 +135,6 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     })
 }
 
-/// Whether a uid or a name can be a file name: one path component of letters, digits, `-` and `.`.
-pub(crate) fn is_file_name(text: &str) -> bool {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'.';
-    !text.is_empty() && text.len() <= 128 && !text.starts_with('.') && text.bytes().all(plain)
-}
-
-/// Makes a directory and its parents, for the owner only: plans hold Secrets.
-pub(crate) fn make_private_directory(path: &Path) -> io::Result<()> {
-    fs::DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(path)
-}
-
-/// Writes a file so that it appears whole or not at all, and survives a power cut.
-pub(crate) fn write_whole(path: &Path, contents: &[u8], mode: u32) -> io::Result<()> {
-    let mut name = path.as_os_str().to_owned();
-    name.push(".new");
-    let unfinished = PathBuf::from(name);
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(mode)
-        .open(&unfinished)?;
-    file.write_all(contents)?;
-    file.sync_all()?;
-    fs::rename(&unfinished, path)?;
-    match path.parent() {
-        Some(directory) => File::open(directory)?.sync_all(),
-        None => Ok(()),
-    }
-}
-
-/// Writes a record so that it appears whole or not at all.
-pub(crate) fn write_record<T: Serialize>(path: &Path, record: &T) -> io::Result<()> {
-    let bytes = serde_json::to_vec(record).map_err(io::Error::other)?;
-    write_whole(path, &bytes, 0o600)
-}
-
-/// Reads a record; `None` when it is not there.
-pub(crate) fn read_record<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
-    match fs::read(path) {
-        Ok(bytes) => serde_json::from_slice(&bytes)
-            .map(Some)
-            .map_err(io::Error::other),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(error),
-    }
-}
-
-/// Opens a lock file, making it if need be.
-pub(crate) fn open_lock(path: &Path) -> io::Result<File> {
-    OpenOptions::new()
-        .read(true)
-        .write(true)
-        .create(true)
-        .truncate(false)
-        .mode(0o600)
-        .open(path)
-}
-
 /// The running kernel's own id, which says whether namespaces and processes can still be there.
 pub(crate) fn boot_id() -> String {
     fs::read_to_string("/proc/sys/kernel/random/boot_id")
@@ -210,29 +149,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_that_leave_their_directory_are_refused() {
-        for bad in ["", ".", "..", "a/b", "a_b", "a b", ".hidden", "a\0"] {
-            assert!(!is_file_name(bad), "{bad:?}");
-        }
-        assert!(is_file_name("0a1b-2c.d"));
-    }
-
-    #[test]
     fn attempts_have_names_that_containerd_takes() {
         let sandbox = sandbox_id("6a1f0c9e-0000-4000-8000-00000000002a", 0);
         let first = container_id(&sandbox, &"n".repeat(63), 0);
         assert_eq!(first.as_str().len(), 64);
         assert_ne!(first, container_id(&sandbox, &"n".repeat(63), 1));
-    }
-
-    #[test]
-    fn a_record_is_read_as_written_and_absence_is_none() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("record.json");
-        assert_eq!(read_record::<Vec<u8>>(&path).unwrap(), None);
-        write_record(&path, &vec![1u8, 2]).unwrap();
-        assert_eq!(read_record::<Vec<u8>>(&path).unwrap(), Some(vec![1, 2]));
-        fs::write(&path, "[1,").unwrap();
-        assert!(read_record::<Vec<u8>>(&path).is_err());
     }
 }

@@ -16,7 +16,6 @@
 //! * Everything in containerd is found by the container's id, so a step that was interrupted can be
 //!   repeated or undone.
 
-mod account;
 mod daemon;
 mod layout;
 pub mod library;

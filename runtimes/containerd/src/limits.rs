@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+pub use pontoon_runtime::limits::{ACCOUNTS_BYTES, LOCK_ATTEMPTS};
+
 /// How long a call waits for a containerd that is away before it says so. A restart of the daemon
 /// takes a second or two, and a caller should not notice it.
 pub const READY_WAIT: Duration = Duration::from_secs(4);
@@ -39,15 +41,8 @@ pub const LOOK_PAUSE: Duration = Duration::from_millis(10);
 /// logger small and still takes a full log entry.
 pub const PIPE_READ_BYTES: usize = 16 * 1024;
 
-/// Largest /etc/passwd or /etc/group that is read, in bytes. Those of large images have a few
-/// kilobytes; an image must not fill the agent's memory.
-pub const ACCOUNTS_BYTES: u64 = 4 * 1024 * 1024;
-
 /// Size of the memory file system at /dev/shm, in bytes: Docker's and containerd's default.
 pub const SHM_BYTES: u64 = 64 * 1024 * 1024;
-
-/// Attempts to take the state directory before it counts as in use.
-pub const LOCK_ATTEMPTS: usize = 50;
 
 /// Largest frame of an attached stream, in bytes: what the logger reads at once.
 pub const FRAME_BYTES: usize = PIPE_READ_BYTES;

@@ -4,17 +4,16 @@
 //! below the container's root (openat2(2) with `RESOLVE_IN_ROOT`). A root of several layers is
 //! mounted for that in a mount namespace of a thread, with which it goes.
 
-use nix::fcntl::{AtFlags, OFlag, OpenHow, ResolveFlag, open, openat2};
+use nix::fcntl::{OFlag, open};
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::stat::Mode;
 use pontoon_runtime::Mount;
-use std::fs::File;
-use std::io::{self, Read};
+use pontoon_runtime::runc::volumes;
+use std::io;
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
 
-use crate::limits::ACCOUNTS_BYTES;
 use crate::proto::types;
 
 /// Reads files as the container's programs will see them, volumes included. A file that is not there
@@ -131,46 +130,8 @@ fn common_parent<'a>(paths: &[&'a str]) -> &'a str {
         .unwrap_or_default()
 }
 
-fn read_file(root: &OwnedFd, volumes: &[Mount], file: &Path) -> io::Result<String> {
-    let covering = volumes
-        .iter()
-        .filter(|volume| file.starts_with(&volume.container_path))
-        .max_by_key(|volume| volume.container_path.components().count());
-    let opened = match covering {
-        None => open_below(root, file),
-        Some(volume) => {
-            let rest = file.strip_prefix(&volume.container_path).unwrap_or(file);
-            let flags = OFlag::O_CLOEXEC | OFlag::O_NONBLOCK;
-            if rest.as_os_str().is_empty() {
-                open(&volume.host_path, flags, Mode::empty()).map(File::from)
-            } else {
-                open(&volume.host_path, flags | OFlag::O_PATH, Mode::empty())
-                    .and_then(|volume| open_below(&volume, rest))
-            }
-        }
-    };
-    let file = match opened {
-        Err(nix::Error::ENOENT | nix::Error::ENOTDIR) => return Ok(String::new()),
-        opened => opened?,
-    };
-    if !file.metadata()?.is_file() {
-        return Ok(String::new());
-    }
-    let mut bytes = Vec::new();
-    file.take(ACCOUNTS_BYTES).read_to_end(&mut bytes)?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
-}
-
-fn open_below(root: &OwnedFd, file: &Path) -> nix::Result<File> {
-    let how = OpenHow::new()
-        .flags(OFlag::O_RDONLY | OFlag::O_CLOEXEC | OFlag::O_NONBLOCK)
-        .resolve(ResolveFlag::RESOLVE_IN_ROOT | ResolveFlag::RESOLVE_NO_MAGICLINKS);
-    openat2(root, file, how).map(File::from)
-}
-
-/// Whether a name is there, be it a link that leads nowhere.
-pub(crate) fn exists_in(directory: &OwnedFd, name: &Path) -> bool {
-    nix::sys::stat::fstatat(directory, name, AtFlags::AT_SYMLINK_NOFOLLOW).is_ok()
+fn read_file(root: &OwnedFd, mounts: &[Mount], file: &Path) -> io::Result<String> {
+    volumes::read(mounts, file).unwrap_or_else(|| volumes::read_below(root, file))
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use pontoon_images::{ImageSettings, Images};
 use pontoon_runtime::cgroup::Cgroups;
 use pontoon_runtime::limits::EVENT_QUEUE_EVENTS;
+use pontoon_runtime::runc::{family, probe};
 use pontoon_runtime::{
     Capabilities, ContainerId, ContainerSpec, ContainerState, ContainerStats, ContainerStatus,
     ExecSession, ExecSpec, ImageRequest, ImageStatus, Inventory, PullPolicy, Runtime, RuntimeError,
@@ -33,10 +34,8 @@ mod attach;
 mod container;
 mod ending;
 mod exec;
-mod family;
 mod follow;
 mod launch;
-mod probe;
 mod sandbox;
 mod stop;
 mod streams;
@@ -44,7 +43,7 @@ mod streams;
 use crate::daemon::{CallError, Daemon, within};
 use crate::layout::{self, StateDirectory};
 use crate::library::ContainerdLibrary;
-use crate::limits::{LOCK_ATTEMPTS, LOOK_PAUSE, PULSE_WAIT, READY_WAIT, STEP_WAIT};
+use crate::limits::{PULSE_WAIT, READY_WAIT, STEP_WAIT};
 use container::Container;
 use sandbox::Sandbox;
 
@@ -141,14 +140,17 @@ impl ContainerdRuntime {
         };
         let state = StateDirectory::new(config.state_dir.clone());
         layout::make_private_directory(&state.sandboxes()).map_err(failed)?;
-        let lock = take(&state, &config.state_dir).await?;
+        let lock = layout::take_lock(&state.lock()).await.map_err(failed)?;
+        let lock = lock.ok_or_else(|| OpenError::InUse {
+            path: config.state_dir.clone(),
+        })?;
         let cgroups = Cgroups::detect(&config.cgroup_parent).map_err(failed)?;
         let daemon = Daemon::new(&config.socket, namespace);
         let library = ContainerdLibrary::new(daemon.clone(), config.snapshotter.clone());
         let library = Arc::new(library);
         let (events, _) = broadcast::channel(EVENT_QUEUE_EVENTS);
         let inner = Arc::new(Inner {
-            capabilities: probe::capabilities(&cgroups),
+            capabilities: probe::capabilities(&cgroups, "containerd's snapshots"),
             images: Images::new(library.clone(), config.images.clone()),
             library,
             cgroups,
@@ -208,26 +210,6 @@ fn judge(config: &ContainerdConfig) -> Result<AsciiMetadataValue, OpenError> {
             "namespace",
             "containerd takes up to 76 letters, digits, \"-\", \".\" and \"_\"",
         )
-    })
-}
-
-/// Takes the state directory's lock. A process that the former owner was forking when it died holds a
-/// copy of the lock until it executes its program, so one refusal is not believed.
-async fn take(state: &StateDirectory, path: &Path) -> Result<File, OpenError> {
-    let failed = |source| OpenError::StateDirectory {
-        path: path.to_owned(),
-        source,
-    };
-    let lock = layout::open_lock(&state.lock()).map_err(failed)?;
-    for _ in 0..LOCK_ATTEMPTS {
-        match lock.try_lock() {
-            Ok(()) => return Ok(lock),
-            Err(std::fs::TryLockError::WouldBlock) => tokio::time::sleep(LOOK_PAUSE).await,
-            Err(std::fs::TryLockError::Error(error)) => return Err(failed(error)),
-        }
-    }
-    Err(OpenError::InUse {
-        path: path.to_owned(),
     })
 }
 
@@ -318,6 +300,7 @@ impl Runtime for ContainerdRuntime {
     }
 
     async fn pull_image(&self, request: &ImageRequest) -> Result<ImageStatus, RuntimeError> {
+        request.refuse_host(self.handler())?;
         self.inner.known().await?;
         let (_, status) = self.inner.images.ensure(request).await?;
         Ok(status)

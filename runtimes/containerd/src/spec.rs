@@ -13,10 +13,10 @@ pub(crate) mod devices;
 pub(crate) mod mounts;
 pub(crate) mod seccomp;
 
-use crate::account::Account;
 use capabilities::Capabilities;
 use devices::Device;
 use pontoon_images::ImageConfig;
+use pontoon_runtime::runc::account::Account;
 
 /// Where programs are looked for when neither the pod nor the image says: Docker's default.
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -72,6 +72,8 @@ pub(crate) struct Plan<'a> {
     pub seccomp: Option<Value>,
     /// The node's devices, for a privileged container.
     pub devices: Vec<Device>,
+    /// The devices that its volumes give it.
+    pub granted: Vec<pontoon_runtime::Device>,
     /// Whether it gets a view of control groups in which its own is the root.
     pub own_cgroups: bool,
     /// Whether a value of `oom_score_adj` below 0 is permitted.
@@ -170,7 +172,13 @@ pub(crate) fn write(plan: &Plan<'_>) -> Result<(Value, Vec<String>), RuntimeErro
 fn linux(plan: &Plan<'_>) -> Value {
     let privileged = plan.spec.privileges.privileged;
     // runc itself permits what every container needs, such as /dev/null.
-    let rules = [json!({ "allow": privileged, "access": "rwm" })];
+    let mut rules = vec![json!({ "allow": privileged, "access": "rwm" })];
+    rules.extend(plan.granted.iter().filter(|_| !privileged).map(|device| {
+        json!({
+            "allow": true, "type": device.kind, "access": device.access,
+            "major": device.major, "minor": device.minor,
+        })
+    }));
     let mut linux = json!({
         "namespaces": namespaces(&plan.namespaces, plan.own_cgroups),
         "cgroupsPath": plan.cgroup,

@@ -36,7 +36,6 @@ mod runtime;
 
 mod seccomp;
 pub mod shim;
-mod signals;
 mod syscall;
 
 use pontoon_runtime::cgroup;

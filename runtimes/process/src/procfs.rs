@@ -70,17 +70,6 @@ pub(crate) fn mounts_of(process: impl Display) -> io::Result<u64> {
     Ok(fs::metadata(format!("/proc/{process}/ns/mnt"))?.ino())
 }
 
-/// The signals that a process catches, ignores or keeps back; none when it is gone.
-pub(crate) fn handled_signals(pid: i32) -> u64 {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    let sets = status.lines().filter_map(|line| {
-        let (name, set) = line.split_once(':')?;
-        let is_set = matches!(name, "SigBlk" | "SigIgn" | "SigCgt");
-        is_set.then(|| u64::from_str_radix(set.trim(), 16).ok())?
-    });
-    sets.fold(0, |all, set| all | set)
-}
-
 /// Whether this process is in the node's own user namespace, where all users exist.
 pub(crate) fn in_first_user_namespace() -> bool {
     let map = fs::read_to_string("/proc/self/uid_map").unwrap_or_default();

@@ -14,7 +14,7 @@ const CPU_PERIOD_MICROS: u64 = 100_000;
 const CPU_QUOTA_MIN_MICROS: u64 = 1_000;
 
 /// Shares for thousandths of a core: kubelet's MilliCPUToShares.
-fn shares(millis: u64) -> u64 {
+pub fn shares(millis: u64) -> u64 {
     (millis * 1024 / 1000).clamp(2, 262_144)
 }
 
@@ -23,7 +23,8 @@ fn weight(shares: u64) -> u64 {
     1 + (shares - 2) * 9999 / 262_142
 }
 
-fn quota_micros(millis: u64) -> u64 {
+/// The quota for thousandths of a core, in microseconds of the kernel's default period.
+pub fn quota_micros(millis: u64) -> u64 {
     (millis * CPU_PERIOD_MICROS / 1000).max(CPU_QUOTA_MIN_MICROS)
 }
 

@@ -51,6 +51,11 @@ pub trait Subject: Send + Sync {
         false
     }
 
+    /// Whether a command starts before its terminal has a size, as with Docker 20.10.
+    fn sizes_terminals_late(&self) -> bool {
+        false
+    }
+
     /// Kills whatever supervises a container, without warning. False when there is no such thing.
     async fn kill_supervisor(&mut self, id: &ContainerId) -> bool;
 }

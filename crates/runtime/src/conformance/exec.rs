@@ -119,6 +119,10 @@ pub async fn an_exec_with_a_terminal_knows_its_size<S: Subject>(case: Case<S>) {
         .exec(&status.id, &spec)
         .await
         .expect("it runs");
+    if case.subject.sizes_terminals_late() {
+        let again = ExecInput::Stdin(Bytes::from_static(b"\n"));
+        session.input.send(again).await.expect("it listens");
+    }
     read_until(&mut session, "33 111").await;
     session
         .input

@@ -260,6 +260,27 @@ pub async fn devices_are_the_usual_ones<S: Subject>(case: Case<S>) {
     case.finish().await;
 }
 
+/// A device of the node that is mounted into a container works there.
+pub async fn a_mounted_device_can_be_opened<S: Subject>(case: Case<S>) {
+    let is_root = case
+        .runtime()
+        .capabilities()
+        .has(crate::Capability::RunAsUser);
+    if has_images(&case).await && is_root {
+        let mut spec = case.container(&Program::Exit { code: 0 });
+        // No runtime permits this device by itself, and opening it has no effect.
+        spec.mounts.push(crate::Mount {
+            host_path: "/dev/fuse".into(),
+            container_path: "/dev/given".into(),
+            read_only: false,
+        });
+        next(&mut spec, "test -c /dev/given && exec 9<>/dev/given");
+        let (told, exit) = case.output_of(&spec).await;
+        assert_eq!(exit.exit_code, 0, "{told}");
+    }
+    case.finish().await;
+}
+
 /// Images are listed by name, and one that is removed cannot be started.
 pub async fn images_are_listed_and_removed<S: Subject>(case: Case<S>) {
     if has_images(&case).await {

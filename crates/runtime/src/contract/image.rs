@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::fmt;
 
 use super::spec::PullPolicy;
+use crate::error::RuntimeError;
 
 /// An image that a container of a pod needs.
 #[derive(Clone, PartialEq, Eq)]
@@ -17,6 +18,24 @@ pub struct ImageRequest {
     /// `.dockercfg`). The first that has a login for the registry comes first: the pod's pull
     /// secrets, then those of its service account.
     pub logins: Vec<Bytes>,
+}
+
+impl ImageRequest {
+    /// For runtimes that cannot run programs of the node: no registry is asked for `image: host`.
+    ///
+    /// # Errors
+    /// [`RuntimeError::InvalidImageName`] for that image.
+    pub fn refuse_host(&self, handler: &str) -> Result<(), RuntimeError> {
+        if self.image != "host" {
+            return Ok(());
+        }
+        Err(RuntimeError::InvalidImageName {
+            image: self.image.clone(),
+            message: format!(
+                "the runtime {handler} cannot run programs of the node; set runtimeClassName: process"
+            ),
+        })
+    }
 }
 
 impl fmt::Debug for ImageRequest {

@@ -1,18 +1,9 @@
 //! What a container's file system consists of besides its image.
-//!
-//! runc mounts in the order of the list and makes what is missing in the way. In a read-only volume
-//! it cannot make anything. Where another volume needs a new name there, the volume is shown through
-//! an overlay with a directory that has nothing but those names.
 
+use pontoon_runtime::runc::volumes::{self, Shown};
 use pontoon_runtime::{Mount, RuntimeError};
 use serde_json::{Value, json};
-use std::fs;
-use std::io;
-use std::os::fd::OwnedFd;
-use std::os::unix::fs::{MetadataExt, chown};
 use std::path::Path;
-
-use crate::rootfs;
 
 /// What every container has.
 pub(crate) fn usual(shm: &Path, privileged: bool) -> Vec<Value> {
@@ -64,92 +55,29 @@ fn bind(source: &Path, at: &Path, read_only: bool) -> Value {
 /// # Errors
 /// [`RuntimeError::StartError`] when a source is missing or a path is not absolute.
 pub(crate) fn arrange(volumes: &[Mount], rooms: &Path) -> Result<Vec<Value>, RuntimeError> {
-    let mut volumes: Vec<&Mount> = volumes.iter().collect();
-    // Stable: of two at one path the later covers the earlier.
-    volumes.sort_by_key(|volume| volume.container_path.components().count());
-    let mut mounts = Vec::new();
-    for (index, volume) in volumes.iter().enumerate() {
-        judge(volume)?;
-        let (from, at) = (&volume.host_path, &volume.container_path);
-        let room = rooms.join(index.to_string());
-        let lacks = volume.read_only
-            && from.is_dir()
-            && make_room(volume, &volumes[index + 1..], &room).map_err(|error| {
-                let message = format!("volume for {}: {error}", at.display());
-                RuntimeError::StartError { message }
-            })?;
-        mounts.push(match lacks {
-            true => overlay(&room, from, at),
-            false => bind(from, at, volume.read_only),
-        });
-    }
-    Ok(mounts)
-}
-
-/// A read-only view of two directories at once.
-fn overlay(above: &Path, below: &Path, at: &Path) -> Value {
-    let escape = |path: &Path| {
-        let path = path.to_string_lossy().replace('\\', "\\\\");
-        path.replace(':', "\\:").replace(',', "\\,")
+    let document = |shown: &Shown<'_>| {
+        let (volume, at) = (shown.volume, &shown.volume.container_path);
+        match &shown.overlay {
+            None => bind(&volume.host_path, at, volume.read_only),
+            Some(layers) => json!({
+                "destination": at,
+                "type": "overlay",
+                "source": "overlay",
+                "options": [layers, "ro"],
+            }),
+        }
     };
-    json!({
-        "destination": at,
-        "type": "overlay",
-        "source": "overlay",
-        "options": [format!("lowerdir={}:{}", escape(above), escape(below)), "ro"],
-    })
-}
-
-fn judge(volume: &Mount) -> Result<(), RuntimeError> {
-    let refused = |message: String| Err(RuntimeError::StartError { message });
-    let at = volume.container_path.display();
-    if !volume.container_path.is_absolute() {
-        return refused(format!("mountPath {at} does not begin with /"));
-    }
-    match fs::symlink_metadata(&volume.host_path) {
-        Ok(_) => Ok(()),
-        Err(error) => refused(format!(
-            "volume for {at}: {} on the node: {error}",
-            volume.host_path.display()
-        )),
-    }
-}
-
-/// Makes the places of inner volumes that this one lacks; false when it lacks none.
-fn make_room(volume: &Mount, others: &[&Mount], room: &Path) -> io::Result<bool> {
-    let root: OwnedFd = fs::File::open(&volume.host_path)?.into();
-    let mut lacks = false;
-    for inner in others {
-        let Ok(path) = inner.container_path.strip_prefix(&volume.container_path) else {
-            continue;
-        };
-        if path.as_os_str().is_empty() || rootfs::exists_in(&root, path) {
-            continue;
-        }
-        lacks = true;
-        let place = room.join(path);
-        if inner.host_path.is_dir() {
-            fs::create_dir_all(&place)?;
-        } else {
-            fs::create_dir_all(place.parent().unwrap_or(room))?;
-            fs::write(&place, "")?;
-        }
-        // The upper one of two directories says who may enter.
-        for directory in path.ancestors().skip(1) {
-            if let Ok(shown) = fs::symlink_metadata(volume.host_path.join(directory)) {
-                let place = room.join(directory);
-                fs::set_permissions(&place, shown.permissions())?;
-                chown(&place, Some(shown.uid()), Some(shown.gid()))?;
-            }
-        }
-    }
-    Ok(lacks)
+    Ok(volumes::arrange(volumes, rooms)?
+        .iter()
+        .map(document)
+        .collect())
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+    use std::fs;
     use std::path::PathBuf;
 
     fn volume(host: &Path, at: &str, read_only: bool) -> Mount {

@@ -50,6 +50,7 @@ fn document(
     write(&Plan {
         spec,
         hostname: "web-0",
+        granted: Vec::new(),
         image,
         account: &account,
         capabilities: &Capabilities::choose(&spec.privileges, every)?,

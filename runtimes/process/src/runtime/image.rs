@@ -2,6 +2,7 @@
 //! image store.
 
 use pontoon_images::{Digest, DirectoryLibrary, Image, ImageConfig, ImageSettings, Images, Layer};
+use pontoon_runtime::signals;
 use pontoon_runtime::{ContainerSpec, ImageRequest, ImageStatus, ImageUser, RuntimeError};
 use std::io;
 use std::path::PathBuf;
@@ -10,7 +11,6 @@ use std::sync::Arc;
 use super::{ImageStore, unavailable};
 use crate::layout::{self, ContainerDirectory};
 use crate::plan::{ImagePlan, LaunchPlan, OverlayReport, Scratch};
-use crate::signals;
 
 /// The image that stands for the node's own file system.
 const HOST: &str = "host";

@@ -98,7 +98,7 @@ fn sources(plan: &LaunchPlan) -> Result<Vec<Source<'_>>, StartFailure> {
     let no_devices = is_image && !plan.spec.privileges.privileged;
     let volumes = plan.spec.mounts.iter().map(|volume| {
         let source = Source::open(&volume.host_path, &volume.container_path, volume.read_only)?;
-        if no_devices {
+        if no_devices && pontoon_runtime::Device::of(volume).is_none() {
             syscall::restrict(source.tree.as_fd(), Restriction::NoDevices).map_err(|e| {
                 let what = format!("volume source {}", volume.host_path.display());
                 StartFailure::preparation(what, e.desc())

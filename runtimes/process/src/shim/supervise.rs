@@ -18,7 +18,7 @@ use super::streams::ShimEnds;
 use crate::cgroup;
 use crate::limits::KILL_ROUNDS;
 use crate::plan::{FirstProcess, LaunchPlan};
-use crate::{procfs, syscall};
+use crate::syscall;
 
 /// How the program itself ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -186,9 +186,10 @@ impl Supervisor {
     /// A program that handles none would then run until its grace is over, so it is killed instead.
     /// That is what the signal does elsewhere.
     fn ask_to_end(&mut self) {
-        let handled = procfs::handled_signals(self.program.as_raw());
+        let is_spared = self.family == Family::OfProgram
+            && !pontoon_runtime::signals::is_expected(self.program.as_raw(), self.stop_signal);
         syscall::send_signal(self.program, self.stop_signal);
-        if self.family == Family::OfProgram && handled & (1 << (self.stop_signal - 1)) == 0 {
+        if is_spared {
             self.ended_by = Some(self.stop_signal);
             let _ = kill(self.program, Signal::SIGKILL);
         }

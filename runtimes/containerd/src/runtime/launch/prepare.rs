@@ -1,12 +1,11 @@
 //! The part of a start that happens in files: who the program runs as, what it sees, its limits.
 
-use nix::sys::signal::Signal;
 use pontoon_images::Image;
+use pontoon_runtime::signals;
 use pontoon_runtime::{ContainerSpec, Mount, ProcessScope, RuntimeError};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
-use crate::account::{Account, Accounts};
 use crate::layout::{self, ContainerDirectory};
 use crate::logger::LoggerPlan;
 use crate::proto::types;
@@ -16,6 +15,7 @@ use crate::runtime::sandbox::{self, Sandbox};
 use crate::runtime::{Inner, unavailable};
 use crate::spec::capabilities::{Capabilities, CapabilitySet};
 use crate::spec::{self, Namespaces, devices, mounts, seccomp};
+use pontoon_runtime::runc::account::{Account, Accounts};
 
 /// What the rest of a start needs.
 #[derive(Debug)]
@@ -137,6 +137,7 @@ fn document(
             true => devices::below(Path::new("/dev")),
             false => Vec::new(),
         },
+        granted: spec.devices(),
         // As Docker does: only version 2 shows a container nothing but its own groups.
         own_cgroups: Path::new("/sys/fs/cgroup/cgroup.controllers").exists(),
         may_protect: available.has("SYS_RESOURCE"),
@@ -163,24 +164,7 @@ fn all_mounts(sandbox: &Sandbox, spec: &ContainerSpec) -> Vec<Mount> {
 /// The number of an image's stop signal: `SIGQUIT`, `QUIT`, `3` or `SIGRTMIN+3`. TERM where it says
 /// nothing that makes sense.
 fn stop_signal(name: Option<&str>) -> i32 {
-    /// The first real-time signal that the C library leaves to programs.
-    const RTMIN: i32 = 34;
-    let known = name.and_then(|name| {
-        let upper = name.to_ascii_uppercase();
-        let short = upper.strip_prefix("SIG").unwrap_or(&upper);
-        if let Some(above) = short.strip_prefix("RTMIN") {
-            let above = above.strip_prefix('+').unwrap_or("0");
-            return above.parse().ok().map(|above: i32| RTMIN + above);
-        }
-        let named = format!("SIG{short}").parse::<Signal>();
-        named
-            .map(|signal| signal as i32)
-            .ok()
-            .or(short.parse().ok())
-    });
-    known
-        .filter(|signal| (1..=64).contains(signal))
-        .unwrap_or(Signal::SIGTERM as i32)
+    name.and_then(signals::number).unwrap_or(signals::TERM)
 }
 
 #[cfg(test)]

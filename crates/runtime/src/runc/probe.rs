@@ -1,9 +1,10 @@
-//! What containers of containerd are isolated by on this node.
+//! What containers of runc are isolated by on this node.
 
-use pontoon_runtime::cgroup::Cgroups;
-use pontoon_runtime::{Capabilities, Capability, Support};
+use crate::cgroup::Cgroups;
+use crate::{Capabilities, Capability, Support};
 
-pub(super) fn capabilities(cgroups: &Cgroups) -> Capabilities {
+/// Probes the node. `roots` says what gives containers their root file systems.
+pub fn capabilities(cgroups: &Cgroups, roots: &str) -> Capabilities {
     let namespace = "runc gives containers namespaces";
     let always = [
         Capability::NetworkNamespace,
@@ -16,7 +17,7 @@ pub(super) fn capabilities(cgroups: &Cgroups) -> Capabilities {
         .map(|capability| (capability, Support::Yes(namespace.to_owned())))
         .collect();
     let others = [
-        (Capability::RootFilesystem, "containerd's snapshots"),
+        (Capability::RootFilesystem, roots),
         (Capability::KillDescendants, "the end of the pid namespace"),
         (Capability::RunAsUser, "runc"),
     ];

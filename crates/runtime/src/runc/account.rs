@@ -1,25 +1,30 @@
 //! Who a program runs as: the pod's wish, the image's, and what /etc/passwd and /etc/group say of
 //! it (passwd(5), group(5)).
 
-use pontoon_runtime::RunAs;
+use crate::RunAs;
 
 /// The home of a user who has none, as runc sets it.
 const NO_HOME: &str = "/";
 
 /// A user of a container.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Account {
+pub struct Account {
+    /// The user.
     pub uid: u32,
+    /// The primary group.
     pub gid: u32,
     /// Supplementary groups in order, without the primary one.
     pub groups: Vec<u32>,
+    /// The home directory.
     pub home: String,
 }
 
 /// The two files of a container.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Accounts<'a> {
+pub struct Accounts<'a> {
+    /// The text of /etc/passwd.
     pub users: &'a str,
+    /// The text of /etc/group.
     pub groups: &'a str,
 }
 
@@ -28,11 +33,7 @@ impl Accounts<'_> {
     ///
     /// # Errors
     /// A sentence, when a name is in neither file.
-    pub(crate) fn resolve(
-        &self,
-        run_as: Option<&RunAs>,
-        image_user: &str,
-    ) -> Result<Account, String> {
+    pub fn resolve(&self, run_as: Option<&RunAs>, image_user: &str) -> Result<Account, String> {
         if let Some(run_as) = run_as {
             let mut account = self.of(run_as.uid, run_as.gid);
             if run_as.strict {

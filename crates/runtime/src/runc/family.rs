@@ -4,7 +4,7 @@
 //! becomes the child of another process. So it carries a variable of its own, which its descendants
 //! inherit. A descendant that clears its environment is found by its parent.
 
-use pontoon_runtime::cgroup::Group;
+use crate::cgroup::Group;
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use std::collections::BTreeSet;
 use std::fs;
@@ -17,7 +17,7 @@ const ROUNDS: usize = 1000;
 const MARKER: &str = "PONTOON_EXEC";
 
 /// The variable for one command.
-pub(super) fn marker(exec: &str) -> String {
+pub fn marker(exec: &str) -> String {
     format!("{MARKER}={exec}")
 }
 
@@ -70,7 +70,7 @@ fn family(members: &[Member]) -> BTreeSet<i32> {
 }
 
 /// Ends all of a command's family. It may take milliseconds, so it is not called where that matters.
-pub(super) fn end(group: &Group, marker: &str) {
+pub fn end(group: &Group, marker: &str) {
     for _ in 0..ROUNDS {
         let members = group.members();
         let members: Vec<Member> = members
