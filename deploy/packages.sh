@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs missing Debian packages for the build, the tests and the demo. --bench adds etcd for the
-# benchmarks, --package what makes a Debian package.
+# Installs missing Debian packages for the build, the tests and the demo. --test adds Docker where
+# there is none, --bench also etcd for the benchmarks, --package what makes a Debian package.
 set -euo pipefail
 
 packages=(
@@ -14,9 +14,12 @@ packages=(
   e2fsprogs mount                   # volumes with a size, for tests
   docker-registry apache2-utils     # a registry with logins, for tests
   skopeo umoci busybox-static       # images, for tests
-  containerd runc                   # the runtime containerd, for tests
   user-mode-linux                   # a kernel with control groups v2, for tests
 )
+# The runtimes, for tests. Debian's packages would replace those that came from Docker's repository.
+has() { PATH="$PATH:/usr/sbin" command -v "$1" >/dev/null; }
+has containerd && has runc || packages+=(containerd runc)
+[ "${1:-}" != --test ] && [ "${1:-}" != --bench ] || has dockerd || packages+=(docker.io)
 [ "${1:-}" != --bench ] || packages+=(etcd-server) # measured beside Pontoon
 [ "${1:-}" != --package ] || packages+=(binutils dpkg-dev)
 # A build that has its own libclang needs only the library.

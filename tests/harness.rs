@@ -13,6 +13,8 @@
 mod agents;
 #[path = "harness/cluster.rs"]
 mod cluster;
+#[path = "harness/engines.rs"]
+mod engines;
 #[path = "harness/netns.rs"]
 mod netns;
 #[path = "harness/processes.rs"]
@@ -26,6 +28,7 @@ mod servers;
 
 pub use agents::AgentProcess;
 pub use cluster::{Cluster, Output, User};
+pub use engines::Engines;
 pub use netns::{NetworkNamespace, NetworkTraces};
 pub use processes::{Process, control_groups_of, mounts_below, processes_of};
 pub use proxy::{Caller, Following, ProxyProcess};

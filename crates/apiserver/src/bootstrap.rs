@@ -18,7 +18,7 @@ use std::net::{IpAddr, SocketAddr};
 const NAMESPACES: [&str; 4] = ["default", "kube-system", "kube-public", "kube-node-lease"];
 
 /// The runtimes that nodes can have. A pod chooses one by the RuntimeClass of the same name.
-const RUNTIMES: [&str; 2] = ["process", "containerd"];
+const RUNTIMES: [&str; 3] = ["process", "containerd", "docker"];
 
 /// Creates what is missing. Idempotent; safe on every server at every start.
 ///

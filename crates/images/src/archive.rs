@@ -22,6 +22,7 @@ use crate::stored::{self, ImageError};
 
 mod docker;
 mod pieces;
+pub(crate) mod repack;
 
 use pieces::{Piece, Pieces};
 
@@ -75,10 +76,25 @@ pub async fn load<L: Library + ?Sized>(
     node: &Platform,
 ) -> Result<Vec<Loaded>, ArchiveError> {
     let mut pieces = Pieces::receive(archive, scratch).await?;
+    let images: Vec<Found> = named(&mut pieces).await?;
+    let mut loaded: Vec<Loaded> = Vec::new();
+    for image in images {
+        let stored = store(library, &pieces, &image, node).await;
+        stored.map_err(|source| blame(&image, source))?;
+        loaded.extend(image.names.into_iter().map(|name| Loaded {
+            name,
+            target: image.root.digest.clone(),
+        }));
+    }
+    Ok(loaded)
+}
+
+/// The named images of an archive of either form; at least one.
+async fn named(pieces: &mut Pieces) -> Result<Vec<Found>, ArchiveError> {
     let images: Vec<Found> = if pieces.find("index.json").is_some() {
-        layout(&pieces).await?
+        layout(pieces).await?
     } else if pieces.find("manifest.json").is_some() {
-        docker::convert(&mut pieces).await?
+        docker::convert(pieces).await?
     } else {
         return content(
             "the archive has no images: it must have index.json (an OCI layout) or manifest.json \
@@ -91,16 +107,7 @@ pub async fn load<L: Library + ?Sized>(
              `skopeo copy SOURCE oci-archive:FILE:NAME:TAG`",
         );
     }
-    let mut loaded: Vec<Loaded> = Vec::new();
-    for image in images {
-        let stored = store(library, &pieces, &image, node).await;
-        stored.map_err(|source| blame(&image, source))?;
-        loaded.extend(image.names.into_iter().map(|name| Loaded {
-            name,
-            target: image.root.digest.clone(),
-        }));
-    }
-    Ok(loaded)
+    Ok(images)
 }
 
 /// The library misses what the archive should have had.

@@ -56,6 +56,11 @@ impl Grants {
         }
     }
 
+    /// Whether anything is remembered of an image.
+    pub fn knows(&self, place: &str, target: &Digest) -> bool {
+        self.file(place, target).exists()
+    }
+
     /// Whether a pod with these logins may use an image of a repository without asking.
     ///
     /// # Errors

@@ -15,17 +15,22 @@ use pontoon_runtime::{
 
 use crate::archive::Loaded;
 use crate::flights::Flights;
-use crate::image::{Digest, Image, ImageConfig};
+use crate::image::{Digest, Image};
 use crate::library::Library;
 use crate::limits::SILENCE_TIME;
 use crate::logins::{Login, Logins};
 use crate::reference::{BadReference, Reference};
 
+pub mod delegated;
 mod refusal;
 mod store;
 
 use refusal::absent;
 use store::Store;
+
+const NEVER_ABSENT: &str = "it is not on this node, and its pull policy is Never";
+const NEVER_PRIVATE: &str = "it is on this node, but it is private and this pod has no login for \
+                             it; its pull policy Never forbids to ask the registry";
 
 /// Where this node keeps what images need besides the library.
 #[derive(Clone, Debug)]
@@ -79,7 +84,7 @@ impl<L: Library> Images<L> {
         let reference: Reference = read(name)?;
         let logins: Vec<Logins> = self.store.logins(&request.logins).await?;
         let _hold = self.store.hold().await?;
-        let mut message = "it is not on this node, and its pull policy is Never";
+        let mut message = NEVER_ABSENT;
         if request.policy != PullPolicy::Always
             && let Some(image) = self.store.ready(name, &reference).await?
         {
@@ -87,8 +92,7 @@ impl<L: Library> Images<L> {
                 let status = status(&reference, &image);
                 return Ok((image, status));
             }
-            message = "it is on this node, but it is private and this pod has no login for it; its \
-                       pull policy Never forbids to ask the registry";
+            message = NEVER_PRIVATE;
         }
         if request.policy == PullPolicy::Never {
             return Err(absent(name, message));
@@ -167,13 +171,13 @@ impl<L: Library> Images<L> {
 fn status(reference: &Reference, image: &Image) -> ImageStatus {
     ImageStatus {
         id: reference.at(&image.target),
-        user: user(&image.config),
+        user: user(&image.config.user),
     }
 }
 
 /// The user without the group. An image that names none has root.
-fn user(config: &ImageConfig) -> ImageUser {
-    let user: &str = config.user.split(':').next().unwrap_or_default();
+fn user(named: &str) -> ImageUser {
+    let user: &str = named.split(':').next().unwrap_or_default();
     match user.parse() {
         _ if user.is_empty() => ImageUser::Id(0),
         Ok(id) => ImageUser::Id(id),

@@ -31,6 +31,7 @@ mod turns;
 
 pub use directory::DirectoryLibrary;
 pub use image::{Digest, Image, ImageConfig, Layer};
+pub use images::delegated::{Delegated, Engine, Kept};
 pub use images::{ImageSettings, Images};
 pub use library::{Ingest, Library, LibraryError};
 pub use reference::Reference;

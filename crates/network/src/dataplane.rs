@@ -259,6 +259,16 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
     /// [`DataplaneError::AddressesExhausted`] when the node's pod network is full; otherwise what the kernel said.
     async fn attach(&self, pod: &PodAttachment) -> Result<Attached, DataplaneError>;
 
+    /// Moves an attached pod into an empty network namespace that a runtime has made. The pod keeps
+    /// its address and the path of its namespace. Idempotent.
+    ///
+    /// # Errors
+    /// What the kernel said; [`DataplaneError::Config`] where pods have no namespaces.
+    async fn move_into(&self, _uid: &PodUid, _namespace: PathBuf) -> Result<(), DataplaneError> {
+        let detail = "pods have no network namespaces on this node".to_owned();
+        Err(DataplaneError::Config { detail })
+    }
+
     /// Takes the pod's namespace and address away. A pod that is not attached is no error.
     ///
     /// # Errors

@@ -359,6 +359,7 @@ impl LinuxDataplane {
     fn plan_of(&self, uid: &str, ip: Ipv4Addr) -> Plan {
         Plan {
             netns: self.names.netns(uid),
+            given: None,
             link: self.names.link(uid),
             group: self.names.link_group(),
             ip,
@@ -529,6 +530,20 @@ impl Dataplane for LinuxDataplane {
         }
         metrics::attached(started.elapsed(), pods);
         Ok(self.attached_of(uid, &lease))
+    }
+
+    async fn move_into(&self, uid: &PodUid, namespace: PathBuf) -> Result<(), DataplaneError> {
+        let uid = uid.as_str();
+        let turn = self.turns.of(uid).await;
+        let ip = self.ledger.lock().get(uid).map(|lease| lease.ip);
+        let ip = ip.ok_or_else(|| DataplaneError::Config {
+            detail: format!("pod {uid} is not attached"),
+        })?;
+        let plan = Plan {
+            given: Some(namespace),
+            ..self.plan_of(uid, ip)
+        };
+        self.build(plan, turn).await.0
     }
 
     async fn detach(&self, uid: &PodUid) -> Result<(), DataplaneError> {

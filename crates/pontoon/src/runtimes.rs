@@ -3,6 +3,7 @@
 use crate::{CONTAINER_LOG, SHIM, myself};
 use anyhow::Context as _;
 use pontoon_containerd::{ContainerdConfig, ContainerdRuntime};
+use pontoon_docker::{DockerConfig, DockerRuntime};
 use pontoon_images::ImageSettings;
 use pontoon_process::{ImageStore, ProcessConfig, ProcessRuntime};
 use pontoon_runtime::Runtime;
@@ -17,6 +18,8 @@ pub(crate) enum Engine {
     Process,
     /// The containerd at this socket.
     Containerd(PathBuf),
+    /// The Docker Engine at this socket.
+    Docker(PathBuf),
 }
 
 impl fmt::Display for Engine {
@@ -24,6 +27,7 @@ impl fmt::Display for Engine {
         f.write_str(match self {
             Self::Process => "process",
             Self::Containerd(_) => "containerd",
+            Self::Docker(_) => "docker",
         })
     }
 }
@@ -48,6 +52,7 @@ pub(crate) async fn open(
         runtimes.push(match engine {
             Engine::Process => Arc::new(process(home).await?),
             Engine::Containerd(socket) => Arc::new(containerd(socket, home).await?),
+            Engine::Docker(socket) => Arc::new(docker(socket, home).await?),
         });
     }
     Ok(runtimes)
@@ -92,4 +97,15 @@ async fn containerd(socket: &Path, home: Home<'_>) -> anyhow::Result<ContainerdR
     };
     let opened = ContainerdRuntime::open(config).await;
     opened.context("the runtime containerd cannot be opened")
+}
+
+async fn docker(socket: &Path, home: Home<'_>) -> anyhow::Result<DockerRuntime> {
+    let config = DockerConfig {
+        socket: socket.to_owned(),
+        instance: home.instance.to_owned(),
+        state_dir: home.data_dir.join("docker"),
+        logins: Some(home.data_dir.join("registries/config.json")),
+    };
+    let opened = DockerRuntime::open(config).await;
+    opened.context("the runtime docker cannot be opened")
 }

@@ -41,7 +41,15 @@ impl Driver {
         let spec = self.sandbox_spec(&pod, attempt, &place);
         let made = self.view.runtime.create_sandbox(&spec).await;
         let id = made.map_err(|error| error.to_string())?;
+        let own = self.view.runtime.own_network(&id);
         *self.sandbox.lock() = Some(id);
+        if let Some(namespace) = own {
+            let uid = PodUid::new(&self.view.pod.uid);
+            let moved = self.context.dataplane.move_into(&uid, namespace).await;
+            moved.map_err(|error| format!("network: {error}"))?;
+            // The link is a new one, and needs all that was set on the first.
+            return self.attach(&pod).await;
+        }
         Ok(place)
     }
 

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use std::any::Any;
 use std::io;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -51,24 +52,7 @@ impl<L: Library> Store<L> {
 
     /// The logins of a pod in their order, and then those of the node.
     pub async fn logins(&self, secrets: &[Bytes]) -> Result<Vec<Logins>, RuntimeError> {
-        let mut logins: Vec<Logins> = Vec::new();
-        for secret in secrets {
-            let read = Logins::parse(secret, Owner::Pod);
-            let read = read.map_err(|error| unavailable(format!("a pull secret: {error}")))?;
-            logins.push(read);
-        }
-        let Some(file) = &self.settings.logins else {
-            return Ok(logins);
-        };
-        let own = match tokio::fs::read(file).await {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(logins),
-            text => text
-                .map_err(|error| error.to_string())
-                .and_then(|text| Logins::parse(&text, Owner::Node).map_err(|bad| bad.to_string())),
-        };
-        let place = |error| unavailable(format!("{}: {error}", file.display()));
-        logins.push(own.map_err(place)?);
-        Ok(logins)
+        logins(secrets, self.settings.logins.as_deref()).await
     }
 
     /// The image of a name, if all its documents are there.
@@ -224,4 +208,26 @@ fn lookup(names: &[(String, Digest)], reference: &Reference) -> Option<Digest> {
     };
     let found = exact.or_else(|| names.iter().find(same));
     found.map(|(_, target)| target.clone())
+}
+
+/// The logins of a pod in their order, and then those in the file of the node.
+pub async fn logins(secrets: &[Bytes], node: Option<&Path>) -> Result<Vec<Logins>, RuntimeError> {
+    let mut logins: Vec<Logins> = Vec::new();
+    for secret in secrets {
+        let read = Logins::parse(secret, Owner::Pod);
+        let read = read.map_err(|error| unavailable(format!("a pull secret: {error}")))?;
+        logins.push(read);
+    }
+    let Some(file) = node else {
+        return Ok(logins);
+    };
+    let own = match tokio::fs::read(file).await {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(logins),
+        text => text
+            .map_err(|error| error.to_string())
+            .and_then(|text| Logins::parse(&text, Owner::Node).map_err(|bad| bad.to_string())),
+    };
+    let place = |error| unavailable(format!("{}: {error}", file.display()));
+    logins.push(own.map_err(place)?);
+    Ok(logins)
 }

@@ -7,12 +7,13 @@ use std::fs::{self, File};
 use std::io;
 use std::net::Ipv4Addr;
 use std::os::fd::AsFd;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Instant;
 
 use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
-use nix::sched::{CloneFlags, unshare};
+use nix::sched::{CloneFlags, setns, unshare};
 use nix::sys::statfs::statfs;
 use parking_lot::Mutex;
 
@@ -37,6 +38,8 @@ const POD_LINK: &str = "eth0";
 #[derive(Debug, Clone)]
 pub(crate) struct Plan {
     pub(crate) netns: std::path::PathBuf,
+    /// A namespace that is used instead of a new one.
+    pub(crate) given: Option<std::path::PathBuf>,
     pub(crate) link: String,
     pub(crate) group: u32,
     pub(crate) ip: Ipv4Addr,
@@ -47,7 +50,11 @@ pub(crate) struct Plan {
 
 /// Whether the namespace and the link are there already, and complete: the namespace is named last.
 pub(crate) fn is_built(plan: &Plan) -> bool {
-    is_namespace(&plan.netns) && nix::net::if_::if_nametoindex(plan.link.as_str()).is_ok()
+    let inode = |path: &Path| fs::metadata(path).map(|file| file.ino()).ok();
+    let is_given = |given: &Path| inode(given) == inode(&plan.netns);
+    is_namespace(&plan.netns)
+        && plan.given.as_deref().is_none_or(is_given)
+        && nix::net::if_::if_nametoindex(plan.link.as_str()).is_ok()
 }
 
 fn is_namespace(path: &Path) -> bool {
@@ -69,8 +76,7 @@ pub(crate) fn build(plan: &Plan, node: &Mutex<Netlink>) -> Result<(), DataplaneE
 
 fn build_steps(plan: &Plan, node: &Mutex<Netlink>) -> Result<(), DataplaneError> {
     demolish(&plan.netns, &plan.link, node)?;
-    unshare(CloneFlags::CLONE_NEWNET)
-        .map_err(|errno| failed("make a network namespace", errno.into()))?;
+    enter(plan.given.as_deref()).map_err(|error| failed("make a network namespace", error))?;
     let netns = File::open("/proc/thread-self/ns/net")
         .map_err(|error| failed("open the new namespace", error))?;
     // Any container may serve on port 80, as with other runtimes: the namespace is the pod's own.
@@ -124,6 +130,14 @@ fn build_steps(plan: &Plan, node: &Mutex<Netlink>) -> Result<(), DataplaneError>
     // The name comes last: a namespace that has one is complete. One without ends with this thread, and its link with it.
     File::create(&plan.netns).map_err(|error| failed("name the new namespace", error))?;
     bind("/proc/thread-self/ns/net", &plan.netns)
+}
+
+/// Moves this thread into a namespace, or into a new one.
+fn enter(given: Option<&Path>) -> io::Result<()> {
+    match given {
+        Some(path) => Ok(setns(File::open(path)?, CloneFlags::CLONE_NEWNET)?),
+        None => Ok(unshare(CloneFlags::CLONE_NEWNET)?),
+    }
 }
 
 /// Waits until one end of a link takes packets: what is sent before is lost without a trace. This is a thread of its own, so it may sleep.

@@ -76,7 +76,7 @@ pub(crate) fn arguments() -> Vec<Arg> {
             "RUNTIME[,RUNTIME]",
             "What runs pods. Pods choose one with a RuntimeClass; the first is for all others. hollow starts nothing and simulates them",
         )
-        .value_parser(["process", "containerd", "hollow"])
+        .value_parser(["process", "containerd", "docker", "hollow"])
         .value_delimiter(',')
         .default_value("process")
         .env("PONTOON_RUNTIME"),
@@ -87,6 +87,9 @@ pub(crate) fn arguments() -> Vec<Arg> {
         )
         .default_value("/run/containerd/containerd.sock")
         .env("PONTOON_CONTAINERD_SOCKET"),
+        flag("docker-socket", "PATH", "With --runtime docker: its socket")
+            .default_value("/var/run/docker.sock")
+            .env("PONTOON_DOCKER_SOCKET"),
         flag(
             "nodes",
             "N",
@@ -163,6 +166,10 @@ fn runtimes(matches: &ArgMatches) -> anyhow::Result<RuntimeChoice> {
             "containerd" => {
                 let socket = matches.get_one::<String>("containerd-socket");
                 Engine::Containerd(socket.map(PathBuf::from).unwrap_or_default())
+            }
+            "docker" => {
+                let socket = matches.get_one::<String>("docker-socket");
+                Engine::Docker(socket.map(PathBuf::from).unwrap_or_default())
             }
             _ => anyhow::bail!("--runtime: a hollow node has no other runtime beside hollow"),
         };

@@ -1,0 +1,186 @@
+//! Images of an engine that fetches and keeps them by itself, such as Docker. Names, pull policies,
+//! logins and the rights to private images are the same as with a library.
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures::FutureExt;
+use futures::stream::BoxStream;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use pontoon_runtime::{ImageRequest, ImageStatus, PullPolicy, RuntimeError};
+
+use super::refusal::{absent, refuse_archive, unavailable};
+use super::{NEVER_ABSENT, NEVER_PRIVATE, flight, read, store, user};
+use crate::archive::repack::repack;
+use crate::flights::Flights;
+use crate::grants::Grants;
+use crate::image::{Digest, ImageConfig};
+use crate::logins::{Login, Logins, Owner};
+use crate::platform::Platform;
+use crate::reference::Reference;
+
+/// An image that an engine has.
+#[derive(Clone, Debug)]
+pub struct Kept {
+    /// The engine's own name for it.
+    pub id: Digest,
+    /// Its digest at the registry, if it came from one.
+    pub target: Option<Digest>,
+    /// What it says of its programs.
+    pub config: ImageConfig,
+}
+
+/// The port to an engine. Each call fails with [`RuntimeError::Unavailable`] while it is away.
+#[async_trait]
+pub trait Engine: Send + Sync + 'static {
+    /// The image of a name, if the engine has it.
+    async fn find(&self, name: &Reference) -> Result<Option<Kept>, RuntimeError>;
+
+    /// Fetches an image. The refusal of a registry is [`RuntimeError::ImageNotFound`].
+    async fn pull(&self, name: &Reference, login: Option<&Login>) -> Result<(), RuntimeError>;
+
+    /// Reads an archive in the form of `docker save` with `manifest.json`.
+    async fn load(
+        &self,
+        archive: BoxStream<'static, io::Result<Bytes>>,
+    ) -> Result<(), RuntimeError>;
+
+    /// Takes a name away, or fails with [`RuntimeError::NotFound`].
+    async fn forget(&self, name: &Reference) -> Result<(), RuntimeError>;
+}
+
+/// The images of a runtime with an engine. Calls and errors are those of [`crate::Images`].
+#[derive(Debug)]
+pub struct Delegated<E> {
+    engine: Arc<E>,
+    grants: Arc<Grants>,
+    state: PathBuf,
+    logins: Option<PathBuf>,
+    pulls: Flights<Result<Kept, RuntimeError>>,
+}
+
+impl<E: Engine> Delegated<E> {
+    /// `state` and `logins` are as in [`crate::ImageSettings`].
+    #[must_use]
+    pub fn new(engine: Arc<E>, state: PathBuf, logins: Option<PathBuf>) -> Self {
+        Self {
+            engine,
+            grants: Arc::new(Grants::new(&state)),
+            state,
+            logins,
+            pulls: Flights::default(),
+        }
+    }
+
+    /// Makes sure that the engine has an image, and that this pod may use it.
+    pub async fn ensure(&self, request: &ImageRequest) -> Result<ImageStatus, RuntimeError> {
+        let name = read(&request.image)?;
+        let logins = store::logins(&request.logins, self.logins.as_deref()).await?;
+        let status = |kept: Kept| ImageStatus {
+            id: name.at(kept.target.as_ref().unwrap_or(&kept.id)),
+            user: user(&kept.config.user),
+        };
+        let mut message = NEVER_ABSENT;
+        if request.policy != PullPolicy::Always
+            && let Some(kept) = self.engine.find(&name).await?
+        {
+            if self.permits(&name.place(), &kept, &logins)? {
+                return Ok(status(kept));
+            }
+            message = NEVER_PRIVATE;
+        }
+        if request.policy == PullPolicy::Never {
+            return Err(absent(&request.image, message));
+        }
+        let pulled = self.pulls.join(flight(&name, &logins), || {
+            let (engine, grants) = (Arc::clone(&self.engine), Arc::clone(&self.grants));
+            let (name, place) = (name.clone(), name.place());
+            let logins = logins.iter().flat_map(|file| file.matching(&place));
+            let logins: Vec<Login> = logins.cloned().collect();
+            async move { pull(&*engine, &grants, &name, &logins).await }.boxed()
+        });
+        pulled.await.map(status)
+    }
+
+    /// The image of a container that is about to start. Nothing is fetched.
+    pub async fn find(&self, image: &str) -> Result<Kept, RuntimeError> {
+        let found = self.engine.find(&read(image)?).await?;
+        found.ok_or_else(|| absent(image, "it is not on this node"))
+    }
+
+    /// Reads images from an archive, for all pods, and returns their names.
+    pub async fn load(
+        &self,
+        archive: BoxStream<'static, io::Result<Bytes>>,
+    ) -> Result<Vec<String>, RuntimeError> {
+        let made = tokio::fs::create_dir_all(&self.state).await;
+        made.map_err(|error| unavailable(format!("make {}: {error}", self.state.display())))?;
+        let repacked = repack(archive, &self.state, &Platform::of_this_node()).await;
+        let (names, archive) = repacked.map_err(refuse_archive)?;
+        self.engine.load(archive).await?;
+        for name in &names {
+            let kept = self.find(&name.to_string()).await?;
+            grant(&self.grants, name, &kept.id, None)?;
+        }
+        Ok(names.iter().map(ToString::to_string).collect())
+    }
+
+    /// Forgets a name of an image.
+    pub async fn remove(&self, name: &str) -> Result<(), RuntimeError> {
+        self.engine.forget(&read(name)?).await
+    }
+
+    fn permits(&self, place: &str, kept: &Kept, logins: &[Logins]) -> Result<bool, RuntimeError> {
+        if !self.grants.knows(place, &kept.id) {
+            return Ok(!self.grants.knows(place, &private()));
+        }
+        let own = logins.iter().flat_map(|file| file.matching(place));
+        let permitted = self.grants.permits(place, &kept.id, own);
+        permitted.map_err(|error| unavailable(format!("who may use {place}: {error}")))
+    }
+}
+
+/// An engine names an image before its grant can be written. So a grant for this digest marks the
+/// repository before a pull with a pod's login: its images without a grant are for nobody.
+fn private() -> Digest {
+    Digest::of(b"")
+}
+
+fn grant(
+    grants: &Grants,
+    name: &Reference,
+    id: &Digest,
+    login: Option<&Login>,
+) -> Result<(), RuntimeError> {
+    let written = grants.add(&name.place(), id, login);
+    written.map_err(|error| unavailable(format!("remember who may use {name}: {error}")))
+}
+
+/// Tries each login in turn, and then none. The first refusal is the one that is told.
+async fn pull(
+    engine: &impl Engine,
+    grants: &Grants,
+    name: &Reference,
+    logins: &[Login],
+) -> Result<Kept, RuntimeError> {
+    let gone = || absent(&name.to_string(), "it was removed right after its pull");
+    let mut first = None;
+    for index in 0..=logins.len() {
+        let login = logins.get(index);
+        if login.is_some_and(|login| login.owner == Owner::Pod) {
+            grant(grants, name, &private(), login)?;
+        }
+        match engine.pull(name, login).await {
+            Ok(()) => {
+                let kept = engine.find(name).await?.ok_or_else(gone)?;
+                grant(grants, name, &kept.id, login)?;
+                return Ok(kept);
+            }
+            Err(refusal @ RuntimeError::ImageNotFound { .. }) => first = first.or(Some(refusal)),
+            Err(error) => return Err(error),
+        }
+    }
+    Err(first.unwrap_or_else(gone))
+}

@@ -1,0 +1,169 @@
+//! Docker's images. Docker fetches them with its own mirrors and certificates.
+
+use async_trait::async_trait;
+use bollard::auth::DockerCredentials;
+use bollard::query_parameters::{
+    CreateImageOptions, ImportImageOptions, ListImagesOptions, RemoveImageOptions,
+};
+use bytes::Bytes;
+use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt};
+use pontoon_images::logins::Login;
+use pontoon_images::reference::Version;
+use pontoon_images::{Engine, ImageConfig, Kept, Reference};
+use pontoon_runtime::{RuntimeError, StoredImage};
+use std::io;
+
+use crate::daemon::{CallError, Daemon};
+use crate::limits::{LOAD_WAIT, PULL_SILENCE};
+use crate::pause;
+
+/// The images that have a name, in order of name.
+pub(crate) async fn list(daemon: &Daemon) -> Result<Vec<StoredImage>, CallError> {
+    let client = daemon.ready().await?;
+    let mut images = Vec::new();
+    for image in daemon
+        .call(client.list_images(None::<ListImagesOptions>))
+        .await?
+    {
+        let mut names = full(&image.repo_tags);
+        if names.is_empty() {
+            names = full(&image.repo_digests);
+        }
+        let mut names: Vec<String> = names.iter().map(ToString::to_string).collect();
+        names.sort();
+        if names.iter().any(|name| name != pause::IMAGE) {
+            images.push(StoredImage {
+                names,
+                digest: image.id,
+                size_bytes: u64::try_from(image.size).unwrap_or_default(),
+            });
+        }
+    }
+    images.sort_by(|one, other| one.names.cmp(&other.names));
+    Ok(images)
+}
+
+/// Docker shortens names, and writes `<none>` where an image has none.
+fn full(names: &[String]) -> Vec<Reference> {
+    names.iter().filter_map(|name| name.parse().ok()).collect()
+}
+
+/// bollard writes a login in the standard alphabet of Base64. Docker reads the one for URLs, and
+/// pulls without a login that it cannot read.
+fn url_safe_login<B>(mut request: hyper::Request<B>) -> hyper::Request<B> {
+    if let Some(login) = request.headers_mut().get_mut("x-registry-auth")
+        && let Ok(text) = login.to_str()
+        && let Ok(safe) = text.replace('+', "-").replace('/', "_").parse()
+    {
+        *login = safe;
+    }
+    request
+}
+
+#[async_trait]
+impl Engine for Daemon {
+    async fn find(&self, name: &Reference) -> Result<Option<Kept>, RuntimeError> {
+        let client = self.ready().await?;
+        let image = match self.call(client.inspect_image(&name.to_string())).await {
+            Err(CallError::Absent(_)) => return Ok(None),
+            answer => answer?,
+        };
+        let exact = full(&image.repo_digests.unwrap_or_default());
+        let target = [name]
+            .into_iter()
+            .chain(&exact)
+            .find_map(|other| match other.version() {
+                Version::Digest(digest) if other.place() == name.place() => Some(digest.clone()),
+                _ => None,
+            });
+        let config = image.config.unwrap_or_default();
+        Ok(Some(Kept {
+            id: image
+                .id
+                .unwrap_or_default()
+                .parse()
+                .map_err(CallError::gone)?,
+            target,
+            config: ImageConfig {
+                entrypoint: config.entrypoint.unwrap_or_default(),
+                cmd: config.cmd.unwrap_or_default(),
+                user: config.user.unwrap_or_default(),
+                stop_signal: config.stop_signal,
+                // Docker applies the environment and the working directory by itself.
+                ..ImageConfig::default()
+            },
+        }))
+    }
+
+    async fn pull(&self, name: &Reference, login: Option<&Login>) -> Result<(), RuntimeError> {
+        let options = CreateImageOptions {
+            from_image: Some(name.to_string()),
+            ..Default::default()
+        };
+        let credentials = login.map(|login| DockerCredentials {
+            username: Some(login.user.clone()),
+            password: Some(login.password.clone()),
+            identitytoken: login.identity_token.clone(),
+            serveraddress: Some(name.registry().to_owned()),
+            ..Default::default()
+        });
+        let client = self.ready().await?.with_request_modifier(url_safe_login);
+        let image = name.to_string();
+        let refused = |error| match error {
+            CallError::Gone(_) => error.into(),
+            _ => RuntimeError::ImageNotFound {
+                image: image.clone(),
+                message: format!("Docker: {error}"),
+            },
+        };
+        // For a digest that it has, Docker's pull succeeds with any login.
+        if matches!(name.version(), Version::Digest(_)) && self.find(name).await?.is_some() {
+            let asked = client.inspect_registry_image(&image, credentials);
+            return self.call(asked).await.map(drop).map_err(refused);
+        }
+        let mut progress = client
+            .create_image(Some(options), None, credentials)
+            .boxed();
+        loop {
+            let step = self.call_within(PULL_SILENCE, progress.try_next()).await;
+            if step.map_err(refused)?.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    async fn load(
+        &self,
+        archive: BoxStream<'static, io::Result<Bytes>>,
+    ) -> Result<(), RuntimeError> {
+        let client = self.ready().await?;
+        let progress = client.import_image_stream(ImportImageOptions::default(), archive, None);
+        let progress: BoxStream<'_, _> = progress.map_ok(drop).boxed();
+        match self.call_within(LOAD_WAIT, progress.try_collect()).await {
+            Ok(()) => Ok(()),
+            Err(CallError::Refused(why)) => Err(RuntimeError::StartError {
+                message: format!("Docker refuses the archive: {why}"),
+            }),
+            Err(error) => Err(error.into()),
+        }
+    }
+
+    async fn forget(&self, name: &Reference) -> Result<(), RuntimeError> {
+        let (client, name) = (self.ready().await?, name.to_string());
+        // Without force, Docker keeps the name of an image that a container uses.
+        let options = RemoveImageOptions {
+            force: true,
+            ..Default::default()
+        };
+        match self
+            .call(client.remove_image(&name, Some(options), None))
+            .await
+        {
+            Err(CallError::Absent(_)) => Err(RuntimeError::NotFound {
+                what: format!("image {name:?}"),
+            }),
+            answer => Ok(answer.map(drop)?),
+        }
+    }
+}

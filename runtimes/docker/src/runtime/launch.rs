@@ -1,0 +1,194 @@
+//! The start of a container.
+
+use pontoon_runtime::runc::{refusal, volumes};
+use pontoon_runtime::{
+    ContainerId, ContainerSpec, ContainerState, ContainerStatus, ExitReason, Mount, ProcessScope,
+    RuntimeError, SandboxId, Seccomp, records, signals,
+};
+use std::path::Path;
+use std::sync::Arc;
+
+use super::container::{Record, never_ran};
+use super::{Container, Inner, Sandbox, accounts, state};
+use crate::daemon::{CallError, Removal};
+use crate::spec::{self, Plan};
+
+/// Starts an attempt, unless that has happened.
+pub(super) async fn start(
+    inner: &Inner,
+    sandbox: &SandboxId,
+    spec: &ContainerSpec,
+) -> Result<ContainerStatus, RuntimeError> {
+    let sandbox = inner
+        .sandbox(sandbox)
+        .ok_or_else(|| RuntimeError::NotFound {
+            what: format!("sandbox {sandbox}"),
+        })?;
+    let container = enter(inner, &sandbox, spec)?;
+    let mut gate = container.gate.lock().await;
+    container.settle(inner, &mut gate).await?;
+    if !container.is_new() {
+        return Ok(container.status());
+    }
+    let launched = Box::pin(launch(inner, &sandbox, &container, spec)).await;
+    let Err(error) = launched else {
+        container.settle(inner, &mut gate).await?;
+        return Ok(container.status());
+    };
+    let reason = match error {
+        RuntimeError::CannotRun { .. } => ExitReason::ContainerCannotRun,
+        RuntimeError::CommandNotFound { .. } | RuntimeError::StartError { .. } => {
+            ExitReason::StartError
+        }
+        _ => return Err(error),
+    };
+    container
+        .end(inner, never_ran(reason, error.to_string()))
+        .await;
+    Err(error)
+}
+
+/// Finds the attempt in the table, or enters it while its sandbox is ready.
+fn enter(
+    inner: &Inner,
+    sandbox: &Sandbox,
+    spec: &ContainerSpec,
+) -> Result<Arc<Container>, RuntimeError> {
+    if !records::is_file_name(&spec.name) {
+        let message = format!("{:?} cannot be a container's name", spec.name);
+        return Err(RuntimeError::NotPermitted { message });
+    }
+    let (pod, name) = (&sandbox.record, format!("{}_{}", spec.name, spec.attempt));
+    let id = ContainerId::new(format!("{}_{name}", pod.id));
+    let mut table = inner.table.lock();
+    if let Some(known) = table.containers.get(&id) {
+        return Ok(known.clone());
+    }
+    if sandbox.pid().is_none() {
+        let what = format!("sandbox {}", pod.id);
+        return Err(RuntimeError::NotRunning { what });
+    }
+    let record = Record {
+        status: ContainerStatus {
+            id: id.clone(),
+            sandbox: pod.id.clone(),
+            pod_uid: pod.spec.pod.uid.clone(),
+            name: spec.name.clone(),
+            attempt: spec.attempt,
+            image: spec.image.clone(),
+            state: ContainerState::Created,
+            warnings: Vec::new(),
+        },
+        begun: None,
+        log_path: spec.log_path.clone(),
+        tty: spec.tty,
+        stdin: spec.stdin,
+        stdin_once: spec.stdin_once,
+        stop_signal: signals::TERM,
+        is_first: pod.spec.processes == ProcessScope::Container,
+        killed_instead: false,
+    };
+    let container = Arc::new(Container::new(sandbox.directory.join(name), record));
+    table.containers.insert(id, container.clone());
+    Ok(container)
+}
+
+/// Makes a container in Docker and starts it. One of an interrupted start is replaced: an order to
+/// start it may still be on its way, and then finds nothing.
+async fn launch(
+    inner: &Inner,
+    sandbox: &Sandbox,
+    container: &Container,
+    spec: &ContainerSpec,
+) -> Result<(), RuntimeError> {
+    let (daemon, name) = (&inner.daemon, container.id.as_str());
+    container.save(|record| record.begun = None).await?;
+    daemon.remove(name, Removal::UnlessRunning).await?;
+    let image = inner.images.find(&spec.image).await?;
+    let program = image.config.program(&spec.command, &spec.args);
+    let Some(first) = program.first() else {
+        let message = format!("image {:?} names no program: set command", spec.image);
+        return Err(RuntimeError::StartError { message });
+    };
+    let (oom_score_adj, warning) = oom_score(spec.oom_score_adj, daemon.facts()?.may_protect);
+    let account = accounts::resolve(inner, name, &image.id, spec).await?;
+    let mounts = mounts(sandbox, spec);
+    let body = spec::container(&Plan {
+        instance: &inner.instance,
+        pod: &sandbox.record.spec,
+        pause: sandbox.record.id.as_str(),
+        spec,
+        image: image.id.as_str(),
+        program: &program,
+        account,
+        volumes: volumes::arrange(&mounts, &container.directory.join("rooms"))?,
+        devices: spec.devices(),
+        seccomp: seccomp(&spec.privileges.seccomp)?,
+        oom_score_adj,
+    });
+    let judge = |error| match error {
+        CallError::Refused(message) => refusal::read(first, &message),
+        error => error.into(),
+    };
+    let made = daemon
+        .create(name, &body, Removal::UnlessRunning)
+        .await
+        .map_err(judge)?;
+    // Whoever follows the log finds its file as soon as the container runs.
+    let touch = |path: &Path| {
+        std::fs::File::options()
+            .create(true)
+            .append(true)
+            .open(path)
+            .map(drop)
+    };
+    state::work_in(&spec.log_path, touch).await?;
+    let stop_signal = image
+        .config
+        .stop_signal
+        .as_deref()
+        .and_then(signals::number);
+    let begun = container.save(|record| {
+        record.begun = Some(made.id.clone());
+        record.stop_signal = stop_signal.unwrap_or(signals::TERM);
+        record.status.warnings = made.warnings.iter().cloned().chain(warning).collect();
+    });
+    begun.await?;
+    let client = daemon.ready().await?;
+    daemon
+        .call(client.start_container(&made.id, None))
+        .await
+        .map_err(judge)
+}
+
+fn oom_score(asked: i32, may_protect: bool) -> (i32, Option<String>) {
+    if asked >= 0 || may_protect {
+        return (asked, None);
+    }
+    let why = "Docker may not lower it (CAP_SYS_RESOURCE)";
+    (
+        0,
+        Some(format!("oom_score_adj of {asked} is left out: {why}")),
+    )
+}
+
+/// The pod's own files first, so that a volume at the same path covers them.
+fn mounts(sandbox: &Sandbox, spec: &ContainerSpec) -> Vec<Mount> {
+    let own = sandbox.files().into_iter().map(|(name, _)| Mount {
+        host_path: sandbox.directory.join(name),
+        container_path: Path::new("/etc").join(name),
+        read_only: spec.privileges.read_only_root,
+    });
+    own.chain(spec.mounts.iter().cloned()).collect()
+}
+
+fn seccomp(asked: &Seccomp) -> Result<Option<String>, RuntimeError> {
+    match asked {
+        Seccomp::Unconfined => Ok(Some("unconfined".to_owned())),
+        Seccomp::RuntimeDefault => Ok(None),
+        Seccomp::Profile(path) => std::fs::read_to_string(path).map(Some).map_err(|error| {
+            let message = format!("seccomp profile {}: {error}", path.display());
+            RuntimeError::StartError { message }
+        }),
+    }
+}
