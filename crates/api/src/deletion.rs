@@ -10,6 +10,8 @@ use serde_json::{Value, json};
 pub const FOREGROUND: &str = "foregroundDeletion";
 /// The finalizer of an orphaning deletion: dependents lose their owner reference first.
 pub const ORPHAN: &str = "orphan";
+/// The finalizer of a CustomResourceDefinition: its objects go first.
+pub const CLEANUP: &str = "customresourcecleanup.apiextensions.k8s.io";
 
 /// Seconds a pod has to end when it does not say.
 const DEFAULT_GRACE_SECONDS: i64 = 30;
@@ -63,6 +65,13 @@ pub enum Deletion {
 pub fn decide(kind: &str, object: &Value, options: Options, now: Timestamp) -> Deletion {
     let mut marked = object.clone();
     set_propagation(&mut marked, options.propagation);
+    if kind == "CustomResourceDefinition" && object["metadata"]["deletionTimestamp"].is_null() {
+        match &mut marked["metadata"]["finalizers"] {
+            Value::Array(names) if names.contains(&CLEANUP.into()) => {}
+            Value::Array(names) => names.push(CLEANUP.into()),
+            none => *none = json!([CLEANUP]),
+        }
+    }
     let grace = if kind == "Pod" {
         pod_grace(object, options.grace_seconds)
     } else {

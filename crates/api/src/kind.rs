@@ -375,7 +375,7 @@ impl std::fmt::Debug for KindRef {
 ///
 /// Callers set `metadata.uid`, `creationTimestamp` and a generated `name` before
 /// [`Kind::create`]; the kind owns `generation`, defaults, and what a write may touch.
-pub trait Kind: Send + Sync + 'static {
+pub trait Kind: std::any::Any + Send + Sync {
     /// Names and shape.
     fn descriptor(&self) -> &Descriptor;
 
@@ -395,6 +395,11 @@ pub trait Kind: Send + Sync + 'static {
     /// and take `current` in it, and [`Kind::fields`] reads it; bodies and [`Kind::cells`] are in the kind's own.
     fn form(&self) -> Option<Form> {
         None
+    }
+
+    /// The kind of its lists.
+    fn list_kind(&self) -> String {
+        format!("{}List", self.descriptor().kind)
     }
 
     /// The name its objects are stored under.

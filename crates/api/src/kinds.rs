@@ -6,6 +6,7 @@ use crate::kind::Kind;
 use typed::Typed;
 
 pub mod admission;
+mod api_service;
 mod autoscaler;
 mod certificate_request;
 mod config_map;
@@ -41,6 +42,7 @@ mod stateful_set;
 mod storage;
 mod storage_class;
 mod typed;
+pub mod untyped;
 mod volume_claim;
 mod without_effect;
 mod workload;
@@ -68,6 +70,7 @@ static ALL: &[&dyn Kind] = &[
     &Typed::<service::Services>::new(),
     &Typed::<controller_revision::ControllerRevisions>::new(),
     &Typed::<daemon_set::DaemonSets>::new(),
+    &Typed::<api_service::ApiServices>::new(),
     &Typed::<deployment::Deployments>::new(),
     &Typed::<replica_set::ReplicaSets>::new(),
     &Typed::<stateful_set::StatefulSets>::new(),

@@ -48,3 +48,12 @@ pub const DECODE_STACK_BYTES: usize = 8 << 20;
 /// Most values in one protobuf body. Two bytes can make an item of a list, which as JSON takes seven or more, and an
 /// item takes some hundred bytes of memory. The largest object of real life has a tenth of this.
 pub const PROTOBUF_VALUES: usize = 250_000;
+
+/// Deepest nesting of a JSONPath template: far more than anyone writes, and safe on any stack.
+pub const TEMPLATE_DEPTH: usize = 32;
+
+/// Most values that one JSONPath expression may find: repeated `..` multiplies, and a script wants an answer.
+pub const TEMPLATE_RESULTS: usize = 1_000_000;
+
+/// Most that one template may say, in bytes: as much as a list of the largest collection.
+pub const TEMPLATE_BYTES: usize = 256 << 20;

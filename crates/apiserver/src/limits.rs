@@ -272,3 +272,10 @@ pub const BACKUP_PATIENCE: Duration = Duration::from_secs(60);
 
 /// Longest `fieldManager`, in bytes: Kubernetes' limit.
 pub const MANAGER_BYTES: usize = 128;
+
+/// How long discovery waits for the newest definitions. Clients ask for it before everything else,
+/// so it must also answer while there is no leader.
+pub const CATALOGUE_WAIT: Duration = Duration::from_secs(2);
+
+/// How often a watch of custom objects looks whether their definition has changed.
+pub const DEFINITION_POLL: Duration = Duration::from_secs(1);

@@ -170,11 +170,3 @@ pub struct Written {
     /// Whether it is new.
     pub created: bool,
 }
-
-impl Written {
-    /// The same in the form of the target's kind.
-    pub(crate) fn shown(mut self, target: &Target) -> Self {
-        self.json = target.shown_json(self.json);
-        self
-    }
-}

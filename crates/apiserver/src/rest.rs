@@ -29,6 +29,7 @@ use crate::error::VerbError;
 use crate::metrics::Finished;
 use crate::request::{Caller, REQUEST_ID, request_id};
 use crate::server::ApiServer;
+use crate::verbs::Purpose;
 use answer::Answer;
 use axum::body::Body;
 use futures::FutureExt as _;
@@ -105,7 +106,14 @@ async fn serve(server: Arc<ApiServer>, request: Request<Body>) -> Response<Body>
         let answered = proxy::answer(&server, asked, way).await;
         return finish(answered.unwrap_or_else(|error| answer::error(&error)), head);
     }
+    let is_foreign = discovery::is_foreign(&asked.path);
     let response = match dispatch(&server, asked).await {
+        // Kubernetes answers so for groups that are not its own.
+        Err(VerbError::NoSuchResource) if is_foreign => {
+            Answer::new("text/plain; charset=utf-8", "404 page not found\n")
+                .code(http::StatusCode::NOT_FOUND)
+                .into_response()
+        }
         Ok(answer) => answer.into_response(),
         Err(error) => answer::error(&error),
     };
@@ -122,11 +130,21 @@ struct Asked {
 }
 
 async fn dispatch(server: &Arc<ApiServer>, asked: Asked) -> Result<Answer, VerbError> {
-    match route::parse(&asked.path)? {
+    let purpose = if read::is_read(&asked) {
+        Purpose::Read
+    } else {
+        Purpose::Write
+    };
+    let path = &asked.path;
+    match server
+        .verbs
+        .resolve(purpose, |kinds| route::parse(kinds, path))
+        .await?
+    {
         Route::Document(document) => {
             let (identity, path) = (&asked.caller.identity, &asked.path);
             server.verbs.permit(identity, &reading(path)).await?;
-            documents::answer(server, &asked, &document)
+            documents::answer(server, asked, &document).await
         }
         Route::Review(kind, namespace) => reviews::answer(server, asked, kind, &namespace).await,
         Route::Resource(target) => {

@@ -4,6 +4,7 @@ use crate::error::VerbError;
 use crate::request::Target;
 use pontoon_api::Kind;
 use pontoon_api::selector::{FieldSelector, LabelSelector, SelectorError};
+use pontoon_custom::CustomKind;
 use pontoon_state::{Key, Object, View};
 use serde_json::Value;
 use std::sync::Arc;
@@ -57,6 +58,15 @@ impl Selection {
             && (self.fields.is_empty() || self.fields_match(kind, object))
     }
 
+    /// Whether objects must be matched again after a webhook has converted them. Until then, an
+    /// object of another version matches every field.
+    pub(crate) fn awaits_conversion(&self, target: &Target) -> bool {
+        !self.fields.is_empty()
+            && target
+                .definition()
+                .is_some_and(|definition| definition.webhook().is_some())
+    }
+
     fn fields_match(&self, kind: &dyn Kind, object: &Object) -> bool {
         let known = |field: &str| {
             matches!(field, NAME | NAMESPACE) || (field == NODE && &*object.key.resource == "pods")
@@ -69,10 +79,18 @@ impl Selection {
         {
             Vec::new()
         } else {
-            match object.value() {
-                Ok(value) => kind.fields(&value),
-                Err(_) => return false,
+            let Ok(mut value) = object.value() else {
+                return false;
+            };
+            if let Some(definition) = CustomKind::of(kind).map(CustomKind::definition) {
+                if definition.webhook().is_some()
+                    && value["apiVersion"] != kind.descriptor().api_version()
+                {
+                    return true;
+                }
+                definition.refresh(&mut value);
             }
+            kind.fields(&value)
         };
         self.fields.matches(|field| match field {
             NAME => Some(&object.key.name),

@@ -10,6 +10,7 @@ mod create;
 mod delete;
 mod delete_collection;
 mod get;
+mod kinds;
 mod list;
 pub(crate) mod manager;
 mod pages;
@@ -29,6 +30,7 @@ use crate::planner::Planner;
 use crate::request::{Caller, FieldValidation, Freshness, Target, Verb, user_of};
 use crate::services::ServiceAddresses;
 use pontoon_api::Revision;
+use pontoon_api::validation::{FieldError, Path};
 use pontoon_objects::{NoWebhooks, Origin, Request, Webhooks, Writer};
 use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{Replica, RequestTag, View};
@@ -39,6 +41,7 @@ use tokio::sync::Semaphore;
 
 pub use apply::{Action, Applied, Planned};
 pub use delete::Deleted;
+pub(crate) use kinds::Purpose;
 pub use list::Listed;
 pub use manager::managed_by;
 pub(crate) use pontoon_objects::json::{encoded, meta_mut, meta_text, timestamp};
@@ -206,12 +209,21 @@ pub(crate) fn fit_type(target: &Target, body: &mut Value) -> Result<(), VerbErro
     };
     let text = |value: Option<&Value>| value.and_then(Value::as_str).unwrap_or("").to_owned();
     let (sent_version, sent_kind) = (text(object.get("apiVersion")), text(object.get("kind")));
-    if !sent_version.is_empty() && sent_version != version {
+    let is_custom = target.kind.behaviour().custom;
+    if (is_custom || !sent_version.is_empty()) && sent_version != version {
         return Err(VerbError::BadRequest(format!(
             "the API version in the data ({sent_version}) does not match the expected API version ({version})"
         )));
     }
     if !sent_kind.is_empty() && sent_kind != descriptor.kind {
+        if is_custom {
+            let error = FieldError::invalid(
+                &Path::new("kind"),
+                sent_kind,
+                format!("must be {}", descriptor.kind),
+            );
+            return Err(target.refused(pontoon_api::kind::Refusal::Invalid(vec![error])));
+        }
         return Err(VerbError::BadRequest(format!(
             "{sent_kind} in version \"{}\" cannot be handled as a {}: the kind in the data ({sent_kind}) does not match \
              the expected kind ({})",

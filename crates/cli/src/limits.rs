@@ -9,15 +9,6 @@ pub const APPLY_BYTES: usize = 4 << 20;
 /// Objects that one command reads at a time: enough that the way to the server does not count, few enough for a busy one.
 pub const READS: usize = 32;
 
-/// Deepest nesting of a JSONPath template: far more than anyone writes, and safe on any stack.
-pub const TEMPLATE_DEPTH: usize = 32;
-
-/// Most values that one JSONPath expression may find: repeated `..` multiplies, and a script wants an answer.
-pub const TEMPLATE_RESULTS: usize = 1_000_000;
-
-/// Most that one template may say, in bytes: as much as a list of the largest collection.
-pub const TEMPLATE_BYTES: usize = 256 << 20;
-
 /// Most directories below one given to `-R`: a link that leads to itself must end.
 pub const DIRECTORY_DEPTH: usize = 32;
 

@@ -2,12 +2,12 @@
 
 pub mod custom_columns;
 pub mod describe;
-pub mod json;
-pub mod jsonpath;
 pub mod name;
 pub mod sheet;
 pub mod table;
 pub mod yaml;
+
+pub use pontoon_api::{jsonpath, pretty as json};
 
 use crate::{error::CliError, session::Found};
 use custom_columns::CustomColumns;

@@ -1,8 +1,9 @@
 //! What a person calls a resource, and what the API calls it: `deploy/web`, `po a b`, `pods,services`, `all`.
 
 use crate::{error::CliError, limits::TYPO_DISTANCE};
-use pontoon_api::{Kind, Scope, kinds};
+use pontoon_api::{Kind, Scope};
 use pontoon_client::messages::{KindInfo, Target};
+use pontoon_custom::{columns::PrinterColumn, definitions::built_in};
 
 /// A kind of object, as the server or this program knows it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,6 +24,8 @@ pub struct Resource {
     pub categories: Vec<String>,
     /// Whether its objects live in namespaces.
     pub namespaced: bool,
+    /// The columns after the name, for a kind that this program does not know.
+    pub columns: Vec<PrinterColumn>,
 }
 
 impl Resource {
@@ -71,7 +74,12 @@ impl Resource {
 
     /// What this program knows of the kind: its table, above all.
     pub fn builtin(&self) -> Option<&'static dyn Kind> {
-        kinds::by_plural(&self.group, &self.version, &self.plural)
+        built_in().find(|kind| {
+            let found = kind.descriptor();
+            found.plural == self.plural
+                && found.group == self.group
+                && found.version == self.version
+        })
     }
 
     fn names(&self) -> impl Iterator<Item = &str> {
@@ -115,12 +123,29 @@ impl From<&dyn Kind> for Resource {
             short_names: owned(found.short_names),
             categories: owned(found.categories),
             namespaced: found.scope == Scope::Namespaced,
+            columns: Vec::new(),
         }
     }
 }
 
 impl From<KindInfo> for Resource {
     fn from(kind: KindInfo) -> Self {
+        let defined = kind
+            .columns
+            .into_iter()
+            .filter(|column| !column.json_path.is_empty());
+        let mut columns: Vec<_> = defined
+            .map(|column| PrinterColumn {
+                name: column.name,
+                kind: column.value_type,
+                priority: column.priority,
+                json_path: column.json_path,
+                ..PrinterColumn::default()
+            })
+            .collect();
+        if columns.is_empty() {
+            columns.push(PrinterColumn::age());
+        }
         Self {
             group: kind.group,
             version: kind.version,
@@ -130,6 +155,7 @@ impl From<KindInfo> for Resource {
             short_names: kind.short_names,
             categories: kind.categories,
             namespaced: kind.namespaced,
+            columns,
         }
     }
 }
@@ -141,12 +167,7 @@ pub struct Catalog(pub Vec<Resource>);
 impl Catalog {
     /// The kinds that this program knows without asking.
     pub fn builtin() -> Self {
-        Self(
-            kinds::all()
-                .iter()
-                .map(|kind| Resource::from(*kind))
-                .collect(),
-        )
+        Self(built_in().map(Resource::from).collect())
     }
 
     /// The kind called `word`.
@@ -171,6 +192,8 @@ impl Catalog {
             .iter()
             .filter(|resource| resource.categories.iter().any(|category| category == word))
             .collect();
+        // The versions of a kind follow each other, the preferred one first.
+        found.dedup_by_key(|resource| resource.qualified_plural());
         const ORDER: [&str; 4] = ["pods", "services", "deployments", "replicasets"];
         found.sort_by_key(|resource| {
             ORDER

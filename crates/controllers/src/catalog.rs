@@ -1,9 +1,12 @@
 //! The one list of controllers.
 
+use crate::api_services::LocalApiServices;
 use crate::config_rollout::ConfigRollout;
+use crate::controller::Controller;
 use crate::controller::Controller;
 use crate::cron_job::CronJobController;
 use crate::daemon_set::DaemonSetController;
+use crate::definitions::DefinitionController;
 use crate::deployment::DeploymentController;
 use crate::endpoints::{EndpointSliceController, EndpointsController, MirrorController};
 use crate::event_expiry::EventExpiry;
@@ -32,6 +35,7 @@ use crate::stateful_set::StatefulSetController;
 #[must_use]
 pub fn of_cluster(root_certificate: String) -> Vec<Box<dyn Controller>> {
     let mut controllers = all();
+    controllers.push(Box::new(LocalApiServices));
     controllers.push(Box::new(RootCaPublisher::new(root_certificate)));
     controllers
 }
@@ -57,6 +61,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(volumes::LocalClass),
         Box::new(volumes::AttributesProtection),
         Box::new(GarbageCollector),
+        Box::new(DefinitionController),
         Box::new(NamespaceController),
         Box::new(ServiceAccountController),
         Box::new(NodeHealthController),

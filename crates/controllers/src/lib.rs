@@ -12,11 +12,13 @@
 //! - a controller deletes only what it owns, and adopts only what nobody owns.
 
 mod access;
+pub mod api_services;
 pub mod catalog;
 pub mod config_rollout;
 pub mod controller;
 pub mod cron_job;
 pub mod daemon_set;
+pub mod definitions;
 pub mod deployment;
 pub mod endpoints;
 pub mod event_expiry;

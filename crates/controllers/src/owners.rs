@@ -12,7 +12,7 @@ use crate::ownership::drop_references;
 use pontoon_api::Part;
 use pontoon_api::deletion::{FOREGROUND, ORPHAN, Options, Propagation};
 use pontoon_api::kind::Scope;
-use pontoon_api::kinds;
+use pontoon_objects::Catalogue;
 use pontoon_state::{Change, Key, Object, Owner, View};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -45,7 +45,7 @@ impl Controller for GarbageCollector {
         // An owner that waits for its dependents looks again when one of them changes, goes, or is let go.
         for object in change.before.iter().chain(&change.after) {
             for owner in &object.meta.owners {
-                if let Some(owner) = owner_key(object, owner)
+                if let Some(owner) = owner_key(view, object, owner)
                     .and_then(|key| view.get(&key))
                     .filter(|owner| is_waiting(owner))
                 {
@@ -96,14 +96,14 @@ pub(crate) fn has_finalizer(object: &Object, name: &str) -> bool {
 
 /// Where an owner is stored: in the dependent's namespace or in none. `None` when it cannot be looked for: its kind is not
 /// served, or it is in a namespace and the dependent, being in none, does not say in which.
-fn owner_key(dependent: &Object, owner: &Owner) -> Option<Key> {
-    let descriptor = kinds::by_kind(&owner.api_version, &owner.kind)?.descriptor();
-    let namespace = match descriptor.scope {
+pub(crate) fn owner_key(view: &View, dependent: &Object, owner: &Owner) -> Option<Key> {
+    let kind = Catalogue::of(view).by_reference(&owner.api_version, &owner.kind)?;
+    let namespace = match kind.descriptor().scope {
         Scope::Cluster => "",
         Scope::Namespaced if dependent.key.namespace.is_empty() => return None,
         Scope::Namespaced => &*dependent.key.namespace,
     };
-    Some(Key::new(&descriptor.resource(), namespace, &owner.name))
+    Some(Key::new(&kind.storage(), namespace, &owner.name))
 }
 
 pub(crate) fn without_finalizer(object: &Arc<Object>, name: &str) -> Result<Intent, PlanError> {
@@ -188,7 +188,7 @@ fn has_another_owner(view: &View, dependent: &Object, owner: &Object) -> bool {
         .iter()
         .filter(|found| found.uid != owner.meta.uid);
     others.any(|other| {
-        let Some(key) = owner_key(dependent, other) else {
+        let Some(key) = owner_key(view, dependent, other) else {
             return true;
         };
         view.get(&key).is_some_and(|found| {
@@ -212,7 +212,7 @@ fn waits_for(view: &View, dependent: &Object, owner: &Arc<Object>) -> bool {
         }
         if seen.len() < OWNERS_FOLLOWED && seen.insert(&object.key) {
             let owners = object.meta.owners.iter().filter_map(|found| {
-                let key = owner_key(object, found)?;
+                let key = owner_key(view, object, found)?;
                 view.get(&key).filter(|owner| owner.meta.uid == found.uid)
             });
             next.extend(owners);
@@ -236,7 +236,7 @@ fn judge(plan: &mut Plan, view: &View, object: &Arc<Object>) -> Result<(), PlanE
     let mut gone = Vec::new();
     let mut left = 0;
     for owner in &object.meta.owners {
-        let Some(key) = owner_key(object, owner) else {
+        let Some(key) = owner_key(view, object, owner) else {
             left += 1;
             continue;
         };

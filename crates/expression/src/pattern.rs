@@ -19,6 +19,11 @@ impl Pattern {
 
     /// Compiles a pattern, unless it is malformed or too large.
     pub fn compile(text: &str) -> Result<Self, CompileError> {
+        Self::within(text, MAX_PATTERN_BYTES)
+    }
+
+    /// As [`Pattern::compile`], with another limit for the compiled size.
+    pub fn within(text: &str, most_bytes: usize) -> Result<Self, CompileError> {
         if text.len() > MAX_SOURCE_BYTES {
             return Err(CompileError(
                 "the regular expression is too long".to_owned(),
@@ -32,8 +37,7 @@ impl Pattern {
                 weight: least.max(text.len() / 4),
             })
         };
-        let built =
-            build(SMALL_PATTERN_BYTES, 1).or_else(|_| build(MAX_PATTERN_BYTES, Self::LARGE));
+        let built = build(SMALL_PATTERN_BYTES, 1).or_else(|_| build(most_bytes, Self::LARGE));
         built.map_err(|error| {
             let error = error.to_string();
             let reason = error.rsplit("error: ").next().unwrap_or_default();

@@ -23,6 +23,7 @@ pub mod quota;
 mod request;
 pub mod respond;
 pub mod services;
+pub mod show;
 mod target;
 mod webhooks;
 pub mod write;

@@ -85,3 +85,10 @@ pub const CONFLICT_PATH_BYTES: usize = 1024;
 
 /// All annotations of an object together: Kubernetes' `TotalAnnotationSizeLimitB`.
 pub const ANNOTATIONS_BYTES: usize = 256 << 10;
+
+/// Bytes of objects that one call of a conversion webhook takes. Web frameworks refuse bodies of
+/// more than a megabyte or two unless they are told otherwise.
+pub const CONVERSION_BYTES: usize = 512 << 10;
+
+/// How long a conversion webhook may take: Kubernetes' limit.
+pub const CONVERSION_TIME: std::time::Duration = std::time::Duration::from_secs(30);

@@ -5,6 +5,7 @@
 
 mod create;
 mod managed;
+mod versions;
 
 use crate::fields::Recorded;
 use crate::json::{encoded_to_fit, meta_mut, set_condition};
@@ -158,9 +159,9 @@ impl<'a> Draft<'a> {
     ///
     /// # Errors
     /// 404.
-    pub fn current(&self, target: &Target) -> Result<Current<'a>, VerbError> {
+    pub fn current(&self, target: &Target) -> Result<Current<'a>, Stop> {
         let object = self.view.get(&target.key());
-        Ok(Current::of(object.ok_or_else(|| target.not_found())?)?)
+        self.read(target, object.ok_or_else(|| target.not_found())?)
     }
 
     /// Replaces a part of an object. `body` is the whole object in the form of the target's kind.
@@ -186,6 +187,7 @@ impl<'a> Draft<'a> {
         recorded: Recorded,
         part: Part,
     ) -> Result<Drafted, Stop> {
+        let target = &*target.as_of(self.view)?;
         let metadata = meta_mut(&mut body)?;
         metadata.insert(
             "resourceVersion".into(),
@@ -202,7 +204,7 @@ impl<'a> Draft<'a> {
         }
         recorded.attach(&mut admitted.object, old);
         review.validate(Some(&admitted.object))?;
-        let mut drafted = self.store(target, current, admitted.object)?;
+        let mut drafted = self.replace(target, current, admitted.object)?;
         drafted.warnings = [admitted.warnings, review.into_warnings()].concat();
         Ok(drafted)
     }
@@ -274,6 +276,9 @@ impl<'a> Draft<'a> {
         );
         review.plugin(None)?;
         review.validate(None)?;
+        let stored = current.unconverted(target)?;
+        let current = stored.as_ref().unwrap_or(current);
+        let old = &current.value;
         let mut drafted =
             match deletion::decide(target.kind.built_in_name(), old, options, self.request.now) {
                 Deletion::Remove => {

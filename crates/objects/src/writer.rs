@@ -199,7 +199,7 @@ fn depends_on_view(error: &VerbError) -> bool {
 }
 
 /// Lets the other tasks of the thread run.
-async fn give_way() {
+pub(crate) async fn give_way() {
     let mut has_waited = false;
     std::future::poll_fn(|context| {
         if std::mem::replace(&mut has_waited, true) {

@@ -56,14 +56,23 @@ pub(crate) fn step(draft: &mut Draft<'_>, intent: &Intent) -> Result<Key, Stop> 
     let drafted = match intent {
         Intent::Create(object) => draft.create(&target(view, object)?, object.clone())?,
         Intent::Update { base, object, part } => {
-            let target = target(view, object)?.part(part.subresource());
-            draft.update(&target, &Current::of(base)?, object.clone(), *part)?
+            let target = stored_target(view, base, object)?.part(part.subresource());
+            let (current, body) = (
+                draft.read(&target, base)?,
+                draft.presented(&target, object.clone())?,
+            );
+            draft.update(&target, &current, body, *part)?
         }
         Intent::Condition { base, condition } => {
             let (target, current) = stored(view, base)?;
             let mut object = current.value.clone();
             set_condition(&mut object, condition.clone());
             draft.amend(&target.part("status"), &current, object)?
+        }
+        // Nobody can reach an object whose definition was removed by force, or its finalizers.
+        Intent::Delete { base, .. } if Catalogue::of(view).is_undefined(&base.key.resource) => {
+            draft.remove(base);
+            return Ok(base.key.clone());
         }
         Intent::Delete { base, options } => {
             let (target, current) = stored(view, base)?;
@@ -97,7 +106,15 @@ pub(crate) fn step(draft: &mut Draft<'_>, intent: &Intent) -> Result<Key, Stop> 
 
 fn stored<'a>(view: &View, base: &'a Object) -> Result<(Target, Current<'a>), VerbError> {
     let current = Current::of(base)?;
-    Ok((target(view, &current.value)?, current))
+    Ok((stored_target(view, base, &current.value)?, current))
+}
+
+fn stored_target(view: &View, base: &Object, object: &Value) -> Result<Target, VerbError> {
+    let version = object["apiVersion"].as_str().unwrap_or("");
+    match Catalogue::of(view).by_storage(&base.key.resource, version) {
+        Some(kind) => Ok(Target::new(kind, &base.key.namespace, &base.key.name)),
+        None => target(view, object),
+    }
 }
 
 fn target(view: &View, object: &Value) -> Result<Target, VerbError> {

@@ -10,7 +10,7 @@ use k8s_openapi::api::authentication::v1::TokenRequest;
 use k8s_openapi::api::autoscaling::v1::Scale;
 use k8s_openapi::api::core::v1::Binding;
 use k8s_openapi::api::policy::v1::Eviction;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ListMeta;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ListMeta, ObjectMeta};
 use k8s_openapi::schemars::JsonSchema;
 use k8s_openapi::schemars::generate::{SchemaGenerator, SchemaSettings};
 use serde_json::{Map, Value, json};
@@ -58,6 +58,17 @@ impl Definitions {
     /// Adds the type of a kind's objects and that of their lists. Gives the name of the first; the second ends in `List`.
     pub fn kind<T: JsonSchema>(&mut self, descriptor: &Descriptor) -> String {
         let name = self.add::<T>();
+        self.with_list(descriptor, name)
+    }
+
+    /// As [`Definitions::kind`], for a kind that brings its schema.
+    pub fn custom(&mut self, descriptor: &Descriptor, name: String, schema: Value) -> String {
+        self.add::<ObjectMeta>();
+        self.lists.insert(name.clone(), schema);
+        self.with_list(descriptor, name)
+    }
+
+    fn with_list(&mut self, descriptor: &Descriptor, name: String) -> String {
         let Descriptor {
             group,
             version,
@@ -198,7 +209,7 @@ fn short(name: &str) -> &str {
 
 /// Writes what the table says of a type and its fields.
 fn add_facts(name: &str, schema: &mut Value) {
-    let Some(object) = table::structure(short(name)) else {
+    let Some(object) = table::structure(short(name)).filter(|_| name.starts_with("io.k8s.")) else {
         return;
     };
     if object.atomic {

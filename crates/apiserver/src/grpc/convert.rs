@@ -3,10 +3,12 @@
 use crate::authenticate::Identity;
 use crate::error::VerbError;
 use crate::request::{Caller, FieldValidation, REQUEST_ID, Target, WriteOptions, request_id};
+use crate::verbs::{Purpose, Verbs};
 use bytes::Bytes;
 use pontoon_api::decode::{self, Document};
 use pontoon_api::limits::BODY_BYTES;
-use pontoon_api::{Descriptor, Scope, kinds};
+use pontoon_api::{Descriptor, Kind, Scope};
+use pontoon_custom::CustomKind;
 use pontoon_state::Object;
 use pontoon_wire::pontoon::v1 as wire;
 use serde::Deserialize;
@@ -36,15 +38,19 @@ pub(super) fn identified(identity: Identity, id: &[u8]) -> Result<Caller, VerbEr
 ///
 /// # Errors
 /// 404 for a kind that is not there, 400 for a place it cannot have.
-pub(super) fn target(sent: Option<wire::Target>) -> Result<Target, VerbError> {
+pub(super) async fn target(
+    verbs: &Verbs,
+    purpose: Purpose,
+    sent: Option<wire::Target>,
+) -> Result<Target, VerbError> {
     let sent = sent.ok_or_else(|| VerbError::BadRequest("the request needs a target".into()))?;
-    let version = if sent.version.is_empty() {
-        default_version(&sent)?
-    } else {
-        sent.version.clone()
-    };
-    let kind =
-        kinds::by_plural(&sent.group, &version, &sent.resource).ok_or(VerbError::NoSuchResource)?;
+    let kind = verbs
+        .resolve(purpose, |kinds| {
+            kinds
+                .by_plural(&sent.group, &sent.version, &sent.resource)
+                .ok_or(VerbError::NoSuchResource)
+        })
+        .await?;
     for part in [&sent.namespace, &sent.name, &sent.subresource] {
         if part.contains(['/', '\0', '%']) {
             return Err(VerbError::BadRequest(format!("{part:?} is not a name")));
@@ -77,18 +83,13 @@ pub(super) fn target(sent: Option<wire::Target>) -> Result<Target, VerbError> {
     Ok(target)
 }
 
-fn default_version(sent: &wire::Target) -> Result<String, VerbError> {
-    kinds::all()
-        .iter()
-        .map(|kind| kind.descriptor())
-        .find(|found| found.group == sent.group && found.plural == sent.resource)
-        .map(|found| found.version.to_owned())
-        .ok_or(VerbError::NoSuchResource)
-}
-
 /// As [`target`], for one object.
-pub(super) fn named(sent: Option<wire::Target>) -> Result<Target, VerbError> {
-    let target = target(sent)?;
+pub(super) async fn named(
+    verbs: &Verbs,
+    purpose: Purpose,
+    sent: Option<wire::Target>,
+) -> Result<Target, VerbError> {
+    let target = target(verbs, purpose, sent).await?;
     if target.name.is_empty() {
         return Err(VerbError::BadRequest(
             "the request needs the name of an object".into(),
@@ -134,6 +135,33 @@ pub(super) fn document(json: &[u8]) -> Result<Document, VerbError> {
     }
     decode::json(json)
         .map_err(|error| VerbError::BadRequest(format!("the object cannot be read: {error}")))
+}
+
+/// A kind as a message.
+pub(super) fn kind_info(kind: &dyn Kind) -> wire::KindInfo {
+    let descriptor = kind.descriptor();
+    let words = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect();
+    let defined = CustomKind::of(kind).map_or(&[][..], CustomKind::columns);
+    let mut paths = [String::new()]
+        .into_iter()
+        .chain(defined.iter().map(|column| column.json_path.clone()));
+    let columns = descriptor.columns.iter().map(|column| wire::Column {
+        name: column.name.to_owned(),
+        priority: column.priority,
+        value_type: column.kind.to_owned(),
+        json_path: paths.next().unwrap_or_default(),
+    });
+    wire::KindInfo {
+        group: descriptor.group.to_owned(),
+        version: descriptor.version.to_owned(),
+        kind: descriptor.kind.to_owned(),
+        resource: descriptor.plural.to_owned(),
+        singular: descriptor.singular.to_owned(),
+        short_names: words(descriptor.short_names),
+        categories: words(descriptor.categories),
+        namespaced: descriptor.scope == Scope::Namespaced,
+        columns: columns.collect(),
+    }
 }
 
 /// A stored object as a message.

@@ -1,6 +1,8 @@
 //! `pontoon.v1.Objects`.
 
-use super::convert::{caller, document, from_json, manager, named, object, options, target};
+use super::convert::{
+    caller, document, from_json, kind_info, manager, named, object, options, target,
+};
 use super::exchange;
 use crate::error::VerbError;
 use crate::metrics::Finished;
@@ -14,11 +16,11 @@ use crate::reviews::Question;
 use crate::selection::Selection;
 use crate::server::ApiServer;
 use crate::verbs::managed_by;
-use crate::verbs::{Action, Applied, Event, EventKind};
+use crate::verbs::{Action, Applied, Event, EventKind, Purpose};
 use futures::{Stream, StreamExt as _};
 use pontoon_api::decode::Document;
 use pontoon_api::deletion::Propagation;
-use pontoon_api::{Revision, Scope, kinds};
+use pontoon_api::{Revision, Scope};
 use pontoon_objects::fields::Mode;
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::pontoon::v1 as wire;
@@ -59,7 +61,7 @@ impl ObjectsFront {
         caller: &Caller,
         request: wire::GetRequest,
     ) -> Result<wire::Object, VerbError> {
-        let target = named(request.target)?;
+        let target = named(&self.server.verbs, Purpose::Read, request.target).await?;
         let freshness = match request.at_revision {
             0 => Freshness::Newest,
             revision => Freshness::Exact(Revision(revision)),
@@ -89,7 +91,7 @@ impl ObjectsFront {
         caller: &Caller,
         request: wire::ListRequest,
     ) -> Result<wire::ListResponse, VerbError> {
-        let target = target(request.target)?;
+        let target = target(&self.server.verbs, Purpose::Read, request.target).await?;
         let options = ListOptions {
             freshness: match request.at_revision {
                 0 => Freshness::Newest,
@@ -119,7 +121,7 @@ impl ObjectsFront {
         caller: &Caller,
         request: wire::PatchRequest,
     ) -> Result<wire::WriteResponse, VerbError> {
-        let target = named(request.target)?;
+        let target = named(&self.server.verbs, Purpose::Write, request.target).await?;
         let manager = manager(request.options.as_ref());
         let options = options(request.options)?;
         let sent = document(&request.patch)?;
@@ -167,7 +169,7 @@ impl ObjectsFront {
         caller: &Caller,
         request: wire::UpdateRequest,
     ) -> Result<wire::WriteResponse, VerbError> {
-        let target = named(request.target)?;
+        let target = named(&self.server.verbs, Purpose::Write, request.target).await?;
         let manager = manager(request.options.as_ref());
         let options = options(request.options)?;
         let body = document(&request.json)?;
@@ -206,7 +208,7 @@ impl ObjectsFront {
                 warnings: Vec::new(),
             });
         }
-        let target = target(request.target)?;
+        let target = target(&self.server.verbs, Purpose::Write, request.target).await?;
         let manager = manager(request.options.as_ref());
         let options = options(request.options)?;
         let body = document(&request.json)?;
@@ -260,7 +262,7 @@ impl ObjectsFront {
         caller: &Caller,
         request: wire::DeleteRequest,
     ) -> Result<wire::DeleteResponse, VerbError> {
-        let target = target(request.target)?;
+        let target = target(&self.server.verbs, Purpose::Write, request.target).await?;
         if !target.subresource.is_empty() {
             return Err(VerbError::MethodNotAllowed);
         }
@@ -455,7 +457,7 @@ impl Objects for ObjectsFront {
     async fn watch(&self, request: Request<wire::WatchRequest>) -> Answer<Self::WatchStream> {
         let caller = caller(&request)?;
         let request = request.into_inner();
-        let mut target = target(request.target)?;
+        let mut target = target(&self.server.verbs, Purpose::Read, request.target).await?;
         let present = request.from_revision == 0;
         let options = WatchOptions {
             start: match request.from_revision {
@@ -556,29 +558,8 @@ impl Objects for ObjectsFront {
             .verbs
             .permit(&identity, &crate::authorize::reading("/apis"))
             .await?;
-        let words = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect();
-        let info = |descriptor: &pontoon_api::Descriptor| wire::KindInfo {
-            group: descriptor.group.to_owned(),
-            version: descriptor.version.to_owned(),
-            kind: descriptor.kind.to_owned(),
-            resource: descriptor.plural.to_owned(),
-            singular: descriptor.singular.to_owned(),
-            short_names: words(descriptor.short_names),
-            categories: words(descriptor.categories),
-            namespaced: descriptor.scope == Scope::Namespaced,
-            columns: descriptor
-                .columns
-                .iter()
-                .map(|column| wire::Column {
-                    name: column.name.to_owned(),
-                    priority: column.priority,
-                })
-                .collect(),
-        };
-        let kinds = kinds::all()
-            .iter()
-            .map(|kind| info(kind.descriptor()))
-            .collect();
+        let catalogue = self.server.verbs.catalogue().await;
+        let kinds = catalogue.kinds().map(|kind| kind_info(&*kind)).collect();
         Ok(Response::new(wire::KindsResponse { kinds }))
     }
 }

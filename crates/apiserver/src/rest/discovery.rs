@@ -1,127 +1,239 @@
-//! Discovery: which resources there are, in the legacy and the aggregated form. Made once: kinds are static.
+//! Discovery: which resources there are, in the legacy and the aggregated form.
+//!
+//! The documents are made when they are asked for, and kept until the kinds change.
 
 use super::openapi::digest;
-use pontoon_api::{Descriptor, Scope, Verb, kinds, reviews};
-use serde_json::{Map, Value, json};
+use bytes::Bytes;
+use parking_lot::Mutex;
+use pontoon_api::{Descriptor, Kind, Scope, Verb, reviews};
+use pontoon_custom::{definitions, version_order};
+use pontoon_objects::Catalogue;
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 
-/// Every discovery document as text.
-#[derive(Debug)]
+/// The `APIResource`s of each group and version that another server answers for. `None` while that
+/// server does not answer.
+pub(crate) type Remote = BTreeMap<(String, String), Option<Vec<Value>>>;
+
+/// The discovery documents of a server.
+#[derive(Debug, Default)]
 pub struct Discovery {
-    paths: String,
-    legacy: BTreeMap<&'static str, String>,
-    groups: BTreeMap<String, String>,
-    resources: BTreeMap<(String, String), String>,
-    aggregated: BTreeMap<(&'static str, &'static str), (String, String)>,
+    newest: Mutex<Option<Arc<Listing>>>,
+    pub(crate) remote: Mutex<Arc<Remote>>,
+}
+
+/// The groups at one moment, the built-in ones first.
+#[derive(Debug)]
+pub(super) struct Listing {
+    sources: (Arc<Catalogue>, Arc<Remote>),
+    groups: Vec<Group>,
+    /// Text and ETag, for both roots in both versions.
+    aggregated: [OnceLock<(Bytes, String)>; 4],
+}
+
+#[derive(Debug)]
+struct Group {
+    name: String,
+    /// The preferred one is first.
+    versions: Vec<(String, Vec<&'static Descriptor>)>,
 }
 
 impl Discovery {
-    /// Of the registered kinds.
+    /// Without documents yet.
     #[must_use]
     pub fn new() -> Self {
-        let versions = versions();
-        let mut resources = BTreeMap::new();
-        for (group, version) in &versions {
-            let text = resource_list(group, version).to_string();
-            resources.insert((group.clone(), version.clone()), text);
+        Self::default()
+    }
+
+    pub(super) fn of(&self, catalogue: Arc<Catalogue>) -> Arc<Listing> {
+        let remote = self.remote.lock().clone();
+        let mut newest = self.newest.lock();
+        newest.take_if(|kept| {
+            !Arc::ptr_eq(&kept.sources.0, &catalogue) || !Arc::ptr_eq(&kept.sources.1, &remote)
+        });
+        newest
+            .get_or_insert_with(|| Arc::new(Listing::new(catalogue, remote)))
+            .clone()
+    }
+}
+
+impl Listing {
+    fn new(catalogue: Arc<Catalogue>, remote: Arc<Remote>) -> Self {
+        let custom = catalogue
+            .definitions()
+            .flat_map(|definition| definition.served())
+            .map(|kind| kind.descriptor());
+        let mut found: BTreeMap<&str, BTreeMap<String, Vec<_>>> = BTreeMap::new();
+        for kind in descriptors().chain(custom) {
+            found
+                .entry(kind.group)
+                .or_default()
+                .entry(kind.version.into())
+                .or_default()
+                .push(kind);
         }
-        let groups: Vec<Value> = versions
-            .iter()
-            .filter(|(group, _)| !group.is_empty())
-            .map(group_of)
-            .collect();
-        let legacy = BTreeMap::from([
-            ("api", json!({"kind": "APIVersions", "versions": ["v1"], "serverAddressByClientCIDRs": []}).to_string()),
-            ("apis", json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": groups}).to_string()),
-        ]);
-        let mut aggregated = BTreeMap::new();
-        for root in ["api", "apis"] {
-            for version in ["v2", "v2beta1"] {
-                let text = aggregated_list(root, version, &versions).to_string();
-                let etag = digest(text.as_bytes());
-                aggregated.insert((root, version), (text, etag));
-            }
+        for (group, version) in remote.keys() {
+            found
+                .entry(group)
+                .or_default()
+                .entry(version.clone())
+                .or_default();
         }
-        let named = |group: &Value| {
-            let mut document = json!({"kind": "APIGroup", "apiVersion": "v1"});
-            for (name, value) in group.as_object().into_iter().flatten() {
-                document[name] = value.clone();
-            }
-            (
-                group["name"].as_str().unwrap_or("").to_owned(),
-                document.to_string(),
-            )
-        };
+        let mut groups = Vec::new();
+        for (name, versions) in found {
+            let mut versions = Vec::from_iter(versions);
+            versions.sort_by_key(|(version, _)| version_order(version));
+            groups.push(Group {
+                name: name.into(),
+                versions,
+            });
+        }
+        groups.sort_by_cached_key(|group| {
+            descriptors()
+                .position(|kind| kind.group == group.name)
+                .unwrap_or(usize::MAX)
+        });
         Self {
-            paths: paths(&versions),
-            legacy,
-            groups: groups.iter().map(named).collect(),
-            resources,
-            aggregated,
+            sources: (catalogue, remote),
+            groups,
+            aggregated: Default::default(),
         }
     }
 
     /// `/`: the paths there are.
-    pub(super) fn paths(&self) -> String {
-        self.paths.clone()
+    pub(super) fn paths(&self) -> Value {
+        let mut paths = vec!["/api".to_owned(), "/api/v1".into(), "/apis".into()];
+        for Group { name, versions } in self.below("apis") {
+            paths.push(format!("/apis/{name}"));
+            paths.extend(
+                versions
+                    .iter()
+                    .map(|(version, _)| format!("/apis/{name}/{version}")),
+            );
+        }
+        let others = [
+            "/.well-known/openid-configuration",
+            "/healthz",
+            "/livez",
+            "/metrics",
+            "/openapi/v2",
+            "/openapi/v3",
+            "/openid/v1/jwks",
+            "/readyz",
+            "/version",
+        ];
+        paths.extend(others.map(str::to_owned));
+        json!({"paths": paths})
     }
 
     /// `/api` or `/apis`.
-    pub(super) fn legacy(&self, root: &str) -> &str {
-        self.legacy.get(root).map_or("{}", String::as_str)
+    pub(super) fn legacy(&self, root: &str) -> Value {
+        if root == "api" {
+            return json!({"kind": "APIVersions", "versions": ["v1"], "serverAddressByClientCIDRs": []});
+        }
+        let groups: Value = self.below(root).map(Group::entry).collect();
+        json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": groups})
     }
 
     /// `/apis/GROUP`.
-    pub(super) fn group(&self, group: &str) -> Option<&str> {
-        self.groups.get(group).map(String::as_str)
+    pub(super) fn group(&self, name: &str) -> Option<Value> {
+        let mut document = self.groups.iter().find(|group| group.name == name)?.entry();
+        document["kind"] = "APIGroup".into();
+        document["apiVersion"] = "v1".into();
+        Some(document)
     }
 
     /// `/apis/GROUP/VERSION`.
-    pub(super) fn resources(&self, group: &str, version: &str) -> Option<&str> {
-        self.resources
-            .get(&(group.to_owned(), version.to_owned()))
-            .map(String::as_str)
+    pub(super) fn resources(&self, group: &str, version: &str) -> Option<Value> {
+        let versions = &self
+            .groups
+            .iter()
+            .find(|found| found.name == group)?
+            .versions;
+        let (_, kinds) = versions.iter().find(|(name, _)| name == version)?;
+        Some(json!({
+            "kind": "APIResourceList", "apiVersion": "v1",
+            "groupVersion": group_version(group, version), "resources": resources(kinds),
+        }))
     }
 
     /// `/api` or `/apis`, aggregated, with its ETag.
-    pub(super) fn aggregated(&self, root: &'static str, version: &'static str) -> (&str, &str) {
-        self.aggregated
-            .get(&(root, version))
-            .map_or(("{}", ""), |(text, etag)| (text, etag))
+    pub(super) fn aggregated(&self, root: &str, version: &str) -> &(Bytes, String) {
+        self.aggregated[2 * usize::from(root == "api") + usize::from(version == "v2")].get_or_init(|| {
+            let items: Value = self.below(root).map(|group| self.aggregated_group(group)).collect();
+            let list = json!({
+                "kind": "APIGroupDiscoveryList", "apiVersion": format!("apidiscovery.k8s.io/{version}"),
+                "metadata": {}, "items": items,
+            });
+            let text = Bytes::from(list.to_string());
+            (text.clone(), digest(&text))
+        })
+    }
+
+    fn below(&self, root: &str) -> impl Iterator<Item = &Group> {
+        self.groups
+            .iter()
+            .filter(move |group| group.name.is_empty() == (root == "api"))
+    }
+
+    fn aggregated_group(&self, Group { name, versions }: &Group) -> Value {
+        let versions = versions.iter().map(|(version, kinds)| {
+            let remote = self
+                .sources
+                .1
+                .get(&(name.clone(), version.clone()))
+                .cloned();
+            match remote.unwrap_or_else(|| Some(resources(kinds))) {
+                Some(listed) => json!({
+                    "version": version, "freshness": "Current",
+                    "resources": aggregated_resources(name, version, &listed),
+                }),
+                None => json!({"version": version, "freshness": "Stale"}),
+            }
+        });
+        let mut metadata = json!({"creationTimestamp": null});
+        if !name.is_empty() {
+            metadata["name"] = json!(name);
+        }
+        json!({"metadata": metadata, "versions": versions.collect::<Value>()})
     }
 }
 
-impl Default for Discovery {
-    fn default() -> Self {
-        Self::new()
+impl Group {
+    fn entry(&self) -> Value {
+        let entry = |version: &str| json!({"groupVersion": group_version(&self.name, version), "version": version});
+        let versions: Value = self
+            .versions
+            .iter()
+            .map(|(version, _)| entry(version))
+            .collect();
+        json!({"name": self.name, "preferredVersion": versions[0], "versions": versions})
     }
 }
 
-/// Every kind that can be asked for, the stored ones first.
+/// Every built-in kind that can be asked for, the stored ones first.
 fn descriptors() -> impl Iterator<Item = &'static Descriptor> {
-    let stored = kinds::all().iter().map(|kind| kind.descriptor());
+    let stored = definitions::built_in().map(Kind::descriptor);
     stored.chain(reviews::all().iter().map(|review| &review.descriptor))
 }
 
-/// Groups and versions in the order of the registry, the core group first.
-pub(super) fn versions() -> Vec<(String, String)> {
-    let mut found = Vec::new();
-    for descriptor in descriptors() {
-        let entry = (descriptor.group.to_owned(), descriptor.version.to_owned());
-        if !found.contains(&entry) {
-            found.push(entry);
-        }
-    }
-    found
+/// Whether a path lies in a group that is not built in.
+pub(super) fn is_foreign(path: &str) -> bool {
+    let group = path
+        .strip_prefix("/apis/")
+        .and_then(|rest| rest.split('/').next());
+    group.is_some_and(|group| group.contains('.') && !descriptors().any(|kind| kind.group == group))
 }
 
-/// The kinds of one group and version.
-pub(super) fn of_version<'a>(
-    group: &'a str,
-    version: &'a str,
-) -> impl Iterator<Item = &'static Descriptor> + 'a {
-    descriptors()
-        .filter(move |descriptor| descriptor.group == group && descriptor.version == version)
+/// The built-in groups and versions.
+pub(super) fn versions() -> Vec<(String, String)> {
+    let mut found: Vec<_> = descriptors()
+        .map(|kind| (kind.group.to_owned(), kind.version.to_owned()))
+        .collect();
+    found.sort();
+    found.dedup();
+    found
 }
 
 /// `v1` or `apps/v1`.
@@ -133,48 +245,29 @@ pub(super) fn group_version(group: &str, version: &str) -> String {
     }
 }
 
-fn paths(versions: &[(String, String)]) -> String {
-    let mut paths = vec!["/api".to_owned(), "/api/v1".into(), "/apis".into()];
-    for (group, version) in versions.iter().filter(|(group, _)| !group.is_empty()) {
-        paths.push(format!("/apis/{group}"));
-        paths.push(format!("/apis/{group}/{version}"));
-    }
-    for path in [
-        "/.well-known/openid-configuration",
-        "/healthz",
-        "/livez",
-        "/metrics",
-        "/openapi/v2",
-        "/openapi/v3",
-        "/openid/v1/jwks",
-        "/readyz",
-        "/version",
-    ] {
-        paths.push(path.to_owned());
-    }
-    json!({"paths": paths}).to_string()
-}
-
-fn group_of((group, version): &(String, String)) -> Value {
-    let version = json!({"groupVersion": group_version(group, version), "version": version});
-    json!({"name": group, "versions": [version], "preferredVersion": version})
-}
-
 fn words(verbs: &[Verb]) -> Vec<&'static str> {
     let mut words: Vec<&str> = verbs.iter().map(|verb| verb.as_str()).collect();
     words.sort_unstable();
     words
 }
 
-fn resource_list(group: &str, version: &str) -> Value {
+/// The `APIResource`s of kinds and their subresources.
+fn resources(kinds: &[&Descriptor]) -> Vec<Value> {
     let mut resources = Vec::new();
-    for descriptor in of_version(group, version) {
+    for descriptor in kinds {
         let namespaced = descriptor.scope == Scope::Namespaced;
         let mut resource = json!({
             "name": descriptor.plural, "singularName": descriptor.singular, "namespaced": namespaced,
             "kind": descriptor.kind, "verbs": words(descriptor.verbs),
         });
-        names(&mut resource, descriptor);
+        for (member, names) in [
+            ("shortNames", descriptor.short_names),
+            ("categories", descriptor.categories),
+        ] {
+            if !names.is_empty() {
+                resource[member] = json!(names);
+            }
+        }
         resources.push(resource);
         for part in descriptor.subresources {
             let mut resource = json!({
@@ -188,76 +281,40 @@ fn resource_list(group: &str, version: &str) -> Value {
             resources.push(resource);
         }
     }
-    json!({
-        "kind": "APIResourceList", "apiVersion": "v1", "groupVersion": group_version(group, version),
-        "resources": resources,
-    })
+    resources
 }
 
-fn names(resource: &mut Value, descriptor: &Descriptor) {
-    if !descriptor.short_names.is_empty() {
-        resource["shortNames"] = json!(descriptor.short_names);
-    }
-    if !descriptor.categories.is_empty() {
-        resource["categories"] = json!(descriptor.categories);
-    }
-}
-
-fn aggregated_list(root: &str, discovery: &str, versions: &[(String, String)]) -> Value {
-    let inside = versions
-        .iter()
-        .filter(|(group, _)| group.is_empty() == (root == "api"));
-    let items: Vec<Value> = inside
-        .map(|(group, version)| {
-            let resources: Vec<Value> = of_version(group, version)
-                .map(aggregated_resource)
-                .collect();
-            let mut metadata = Map::new();
-            if !group.is_empty() {
-                metadata.insert("name".into(), json!(group));
+/// `APIResource`s in the aggregated form, where subresources lie in their resources.
+fn aggregated_resources(group: &str, version: &str, listed: &[Value]) -> Vec<Value> {
+    let mut found = BTreeMap::new();
+    for entry in listed {
+        let name = entry["name"].as_str().unwrap_or("");
+        let (plural, part) = name.split_once('/').unwrap_or((name, ""));
+        let scope = if entry["namespaced"] == true {
+            "Namespaced"
+        } else {
+            "Cluster"
+        };
+        let resource = found
+            .entry(plural)
+            .or_insert_with(|| json!({"resource": plural, "scope": scope}));
+        let kind = json!({
+            "group": entry["group"].as_str().unwrap_or(group),
+            "version": entry["version"].as_str().unwrap_or(version), "kind": entry["kind"],
+        });
+        if part.is_empty() {
+            resource["responseKind"] = kind;
+            resource["singularResource"] = entry["singularName"].clone();
+            for member in ["verbs", "shortNames", "categories"] {
+                pontoon_api::kinds::untyped::copy(resource, entry, member);
             }
-            metadata.insert("creationTimestamp".into(), Value::Null);
-            json!({
-                "metadata": metadata,
-                "versions": [{"version": version, "resources": resources, "freshness": "Current"}],
-            })
-        })
-        .collect();
-    json!({
-        "kind": "APIGroupDiscoveryList", "apiVersion": format!("apidiscovery.k8s.io/{discovery}"),
-        "metadata": {}, "items": items,
-    })
-}
-
-fn aggregated_resource(descriptor: &'static Descriptor) -> Value {
-    let scope = if descriptor.scope == Scope::Namespaced {
-        "Namespaced"
-    } else {
-        "Cluster"
-    };
-    let response = |group: &str, version: &str, kind: &str| json!({"group": group, "version": version, "kind": kind});
-    let mut resource = json!({
-        "resource": descriptor.plural, "scope": scope, "singularResource": descriptor.singular,
-        "responseKind": response(descriptor.group, descriptor.version, descriptor.kind),
-        "verbs": words(descriptor.verbs),
-    });
-    names(&mut resource, descriptor);
-    let parts: Vec<Value> = descriptor
-        .subresources
-        .iter()
-        .map(|part| {
-            let (group, version) = (
-                part.group.unwrap_or(descriptor.group),
-                part.version.unwrap_or(descriptor.version),
-            );
-            json!({
-                "subresource": part.name, "responseKind": response(group, version, part.kind),
-                "verbs": words(part.verbs),
-            })
-        })
-        .collect();
-    if !parts.is_empty() {
-        resource["subresources"] = parts.into();
+            continue;
+        }
+        let part = json!({"subresource": part, "responseKind": kind, "verbs": entry["verbs"]});
+        match &mut resource["subresources"] {
+            Value::Array(parts) => parts.push(part),
+            none => *none = json!([part]),
+        }
     }
-    resource
+    found.into_values().collect()
 }

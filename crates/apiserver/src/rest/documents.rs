@@ -1,15 +1,17 @@
 //! Documents the server makes: discovery, OpenAPI, version, metrics.
 
 use super::answer::{Answer, JSON};
+use super::discovery::Listing;
 use super::negotiate::{OPENAPI_V2_PROTOBUF, Openapi};
-use super::openapi::Document;
+use super::openapi::{Document, Wanted};
 use super::query::Query;
-use super::{Asked, negotiate, route};
+use super::{Asked, negotiate};
 use crate::error::VerbError;
 use crate::server::ApiServer;
 use http::header::IF_NONE_MATCH;
 use http::{HeaderMap, Method, StatusCode};
 use serde_json::{Value, json};
+use std::sync::Arc;
 
 /// The level of Kubernetes' API that is served.
 pub(crate) const KUBERNETES: &str = "v1.36.0";
@@ -25,9 +27,9 @@ pub(super) fn public(server: &ApiServer, method: &Method, path: &str) -> Option<
 ///
 /// # Errors
 /// 404, 405, 406.
-pub(super) fn answer(
-    server: &ApiServer,
-    asked: &Asked,
+pub(super) async fn answer(
+    server: &Arc<ApiServer>,
+    asked: Asked,
     segments: &[String],
 ) -> Result<Answer, VerbError> {
     if asked.method != Method::GET {
@@ -36,23 +38,31 @@ pub(super) fn answer(
     let headers = &asked.parts.headers;
     let segments: Vec<&str> = segments.iter().map(String::as_str).collect();
     match segments.as_slice() {
-        [] => Ok(Answer::new(JSON, server.discovery.paths())),
         ["version"] => Ok(Answer::new(JSON, version(&server.version).to_string())),
         ["metrics"] => Ok(Answer::new(
             pontoon_telemetry::metrics::CONTENT_TYPE,
             server.metrics.render(),
         )),
-        ["api"] => groups(server, headers, "api"),
-        ["apis"] => groups(server, headers, "apis"),
-        ["api", version] => known(server.discovery.resources("", version)),
-        route::CUSTOM_KINDS => Ok(Answer::new(JSON, no_custom_kinds().to_string())),
-        ["apis", group] => known(server.discovery.group(group)),
-        ["apis", group, version] => known(server.discovery.resources(group, version)),
-        ["openapi", "v2"] if negotiate::openapi_v2(headers) == Some(Openapi::Protobuf) => Ok(
-            described(headers, OPENAPI_V2_PROTOBUF, server.openapi.v2_protobuf()),
-        ),
-        ["openapi", "v2"] => openapi(headers, server.openapi.v2()),
-        ["openapi", "v3"] => openapi(headers, server.openapi.v3_index()),
+        [] | ["api" | "apis", ..] => {
+            let listing = server.discovery.of(server.verbs.catalogue().await);
+            match segments.as_slice() {
+                [] => known(Some(listing.paths())),
+                [root] => groups(&listing, headers, root),
+                ["api", version] => known(listing.resources("", version)),
+                ["apis", group] => known(listing.group(group)),
+                ["apis", group, version] => known(listing.resources(group, version)),
+                _ => Err(VerbError::NoSuchResource),
+            }
+        }
+        ["openapi", "v2"] if negotiate::openapi_v2(headers) == Some(Openapi::Protobuf) => {
+            Ok(described(
+                headers,
+                OPENAPI_V2_PROTOBUF,
+                &document(server, Wanted::V2Protobuf).await?,
+            ))
+        }
+        ["openapi", "v2"] => openapi(headers, &document(server, Wanted::V2).await?),
+        ["openapi", "v3"] => openapi(headers, &document(server, Wanted::Index).await?),
         [".well-known", "openid-configuration"] => Ok(Answer::new(
             JSON,
             server.accounts.configuration().to_string(),
@@ -61,38 +71,39 @@ pub(super) fn answer(
             "application/jwk-set+json",
             server.accounts.public_keys()?.to_string(),
         )),
-        ["openapi", "v3", path @ ..] => openapi_v3(server, asked, &path.join("/")),
+        ["openapi", "v3", path @ ..] => {
+            let path = path.join("/");
+            let document = document(server, Wanted::V3(path.clone())).await?;
+            openapi_v3(&document, &asked, &path)
+        }
         _ => Err(VerbError::NoSuchResource),
     }
 }
 
-/// Not a resource: it is in no discovery, and nothing can be written there.
-fn no_custom_kinds() -> Value {
-    json!({
-        "kind": "CustomResourceDefinitionList", "apiVersion": "apiextensions.k8s.io/v1",
-        "metadata": {"resourceVersion": "1"}, "items": [],
-    })
-}
-
-fn known(document: Option<&str>) -> Result<Answer, VerbError> {
-    document
-        .map(|text| Answer::new(JSON, text.to_owned()))
+async fn document(server: &Arc<ApiServer>, wanted: Wanted) -> Result<Document, VerbError> {
+    let (catalogue, server) = (server.verbs.catalogue().await, server.clone());
+    // With many definitions, making a document takes seconds.
+    let made =
+        tokio::task::spawn_blocking(move || server.openapi.document(&catalogue, wanted)).await;
+    made.map_err(|error| VerbError::Internal(error.to_string()))?
         .ok_or(VerbError::NoSuchResource)
 }
 
-fn groups(
-    server: &ApiServer,
-    headers: &HeaderMap,
-    root: &'static str,
-) -> Result<Answer, VerbError> {
+fn known(document: Option<Value>) -> Result<Answer, VerbError> {
+    document
+        .map(|found| Answer::new(JSON, found.to_string()))
+        .ok_or(VerbError::NoSuchResource)
+}
+
+fn groups(listing: &Listing, headers: &HeaderMap, root: &str) -> Result<Answer, VerbError> {
     let Some(version) = negotiate::aggregated(headers) else {
         return if negotiate::takes_json(headers) {
-            Ok(Answer::new(JSON, server.discovery.legacy(root).to_owned()).varies())
+            Ok(Answer::new(JSON, listing.legacy(root).to_string()).varies())
         } else {
             Err(VerbError::NotAcceptable("application/json"))
         };
     };
-    let (text, etag) = server.discovery.aggregated(root, version);
+    let (text, etag) = listing.aggregated(root, version);
     let content_type = if version == "v2" {
         "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
     } else {
@@ -104,14 +115,11 @@ fn groups(
             .etag(etag)
             .varies());
     }
-    Ok(Answer::new(content_type, text.to_owned())
-        .etag(etag)
-        .varies())
+    Ok(Answer::new(content_type, text.clone()).etag(etag).varies())
 }
 
 /// A document of one group and version. Asked for by its hash, it can be kept for ever; asked for by another's, it has moved.
-fn openapi_v3(server: &ApiServer, asked: &Asked, path: &str) -> Result<Answer, VerbError> {
-    let document = server.openapi.v3(path).ok_or(VerbError::NoSuchResource)?;
+fn openapi_v3(document: &Document, asked: &Asked, path: &str) -> Result<Answer, VerbError> {
     let query = Query::parse(asked.parts.uri.query().unwrap_or(""))?;
     let answer = openapi(&asked.parts.headers, document)?;
     Ok(match query.get("hash") {

@@ -3,9 +3,12 @@
 //!
 //! Made when first asked for and kept compressed: many a server is never asked for them, and as text they are more than a megabyte.
 
+mod custom;
 mod operations;
 mod protobuf;
 mod version2;
+
+pub(super) use custom::Wanted;
 
 use super::discovery::{group_version, versions};
 use bytes::Bytes;
@@ -13,7 +16,9 @@ use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use operations::Shared;
+use pontoon_api::KindRef;
 use pontoon_api::schema::Definitions;
+use pontoon_custom::definitions::built_in;
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
@@ -24,6 +29,8 @@ use std::sync::OnceLock;
 #[derive(Debug, Default)]
 pub struct OpenApi {
     documents: OnceLock<Documents>,
+    /// Those that have custom kinds in them.
+    extended: parking_lot::Mutex<BTreeMap<Wanted, Document>>,
 }
 
 #[derive(Debug)]
@@ -35,10 +42,10 @@ struct Documents {
 }
 
 /// One document, compressed.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct Document {
     gzip: Bytes,
-    /// Of the text: its ETag, and its hash in URLs.
+    /// Its ETag, and its hash in URLs.
     pub(super) digest: String,
 }
 
@@ -118,7 +125,7 @@ impl Documents {
         let (mut paths, mut definitions) = (Map::new(), Map::new());
         for (group, version) in versions() {
             let path = root(&group, &version);
-            let (document, mut own) = v3_document(&group, &version);
+            let (document, mut own) = v3_document(&group, &version, &[]);
             let compressed = Document::json(&document);
             index["paths"][&path] = json!({
                 "serverRelativeURL": format!("/openapi/v3/{path}?hash={}", compressed.digest)
@@ -156,11 +163,11 @@ fn info() -> Value {
     json!({"title": "Kubernetes", "version": super::documents::KUBERNETES})
 }
 
-fn v3_document(group: &str, version: &str) -> (Value, Content) {
+fn v3_document(group: &str, version: &str, custom: &[KindRef]) -> (Value, Content) {
     let mut definitions = Definitions::new();
     let shared = Shared::define(&mut definitions);
     let mut paths = Map::new();
-    for kind in pontoon_api::kinds::all() {
+    for kind in built_in() {
         let descriptor = kind.descriptor();
         if descriptor.group == group && descriptor.version == version {
             let object = kind.define(&mut definitions);
@@ -173,6 +180,10 @@ fn v3_document(group: &str, version: &str) -> (Value, Content) {
             let object = review.define(&mut definitions);
             operations::of_kind(&mut paths, descriptor, &object, &shared, &mut definitions);
         }
+    }
+    for kind in custom {
+        let object = kind.define(&mut definitions);
+        paths.append(&mut custom::paths(kind, &object, &shared, &mut definitions));
     }
     let schemas = definitions.finish();
     let document = json!({

@@ -15,7 +15,7 @@ use crate::verbs::Listed;
 use axum::body::Body;
 use bytes::Bytes;
 use http::Method;
-use pontoon_api::Descriptor;
+use pontoon_api::KindRef;
 use pontoon_state::Object;
 use serde_json::{Value, json};
 use std::convert::Infallible;
@@ -63,7 +63,7 @@ pub(super) async fn answer(
     if target.name.is_empty() {
         let options = options::list(&query, &target)?;
         let listed = server.verbs.list(&asked.caller, &target, &options).await?;
-        return list(target.descriptor(), listed, form, &maker).await;
+        return list(target.kind.clone(), listed, form, &maker).await;
     }
     let freshness = options::get(&query)?;
     if target.subresource == "scale" {
@@ -114,7 +114,7 @@ fn list_metadata(listed: &Listed) -> Value {
 }
 
 async fn list(
-    descriptor: &'static Descriptor,
+    kind: KindRef,
     listed: Listed,
     form: Form,
     maker: &Maker,
@@ -123,12 +123,12 @@ async fn list(
     if form == Form::JSON {
         return Ok(Answer::new(
             JSON,
-            streamed(descriptor, &metadata, listed.objects),
+            streamed(&kind, &metadata, listed.objects),
         ));
     }
     // Parsing and rendering thousands of objects takes long enough to hold up everybody else on this thread.
     let maker = maker.clone();
-    let api_version = descriptor.api_version();
+    let api_version = kind.descriptor().api_version();
     let render = move || -> Result<Answer, VerbError> {
         let values: Vec<Value> = listed
             .objects
@@ -137,8 +137,8 @@ async fn list(
             .collect::<Result<_, _>>()?;
         let document = match form.shape {
             Shape::Object => json!({
-                "kind": format!("{}List", descriptor.kind), "apiVersion": api_version, "metadata": metadata,
-                "items": values.into_iter().map(without_type).collect::<Value>(),
+                "kind": kind.list_kind(), "apiVersion": api_version, "metadata": metadata,
+                "items": values.into_iter().map(|value| as_item(&kind, value)).collect::<Value>(),
             }),
             Shape::Table(_) => maker.table(values.iter(), metadata, true),
             Shape::Partial(version) => partial_list(values.iter(), metadata, version),
@@ -151,11 +151,11 @@ async fn list(
 }
 
 /// A list as JSON, put together in chunks as the client takes them: never whole in memory a second time.
-fn streamed(descriptor: &Descriptor, metadata: &Value, objects: Vec<Arc<Object>>) -> Body {
+fn streamed(kind: &KindRef, metadata: &Value, objects: Vec<Arc<Object>>) -> Body {
     let head = format!(
-        "{{\"kind\":\"{}List\",\"apiVersion\":\"{}\",\"metadata\":{metadata},\"items\":[",
-        descriptor.kind,
-        descriptor.api_version()
+        "{{\"kind\":\"{}\",\"apiVersion\":\"{}\",\"metadata\":{metadata},\"items\":[",
+        kind.list_kind(),
+        kind.descriptor().api_version()
     );
     let size: usize = head.len()
         + 2
@@ -166,7 +166,7 @@ fn streamed(descriptor: &Descriptor, metadata: &Value, objects: Vec<Arc<Object>>
     if size <= LIST_CHUNK_BYTES {
         let mut whole = Vec::with_capacity(size);
         whole.extend_from_slice(head.as_bytes());
-        let own_type = type_of(descriptor);
+        let own_type = type_of(kind);
         for (index, object) in objects.iter().enumerate() {
             if index > 0 {
                 whole.push(b',');
@@ -179,7 +179,7 @@ fn streamed(descriptor: &Descriptor, metadata: &Value, objects: Vec<Arc<Object>>
     Body::from_stream(futures::stream::iter(
         Chunks {
             head: Some(head),
-            own_type: type_of(descriptor),
+            own_type: type_of(kind),
             objects,
             next: 0,
         }
@@ -187,8 +187,12 @@ fn streamed(descriptor: &Descriptor, metadata: &Value, objects: Vec<Arc<Object>>
     ))
 }
 
-/// How the stored JSON of a kind's objects begins.
-fn type_of(descriptor: &Descriptor) -> String {
+/// How the stored JSON of a kind's objects begins, as far as items of lists leave it out.
+fn type_of(kind: &KindRef) -> String {
+    if kind.behaviour().custom {
+        return "{".into();
+    }
+    let descriptor = kind.descriptor();
     let (version, kind) = (descriptor.api_version(), descriptor.kind);
     format!("{{\"apiVersion\":\"{version}\",\"kind\":\"{kind}\",")
 }
@@ -208,8 +212,16 @@ fn push_item(list: &mut Vec<u8>, json: &[u8], own_type: &str) {
     }
 }
 
-/// An object as an item of a list.
-pub(super) fn without_type(mut object: Value) -> Value {
+/// An object as an item of a list. Custom objects keep their `apiVersion` and `kind`.
+pub(super) fn as_item(kind: &KindRef, object: Value) -> Value {
+    if kind.behaviour().custom {
+        object
+    } else {
+        without_type(object)
+    }
+}
+
+fn without_type(mut object: Value) -> Value {
     if let Some(fields) = object.as_object_mut() {
         fields.remove("apiVersion");
         fields.remove("kind");

@@ -3,7 +3,8 @@
 use super::query::decode;
 use crate::error::VerbError;
 use crate::request::Target;
-use pontoon_api::{Descriptor, Kind, Scope, kinds, reviews};
+use pontoon_api::{Descriptor, KindRef, Scope, reviews};
+use pontoon_objects::Catalogue;
 
 /// What a path names.
 #[derive(Debug)]
@@ -16,25 +17,16 @@ pub(super) enum Route {
     Review(&'static Descriptor, String),
 }
 
-/// Where kubectl looks for the kinds that a cluster was taught, before it says that one is not known.
-pub(super) const CUSTOM_KINDS: &[&str] = &[
-    "apis",
-    "apiextensions.k8s.io",
-    "v1",
-    "customresourcedefinitions",
-];
-
 /// Reads a path.
 ///
 /// # Errors
 /// 404 for what is not there, 400 for a path that is not well formed.
-pub(super) fn parse(path: &str) -> Result<Route, VerbError> {
+pub(super) fn parse(kinds: &Catalogue, path: &str) -> Result<Route, VerbError> {
     let segments = segments(path)?;
     let texts: Vec<&str> = segments.iter().map(String::as_str).collect();
     match texts.as_slice() {
-        CUSTOM_KINDS => Ok(Route::Document(segments.clone())),
         ["api", version, rest @ ..] if !rest.is_empty() => {
-            resource("", version, rest).map(Route::Resource)
+            resource(kinds, "", version, rest).map(Route::Resource)
         }
         ["apis", group, version, plural]
             if let Some(kind) = reviews::by_plural(group, version, plural)
@@ -49,7 +41,7 @@ pub(super) fn parse(path: &str) -> Result<Route, VerbError> {
             Ok(Route::Review(kind, (*namespace).to_owned()))
         }
         ["apis", group, version, rest @ ..] if !rest.is_empty() => {
-            resource(group, version, rest).map(Route::Resource)
+            resource(kinds, group, version, rest).map(Route::Resource)
         }
         _ => Ok(Route::Document(segments)),
     }
@@ -75,16 +67,24 @@ fn segments(path: &str) -> Result<Vec<String>, VerbError> {
         .collect()
 }
 
-fn resource(group: &str, version: &str, rest: &[&str]) -> Result<Target, VerbError> {
-    let find =
-        |plural: &str| kinds::by_plural(group, version, plural).ok_or(VerbError::NoSuchResource);
+fn resource(
+    kinds: &Catalogue,
+    group: &str,
+    version: &str,
+    rest: &[&str],
+) -> Result<Target, VerbError> {
+    let find = |plural: &str| {
+        kinds
+            .by_plural(group, version, plural)
+            .ok_or(VerbError::NoSuchResource)
+    };
     match rest {
         // Both a namespace's own parts and its content lie below it.
         ["namespaces", name, part @ ("status" | "finalize")] if group.is_empty() => {
             with_subresource(find("namespaces")?, "", name, part)
         }
         ["namespaces", namespace, plural, tail @ ..] => {
-            let kind = find_in_namespace(group, version, plural)?;
+            let kind = find(plural)?;
             if kind.descriptor().scope != Scope::Namespaced {
                 return Err(VerbError::NoSuchResource);
             }
@@ -101,16 +101,7 @@ fn resource(group: &str, version: &str, rest: &[&str]) -> Result<Target, VerbErr
     }
 }
 
-/// `bindings` has no kind of its own: it is another way to `pods/NAME/binding`, which is served.
-fn find_in_namespace(
-    group: &str,
-    version: &str,
-    plural: &str,
-) -> Result<&'static dyn Kind, VerbError> {
-    kinds::by_plural(group, version, plural).ok_or(VerbError::NoSuchResource)
-}
-
-fn object(kind: &'static dyn Kind, namespace: &str, tail: &[&str]) -> Result<Target, VerbError> {
+fn object(kind: KindRef, namespace: &str, tail: &[&str]) -> Result<Target, VerbError> {
     match tail {
         [] => Ok(Target::new(kind, namespace, "")),
         [name] => Ok(Target::new(kind, namespace, name)),
@@ -120,7 +111,7 @@ fn object(kind: &'static dyn Kind, namespace: &str, tail: &[&str]) -> Result<Tar
 }
 
 fn with_subresource(
-    kind: &'static dyn Kind,
+    kind: KindRef,
     namespace: &str,
     name: &str,
     part: &str,
@@ -131,6 +122,9 @@ fn with_subresource(
         .iter()
         .any(|known| known.name == part)
     {
+        if kind.behaviour().custom {
+            return Err(Target::new(kind, namespace, name).not_found());
+        }
         return Err(VerbError::NoSuchResource);
     }
     let mut target = Target::new(kind, namespace, name);
@@ -143,6 +137,10 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
     use proptest::prelude::*;
+
+    fn parse(path: &str) -> Result<Route, VerbError> {
+        super::parse(&Catalogue::default(), path)
+    }
 
     fn shown(path: &str) -> Option<String> {
         match parse(path) {

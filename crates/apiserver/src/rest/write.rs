@@ -3,7 +3,7 @@
 use super::answer::Answer;
 use super::negotiate::{self, Form};
 use super::query::Query;
-use super::read::{without_type, written};
+use super::read::{as_item, written};
 use super::stream::not_yet;
 use super::table::Maker;
 use super::{Asked, body, options, reviews};
@@ -244,11 +244,11 @@ impl Work<'_> {
         let items: Vec<Value> = deleted
             .iter()
             .filter_map(|deleted| serde_json::from_slice(&deleted.json).ok())
-            .map(without_type)
+            .map(|object| as_item(&self.target.kind, object))
             .collect();
         let revision = self.server.verbs.replica.view().revision();
         let list = json!({
-            "kind": format!("{}List", descriptor.kind), "apiVersion": descriptor.api_version(),
+            "kind": self.target.kind.list_kind(), "apiVersion": descriptor.api_version(),
             "metadata": {"resourceVersion": revision.to_string()}, "items": items,
         });
         Answer::value(&list, self.form.encoding)

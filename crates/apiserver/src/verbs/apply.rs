@@ -13,11 +13,11 @@ use crate::planner::Forecast;
 use crate::request::{Caller, Target, Verb, WriteOptions};
 use bytes::Bytes;
 use pontoon_api::decode::Document;
-use pontoon_api::{Part, Revision, kinds};
+use pontoon_api::{Part, Revision};
 use pontoon_objects::fields::{LAST_APPLIED, Mode};
 use pontoon_objects::json::{self, OBJECT_TOO_LARGE};
 use pontoon_objects::write::Current;
-use pontoon_objects::{Draft, Drafted, Effect, Request, Start, Stop};
+use pontoon_objects::{Catalogue, Draft, Drafted, Effect, Request, Start, Stop};
 use pontoon_state::{Change, Key, RequestTag, View};
 use serde_json::Value;
 use std::collections::{BTreeSet, HashMap};
@@ -60,11 +60,11 @@ pub struct Planned {
 }
 
 /// Each object in the form it was sent in.
-fn shown(mut applied: Vec<Applied>) -> Vec<Applied> {
+async fn shown(verbs: &Verbs, mut applied: Vec<Applied>) -> Result<Vec<Applied>, VerbError> {
     for one in &mut applied {
-        one.json = one.target.shown_json(std::mem::take(&mut one.json));
+        one.json = verbs.shown_json(&one.target, one.json.clone()).await?;
     }
-    applied
+    Ok(applied)
 }
 
 struct Item {
@@ -94,7 +94,7 @@ impl Verbs {
         default_namespace: &str,
         options: &WriteOptions,
     ) -> Result<(Vec<Applied>, Revision), VerbError> {
-        let items = items(documents, default_namespace, options).await?;
+        let items = items(self, documents, default_namespace, options).await?;
         let keys: Vec<String> = items
             .iter()
             .map(|item| item.target.key().to_string())
@@ -123,7 +123,7 @@ impl Verbs {
                 (applied.collect(), done.revision())
             }
         };
-        Ok((shown(applied), revision))
+        Ok((shown(self, applied).await?, revision))
     }
 
     async fn apply_tagged(
@@ -161,7 +161,7 @@ impl Verbs {
         default_namespace: &str,
         options: &WriteOptions,
     ) -> Result<Planned, VerbError> {
-        let items = items(documents, default_namespace, options).await?;
+        let items = items(self, documents, default_namespace, options).await?;
         let view = self.replica.read().await?;
         let mut request = self.apply_request(caller, &items, None, true);
         let writer = self.writer();
@@ -181,7 +181,7 @@ impl Verbs {
             work.map_err(|_| VerbError::Internal("the forecast of pods failed".into()))?
         };
         Ok(Planned {
-            applied: shown(applied),
+            applied: shown(self, applied).await?,
             revision,
             forecast,
         })
@@ -212,7 +212,7 @@ impl Verbs {
         let drafted = match draft.view.get(&target.key()) {
             Some(current) => {
                 self.authorize(caller, Verb::Patch, target)?;
-                draft_change(draft, item, &Current::of(current)?)?
+                draft_change(draft, item, &draft.read(target, current)?)?
             }
             None => {
                 self.authorize(caller, Verb::Create, target)?;
@@ -304,6 +304,7 @@ fn too_much(error: VerbError, count: usize) -> VerbError {
 }
 
 async fn items(
+    verbs: &Verbs,
     documents: Vec<Document>,
     default_namespace: &str,
     options: &WriteOptions,
@@ -314,17 +315,30 @@ async fn items(
             documents.len()
         )));
     }
+    let mut catalogue = Arc::new(Catalogue::default());
+    let is_built_in = |Document { value, .. }: &Document| {
+        value["apiVersion"]
+            .as_str()
+            .zip(value["kind"].as_str())
+            .is_some_and(|(version, kind)| catalogue.by_kind(version, kind).is_some())
+    };
+    if !documents.iter().all(is_built_in) {
+        catalogue = Catalogue::of(&*verbs.replica.read().await?);
+    }
     let mut seen = BTreeSet::new();
     let mut items = Vec::with_capacity(documents.len());
     for (index, document) in documents.into_iter().enumerate() {
         let_others_on(index).await;
         let kind = document.value["kind"].as_str().unwrap_or("an object");
         let name = format!("{kind}/{}", meta_text(&document.value, "name"));
-        let item = item(document, default_namespace, options).map_err(|error| match error {
-            // Others name their object themselves.
-            VerbError::BadRequest(why) => VerbError::BadRequest(format!("{name}: {why}")),
-            error => error,
-        })?;
+        let item =
+            item(&catalogue, document, default_namespace, options).map_err(
+                |error| match error {
+                    // Others name their object themselves.
+                    VerbError::BadRequest(why) => VerbError::BadRequest(format!("{name}: {why}")),
+                    error => error,
+                },
+            )?;
         if !seen.insert(item.target.key()) {
             return Err(VerbError::BadRequest(format!(
                 "{} is in the file twice",
@@ -337,6 +351,7 @@ async fn items(
 }
 
 fn item(
+    catalogue: &Catalogue,
     document: Document,
     default_namespace: &str,
     options: &WriteOptions,
@@ -344,7 +359,7 @@ fn item(
     let mut sent = document.value;
     let text = |name: &str| sent[name].as_str().unwrap_or("").to_owned();
     let (version, name) = (text("apiVersion"), text("kind"));
-    let kind = kinds::by_kind(&version, &name).ok_or_else(|| {
+    let kind = catalogue.by_kind(&version, &name).ok_or_else(|| {
         VerbError::BadRequest(format!(
             "no matches for kind \"{name}\" in version \"{version}\""
         ))

@@ -38,6 +38,6 @@ impl Verbs {
         let mut written = written.await?;
         crate::audit::created(&written.json);
         written.warnings.splice(0..0, warnings);
-        Ok(written.shown(target))
+        self.answer(target, written).await
     }
 }

@@ -40,7 +40,7 @@ impl Verbs {
         let mut deleted = self
             .delete_unchecked(caller, target, options, |_, _| Ok(None))
             .await?;
-        deleted.json = target.shown_json(deleted.json);
+        deleted.json = self.shown_json(target, deleted.json).await?;
         Ok(deleted)
     }
 

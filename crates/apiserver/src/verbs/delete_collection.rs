@@ -36,7 +36,10 @@ impl Verbs {
                     .delete_unchecked(caller, &one, options, |_, _| Ok(None))
                     .await
                 {
-                    Ok(deleted) => Ok(Some(deleted)),
+                    Ok(mut deleted) => {
+                        deleted.json = self.shown_json(target, deleted.json).await?;
+                        Ok(Some(deleted))
+                    }
                     Err(VerbError::NotFound { .. }) => Ok(None),
                     Err(error) => Err(error),
                 }

@@ -37,7 +37,7 @@ impl Verbs {
                 .cloned()
                 .ok_or_else(|| target.not_found())?
         };
-        Ok(target.shown(found))
+        self.shown(target, found).await
     }
 
     async fn get_at(&self, target: &Target, revision: Revision) -> Result<Arc<Object>, VerbError> {

@@ -163,13 +163,14 @@ impl Verbs {
         if let (Some(_), Source::View(view)) = (&next, &source) {
             self.pages.keep(view, self.world.clock().monotonic());
         }
+        let mut objects = page.objects;
+        self.show(target, &mut objects).await?;
+        if options.selection.awaits_conversion(target) {
+            objects.retain(|object| options.selection.matches(&*target.kind, object));
+        }
         Ok(Listed {
             revision,
-            objects: page
-                .objects
-                .into_iter()
-                .map(|object| target.shown(object))
-                .collect(),
+            objects,
             token: next,
             remaining: remaining.filter(|_| page.more),
         })

@@ -31,19 +31,20 @@ impl Verbs {
             dry_run: options.dry_run,
         };
         let validation = options.validation;
-        self.change(caller, target, manner, |stored| {
-            let mut body = patched(target, &target.shown_value(stored), &patch)?;
-            fit_type(target, &mut body).map_err(|error| unfit(target, error))?;
-            fit_namespace(target, &mut body)?;
-            if meta_text(&body, "name") != target.name {
-                return Err(wrong_name(target, meta_text(&body, "name")));
-            }
-            let warnings = check_fields(target, &body, &duplicates, validation)
-                .map_err(|error| unfit(target, error))?;
-            Ok(Edit { body, warnings })
-        })
-        .await
-        .map(|written| written.shown(target))
+        let written = self
+            .change(caller, target, manner, |stored| {
+                let mut body = patched(target, &target.shown_value(stored), &patch)?;
+                fit_type(target, &mut body).map_err(|error| unfit(target, error))?;
+                fit_namespace(target, &mut body)?;
+                if meta_text(&body, "name") != target.name {
+                    return Err(wrong_name(target, meta_text(&body, "name")));
+                }
+                let warnings = check_fields(target, &body, &duplicates, validation)
+                    .map_err(|error| unfit(target, error))?;
+                Ok(Edit { body, warnings })
+            })
+            .await?;
+        self.answer(target, written).await
     }
 }
 
@@ -56,7 +57,9 @@ pub(super) fn patched(
     let (patch, how) = match patch {
         PatchBody::Json(patch) => (patch, PatchType::Json),
         PatchBody::Merge(patch) => (patch, PatchType::Merge),
-        PatchBody::Strategic(patch) => (patch, PatchType::Strategic),
+        PatchBody::Strategic(_) if target.kind.behaviour().custom => return Err(VerbError::UnsupportedMediaType(
+"application/json-patch+json, application/merge-patch+json, application/apply-patch+yaml".into())),
+PatchBody::Strategic(patch) => (patch, PatchType::Strategic),
     };
     apply_with(&target.kind.schema(), object, patch, how).map_err(|error| match error {
         PatchError::Malformed(detail) => VerbError::BadRequest(detail),

@@ -7,6 +7,9 @@ use crate::request::{Caller, Freshness, PatchBody, Target, Verb, WriteOptions, W
 use bytes::Bytes;
 use pontoon_api::patch::{PatchType, apply};
 use pontoon_api::{FieldError, FieldErrorKind, Part};
+use pontoon_custom::CustomKind;
+use pontoon_custom::scale::{ScalePaths, at};
+use pontoon_objects::Cause;
 use serde_json::{Value, json};
 
 impl Verbs {
@@ -21,7 +24,22 @@ impl Verbs {
         freshness: Freshness,
     ) -> Result<Bytes, VerbError> {
         let object = self.get(caller, target, freshness).await?;
-        plain_json(&scale_of(&object.value()?))
+        let object = object.value()?;
+        if let Some(path) = paths(target).map(|paths| &paths.spec_replicas_path)
+            && at(&object, path).is_null()
+        {
+            let message = format!("the spec replicas field {path:?} does not exist");
+            return Err(VerbError::Status {
+                code: 500,
+                reason: "InternalError".into(),
+                message: format!("Internal error occurred: {message}"),
+                causes: vec![Cause {
+                    message,
+                    ..Cause::default()
+                }],
+            });
+        }
+        plain_json(&scale_of(target, &object))
     }
 
     pub(super) async fn update_scale(
@@ -73,9 +91,9 @@ impl Verbs {
         };
         let written = self
             .change(caller, target, manner, |stored| {
-                let scale = new(&scale_of(stored))?;
+                let scale = new(&scale_of(target, stored))?;
                 let mut body = stored.clone();
-                body["spec"]["replicas"] = replicas(target, &scale)?.into();
+                set_replicas(target, &mut body, replicas(target, &scale)?)?;
                 for member in ["resourceVersion", "uid"] {
                     match scale["metadata"]
                         .get(member)
@@ -94,16 +112,16 @@ impl Verbs {
                 })
             })
             .await?;
-        answer(written)
+        answer(target, self.answer(target, written).await?)
     }
 }
 
 /// The Scale of an object that was written.
-pub(super) fn answer(written: Written) -> Result<Written, VerbError> {
+pub(super) fn answer(target: &Target, written: Written) -> Result<Written, VerbError> {
     let object: Value = serde_json::from_slice(&written.json)
         .map_err(|error| VerbError::Internal(error.to_string()))?;
     Ok(Written {
-        json: plain_json(&scale_of(&object))?,
+        json: plain_json(&scale_of(target, &object))?,
         ..written
     })
 }
@@ -121,8 +139,25 @@ pub(super) fn configuration(target: &Target, scale: &Value) -> Result<Value, Ver
             "an applied Scale needs spec.replicas".into(),
         ));
     }
-    object["spec"]["replicas"] = replicas(target, scale)?.into();
+    set_replicas(target, &mut object, replicas(target, scale)?)?;
     Ok(object)
+}
+
+fn paths(target: &Target) -> Option<&ScalePaths> {
+    CustomKind::of(&*target.kind)?.scale()
+}
+
+fn set_replicas(target: &Target, object: &mut Value, count: i64) -> Result<(), VerbError> {
+    let Some(paths) = paths(target) else {
+        object["spec"]["replicas"] = count.into();
+        return Ok(());
+    };
+    paths.set(object, count).ok_or_else(|| {
+        VerbError::BadRequest(format!(
+            "{} cannot be set: its parent is not an object",
+            paths.spec_replicas_path
+        ))
+    })
 }
 
 fn replicas(target: &Target, scale: &Value) -> Result<i64, VerbError> {
@@ -147,8 +182,8 @@ fn replicas(target: &Target, scale: &Value) -> Result<i64, VerbError> {
     }
 }
 
-/// The Scale of an object with `spec.replicas` and `spec.selector`.
-fn scale_of(object: &Value) -> Value {
+/// The Scale of an object with `spec.replicas` and `spec.selector`, or the paths of its definition.
+fn scale_of(target: &Target, object: &Value) -> Value {
     let mut metadata = json!({});
     for member in [
         "name",
@@ -167,8 +202,16 @@ fn scale_of(object: &Value) -> Value {
     if let Some(selector) = selector {
         status["selector"] = selector.to_string().into();
     }
+    let mut wanted = &object["spec"]["replicas"];
+    if let Some(paths) = paths(target) {
+        wanted = at(object, &paths.spec_replicas_path);
+        status = json!({"replicas": count(at(object, &paths.status_replicas_path))});
+        if let Some(selector) = at(object, &paths.label_selector_path).as_str() {
+            status["selector"] = selector.into();
+        }
+    }
     json!({
         "kind": "Scale", "apiVersion": "autoscaling/v1", "metadata": metadata,
-        "spec": {"replicas": count(&object["spec"]["replicas"])}, "status": status,
+        "spec": {"replicas": count(wanted)}, "status": status,
     })
 }

@@ -40,10 +40,10 @@ impl Verbs {
             check_revision(target, &sent, current.object)?;
             draft.apply(target, Some(&current), &sent, part, mode)
         });
-        let mut written = written.await?.shown(target);
+        let mut written = self.answer(target, written.await?).await?;
         written.warnings.splice(0..0, warnings);
         if target.subresource == "scale" {
-            return scale::answer(written);
+            return scale::answer(target, written);
         }
         Ok(written)
     }

@@ -71,7 +71,7 @@ impl Verbs {
         });
         let mut written = written.await?;
         written.warnings.splice(0..0, warnings);
-        Ok(written.shown(target))
+        self.answer(target, written).await
     }
 
     /// Changes an object by what `edit` makes of the current one; again on a lost race, unless the

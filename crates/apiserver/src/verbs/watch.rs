@@ -3,12 +3,13 @@
 use super::Verbs;
 use crate::error::VerbError;
 use crate::fanout::{Ended, Frames, Subscription, line};
-use crate::limits::{BOOKMARK_PERIOD, WATCH_LIFETIME};
+use crate::limits::{BOOKMARK_PERIOD, DEFINITION_POLL, WATCH_LIFETIME};
 use crate::request::{Caller, Target, Verb, WatchOptions, WatchStart};
 use crate::selection::Selection;
 use bytes::Bytes;
 use futures::Stream;
 use pontoon_api::Revision;
+use pontoon_objects::Catalogue;
 use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{Change, Object, View, Watch, WatchEnd};
 use std::pin::Pin;
@@ -121,7 +122,7 @@ impl Verbs {
         let watcher = Watcher {
             verbs: self.clone(),
             resource: target.kind.storage(),
-            target: target.clone(),
+            target: target.as_of(&self.replica.view())?.into_owned(),
             selection: options.selection,
             bookmarks: options.bookmarks,
             source: Source::Feed(watch),
@@ -144,15 +145,14 @@ impl Watcher {
         let end = tokio::time::Instant::now() + lifetime;
         async_stream::stream! {
             if let Some(view) = present {
-                // Collected first: the view's iterator must not live across a wait.
-                let initial: Vec<Arc<Object>> = self
-                    .selection
-                    .candidates(&view, &self.target, None)
-                    .filter(|object| self.selection.matches(&*self.target.kind, object))
-                    .cloned()
-                    .collect();
+                let initial = match self.initial(&view).await {
+                    Ok(initial) => initial,
+                    Err(error) => {
+                        yield Err(error);
+                        return;
+                    }
+                };
                 for object in initial {
-                    let object = self.target.shown(object);
                     let line = line(EventKind::Added, &object.json);
                     yield Ok(Event::Change { kind: EventKind::Added, object, line, whole: true });
                 }
@@ -162,11 +162,22 @@ impl Watcher {
             }
             let mut bookmark = tokio::time::interval(BOOKMARK_PERIOD);
             bookmark.reset();
+            let is_custom = self.target.definition().is_some();
+            let mut poll = tokio::time::interval(DEFINITION_POLL);
+            let mut is_redefined = false;
             loop {
                 let next = tokio::select! {
                     biased;
                     () = tokio::time::sleep_until(end) => return,
                     next = self.next() => next,
+                    _ = poll.tick(), if is_custom => {
+                        // One period later, so that the last deletions have come through.
+                        if std::mem::replace(&mut is_redefined, self.is_redefined()) {
+                            return;
+                        }
+                        poll.reset();
+                        continue;
+                    }
                     _ = bookmark.tick(), if self.bookmarks => {
                         yield Ok(Event::Bookmark { revision: self.quiet_until(), initial_end: false });
                         continue;
@@ -175,8 +186,14 @@ impl Watcher {
                 match next {
                     Ok(sets) => {
                         for frames in &sets {
-                            for event in self.of_set(frames) {
-                                yield Ok(event);
+                            match self.of_set(frames).await {
+                                Ok(events) => for event in events {
+                                    yield Ok(event);
+                                },
+                                Err(error) => {
+                                    yield Err(error);
+                                    return;
+                                }
                             }
                         }
                     }
@@ -229,28 +246,69 @@ impl Watcher {
         }
     }
 
-    fn of_set(&self, frames: &Frames) -> Vec<Event> {
-        let events = frames.changes().filter_map(|(index, change)| {
-            let kind = self.kind_of(change)?;
-            let object = self.target.shown(frames.object(index, kind));
+    /// Whether the definition of a custom kind has changed or gone since the watch began.
+    fn is_redefined(&self) -> bool {
+        let catalogue = Catalogue::of(&self.verbs.replica.view());
+        self.target.definition().is_some_and(|known| {
+            catalogue
+                .definition(&known.name)
+                .is_none_or(|found| found.edition != known.edition)
+        })
+    }
+
+    async fn initial(&mut self, view: &View) -> Result<Vec<Arc<Object>>, VerbError> {
+        let Self {
+            selection,
+            target,
+            verbs,
+            ..
+        } = self;
+        let mut objects: Vec<_> = selection
+            .candidates(view, target, None)
+            .filter(|object| selection.matches(&*target.kind, object))
+            .cloned()
+            .collect();
+        verbs.show(target, &mut objects).await?;
+        if selection.awaits_conversion(target) {
+            objects.retain(|object| selection.matches(&*target.kind, object));
+        }
+        Ok(objects)
+    }
+
+    async fn of_set(&mut self, frames: &Frames) -> Result<Vec<Event>, VerbError> {
+        let mut events = Vec::new();
+        for (index, change) in frames.changes() {
+            let mut kind = self.kind_of(change);
+            if kind.is_some() && self.selection.awaits_conversion(&self.target) {
+                let mut shown = change.clone();
+                self.verbs
+                    .show(&self.target, shown.before.as_mut_slice())
+                    .await?;
+                self.verbs
+                    .show(&self.target, shown.after.as_mut_slice())
+                    .await?;
+                kind = self.kind_of(&shown);
+            }
+            let Some(kind) = kind else { continue };
+            let stored = frames.object(index, kind);
+            let object = self.verbs.shown(&self.target, stored.clone()).await?;
             // Lines are shared by those who watch the stored form.
-            let line = if self.target.kind.form().is_none() {
+            let line = if Arc::ptr_eq(&object, &stored) {
                 frames.line(index, kind)
             } else {
                 line(kind, &object.json)
             };
-            Some(Event::Change {
+            events.push(Event::Change {
                 kind,
                 object,
                 line,
                 whole: false,
-            })
-        });
-        let mut events: Vec<Event> = events.collect();
+            });
+        }
         if let Some(Event::Change { whole, .. }) = events.last_mut() {
             *whole = true;
         }
-        events
+        Ok(events)
     }
 
     /// What a change is to this watcher, if anything.

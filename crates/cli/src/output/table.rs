@@ -51,8 +51,14 @@ impl Table {
                 }
             }
         } else {
-            headings.extend(["NAME".to_owned(), "AGE".to_owned()]);
-            shown.extend([0, 1]);
+            headings.push("NAME".to_owned());
+            shown.push(0);
+            for (index, column) in resource.columns.iter().enumerate() {
+                if column.priority == 0 || layout.wide {
+                    headings.push(super::printable(&column.name.to_uppercase()));
+                    shown.push(index + 1);
+                }
+            }
         }
         for label in &layout.label_columns {
             let short = label.rsplit('/').next().unwrap_or(label);
@@ -93,7 +99,7 @@ impl Table {
     fn row(&self, found: &Found, now: Timestamp) -> Vec<String> {
         let cells = match found.resource.builtin() {
             Some(kind) => kind.cells(&found.value, now),
-            None => generic(&found.value, now),
+            None => generic(found, now),
         };
         let mut row = Vec::with_capacity(self.headings.len());
         if self.layout.namespace {
@@ -180,12 +186,16 @@ fn colour(heading: &str, cell: &str) -> Option<u8> {
 }
 
 /// Name and age, which every object has.
-fn generic(object: &Value, now: Timestamp) -> Vec<Value> {
-    let created = fields::time(object, "/metadata/creationTimestamp");
-    vec![
-        fields::name(object).into(),
-        pontoon_api::kinds::duration::since(created, now).into(),
-    ]
+fn generic(found: &Found, now: Timestamp) -> Vec<Value> {
+    let cells = found
+        .resource
+        .columns
+        .iter()
+        .map(|column| column.cell(&found.value, now));
+    [fields::name(&found.value).into()]
+        .into_iter()
+        .chain(cells)
+        .collect()
 }
 
 /// A table of plain text cells, with headings.

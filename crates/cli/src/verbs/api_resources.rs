@@ -37,6 +37,7 @@ impl ApiResourcesArgs {
         });
         kinds
             .sort_by(|left, right| (&left.group, &left.plural).cmp(&(&right.group, &right.plural)));
+        kinds.dedup_by_key(|kind| kind.qualified_plural());
         if self.output.as_deref() == Some("name") {
             for kind in kinds {
                 console.line(&kind.qualified_plural())?;

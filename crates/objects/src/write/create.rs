@@ -49,9 +49,10 @@ impl Draft<'_> {
         amend: impl FnOnce(Value) -> Result<Value, VerbError>,
     ) -> Result<Drafted, Stop> {
         let (view, request) = (self.view, self.request);
-        let mut target = target.clone();
+        let mut target = target.as_of(view)?.into_owned();
         meta_text(&body, "name").clone_into(&mut target.name);
         self.check_level(&target)?;
+        self.check_definition(&target)?;
         let namespace = living_namespace(view, request, &target)?;
 
         let review = Review::new(view, request, Operation::Create, &target, None);
@@ -70,6 +71,7 @@ impl Draft<'_> {
         warnings.extend(admitted.warnings);
         warnings.extend(review.into_warnings());
 
+        let mut object = self.stored(&target, object)?;
         let (key, form) = (target.key(), encoded_to_fit(&mut object)?);
         if let Some(found) = view.get(&key) {
             return Err(taken(&target, found).into());

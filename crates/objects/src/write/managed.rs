@@ -3,7 +3,7 @@
 
 use super::{Current, Draft, Drafted, Stop};
 use crate::fields::{self, Convert, Mode, Recorded, Tracker};
-use crate::{Catalogue, Origin, Target, VerbError};
+use crate::{Catalogue, Origin, Target, VerbError, show};
 use pontoon_api::Part;
 use pontoon_api::schema::Schema;
 use serde_json::Value;
@@ -83,6 +83,14 @@ impl Draft<'_> {
         object: &Value,
         version: &str,
     ) -> Result<Option<(Schema, Value)>, Stop> {
+        if target.definition().is_some() {
+            // Controllers change metadata, which all versions share, and must not wait for a webhook.
+            if self.request.origin != Origin::Client {
+                return Ok(Some((target.kind.schema(), object.clone())));
+            }
+            let converted = show::convert(self.request, &target.kind, object, version)?;
+            return Ok(converted.map(|(kind, object)| (kind.schema(), object)));
+        }
         let catalogue = Catalogue::of(self.view);
         let kind = |version: &str| {
             let found = catalogue.by_kind(version, target.descriptor().kind);

@@ -61,7 +61,7 @@ fn no_document_refers_to_what_it_does_not_define() {
             assert!(defined.get(name).is_some(), "{name}");
         }
         assert_eq!(
-            text.matches("\"$ref\"").count(),
+            text.matches("\"$ref\":\"").count(),
             text.matches(&format!("\"$ref\":\"{reference}")).count()
         );
     }
@@ -83,7 +83,7 @@ fn version_2_has_references_with_neighbours_and_no_one_of() {
     assert_eq!(quantity["type"], "string");
     let text = document.to_string();
     for word in ["oneOf", "allOf", "enum"] {
-        assert!(!text.contains(&format!("\"{word}\"")), "{word}");
+        assert!(!text.contains(&format!("\"{word}\":[")), "{word}");
     }
 }
 

@@ -85,12 +85,15 @@ fn schema(node: &mut Value) {
     match node {
         Value::Array(items) => items.iter_mut().for_each(schema),
         Value::Object(map) => {
-            if let Some(Value::Array(all)) = map.remove("allOf")
+            // The fields of a definition's schema have the names of keywords.
+            if map.get("allOf").is_some_and(Value::is_array)
+                && let Some(Value::Array(all)) = map.remove("allOf")
                 && let Some(Value::Object(mut only)) = all.into_iter().next()
             {
                 map.append(&mut only);
             }
-            if map.remove("oneOf").is_some_and(|kinds| kinds.is_array()) {
+            if map.get("oneOf").is_some_and(Value::is_array) {
+                map.remove("oneOf");
                 map.insert("type".into(), "string".into());
             }
             if map.get("enum").is_some_and(Value::is_array) {

@@ -125,7 +125,7 @@ impl Template {
     pub fn render(&self, value: &Value) -> Result<String, JsonPathError> {
         if self.as_json {
             let found: Vec<Value> = self.find(value)?.into_iter().cloned().collect();
-            return Ok(super::json::pretty(&Value::from(found)));
+            return Ok(crate::pretty::pretty(&Value::from(found)));
         }
         evaluate::render(&self.nodes, value)
     }

@@ -61,6 +61,7 @@ fn walk<'v>(steps: &[Step], from: Vec<&'v Value>) -> Found<'v> {
         if let Step::Union(parts) = step {
             for part in parts {
                 next.extend(walk(std::slice::from_ref(part), found.clone())?);
+                check(&next)?;
             }
         } else {
             for value in found {

@@ -1,0 +1,183 @@
+//! APIService: who serves a group and version, the cluster itself or a service in it.
+
+use super::duration::age;
+use super::typed::Definition;
+use crate::kind::{Column, Descriptor, Part, Scope, Subresource, Verb};
+use crate::validation::{self, Errors, FieldError, Path, format};
+use jiff::Timestamp;
+use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::{
+    APIService, APIServiceCondition, APIServiceSpec, APIServiceStatus,
+};
+use serde_json::Value;
+
+pub(super) struct ApiServices;
+
+static DESCRIPTOR: Descriptor = Descriptor {
+    group: "apiregistration.k8s.io",
+    version: "v1",
+    kind: "APIService",
+    plural: "apiservices",
+    singular: "apiservice",
+    short_names: &[],
+    categories: &["api-extensions"],
+    scope: Scope::Cluster,
+    verbs: Verb::ALL,
+    subresources: &[Subresource::status("APIService")],
+    columns: &[
+        Column::NAME,
+        Column::text("Service", "The service that answers, or Local."),
+        Column::text("Available", "Whether it can be reached."),
+        Column::AGE,
+    ],
+};
+
+impl Definition for ApiServices {
+    type Object = APIService;
+
+    const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+
+    fn prepare_create(object: &mut APIService) {
+        let is_local = object
+            .spec
+            .as_ref()
+            .is_none_or(|spec| spec.service.is_none());
+        let available = APIServiceCondition {
+            type_: "Available".into(),
+            status: "True".into(),
+            reason: Some("Local".into()),
+            message: Some("Local APIServices are always available".into()),
+            last_transition_time: object.metadata.creation_timestamp.clone(),
+        };
+        object.status = Some(APIServiceStatus {
+            conditions: is_local.then(|| vec![available]),
+        });
+    }
+
+    fn prepare_update(object: &mut APIService, old: &APIService, part: Part) {
+        match part {
+            Part::Status => object.spec.clone_from(&old.spec),
+            _ => object.status.clone_from(&old.status),
+        }
+    }
+
+    fn name(name: &str) -> Vec<String> {
+        format::path_segment(name)
+    }
+
+    fn default(object: &mut APIService) {
+        if let Some(service) = &mut object.spec.get_or_insert_default().service {
+            service.port.get_or_insert(443);
+        }
+    }
+
+    fn validate(object: &APIService, errors: &mut Errors) {
+        let Some(spec) = &object.spec else { return };
+        let path = Path::new("spec");
+        let (group, version) = (
+            spec.group.as_deref().unwrap_or(""),
+            spec.version.as_deref().unwrap_or(""),
+        );
+        let name = format!("{version}.{group}");
+        if object.metadata.name.as_ref() != Some(&name) {
+            let detail = format!("must be spec.version and spec.group: {name:?}");
+            errors.push(FieldError::invalid(
+                &Path::new("metadata.name"),
+                &object.metadata.name,
+                detail,
+            ));
+        }
+        if !group.is_empty() {
+            validation::each(
+                errors,
+                &path.child("group"),
+                group,
+                format::dns_subdomain(group),
+            );
+        } else if version != "v1" {
+            errors.push(FieldError::required(
+                &path.child("group"),
+                "only v1 may have an empty group",
+            ));
+        }
+        validation::each(
+            errors,
+            &path.child("version"),
+            version,
+            format::dns1035_label(version),
+        );
+        for (member, priority, most) in [
+            ("groupPriorityMinimum", spec.group_priority_minimum, 20_000),
+            ("versionPriority", spec.version_priority, 1000),
+        ] {
+            if !(1..=most).contains(&priority) {
+                errors.push(FieldError::invalid(
+                    &path.child(member),
+                    priority,
+                    format!("must be between 1 and {most}"),
+                ));
+            }
+        }
+        service(spec, &path, errors);
+    }
+
+    fn cells(object: &APIService, now: Timestamp) -> Vec<Value> {
+        let text = |text: &Option<String>| text.clone().unwrap_or_default();
+        let service = match object.spec.as_ref().and_then(|spec| spec.service.as_ref()) {
+            Some(service) => format!("{}/{}", text(&service.namespace), text(&service.name)),
+            None => "Local".to_owned(),
+        };
+        let mut conditions = object
+            .status
+            .iter()
+            .flat_map(|status| &status.conditions)
+            .flatten();
+        let available = match conditions.find(|condition| condition.type_ == "Available") {
+            Some(found) if found.status == "True" => found.status.clone(),
+            Some(found) => format!("{} ({})", found.status, text(&found.reason)),
+            None => "Unknown".to_owned(),
+        };
+        vec![
+            object.metadata.name.clone().into(),
+            service.into(),
+            available.into(),
+            age(&object.metadata, now),
+        ]
+    }
+}
+
+fn service(spec: &APIServiceSpec, path: &Path<'_>, errors: &mut Errors) {
+    let has_bundle = spec
+        .ca_bundle
+        .as_ref()
+        .is_some_and(|bundle| !bundle.0.is_empty());
+    if spec.insecure_skip_tls_verify == Some(true) && (has_bundle || spec.service.is_none()) {
+        errors.push(FieldError::invalid(
+            &path.child("insecureSkipTLSVerify"),
+            true,
+            "needs a service and no caBundle",
+        ));
+    }
+    let Some(service) = &spec.service else {
+        if has_bundle {
+            errors.push(FieldError::invalid(
+                &path.child("caBundle"),
+                "",
+                "needs a service",
+            ));
+        }
+        return;
+    };
+    let path = path.child("service");
+    for (member, value) in [("namespace", &service.namespace), ("name", &service.name)] {
+        if value.as_deref().is_none_or(str::is_empty) {
+            errors.push(FieldError::required(&path.child(member), ""));
+        }
+    }
+    for problem in format::port_number(service.port.unwrap_or(0).into()) {
+        errors.push(FieldError::invalid(
+            &path.child("port"),
+            service.port,
+            problem,
+        ));
+    }
+}

@@ -1,0 +1,91 @@
+//! An APIService for each group and version that the cluster serves itself.
+
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use pontoon_api::deletion::Options;
+use pontoon_api::reviews;
+use pontoon_custom::definitions;
+use pontoon_objects::Catalogue;
+use pontoon_state::{Change, Key, View, level, records};
+use serde_json::json;
+use std::collections::BTreeMap;
+
+const RESOURCE: &str = "apiservices.apiregistration.k8s.io";
+
+/// Kubernetes' label: `onstart` for built-in groups, `true` for those of definitions.
+const MANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
+
+/// Objects written in one plan.
+const WRITES: usize = 200;
+
+/// See the module. It has one key.
+#[derive(Debug, Clone, Copy)]
+pub struct LocalApiServices;
+
+impl Controller for LocalApiServices {
+    fn name(&self) -> &'static str {
+        "autoregister-controller"
+    }
+
+    fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
+        if [RESOURCE, definitions::RESOURCE, records::MEMBERS]
+            .contains(&&*change.object().key.resource)
+        {
+            self.keys(view).into_iter().for_each(wake);
+        }
+    }
+
+    fn keys(&self, _view: &View) -> Vec<Key> {
+        vec![Key::new(RESOURCE, "", "v1.")]
+    }
+
+    fn plan(&self, view: &View, _key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
+        let mut plan = Plan::default();
+        if level::of(view) < level::ANY_KIND {
+            return Ok(plan);
+        }
+        let catalogue = Catalogue::of(view);
+        let asked = reviews::all()
+            .iter()
+            .map(|review| (&review.descriptor, false));
+        let mut missing = BTreeMap::new();
+        for (kind, is_custom) in asked.chain(
+            catalogue
+                .kinds()
+                .map(|kind| (kind.descriptor(), kind.behaviour().custom)),
+        ) {
+            missing
+                .entry(format!("{}.{}", kind.version, kind.group))
+                .or_insert((kind, is_custom));
+        }
+        for object in view.list(RESOURCE, None) {
+            let is_ours = object
+                .meta
+                .labels
+                .get(MANAGED)
+                .is_some_and(|how| &**how == "true");
+            if missing.remove(&*object.key.name).is_none() && is_ours && !object.meta.deleting {
+                plan.writes.push(Intent::Delete {
+                    base: object.clone(),
+                    options: Options::default(),
+                });
+            }
+        }
+        for (name, (kind, is_custom)) in missing {
+            let (how, priority) = if is_custom {
+                ("true", 1000)
+            } else {
+                ("onstart", 17_000)
+            };
+            plan.writes.push(Intent::Create(json!({
+                "apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService",
+                "metadata": {"name": name, "labels": {MANAGED: how}},
+                "spec": {
+                    "group": kind.group, "version": kind.version,
+                    "groupPriorityMinimum": priority, "versionPriority": 100,
+                },
+            })));
+        }
+        plan.writes.truncate(WRITES);
+        Ok(plan)
+    }
+}

@@ -1,0 +1,299 @@
+//! Validation of a definition's names, conversion and status.
+
+use super::{is_reserved, versions};
+use crate::conversion::REVIEW_VERSIONS;
+use crate::definition::holds;
+use crate::intern;
+use crate::limits::LISTED;
+use crate::scale::at;
+use crate::schema::{list, text};
+use pontoon_api::validation::{self, Errors, FieldError, Path, format};
+use serde_json::Value;
+
+/// The annotation that a definition in a group of Kubernetes' own needs (KEP-2337).
+const APPROVAL: &str = "api-approved.kubernetes.io";
+
+pub(super) fn validate(object: &Value, old: Option<&Value>, errors: &mut Errors) {
+    let spec = &object["spec"];
+    approval(object, errors);
+    names(
+        &object["status"]["acceptedNames"],
+        &Path::new("status.acceptedNames"),
+        errors,
+    );
+    match old {
+        // A status or a finalizer is written without compiling anything.
+        Some(old) if old["spec"] == *spec => return,
+        Some(old) => {
+            let established = holds(list(&old["status"]["conditions"]), "Established");
+            let fixed = [
+                "spec.group",
+                "spec.names.plural",
+                "spec.scope",
+                "spec.names.kind",
+            ];
+            for path in &fixed[..if established { 4 } else { 2 }] {
+                validation::immutable(errors, &Path::new(path), at(object, path), at(old, path));
+            }
+        }
+        None => identity(object, errors),
+    }
+    choice(
+        &spec["scope"],
+        &["Cluster", "Namespaced"],
+        &Path::new("spec.scope"),
+        errors,
+    );
+    let path = Path::new("spec.names");
+    for member in ["plural", "singular", "kind", "listKind"] {
+        required(&spec["names"][member], &path.child(member), errors);
+    }
+    names(&spec["names"], &path, errors);
+    if is_reserved(
+        text(&spec["group"]),
+        text(&spec["names"]["plural"]),
+        text(&spec["names"]["kind"]),
+    ) {
+        errors.push(FieldError::forbidden(
+            &path,
+            "the cluster itself uses this name; choose another group",
+        ));
+    }
+    if spec["preserveUnknownFields"] == true {
+        let detail = "cannot be true; set x-kubernetes-preserve-unknown-fields in spec.versions[*].schema instead";
+        errors.push(FieldError::invalid(
+            &Path::new("spec.preserveUnknownFields"),
+            true,
+            detail,
+        ));
+    }
+    if intern::is_full() {
+        let detail = "this server has no room for further names and columns; restart it";
+        errors.push(FieldError::forbidden(&Path::new("spec"), detail));
+    }
+    conversion(&spec["conversion"], errors);
+    if is_short(&spec["versions"], &Path::new("spec.versions"), errors) {
+        versions::validate(list(&spec["versions"]), errors);
+        stored_versions(object, errors);
+    }
+}
+
+/// The text, or an error if it is empty.
+pub(super) fn required<'a>(
+    value: &'a Value,
+    path: &Path<'_>,
+    errors: &mut Errors,
+) -> Option<&'a str> {
+    if text(value).is_empty() {
+        errors.push(FieldError::required(path, ""));
+        return None;
+    }
+    value.as_str()
+}
+
+pub(super) fn is_short(items: &Value, path: &Path<'_>, errors: &mut Errors) -> bool {
+    let count = list(items).len();
+    if count > LISTED {
+        errors.push(FieldError::too_many(path, count, LISTED));
+    }
+    count <= LISTED
+}
+
+fn choice(value: &Value, choices: &[&str], path: &Path<'_>, errors: &mut Errors) {
+    if required(value, path, errors).is_some_and(|found| !choices.contains(&found)) {
+        errors.push(FieldError::not_supported(path, value, choices));
+    }
+}
+
+fn identity(object: &Value, errors: &mut Errors) {
+    let (name, spec) = (text(&object["metadata"]["name"]), &object["spec"]);
+    if name
+        != format!(
+            "{}.{}",
+            text(&spec["names"]["plural"]),
+            text(&spec["group"])
+        )
+    {
+        errors.push(FieldError::invalid(
+            &Path::new("metadata.name"),
+            name,
+            "must be spec.names.plural+\".\"+spec.group",
+        ));
+    }
+    let path = Path::new("spec.group");
+    if let Some(group) = required(&spec["group"], &path, errors) {
+        validation::each(errors, &path, group, format::dns_subdomain(group));
+        if !group.contains('.') {
+            errors.push(FieldError::invalid(
+                &path,
+                group,
+                "should be a domain with at least one dot",
+            ));
+        }
+    }
+}
+
+fn names(names: &Value, path: &Path<'_>, errors: &mut Errors) {
+    for member in ["plural", "singular", "kind", "listKind"] {
+        let name = text(&names[member]);
+        let checked = if matches!(member, "kind" | "listKind") {
+            name.to_ascii_lowercase()
+        } else {
+            name.to_owned()
+        };
+        if !name.is_empty() {
+            validation::each(
+                errors,
+                &path.child(member),
+                name,
+                format::dns1035_label(&checked),
+            );
+        }
+    }
+    for member in ["shortNames", "categories"] {
+        let path = path.child(member);
+        if is_short(&names[member], &path, errors) {
+            for (index, name) in list(&names[member]).iter().map(text).enumerate() {
+                validation::each(
+                    errors,
+                    &path.index(index),
+                    name,
+                    format::dns1035_label(name),
+                );
+            }
+        }
+    }
+    if names["listKind"].is_string() && names["listKind"] == names["kind"] {
+        errors.push(FieldError::invalid(
+            &path.child("listKind"),
+            &names["kind"],
+            "kind and listKind may not be the same",
+        ));
+    }
+}
+
+fn approval(object: &Value, errors: &mut Errors) {
+    let group = format!(".{}", text(&object["spec"]["group"]));
+    if !group.ends_with(".k8s.io") && !group.ends_with(".kubernetes.io") {
+        return;
+    }
+    let annotations = Path::new("metadata.annotations");
+    let detail = "groups of Kubernetes need the URL of their approval here, or a text that starts with \"unapproved\"";
+    match text(&object["metadata"]["annotations"][APPROVAL]) {
+        "" => errors.push(FieldError::required(&annotations.key(APPROVAL), detail)),
+        given if given.starts_with("unapproved") || given.contains("://") => {}
+        given => errors.push(FieldError::invalid(
+            &annotations.key(APPROVAL),
+            given,
+            detail,
+        )),
+    }
+}
+
+/// The paths of these errors are those of Kubernetes' internal type.
+fn conversion(conversion: &Value, errors: &mut Errors) {
+    choice(
+        &conversion["strategy"],
+        &["None", "Webhook"],
+        &Path::new("spec.conversion.strategy"),
+        errors,
+    );
+    let client = (
+        &conversion["webhook"]["clientConfig"],
+        Path::new("spec.conversion.webhookClientConfig"),
+    );
+    let reviews = (
+        &conversion["webhook"]["conversionReviewVersions"],
+        Path::new("spec.conversion.conversionReviewVersions"),
+    );
+    for (value, path) in [&client, &reviews] {
+        match (
+            conversion["strategy"] == "Webhook",
+            value.is_null() || value.as_array().is_some_and(Vec::is_empty),
+        ) {
+            (true, true) => errors.push(FieldError::required(
+                path,
+                "required when strategy is set to Webhook",
+            )),
+            (false, false) => errors.push(FieldError::forbidden(
+                path,
+                "should not be set when strategy is not set to Webhook",
+            )),
+            _ => {}
+        }
+    }
+    if !list(reviews.0).is_empty()
+        && !list(reviews.0)
+            .iter()
+            .any(|version| REVIEW_VERSIONS.contains(&text(version)))
+    {
+        errors.push(FieldError::invalid(
+            &reviews.1,
+            reviews.0,
+            "must include at least one of v1, v1beta1",
+        ));
+    }
+    if client.0.is_object() {
+        client_config(client.0, &client.1, errors);
+    }
+}
+
+fn client_config(client: &Value, path: &Path<'_>, errors: &mut Errors) {
+    match (client["url"].as_str(), client.get("service")) {
+        (Some(url), None) => {
+            let host = url
+                .strip_prefix("https://")
+                .and_then(|rest| rest.split('/').next());
+            if host.is_none_or(|host| host.is_empty() || host.contains('@'))
+                || url.contains(['?', '#'])
+            {
+                errors.push(FieldError::invalid(
+                    &path.child("url"),
+                    url,
+                    "must have the form https://host[/path]",
+                ));
+            }
+        }
+        (None, Some(service)) => {
+            let path = path.child("service");
+            for member in ["name", "namespace"] {
+                required(&service[member], &path.child(member), errors);
+            }
+            for problem in format::port_number(service["port"].as_i64().unwrap_or(0)) {
+                errors.push(FieldError::invalid(
+                    &path.child("port"),
+                    &service["port"],
+                    problem,
+                ));
+            }
+            if service["path"]
+                .as_str()
+                .is_some_and(|path| !path.is_empty() && !path.starts_with('/'))
+            {
+                errors.push(FieldError::invalid(
+                    &path.child("path"),
+                    &service["path"],
+                    "must start with a '/'",
+                ));
+            }
+        }
+        _ => errors.push(FieldError::required(
+            path,
+            "exactly one of url or service is required",
+        )),
+    }
+}
+
+fn stored_versions(object: &Value, errors: &mut Errors) {
+    let path = Path::new("status.storedVersions");
+    for (index, stored) in list(&object["status"]["storedVersions"]).iter().enumerate() {
+        if !list(&object["spec"]["versions"])
+            .iter()
+            .any(|version| version["name"] == *stored)
+        {
+            let detail = "missing from spec.versions; objects may still be stored in this version: write them \
+                          again, then remove it from status.storedVersions";
+            errors.push(FieldError::invalid(&path.index(index), stored, detail));
+        }
+    }
+}

@@ -1,0 +1,225 @@
+//! Validation of a definition's versions.
+
+use super::spec::{is_short, required};
+use crate::limits::{PATH_BYTES, SELECTABLE_FIELDS, STEPS, WARNING_BYTES};
+use crate::schema::rules::resolve;
+use crate::schema::{Check, Programs, list, text};
+use pontoon_api::validation::{self, Errors, FieldError, Path, format};
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+const COLUMN_TYPES: [&str; 5] = ["boolean", "date", "integer", "number", "string"];
+const COLUMN_FORMATS: [&str; 8] = [
+    "byte",
+    "date",
+    "date-time",
+    "double",
+    "float",
+    "int32",
+    "int64",
+    "password",
+];
+
+pub(super) fn validate(versions: &[Value], errors: &mut Errors) {
+    let path = Path::new("spec.versions");
+    let names: Vec<&str> = versions
+        .iter()
+        .map(|version| text(&version["name"]))
+        .collect();
+    if names.iter().collect::<BTreeSet<_>>().len() < names.len() {
+        errors.push(FieldError::invalid(
+            &path,
+            &names,
+            "must contain unique version names",
+        ));
+    }
+    if versions
+        .iter()
+        .filter(|version| version["storage"] == true)
+        .count()
+        != 1
+    {
+        errors.push(FieldError::invalid(
+            &path,
+            &names,
+            "must have exactly one version marked as storage version",
+        ));
+    }
+    for (index, (version, name)) in versions.iter().zip(names).enumerate() {
+        let path = path.index(index);
+        validation::each(
+            errors,
+            &path.child("name"),
+            name,
+            format::dns1035_label(name),
+        );
+        if let Some(warning) = version["deprecationWarning"].as_str()
+            && (version["deprecated"] != true
+                || warning.len() > WARNING_BYTES
+                || warning.contains(char::is_control))
+        {
+            let detail =
+                format!("needs deprecated: true, and at most {WARNING_BYTES} printable characters");
+            errors.push(FieldError::invalid(
+                &path.child("deprecationWarning"),
+                warning,
+                detail,
+            ));
+        }
+        if schema(version).is_null() {
+            errors.push(FieldError::required(
+                &path.child("schema.openAPIV3Schema"),
+                "",
+            ));
+        }
+    }
+    schemas(versions, errors);
+    for (version, path) in distinct(versions, "subresources") {
+        if let Some(paths) = version["subresources"].get("scale") {
+            scale(paths, &Path::new(&path).child("scale"), errors);
+        }
+    }
+    for (version, path) in distinct(versions, "additionalPrinterColumns") {
+        columns(
+            &version["additionalPrinterColumns"],
+            &Path::new(&path),
+            errors,
+        );
+    }
+    for (version, path) in distinct(versions, "selectableFields") {
+        selectable(version, &Path::new(&path), errors);
+    }
+}
+
+fn schema(version: &Value) -> &Value {
+    &version["schema"]["openAPIV3Schema"]
+}
+
+/// The versions in which to check a member, with its path. Kubernetes reports a member that all
+/// versions share once, as a member of `spec`.
+fn distinct<'a>(versions: &'a [Value], member: &str) -> Vec<(&'a Value, String)> {
+    match versions {
+        [first, rest @ ..] if rest.iter().all(|other| other[member] == first[member]) => {
+            vec![(
+                first,
+                format!(
+                    "spec.{}",
+                    if member == "schema" {
+                        "validation"
+                    } else {
+                        member
+                    }
+                ),
+            )]
+        }
+        _ => versions
+            .iter()
+            .enumerate()
+            .map(|(index, version)| (version, format!("spec.versions[{index}].{member}")))
+            .collect(),
+    }
+}
+
+fn schemas(versions: &[Value], errors: &mut Errors) {
+    let mut distinct = distinct(versions, "schema");
+    distinct.retain(|(version, _)| schema(version).is_object());
+    let mut programs = Programs::default();
+    distinct
+        .iter()
+        .for_each(|(version, _)| programs.add(schema(version)));
+    let mut check = Check::new(&programs);
+    for (version, path) in distinct {
+        check.schema(schema(version), &Path::new(&path).child("openAPIV3Schema"));
+    }
+    if check.steps == 0 {
+        let detail = format!(
+            "checking the schemas takes more than {STEPS} steps; make their defaults smaller"
+        );
+        errors.push(FieldError::forbidden(&Path::new("spec.versions"), detail));
+    }
+    errors.append(&mut check.errors);
+}
+
+fn json_path(value: &Value, starts: &[&str], path: &Path<'_>, errors: &mut Errors) {
+    match required(value, path, errors) {
+        Some(given) if given.len() > PATH_BYTES => {
+            errors.push(FieldError::too_long(path, PATH_BYTES))
+        }
+        Some(given) if !starts.iter().any(|start| given.starts_with(start)) => {
+            errors.push(FieldError::invalid(
+                path,
+                given,
+                format!("must be a json path starting with {}", starts.join(" or ")),
+            ));
+        }
+        _ => {}
+    }
+}
+
+fn scale(scale: &Value, path: &Path<'_>, errors: &mut Errors) {
+    for (member, start) in [
+        ("specReplicasPath", ".spec."),
+        ("statusReplicasPath", ".status."),
+    ] {
+        json_path(&scale[member], &[start], &path.child(member), errors);
+    }
+    if let Some(selector) = scale.get("labelSelectorPath").filter(|path| *path != "") {
+        json_path(
+            selector,
+            &[".spec.", ".status."],
+            &path.child("labelSelectorPath"),
+            errors,
+        );
+    }
+}
+
+fn columns(columns: &Value, path: &Path<'_>, errors: &mut Errors) {
+    if !is_short(columns, path, errors) {
+        return;
+    }
+    for (index, column) in list(columns).iter().enumerate() {
+        let path = path.index(index);
+        for member in ["name", "type"] {
+            required(&column[member], &path.child(member), errors);
+        }
+        for (member, choices) in [("type", &COLUMN_TYPES[..]), ("format", &COLUMN_FORMATS)] {
+            if let Some(given) = column[member]
+                .as_str()
+                .filter(|given| !given.is_empty() && !choices.contains(given))
+            {
+                errors.push(FieldError::invalid(
+                    &path.child(member),
+                    given,
+                    format!("must be one of {}", choices.join(",")),
+                ));
+            }
+        }
+        json_path(&column["jsonPath"], &["."], &path.child("JSONPath"), errors);
+    }
+}
+
+fn selectable(version: &Value, path: &Path<'_>, errors: &mut Errors) {
+    let fields = list(&version["selectableFields"]);
+    if fields.len() > SELECTABLE_FIELDS {
+        return errors.push(FieldError::too_many(path, fields.len(), SELECTABLE_FIELDS));
+    }
+    for (index, field) in fields.iter().enumerate() {
+        let item = path.index(index);
+        let path = item.child("jsonPath");
+        let Some(given) = required(&field["jsonPath"], &path, errors) else {
+            continue;
+        };
+        if fields[..index].contains(field) {
+            errors.push(FieldError::duplicate(&path, given));
+        }
+        let detail = match resolve(schema(version), given).filter(|_| !given.contains('[')) {
+            _ if given.starts_with(".metadata.") => "must not point to fields in metadata",
+            None => "must name a field of the schema, such as .spec.color",
+            Some((_, node)) if matches!(text(&node["type"]), "string" | "boolean" | "integer") => {
+                continue;
+            }
+            Some(_) => "must point to a field of type string, boolean or integer",
+        };
+        errors.push(FieldError::invalid(&path, given, detail));
+    }
+}
