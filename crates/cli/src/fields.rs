@@ -50,6 +50,13 @@ pub fn name(object: &Value) -> &str {
     text(object, "/metadata/name")
 }
 
+/// The object's kind, or nothing if it is a custom one: that may have the name of a built-in kind.
+pub fn built_in_kind(object: &Value) -> &str {
+    let (version, kind) = (text(object, "/apiVersion"), text(object, "/kind"));
+    let is_known = version.is_empty() || pontoon_api::kinds::by_kind(version, kind).is_some();
+    if is_known { kind } else { "" }
+}
+
 /// `metadata.namespace`.
 pub fn namespace(object: &Value) -> &str {
     text(object, "/metadata/namespace")

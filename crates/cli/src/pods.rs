@@ -1,4 +1,4 @@
-//! Which pods a person means: `pod/x`, `x`, or those behind a Deployment, ReplicaSet or Service.
+//! Which pods a person means: `pod/x`, `x`, or those behind a workload or Service.
 
 use crate::{
     error::CliError,
@@ -23,7 +23,8 @@ pub async fn parse(session: &Session, text: &str) -> Result<(Resource, String), 
     }
 }
 
-/// The pods behind an object, running ones that are ready first, then the oldest.
+/// The pods behind an object, running ones that are ready first, then the oldest. Of pods that
+/// have ended, such as a Job's, the last one comes first.
 pub async fn behind(
     session: &Session,
     resource: &Resource,
@@ -47,11 +48,17 @@ pub async fn behind(
         let ready = fields::condition(&pod.value, "Ready")
             .is_some_and(|condition| fields::text(condition, "/status") == "True");
         let going = pod.value.pointer("/metadata/deletionTimestamp").is_some();
+        let created = fields::time(&pod.value, "/metadata/creationTimestamp");
+        let ended = matches!(
+            fields::text(&pod.value, "/status/phase"),
+            "Succeeded" | "Failed"
+        );
         (
             going,
             !running,
             !ready,
-            fields::time(&pod.value, "/metadata/creationTimestamp"),
+            std::cmp::Reverse(created.filter(|_| ended)),
+            created,
         )
     });
     Ok(pods)
@@ -78,17 +85,8 @@ pub fn selector(resource: &Resource, object: &Value) -> Result<LabelSelector, Cl
             fields::name(object)
         ))
     };
-    let selector = object.pointer("/spec/selector").ok_or_else(nothing)?;
-    let read = if resource.plural == "services" {
-        serde_json::from_value(selector.clone())
-            .ok()
-            .map(|map| LabelSelector::from_map(&map))
-    } else {
-        serde_json::from_value(selector.clone())
-            .ok()
-            .and_then(|typed| LabelSelector::from_typed(&typed).ok())
-    };
-    read.filter(|selector| !selector.is_empty())
+    LabelSelector::of_spec(object)
+        .filter(|selector| !selector.is_empty())
         .ok_or_else(nothing)
 }
 

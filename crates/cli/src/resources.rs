@@ -194,7 +194,18 @@ impl Catalog {
             .collect();
         // The versions of a kind follow each other, the preferred one first.
         found.dedup_by_key(|resource| resource.qualified_plural());
-        const ORDER: [&str; 4] = ["pods", "services", "deployments", "replicasets"];
+        const ORDER: [&str; 10] = [
+            "pods",
+            "replicationcontrollers",
+            "services",
+            "daemonsets",
+            "deployments",
+            "replicasets",
+            "statefulsets",
+            "horizontalpodautoscalers",
+            "cronjobs",
+            "jobs",
+        ];
         found.sort_by_key(|resource| {
             ORDER
                 .iter()
@@ -390,7 +401,21 @@ mod tests {
             .iter()
             .map(|found| found.plural.as_str())
             .collect();
-        assert_eq!(plurals, ["pods", "services", "deployments", "replicasets"]);
+        assert_eq!(
+            plurals,
+            [
+                "pods",
+                "replicationcontrollers",
+                "services",
+                "daemonsets",
+                "deployments",
+                "replicasets",
+                "statefulsets",
+                "horizontalpodautoscalers",
+                "cronjobs",
+                "jobs"
+            ]
+        );
     }
 
     proptest::proptest! {

@@ -607,9 +607,12 @@ async fn what_the_server_has_is_listed() {
     let table = at.run("api-resources --api-group=apps").await.fine();
     assert_eq!(
         table,
-        "NAME          SHORTNAMES   APIVERSION   NAMESPACED   KIND\n\
-         deployments   deploy       apps/v1      true         Deployment\n\
-         replicasets   rs           apps/v1      true         ReplicaSet\n"
+        "NAME                  SHORTNAMES   APIVERSION   NAMESPACED   KIND\n\
+         controllerrevisions                apps/v1      true         ControllerRevision\n\
+         daemonsets            ds           apps/v1      true         DaemonSet\n\
+         deployments           deploy       apps/v1      true         Deployment\n\
+         replicasets           rs           apps/v1      true         ReplicaSet\n\
+         statefulsets          sts          apps/v1      true         StatefulSet\n"
     );
     assert_eq!(
         at.run("version").await.fine(),

@@ -1,5 +1,6 @@
 //! Why an object waits, fails or sits where it does, in words. Pure: told from objects fetched before.
 
+mod batch;
 mod pod;
 mod service;
 mod workload;
@@ -72,11 +73,16 @@ impl Story {
 pub fn explain(facts: &Facts, now: Timestamp) -> String {
     let object = &facts.object;
     let kind = fields::text(object, "/kind");
-    let story = match kind {
+    let story = match fields::built_in_kind(object) {
         _ if object.pointer("/metadata/deletionTimestamp").is_some() => ending(object, now),
         "Pod" => pod::story(object, facts, now),
         "Deployment" => workload::deployment(object, &facts.related, now),
-        "ReplicaSet" => workload::replica_set(object, &facts.related, now),
+        "StatefulSet" | "DaemonSet" => workload::set(object, &facts.related, now),
+        "Job" => batch::job(object, &facts.related, now),
+        "CronJob" => batch::cron_job(object, now),
+        "ReplicaSet" | "ReplicationController" => {
+            workload::replica_set(object, &facts.related, now)
+        }
         "Service" => service::story(object, &facts.related, now),
         "Node" => node(object, now),
         _ => conditions(object),

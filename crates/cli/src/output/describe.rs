@@ -6,6 +6,7 @@ mod generic;
 mod node;
 mod pod;
 mod service;
+mod sets_and_jobs;
 mod workload;
 
 use super::sheet::Sheet;
@@ -36,10 +37,16 @@ pub(crate) struct Related {
 #[must_use]
 pub(crate) fn object(object: &Value, related: &Related, now: Timestamp) -> String {
     let mut sheet = Sheet::default();
-    match fields::text(object, "/kind") {
+    match fields::built_in_kind(object) {
         "Pod" => pod::describe(&mut sheet, object),
         "Deployment" => workload::deployment(&mut sheet, object, related),
-        "ReplicaSet" => workload::replica_set(&mut sheet, object, related),
+        "StatefulSet" => sets_and_jobs::stateful_set(&mut sheet, object, related),
+        "DaemonSet" => sets_and_jobs::daemon_set(&mut sheet, object, related),
+        "Job" => sets_and_jobs::job(&mut sheet, object),
+        "CronJob" => sets_and_jobs::cron_job(&mut sheet, object),
+        "ReplicaSet" | "ReplicationController" => {
+            workload::replica_set(&mut sheet, object, related)
+        }
         "Service" => service::describe(&mut sheet, object, related),
         "Node" => node::describe(&mut sheet, object, related, now),
         "Namespace" => config::namespace(&mut sheet, object),
@@ -127,11 +134,7 @@ fn controlled_by(sheet: &mut Sheet, object: &Value) {
 
 /// The words of a label selector.
 fn selector(object: &Value) -> String {
-    let typed = object
-        .pointer("/spec/selector")
-        .and_then(|selector| serde_json::from_value(selector.clone()).ok());
-    typed
-        .and_then(|typed| pontoon_api::selector::LabelSelector::from_typed(&typed).ok())
+    pontoon_api::selector::LabelSelector::of_spec(object)
         .map(|selector| selector.to_string())
         .unwrap_or_default()
 }

@@ -1,6 +1,7 @@
 //! `create`: objects from files, or made of flags.
 
 mod config;
+mod job;
 mod variables;
 mod workload;
 
@@ -79,6 +80,11 @@ pub enum Generator {
     /// A Deployment with one or more images.
     #[command(visible_alias = "deploy")]
     Deployment(workload::DeploymentArgs),
+    /// A Job from an image, or from a CronJob.
+    Job(job::JobArgs),
+    /// A CronJob.
+    #[command(name = "cronjob", visible_alias = "cj")]
+    CronJob(job::CronJobArgs),
     /// A Service.
     #[command(subcommand, visible_alias = "svc")]
     Service(workload::ServiceKind),
@@ -106,7 +112,7 @@ impl CreateArgs {
         let (manifests, writing) = match self.generator {
             None => (self.files.read(session, console).await?, self.writing),
             Some(generator) => {
-                let (value, writing) = generator.make(session.variable)?;
+                let (value, writing) = generator.make(session).await?;
                 (vec![placed(session, value).await?], writing)
             }
         };
@@ -127,13 +133,16 @@ impl CreateArgs {
 }
 
 impl Generator {
-    fn make(self, variable: fn(&str) -> Option<String>) -> Result<(Value, WritingArgs), CliError> {
+    async fn make(self, session: &Session) -> Result<(Value, WritingArgs), CliError> {
+        let variable = session.variable;
         Ok(match self {
             Self::Namespace(args) => (bare("v1", "Namespace", &args.name), args.writing),
             Self::ServiceAccount(args) => (bare("v1", "ServiceAccount", &args.name), args.writing),
             Self::ConfigMap(args) => args.make(variable)?,
             Self::Secret(kind) => kind.make(variable)?,
             Self::Deployment(args) => args.make()?,
+            Self::Job(args) => args.make(session).await?,
+            Self::CronJob(args) => args.make(),
             Self::Service(kind) => kind.make()?,
         })
     }

@@ -141,8 +141,13 @@ pub(super) async fn related(session: &Session, found: &Found) -> Result<Related,
             .await?;
         Ok::<Vec<Value>, CliError>(items.into_iter().map(|item| item.value).collect())
     };
-    match found.resource.kind.as_str() {
-        "Deployment" | "ReplicaSet" => {
+    match fields::built_in_kind(object) {
+        "Deployment"
+        | "ReplicaSet"
+        | "ReplicationController"
+        | "StatefulSet"
+        | "DaemonSet"
+        | "Job" => {
             let labels =
                 pods::selector(&found.resource, object).map(|selector| selector.to_string());
             let labels = labels.unwrap_or_default();

@@ -137,8 +137,8 @@ fn selected(found: &Found) -> Result<Value, CliError> {
     let object = &found.value;
     let pointer = match found.resource.kind.as_str() {
         "Pod" => "/metadata/labels",
-        "Service" => "/spec/selector",
-        "Deployment" | "ReplicaSet" => "/spec/selector/matchLabels",
+        "Service" | "ReplicationController" => "/spec/selector",
+        "Deployment" | "ReplicaSet" | "StatefulSet" | "DaemonSet" => "/spec/selector/matchLabels",
         _ => {
             return Err(CliError::hinted(
                 format!("cannot expose a {}", found.resource.kind),

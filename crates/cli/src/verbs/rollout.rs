@@ -1,6 +1,7 @@
-//! `rollout`: how a Deployment comes from one version to the next, and back.
+//! `rollout`: how a workload comes from one version to the next, and back.
 
 pub mod history;
+mod sets;
 pub mod status;
 pub mod undo;
 
@@ -12,6 +13,7 @@ use crate::{
     subjects::{Subject, SubjectArgs},
     verbs::written::{self, DryRun},
 };
+use pontoon_api::rollout::{PROMOTE, TRIAL};
 use pontoon_client::api::Patch;
 use serde_json::{Value, json};
 
@@ -30,9 +32,11 @@ pub enum Rollout {
     Resume(SteerArgs),
     /// Replace every pod with a new one.
     Restart(SteerArgs),
+    /// Let the canary of a Deployment go to all its pods.
+    Promote(SteerArgs),
 }
 
-/// Arguments of `pause`, `resume` and `restart`.
+/// Arguments of `pause`, `resume`, `restart` and `promote`.
 #[derive(Debug, clap::Args)]
 pub struct SteerArgs {
     #[command(flatten)]
@@ -55,6 +59,7 @@ impl Rollout {
             Self::Undo(args) => args.run(session, console).await,
             Self::Pause(args) => args.steer(session, console, pause).await,
             Self::Resume(args) => args.steer(session, console, resume).await,
+            Self::Promote(args) => args.steer(session, console, promote).await,
             Self::Restart(args) => {
                 let now = session.now().strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
                 args.steer(session, console, |deployment| restart(deployment, &now))
@@ -72,7 +77,7 @@ impl SteerArgs {
         change: impl Fn(&Value) -> Result<(Value, &'static str), &'static str>,
     ) -> Result<u8, CliError> {
         let mut code = exit::OK;
-        for subject in deployments(&self.subjects, session, console).await? {
+        for subject in workloads(&self.subjects, session, console).await? {
             let before = subject.get(session).await?;
             match change(&before.value) {
                 Ok((patch, done)) => {
@@ -94,6 +99,12 @@ impl SteerArgs {
 }
 
 fn pause(deployment: &Value) -> Result<(Value, &'static str), &'static str> {
+    if matches!(
+        fields::text(deployment, "/kind"),
+        "StatefulSet" | "DaemonSet"
+    ) {
+        return Err("cannot be paused: only deployments can");
+    }
     if fields::is_true(deployment, "/spec/paused") {
         return Err("is already paused");
     }
@@ -107,6 +118,18 @@ fn resume(deployment: &Value) -> Result<(Value, &'static str), &'static str> {
     Ok((json!({"spec": {"paused": null}}), "resumed"))
 }
 
+/// The promotion names its revision, so it cannot reach a later canary.
+fn promote(deployment: &Value) -> Result<(Value, &'static str), &'static str> {
+    if !fields::condition(deployment, TRIAL).is_some_and(status::is_canary) {
+        return Err("has no canary to promote");
+    }
+    let annotations = json!({PROMOTE: fields::text(deployment, history::REVISION)});
+    Ok((
+        json!({"metadata": {"annotations": annotations}}),
+        "promoted",
+    ))
+}
+
 fn restart(deployment: &Value, now: &str) -> Result<(Value, &'static str), &'static str> {
     if fields::is_true(deployment, "/spec/paused") {
         return Err("can't restart paused deployment (run rollout resume first)");
@@ -118,20 +141,22 @@ fn restart(deployment: &Value, now: &str) -> Result<(Value, &'static str), &'sta
     ))
 }
 
-/// The Deployments that are named: nothing else rolls out.
-async fn deployments(
+/// The objects that are named. Each must be of a kind that rolls out.
+async fn workloads(
     subjects: &SubjectArgs,
     session: &Session,
     console: &mut Console,
 ) -> Result<Vec<Subject>, CliError> {
     let found = subjects.find(session, console).await?;
-    match found
-        .iter()
-        .find(|subject| subject.resource.kind != "Deployment")
-    {
+    match found.iter().find(|subject| {
+        !matches!(
+            subject.resource.qualified_plural().as_str(),
+            "deployments.apps" | "statefulsets.apps" | "daemonsets.apps"
+        )
+    }) {
         None => Ok(found),
         Some(other) => Err(CliError::usage(format!(
-            "{} {:?} has no rollout: only deployments have one",
+            "{} {:?} has no rollout: only deployments, statefulsets and daemonsets have one",
             other.resource.qualified_plural(),
             other.name
         ))),

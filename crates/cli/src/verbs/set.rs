@@ -106,6 +106,8 @@ impl SettingArgs {
 fn pod_spec(object: &Value) -> &'static str {
     if object.pointer("/spec/template").is_some() {
         "/spec/template/spec"
+    } else if object.pointer("/spec/jobTemplate").is_some() {
+        "/spec/jobTemplate/spec/template/spec"
     } else {
         "/spec"
     }
@@ -113,9 +115,6 @@ fn pod_spec(object: &Value) -> &'static str {
 
 /// A patch of what [`pod_spec`] points at.
 fn within(base: &str, spec: Value) -> Value {
-    if base == "/spec" {
-        json!({"spec": spec})
-    } else {
-        json!({"spec": {"template": {"spec": spec}}})
-    }
+    let members = base.rsplit('/').filter(|member| !member.is_empty());
+    members.fold(spec, |inner, member| json!({member: inner}))
 }

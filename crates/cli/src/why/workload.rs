@@ -1,4 +1,4 @@
-//! Deployments and ReplicaSets: how many pods they lack, and why.
+//! Workloads whose pods keep running: how many pods they lack, and why.
 
 use super::{Story, counted, pod, said};
 use crate::{fields, output::describe::Related, verbs::rollout::status};
@@ -15,17 +15,19 @@ pub(super) fn deployment(deployment: &Value, related: &Related, now: Timestamp) 
         Ok(status::Progressed::Done(_)) => {
             let wanted = fields::integer(deployment, "/spec/replicas").unwrap_or(1);
             let pods = counted(usize::try_from(wanted).unwrap_or(0), "pod is", "pods are");
+            if let Some(why) = status::rolled_back(deployment) {
+                return Story::well(format!(
+                    "runs its last good revision, and {pods} available."
+                ))
+                .because(format!("Its {why}."));
+            }
             return Story::well(format!("is well: it is rolled out, and {pods} available."));
         }
         Ok(status::Progressed::Waiting(_)) if paused => Story::new("waits: its rollout is paused.")
             .because("Nothing is rolled out until it is resumed.")
             .next(format!("pontoon rollout resume deploy/{name}")),
         Ok(status::Progressed::Waiting(text)) => {
-            // kubectl's sentence begins with what is said already.
-            let what = text
-                .split_once("rollout to finish: ")
-                .map_or(text.as_str(), |(_, what)| what);
-            Story::new(format!("is rolling out: {}.", what.trim_end_matches('.')))
+            Story::new(format!("is rolling out: {}.", status::gist(&text)))
         }
         Err(_) => {
             let story = Story::new("is stuck: its rollout made no progress within its deadline.");
@@ -60,6 +62,45 @@ pub(super) fn replica_set(set: &Value, related: &Related, now: Timestamp) -> Sto
     pods(replica_failure(story, set), &related.pods, now)
 }
 
+/// A StatefulSet or DaemonSet.
+pub(super) fn set(set: &Value, related: &Related, now: Timestamp) -> Story {
+    let mut story = match status::of(set) {
+        Ok(status::Progressed::Waiting(text)) => {
+            Story::new(format!("is rolling out: {}.", status::gist(&text)))
+        }
+        _ if set["status"]["desiredNumberScheduled"] == 0 => {
+            return Story::new(
+                "has no pods: no node suits its node selector, affinity and tolerations.",
+            )
+            .next("pontoon get nodes --show-labels");
+        }
+        _ => return Story::well("is well: all its pods are ready."),
+    };
+    let is_ordered = set["spec"]["podManagementPolicy"] == "OrderedReady";
+    if is_ordered {
+        story = story.because("Its pods start in order, each when those before it are ready.");
+    }
+    let is_going = |found: &&Value| found.pointer("/metadata/deletionTimestamp").is_some();
+    let is_stuck = |found: &&Value| {
+        is_ordered
+            && found["metadata"]["labels"]["controller-revision-hash"]
+                != set["status"]["updateRevision"]
+            && !pod::in_short(found, now).1
+    };
+    if let Some(name) = related.pods.iter().find(is_going).map(fields::name) {
+        story = story
+            .because(format!(
+                "Pod {name} is being deleted, and is replaced only when it is gone."
+            ))
+            .next(format!("pontoon why pod/{name}"));
+    } else if let Some(name) = related.pods.iter().find(is_stuck).map(fields::name) {
+        story = story.because(format!(
+            "Pod {name} has an earlier template, and keeps it until it is ready or deleted."
+        ));
+    }
+    pods(story, &related.pods, now)
+}
+
 /// That pods cannot even be made.
 fn replica_failure(story: Story, object: &Value) -> Story {
     match fields::condition(object, "ReplicaFailure")
@@ -71,7 +112,7 @@ fn replica_failure(story: Story, object: &Value) -> Story {
 }
 
 /// Those that are not well, in short.
-fn pods(mut story: Story, pods: &[Value], now: Timestamp) -> Story {
+pub(super) fn pods(mut story: Story, pods: &[Value], now: Timestamp) -> Story {
     if pods.is_empty() {
         return story.because("It has no pods.");
     }

@@ -107,6 +107,17 @@ pub(super) fn replica_set(sheet: &mut Sheet, set: &Value, related: &Related) {
             number("/spec/replicas")
         ),
     );
+    pods_status(sheet, related);
+    sheet.line(0, "Pod Template:");
+    template(
+        sheet,
+        1,
+        set.pointer("/spec/template").unwrap_or(&Value::Null),
+    );
+    conditions(sheet, set);
+}
+
+pub(super) fn pods_status(sheet: &mut Sheet, related: &Related) {
     let count = |phase: &str| {
         related
             .pods
@@ -125,13 +136,6 @@ pub(super) fn replica_set(sheet: &mut Sheet, set: &Value, related: &Related) {
             count("Failed")
         ),
     );
-    sheet.line(0, "Pod Template:");
-    template(
-        sheet,
-        1,
-        set.pointer("/spec/template").unwrap_or(&Value::Null),
-    );
-    conditions(sheet, set);
 }
 
 /// A pod template.
@@ -173,7 +177,7 @@ pub(crate) fn template(sheet: &mut Sheet, level: usize, template: &Value) {
     pod::tolerations(sheet, level, template);
 }
 
-fn conditions(sheet: &mut Sheet, object: &Value) {
+pub(super) fn conditions(sheet: &mut Sheet, object: &Value) {
     let conditions = fields::list(object, "/status/conditions");
     if conditions.is_empty() {
         return;

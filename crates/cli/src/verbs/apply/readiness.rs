@@ -38,7 +38,12 @@ pub async fn wait(
                     "{shown} was deleted before it was ready"
                 )));
             };
-            match readiness(&found.resource.kind, object)? {
+            if let Some(why) = status::rolled_back(object)
+                && object["spec"]["template"] != found.value["spec"]["template"]
+            {
+                return Err(CliError::usage(format!("{shown}: {why}")));
+            }
+            match readiness(fields::built_in_kind(object), object)? {
                 Readiness::Ready => Ok(ControlFlow::Break(())),
                 Readiness::Waiting(why) => {
                     progress.set(format!("{shown}: {why}"));
@@ -67,17 +72,28 @@ enum Readiness {
 
 fn readiness(kind: &str, object: &Value) -> Result<Readiness, CliError> {
     Ok(match kind {
-        "Deployment" => match status::of_deployment(object).map_err(CliError::usage)? {
-            status::Progressed::Done(_) => Readiness::Ready,
-            status::Progressed::Waiting(text) => {
-                // kubectl's sentence begins with what is said already.
-                let what = text
-                    .split_once("rollout to finish: ")
-                    .map_or(text.as_str(), |(_, what)| what);
-                Readiness::Waiting(what.trim_end_matches('.').to_owned())
+        "Deployment" | "StatefulSet" | "DaemonSet" => {
+            match status::of(object).map_err(CliError::usage)? {
+                status::Progressed::Done(_) => Readiness::Ready,
+                status::Progressed::Waiting(text) => Readiness::Waiting(status::gist(&text)),
             }
-        },
-        "ReplicaSet" => {
+        }
+        "Job" => {
+            let holds = |kind| {
+                fields::condition(object, kind).filter(|condition| condition["status"] == "True")
+            };
+            if let Some(failure) = holds("Failed") {
+                let (name, why) = (fields::name(object), fields::text(failure, "/message"));
+                return Err(CliError::usage(format!("job {name:?} failed: {why}")));
+            }
+            match holds("Complete")
+                .or(holds("Suspended").filter(|_| fields::is_true(object, "/spec/suspend")))
+            {
+                Some(_) => Readiness::Ready,
+                None => Readiness::Waiting("not complete".to_owned()),
+            }
+        }
+        "ReplicaSet" | "ReplicationController" => {
             let wanted = fields::integer(object, "/spec/replicas").unwrap_or(1);
             let ready = fields::integer(object, "/status/readyReplicas").unwrap_or(0);
             if ready >= wanted {

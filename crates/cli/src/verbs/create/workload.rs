@@ -62,7 +62,7 @@ impl DeploymentArgs {
 }
 
 /// The image's last part, as far as a container may be called so.
-fn container_name(image: &str) -> String {
+pub(super) fn container_name(image: &str) -> String {
     let last = image.rsplit('/').next().unwrap_or(image);
     let bare = last.split([':', '@']).next().unwrap_or(last);
     let name: String = bare

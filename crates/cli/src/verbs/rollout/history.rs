@@ -1,4 +1,4 @@
-//! `rollout history`: the revisions that a Deployment's ReplicaSets keep.
+//! `rollout history`: the revisions that ReplicaSets and ControllerRevisions keep.
 
 use crate::{
     console::Console,
@@ -15,7 +15,7 @@ use pontoon_client::Selection;
 use serde_json::Value;
 
 /// Where a ReplicaSet says which revision it is.
-const REVISION: &str = "/metadata/annotations/deployment.kubernetes.io~1revision";
+pub(super) const REVISION: &str = "/metadata/annotations/deployment.kubernetes.io~1revision";
 
 /// Where the user said why.
 const CHANGE_CAUSE: &str = "/metadata/annotations/kubernetes.io~1change-cause";
@@ -40,7 +40,7 @@ impl HistoryArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        for subject in super::deployments(&self.subjects, session, console).await? {
+        for subject in super::workloads(&self.subjects, session, console).await? {
             let deployment = subject.get(session).await?;
             let revisions = of(session, &deployment.value).await?;
             let shown = subject.shown();
@@ -53,11 +53,7 @@ impl HistoryArgs {
                 console.line(&format!("{shown} with revision #{number}"))?;
                 let mut sheet = Sheet::default();
                 sheet.line(0, "Pod Template:");
-                template(
-                    &mut sheet,
-                    1,
-                    set.value.pointer("/spec/template").unwrap_or(&Value::Null),
-                );
+                template(&mut sheet, 1, &template_of(&set.value));
                 console.line(&sheet.finish())?;
                 continue;
             }
@@ -81,9 +77,22 @@ impl HistoryArgs {
     }
 }
 
-/// A Deployment's ReplicaSets by revision, the first one first.
+/// The template that a ReplicaSet or ControllerRevision keeps.
+pub(super) fn template_of(revision: &Value) -> Value {
+    let mut template = revision.get("data").unwrap_or(revision)["spec"]["template"].clone();
+    if let Some(members) = template.as_object_mut() {
+        members.remove("$patch");
+    }
+    template
+}
+
+/// A workload's ReplicaSets or ControllerRevisions by revision, the first one first.
 pub async fn of(session: &Session, deployment: &Value) -> Result<Vec<(i64, Found)>, CliError> {
-    let sets = session.builtin("replicasets");
+    let sets = session.builtin(if deployment["kind"] == "Deployment" {
+        "replicasets"
+    } else {
+        "controllerrevisions"
+    });
     let (found, _) = session
         .list(&sets, fields::namespace(deployment), &Selection::default())
         .await?;
@@ -97,7 +106,10 @@ fn revisions(deployment: &Value, sets: Vec<Found>) -> Vec<(i64, Found)> {
         .filter(|set| {
             fields::controller(&set.value).is_some_and(|owner| fields::text(owner, "/uid") == uid)
         })
-        .filter_map(|set| Some((fields::text(&set.value, REVISION).parse().ok()?, set)))
+        .filter_map(|set| {
+            let annotated = fields::text(&set.value, REVISION).parse().ok();
+            Some((fields::integer(&set.value, "/revision").or(annotated)?, set))
+        })
         .collect();
     revisions.sort_by_key(|(number, _)| *number);
     revisions

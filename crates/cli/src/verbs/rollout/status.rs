@@ -1,5 +1,6 @@
-//! `rollout status`: how far a Deployment has come, in kubectl's words.
+//! `rollout status`: how far a workload has come, in kubectl's words.
 
+use super::sets;
 use crate::{
     console::Console,
     error::CliError,
@@ -9,6 +10,7 @@ use crate::{
     subjects::SubjectArgs,
     watching::{self, Watched},
 };
+use pontoon_api::rollout::{ROLLED_BACK, TRIAL};
 use serde_json::Value;
 use std::{ops::ControlFlow, time::Duration};
 
@@ -38,6 +40,47 @@ pub enum Progressed {
     Waiting(String),
 }
 
+/// How far a Deployment, StatefulSet or DaemonSet has come; an error when it will not come further.
+pub fn of(workload: &Value) -> Result<Progressed, String> {
+    match fields::text(workload, "/kind") {
+        "StatefulSet" => Ok(sets::of_stateful_set(workload)),
+        "DaemonSet" => Ok(sets::of_daemon_set(workload)),
+        _ => of_deployment(workload),
+    }
+}
+
+/// What is waited for, without the words before and after it.
+pub fn gist(waiting: &str) -> String {
+    let what = waiting
+        .split_once("rollout to finish: ")
+        .map_or(waiting, |(_, what)| what);
+    what.trim_end_matches('.').replacen("Waiting", "waiting", 1)
+}
+
+/// Why the last change of a Deployment was rolled back, if it was.
+pub fn rolled_back(deployment: &Value) -> Option<&str> {
+    deployment["metadata"]["annotations"][ROLLED_BACK].as_str()
+}
+
+/// Whether the condition of a trial tells of a canary.
+pub(super) fn is_canary(trial: &Value) -> bool {
+    fields::text(trial, "/reason").starts_with("Canary")
+}
+
+/// The share of the pods that have the new revision, such as `[##........] 1 of 5 pods`.
+fn bar(updated: i64, all: i64) -> String {
+    let cells: String = (0..10)
+        .map(|cell| {
+            if all.saturating_mul(cell) < updated.saturating_mul(10) {
+                '#'
+            } else {
+                '.'
+            }
+        })
+        .collect();
+    format!("[{cells}] {updated} of {all} pods")
+}
+
 /// How far a Deployment has come; an error when it will not come further.
 pub fn of_deployment(deployment: &Value) -> Result<Progressed, String> {
     let name = fields::name(deployment);
@@ -49,7 +92,10 @@ pub fn of_deployment(deployment: &Value) -> Result<Progressed, String> {
     }
     let stuck = fields::condition(deployment, "Progressing")
         .is_some_and(|condition| fields::text(condition, "/reason") == "ProgressDeadlineExceeded");
-    if stuck {
+    let trial = fields::condition(deployment, TRIAL);
+    let returns = trial.is_some()
+        && deployment["metadata"]["annotations"]["rollout.pontoon/auto-rollback"] == "true";
+    if stuck && !returns {
         return Err(format!(
             "deployment {name:?} exceeded its progress deadline"
         ));
@@ -63,6 +109,13 @@ pub fn of_deployment(deployment: &Value) -> Result<Progressed, String> {
             "Waiting for deployment {name:?} rollout to finish: {what}..."
         )))
     };
+    if let Some(trial) = trial {
+        return waiting(format!(
+            "{} at {}",
+            bar(updated, updated + old),
+            fields::text(trial, "/message")
+        ));
+    }
     if updated < wanted {
         return waiting(format!(
             "{updated} out of {wanted} new replicas have been updated"
@@ -88,7 +141,7 @@ impl StatusArgs {
         console: &mut Console,
     ) -> Result<u8, CliError> {
         let limit = (self.timeout > Duration::ZERO).then_some(self.timeout);
-        for subject in super::deployments(&self.subjects, session, console).await? {
+        for subject in super::workloads(&self.subjects, session, console).await? {
             // What does not exist is a mistake, not something to wait for.
             subject.get(session).await?;
             let watched = Watched {
@@ -101,8 +154,12 @@ impl StatusArgs {
                 let Some(deployment) = deployment else {
                     return Err(CliError::usage("object has been deleted"));
                 };
-                match of_deployment(deployment).map_err(CliError::usage)? {
+                match of(deployment).map_err(CliError::usage)? {
                     Progressed::Done(text) => {
+                        if let Some(why) = rolled_back(deployment) {
+                            let shown = subject.shown();
+                            return Err(CliError::hinted(why, format!("the good revision runs; `pontoon annotate {shown} {ROLLED_BACK}-` acknowledges this")));
+                        }
                         console.line(&text)?;
                         Ok(ControlFlow::Break(()))
                     }

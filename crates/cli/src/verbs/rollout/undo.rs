@@ -1,4 +1,4 @@
-//! `rollout undo`: the template of an earlier revision becomes the Deployment's again.
+//! `rollout undo`: the template of an earlier revision becomes the workload's again.
 
 use super::history;
 use crate::{
@@ -51,7 +51,7 @@ impl UndoArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        for subject in super::deployments(&self.subjects, session, console).await? {
+        for subject in super::workloads(&self.subjects, session, console).await? {
             let deployment = subject.get(session).await?;
             let revisions = history::of(session, &deployment.value).await?;
             let (number, set) = choose(&subject, &deployment.value, &revisions, self.to_revision)?;
@@ -110,7 +110,8 @@ fn choose<'r>(
     match revisions.len().checked_sub(2) {
         Some(index) => Ok(&revisions[index]),
         None => Err(CliError::usage(format!(
-            "no rollout history found for deployment {:?}",
+            "no rollout history found for {} {:?}",
+            subject.resource.kind.to_lowercase(),
             subject.name
         ))),
     }
@@ -118,10 +119,7 @@ fn choose<'r>(
 
 /// What makes the Deployment's template that of the ReplicaSet; none when it is so.
 fn patch(deployment: &Value, set: &Value) -> Option<Value> {
-    let mut template = set
-        .pointer("/spec/template")
-        .cloned()
-        .unwrap_or(Value::Null);
+    let mut template = history::template_of(set);
     if let Some(labels) = template
         .pointer_mut("/metadata/labels")
         .and_then(Value::as_object_mut)
@@ -131,10 +129,16 @@ fn patch(deployment: &Value, set: &Value) -> Option<Value> {
     if deployment.pointer("/spec/template") == Some(&template) {
         return None;
     }
+    // Only a Deployment's annotations are part of its revisions, and not those that steer rollouts.
+    let is_own = |key: &str| {
+        set.get("data").is_some()
+            || key.starts_with(pontoon_api::rollout::PREFIX)
+            || OWN_ANNOTATIONS.contains(&key)
+    };
     let kept = |object: &Value, own: bool| -> Map<String, Value> {
         fields::entries(object, "/metadata/annotations")
             .into_iter()
-            .filter(|(key, _)| OWN_ANNOTATIONS.contains(key) == own)
+            .filter(|(key, _)| is_own(key) == own)
             .map(|(key, value)| (key.to_owned(), value.clone()))
             .collect()
     };
