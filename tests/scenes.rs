@@ -430,6 +430,21 @@ fn deployments_and_replica_sets_are_as_in_kubernetes() {
 }
 
 #[test]
+fn stateful_sets_are_as_in_kubernetes() {
+    play("statefulsets.yaml");
+}
+
+#[test]
+fn daemon_sets_are_as_in_kubernetes() {
+    play("daemonsets.yaml");
+}
+
+#[test]
+fn jobs_and_cron_jobs_are_as_in_kubernetes() {
+    play("jobs.yaml");
+}
+
+#[test]
 fn service_accounts_and_their_tokens_are_as_in_kubernetes() {
     play("accounts.yaml");
 }

@@ -1,3 +1,103 @@
+- scene: a ReplicationController selects by the labels of its template and keeps its pods running
+  steps:
+  - POST: /api/v1/namespaces/{ns}/replicationcontrollers
+    body:
+      apiVersion: v1
+      kind: ReplicationController
+      metadata: {name: old}
+      spec:
+        template:
+          metadata:
+            labels: {app: web}
+          spec:
+            schedulerName: by-hand
+            containers:
+            - {name: app, image: 'app:1'}
+    keep: [metadata.labels, spec.replicas, spec.selector]
+    code: 201
+    answer:
+      metadata.labels: {app: web}
+      spec.replicas: 1
+      spec.selector: {app: web}
+  - GET: /api/v1/namespaces/{ns}/pods
+    until:
+      items.*.metadata.labels.app: [web]
+    keep: [items.0.metadata.ownerReferences, items.0.metadata.labels]
+    code: 200
+    answer:
+      items.0.metadata.ownerReferences:
+      - {apiVersion: v1, kind: ReplicationController, name: old, uid: '*', controller: true, blockOwnerDeletion: true}
+      items.0.metadata.labels: {app: web}
+  - GET: /api/v1/namespaces/{ns}/replicationcontrollers/old/scale
+    until: {status.replicas: 1}
+    keep: [kind, apiVersion, spec, status]
+    code: 200
+    answer:
+      kind: Scale
+      apiVersion: autoscaling/v1
+      spec: {replicas: 1}
+      status: {replicas: 1, selector: app=web}
+  - PATCH: /api/v1/namespaces/{ns}/replicationcontrollers/old/scale
+    body:
+      spec: {replicas: 2}
+    keep: [spec]
+    code: 200
+    answer:
+      spec: {replicas: 2}
+  - GET: /api/v1/namespaces/{ns}/pods
+    until:
+      items.*.metadata.labels.app: [web, web]
+    keep: [items.*.metadata.labels.app]
+    code: 200
+    answer:
+      items.*.metadata.labels.app: [web, web]
+  - GET: /api/v1/namespaces/{ns}/replicationcontrollers/old
+    until: {status.replicas: 2}
+    keep: [status]
+    code: 200
+    answer:
+      status: {replicas: 2, fullyLabeledReplicas: 2, observedGeneration: 2}
+- scene: a plain DELETE of a ReplicationController leaves its pods behind
+  steps:
+  - POST: /api/v1/namespaces/{ns}/replicationcontrollers
+    body:
+      apiVersion: v1
+      kind: ReplicationController
+      metadata: {name: old}
+      spec:
+        template:
+          metadata:
+            labels: {app: web}
+          spec:
+            schedulerName: by-hand
+            containers:
+            - {name: app, image: 'app:1'}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: old}
+  - GET: /api/v1/namespaces/{ns}/pods
+    until:
+      items.*.metadata.labels.app: [web]
+    keep: [items.*.metadata.labels.app]
+    code: 200
+    answer:
+      items.*.metadata.labels.app: [web]
+  - DELETE: /api/v1/namespaces/{ns}/replicationcontrollers/old
+    keep: [kind, metadata.name]
+    code: 200
+    answer: {kind: ReplicationController, metadata.name: old}
+  - GET: /api/v1/namespaces/{ns}/replicationcontrollers/old
+    until: {code: 404}
+    code: 404
+    reason: NotFound
+  - GET: /api/v1/namespaces/{ns}/pods
+    until:
+      items.*.metadata.ownerReferences: [null]
+    keep: [items.*.metadata.labels]
+    code: 200
+    answer:
+      items.*.metadata.labels:
+      - {app: web}
 - scene: a Deployment makes a ReplicaSet, and that makes the pods
   steps:
   - POST: /apis/apps/v1/namespaces/{ns}/deployments
