@@ -1,6 +1,7 @@
 //! Stories: what a user, an operator or an architect relies on, end to end.
 #![allow(clippy::unwrap_used)]
 
+mod access;
 mod accounts;
 mod agents;
 mod bad_input;

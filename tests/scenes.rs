@@ -415,6 +415,11 @@ fn what_all_kinds_share_is_as_in_kubernetes() {
 }
 
 #[test]
+fn roles_reviews_and_certificate_requests_are_as_in_kubernetes() {
+    play("access.yaml");
+}
+
+#[test]
 fn pods_are_as_in_kubernetes() {
     play("pods.yaml");
 }

@@ -12,13 +12,16 @@ use pontoon_state::Object;
 use serde_json::Value;
 use std::sync::Arc;
 
+pub use aggregation::RoleAggregation;
+pub use built_in::BuiltInRoles;
+
 pub(crate) fn controllers(
     issuer: Arc<dyn Issuer>,
     root_certificate: String,
 ) -> Vec<Box<dyn Controller>> {
     vec![
-        Box::new(built_in::BuiltInRoles),
-        Box::new(aggregation::RoleAggregation),
+        Box::new(BuiltInRoles),
+        Box::new(RoleAggregation),
         Box::new(certificates::CertificateSigner(issuer.clone())),
         Box::new(token_secrets::TokenSecrets {
             issuer,
@@ -55,8 +58,4 @@ fn push(list: &mut Value, item: Value) {
         Value::Array(items) => items.push(item),
         _ => *list = Value::Array(vec![item]),
     }
-}
-
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map_or(&[], Vec::as_slice)
 }

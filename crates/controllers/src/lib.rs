@@ -13,6 +13,7 @@
 
 mod access;
 pub mod api_services;
+pub mod access;
 pub mod catalog;
 pub mod config_rollout;
 pub mod controller;

@@ -181,3 +181,66 @@ fn texts(claim: &Value) -> impl Iterator<Item = &str> {
         .chain([claim])
         .filter_map(Value::as_str)
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use crate::TokenKeys;
+    use serde_json::json;
+
+    fn provider(user_claim: &str) -> Provider {
+        Provider {
+            issuer: "https://id.example".into(),
+            client: "pontoon".into(),
+            user_claim: user_claim.into(),
+            user_prefix: String::new(),
+            groups_claim: "groups".into(),
+            groups_prefix: "id:".into(),
+        }
+    }
+
+    fn now() -> Timestamp {
+        Timestamp::from_second(1_000).unwrap()
+    }
+
+    #[test]
+    fn each_wrong_claim_is_refused_in_words() {
+        let good = json!({"aud": "pontoon", "exp": 1_001, "email": "a@b", "groups": "dev"});
+        let user = provider("email").identity(&good, now()).unwrap();
+        assert_eq!(user.groups, ["id:dev", AUTHENTICATED]);
+        for (claim, value, words) in [
+            ("aud", json!(["other"]), "not for the client"),
+            ("exp", json!(1_000), "expired"),
+            ("exp", Value::Null, "expired"),
+            ("nbf", json!(1_061), "not valid yet"),
+            ("email_verified", json!(false), "not verified"),
+            ("email", json!(7), "no claim"),
+            ("email", json!("system:node:a"), "the cluster's own"),
+        ] {
+            let mut claims = good.clone();
+            claims[claim] = value;
+            let why = provider("email").identity(&claims, now()).unwrap_err();
+            assert!(why.contains(words), "{claim}: {why}");
+        }
+    }
+
+    #[test]
+    fn only_the_key_that_signed_verifies_whatever_its_id() {
+        let [signer, other] =
+            [(); 2].map(|()| TokenKeys::read([&*TokenKeys::generate().unwrap()]).unwrap());
+        let claims = json!({
+            "iss": "https://id.example", "aud": ["pontoon"], "sub": "ann", "exp": 2_000, "iat": 0, "nbf": 0,
+            "jti": "", "kubernetes.io": {"namespace": "", "serviceaccount": {"name": ""}},
+        });
+        let token = signer
+            .sign(&serde_json::from_value(claims).unwrap())
+            .unwrap();
+        let provider = provider("sub");
+        let user = |key| provider.user(&provider.read(&token).unwrap(), &[key], now());
+        let [right, mut wrong] = [signer, other].map(|keys| keys.public()["keys"][0].take());
+        wrong["kid"] = right["kid"].clone();
+        assert_eq!(user(right).unwrap().user, "ann");
+        assert_eq!(user(wrong), Err(BadIdToken::Signature));
+    }
+}

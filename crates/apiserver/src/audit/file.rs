@@ -97,3 +97,25 @@ fn append(path: &Path) -> io::Result<File> {
         .mode(0o600)
         .open(path)
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn a_full_file_makes_way_and_the_oldest_goes() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("audit.log");
+        let mut writer = Writer {
+            file: append(&path).unwrap(),
+            path,
+        };
+        for number in 0..12 {
+            writer.file.set_len(AUDIT_FILE_BYTES).unwrap();
+            writer.line(number.into(), &Value::Null).unwrap();
+        }
+        assert_eq!(fs::read_to_string(&writer.path).unwrap(), "11\n");
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 10);
+    }
+}

@@ -1,6 +1,7 @@
 //! The behaviour of the API server through both of its fronts, and what only one of them has.
 #![allow(clippy::unwrap_used, missing_docs)]
 
+mod access;
 mod accounts;
 mod exchange;
 mod golden;

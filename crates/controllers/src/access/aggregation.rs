@@ -6,7 +6,9 @@ use pontoon_api::Part;
 use pontoon_objects::access::{CLUSTER_ROLES, Roles};
 use pontoon_state::{Change, Key, View};
 
-pub(super) struct RoleAggregation;
+/// Writes the rules of aggregated ClusterRoles.
+#[derive(Debug, Clone, Copy)]
+pub struct RoleAggregation;
 
 impl Controller for RoleAggregation {
     fn name(&self) -> &'static str {

@@ -1,11 +1,12 @@
 //! Makes the built-in roles and bindings, and puts back what is taken out of them. What was added
 //! stays. A key is a namespace, or the empty name for the cluster: a new cluster needs two writes.
 
-use super::{delete, items, push, update};
+use super::{delete, push, update};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use pontoon_api::Part;
 use pontoon_objects::access::GROUP;
 use pontoon_objects::access::built_in::{AUTOUPDATE, objects};
+use pontoon_objects::json::items;
 use pontoon_state::records::{Member, Record as _};
 use pontoon_state::{Change, Key, View, level};
 use serde_json::Value;
@@ -13,7 +14,9 @@ use serde_json::Value;
 const NAMESPACES: &str = "namespaces";
 const PLACES: [&str; 2] = ["", "kube-system"];
 
-pub(super) struct BuiltInRoles;
+/// Makes and mends the built-in roles and bindings.
+#[derive(Debug, Clone, Copy)]
+pub struct BuiltInRoles;
 
 impl Controller for BuiltInRoles {
     fn name(&self) -> &'static str {
@@ -78,7 +81,7 @@ fn mended(mut object: Value, wanted: &Value) -> Value {
     }
     let complete = |object: &mut Value, wanted: &Value, list: &str| {
         for item in items(&wanted[list]) {
-            if !items(&object[list]).contains(item) {
+            if !items(&object[list]).any(|known| known == item) {
                 push(&mut object[list], item.clone());
             }
         }

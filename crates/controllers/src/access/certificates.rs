@@ -1,7 +1,7 @@
 //! Signs approved requests for client certificates, approves those of nodes that a role entitles,
 //! and removes old requests.
 
-use super::{delete, items, only, push, update};
+use super::{delete, only, push, update};
 use crate::controller::{Context, Controller, Plan, PlanError};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use jiff::{SignedDuration, Timestamp};
@@ -11,6 +11,7 @@ use pontoon_objects::access::{
     Access, CLUSTER_BINDINGS, CLUSTER_ROLES, Issuer, Request,
     certificates::{GROUP, PLURAL},
 };
+use pontoon_objects::json::items;
 use pontoon_state::{Change, Key, View};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -59,9 +60,7 @@ impl Controller for CertificateSigner {
         if !settled && self.advance(view, &mut object, context.now) {
             return Ok(only(update(base, object, Part::Status)));
         }
-        let times = items(&object["status"]["conditions"])
-            .iter()
-            .map(|found| &found["lastUpdateTime"]);
+        let times = items(&object["status"]["conditions"]).map(|found| &found["lastUpdateTime"]);
         let times = times.chain([&object["metadata"]["creationTimestamp"]]);
         let last = times
             .filter_map(|time| time.as_str()?.parse::<Timestamp>().ok())
@@ -111,10 +110,7 @@ impl CertificateSigner {
 
     /// Whose certificate it would be, if the signer signs such a request.
     fn subject(&self, spec: &Value, pem: &[u8]) -> Result<User, String> {
-        let usages: Vec<&str> = items(&spec["usages"])
-            .iter()
-            .filter_map(Value::as_str)
-            .collect();
+        let usages: Vec<&str> = items(&spec["usages"]).filter_map(Value::as_str).collect();
         if !usages.contains(&USAGES[0]) || usages.iter().any(|usage| !USAGES.contains(usage)) {
             return Err(format!(
                 "spec.usages: must have \"client auth\", and only values of {USAGES:?}"
@@ -158,9 +154,7 @@ fn is_entitled(view: &View, spec: &Value, node: &User) -> bool {
 }
 
 fn has(object: &Value, condition: &str) -> bool {
-    items(&object["status"]["conditions"])
-        .iter()
-        .any(|found| found["type"] == condition)
+    items(&object["status"]["conditions"]).any(|found| found["type"] == condition)
 }
 
 fn note(object: &mut Value, (condition, reason): (&str, &str), message: &str, now: Timestamp) {

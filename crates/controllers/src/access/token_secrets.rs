@@ -71,9 +71,6 @@ impl Controller for TokenSecrets {
                 .unwrap_or("")
         };
         let (name, uid) = (annotation(ACCOUNT_NAME), annotation(ACCOUNT_UID));
-        let token = BASE64_STANDARD
-            .decode(stored["data"]["token"].as_str().unwrap_or(""))
-            .unwrap_or_default();
         let root = BASE64_STANDARD.encode(&self.root_certificate);
         let account = view.get(&Key::new(ACCOUNTS, &key.namespace, name));
         let Some(account) = account.filter(|account| uid.is_empty() || *account.meta.uid == *uid)
@@ -86,7 +83,10 @@ impl Controller for TokenSecrets {
                 Plan::default()
             });
         };
-        if !token.is_empty() {
+        if stored["data"]["token"]
+            .as_str()
+            .is_some_and(|token| !token.is_empty())
+        {
             return Ok(Plan::default());
         }
         let token = self

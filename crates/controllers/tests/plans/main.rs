@@ -1,6 +1,7 @@
 //! What controllers plan for a given world: objects in, intents out, with no loop and no store behind them.
 #![allow(clippy::unwrap_used, missing_docs)]
 
+mod access;
 mod events;
 mod garbage;
 mod namespaces;

@@ -1,0 +1,237 @@
+//! People and programs that are not administrators: how they sign in, and what they may do.
+
+use pontoon_tests::{Cluster, Output, Servers, client_program, eventually, testdata};
+use serde_json::{Value, json};
+
+fn kubectl(servers: &Servers, words: &str) -> Output {
+    servers.kubectl(1, words.split(' '))
+}
+
+#[track_caller]
+fn run(servers: &Servers, words: &str) {
+    let _ = kubectl(servers, words).ok();
+}
+
+/// The flags with which kubectl reaches a server without the administrator's certificate.
+fn stranger(servers: &Servers, via: u8) -> String {
+    let authority = servers.data_dir(1).join("server/pki/cluster-ca.crt");
+    format!(
+        "--kubeconfig=/dev/null --certificate-authority={} -s {}",
+        authority.display(),
+        Servers::url(via)
+    )
+}
+
+#[track_caller]
+fn create(servers: &Servers, object: &Value) {
+    let words = ["create", "--validate=false", "-f", "-"];
+    let _ = servers
+        .call(1, client_program("kubectl"), words, &object.to_string())
+        .ok();
+}
+
+/// Waits until a field in Base64 is there, and decodes it.
+fn filled(servers: &Servers, object: &str, field: &str) -> String {
+    eventually(field, || {
+        let got = kubectl(
+            servers,
+            &format!("get {object} -o go-template={{{{{field}|base64decode}}}}"),
+        );
+        if got.code == 0 {
+            Ok(got.stdout)
+        } else {
+            Err(got.stderr)
+        }
+    })
+}
+
+#[track_caller]
+fn says(text: &str, part: &str) {
+    assert!(text.contains(part), "no {part:?} in: {text}");
+}
+
+/// Makes a key with OpenSSL, asks for a certificate and approves it. Gives the path of the key.
+fn request_certificate(servers: &Servers, name: &str, subject: &str) -> String {
+    let key = servers.directory().join(name).display().to_string();
+    let make = format!(
+        "openssl req -new -newkey rsa:2048 -nodes -keyout {key} -subj {subject} | base64 -w0"
+    );
+    create(
+        servers,
+        &json!({
+            "apiVersion": "certificates.k8s.io/v1", "kind": "CertificateSigningRequest", "metadata": {"name": name},
+            "spec": {
+                "request": servers.call(1, "sh", ["-c", &make], "").ok(),
+                "signerName": "kubernetes.io/kube-apiserver-client", "usages": ["client auth"],
+            },
+        }),
+    );
+    run(servers, &format!("certificate approve {name}"));
+    key
+}
+
+#[test]
+fn a_person_gets_a_certificate_then_a_role_and_is_revoked() {
+    let servers = Servers::of(2);
+    let key = request_certificate(&servers, "ann", "/O=dev/O=ops/O=qa/CN=ann");
+    std::fs::write(
+        format!("{key}.crt"),
+        filled(&servers, "csr/ann", ".status.certificate"),
+    )
+    .unwrap();
+    let flags = format!(
+        "{} --client-key={key} --client-certificate={key}.crt",
+        stranger(&servers, 2)
+    );
+    let ann = |words: &str| kubectl(&servers, &format!("{flags} {words}"));
+    says(
+        &ann("auth whoami").ok(),
+        "[dev ops qa system:authenticated]",
+    );
+    assert_eq!(ann("auth can-i list services").stdout, "no\n");
+    let can_i = || servers.pontoon(1, "can-i list svc --as ann --as-group qa".split(' '));
+    says(
+        &can_i().failed(),
+        r#"{apiGroups: [""], resources: ["services"], verbs: ["list"]}"#,
+    );
+
+    run(
+        &servers,
+        "create rolebinding testers --clusterrole=view --group=qa",
+    );
+    assert_eq!(ann("get services -o name").ok(), "service/kubernetes\n");
+    says(&ann("auth can-i --list").ok(), "deployments.apps");
+    says(
+        &can_i().stderr,
+        r#"RoleBinding "testers" of ClusterRole "view""#,
+    );
+
+    let _ = servers.pontoon(2, ["cluster", "revoke", "user/ann"]).ok();
+    eventually("the certificate is refused", || {
+        match ann("get --raw /api") {
+            Output {
+                code: 0, stdout, ..
+            } => Err(stdout),
+            _ => Ok(()),
+        }
+    });
+    request_certificate(&servers, "root", "/O=dev/O=system:masters/CN=ann");
+    run(&servers, "wait csr/root --for=condition=Failed");
+}
+
+#[test]
+fn tokens_outlive_a_rotation_until_their_key_is_retired() {
+    let servers = Servers::of(1);
+    run(&servers, "create serviceaccount robot");
+    create(
+        &servers,
+        &json!({
+            "apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/service-account-token",
+            "metadata": {"name": "lasting", "annotations": {"kubernetes.io/service-account.name": "robot"}},
+        }),
+    );
+    let old = filled(&servers, "secret/lasting", ".data.token");
+    let _ = servers.pontoon(1, ["cluster", "rotate-token-key"]).ok();
+    let new = kubectl(&servers, "create token robot").ok();
+    let whoami = |token: &str| {
+        kubectl(
+            &servers,
+            &format!(
+                "{} --token={} auth whoami",
+                stranger(&servers, 1),
+                token.trim()
+            ),
+        )
+    };
+    says(&whoami(&old).ok(), "system:serviceaccount:default:robot");
+    let _ = servers
+        .pontoon(1, ["cluster", "rotate-token-key", "--retire"])
+        .ok();
+    says(&whoami(&old).failed(), "Unauthorized");
+    says(&whoami(&new).ok(), "system:serviceaccount:default:robot");
+    run(&servers, "delete serviceaccount robot");
+    run(&servers, "wait secret/lasting --for=delete");
+}
+
+#[test]
+fn people_sign_in_at_a_provider_and_the_audit_log_tells_what_they_did() {
+    let mut servers = Servers::new();
+    let log = servers.directory().join("audit.log");
+    servers.start(
+        1,
+        &[
+            "--oidc-issuer-url=http://127.0.0.1:9400",
+            "--oidc-client-id=pontoon",
+            "--oidc-username-claim=email",
+            "--oidc-groups-claim=groups",
+            "--audit-log-path",
+            log.to_str().unwrap(),
+        ],
+    );
+    run(
+        &servers,
+        "create rolebinding dev --clusterrole=view --group=dev",
+    );
+    let mut words = vec![testdata("sign_in.py"), client_program("kubectl")];
+    words.extend(stranger(&servers, 1).split(' ').map(Into::into));
+    says(
+        &servers.call(1, client_program("python3"), words, "").ok(),
+        "done",
+    );
+    let _ = kubectl(&servers, "--as=bob delete service kubernetes").failed();
+    let _ = servers
+        .pontoon(
+            1,
+            "create secret generic last --from-literal=a=hidden".split(' '),
+        )
+        .ok();
+
+    let text = eventually("the last request is written", || {
+        let text = std::fs::read_to_string(&log).unwrap();
+        if text.contains("\"last\"") && text.ends_with('\n') {
+            Ok(text)
+        } else {
+            Err(text)
+        }
+    });
+    // Every token begins with the Base64 of `{"`.
+    assert!(!text.contains("hidden") && !text.contains("eyJ"), "{text}");
+    says(&text, "the token is not for the client");
+    let told = |line: &str| {
+        let event: Value = serde_json::from_str(line).unwrap();
+        let fields = "/user/username /impersonatedUser/username /verb /objectRef/resource /objectRef/name /responseStatus/code";
+        let found = fields.split(' ').filter_map(|field| event.pointer(field));
+        found
+            .map(|value| format!("{value} ").replace('"', ""))
+            .collect::<String>()
+            + "\n"
+    };
+    let told: String = text.lines().map(told).collect();
+    says(&told, "alice@example.com list services 200");
+    says(&told, "alice@example.com list secrets 403");
+    says(&told, "pontoon-admin bob delete services kubernetes 403");
+    says(&told, "pontoon-admin create secrets last 200");
+}
+
+#[test]
+fn why_names_the_rule_that_a_failed_pod_lacks() {
+    let cluster = Cluster::start();
+    let command = json!([
+        client_program("kubectl"),
+        "get",
+        "--raw",
+        "/api/v1/namespaces/shop/secrets"
+    ]);
+    let pod = json!({
+        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": "operator"},
+        "spec": {"restartPolicy": "Never", "containers": [{
+            "name": "main", "image": "host", "command": command, "env": [{"name": "HOME", "value": "/nowhere"}],
+        }]},
+    });
+    cluster.apply(&pod.to_string());
+    eventually("the rule is named", || {
+        let told = cluster.pontoon(["why", "operator"]).stdout;
+        let rule = r#""shop" to a role with the rule {apiGroups: [""], resources: ["secrets"]"#;
+        told.contains(rule).then_some(()).ok_or(told)
+    });
+}
