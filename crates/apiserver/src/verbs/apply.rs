@@ -226,7 +226,10 @@ impl Verbs {
                 Effect::Changed | Effect::Removed => Action::Configured,
             },
             target: target.clone(),
-            json: plain_json(&drafted.object)?,
+            json: match draft.view.get(&drafted.key) {
+                Some(stored) if drafted.effect == Effect::Unchanged => stored.json.clone(),
+                _ => plain_json(&drafted.object)?,
+            },
             warnings: [item.warnings.clone(), drafted.warnings].concat(),
         })
     }

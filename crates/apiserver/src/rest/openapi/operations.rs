@@ -75,7 +75,7 @@ pub(super) fn of_kind(
         };
         subject.add(paths, path, *verb, shared);
     }
-    if namespaced {
+    if namespaced && descriptor.verbs.contains(&Verb::List) {
         let everywhere = format!("/{root}/{}", descriptor.plural);
         subject.add(paths, &everywhere, Verb::List, shared);
     }
