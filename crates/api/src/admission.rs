@@ -22,13 +22,13 @@ const TAINTS: [&str; 2] = [
     "node.kubernetes.io/unreachable",
 ];
 
-/// Priority classes that every cluster has. There is no kind PriorityClass yet, so these are all.
-const PRIORITIES: [(&str, i64); 2] = [
+/// Priority classes that every cluster has.
+pub const PRIORITIES: [(&str, i64); 2] = [
     ("system-cluster-critical", 2_000_000_000),
     ("system-node-critical", 2_000_001_000),
 ];
 
-const PREEMPTION: &str = "PreemptLowerPriority";
+pub(crate) const PREEMPTION: &str = "PreemptLowerPriority";
 
 /// The account of a pod that names none. A controller gives it to every namespace.
 const ACCOUNT: &str = "default";
@@ -188,6 +188,18 @@ pub fn create(
     pod: &mut Value,
     runtime_class: impl FnOnce(&str) -> Option<Value>,
 ) -> Result<(), Refused> {
+    create_with(pod, runtime_class, |_| None)
+}
+
+/// As [`create`]. `priority_class` finds a PriorityClass by its name, or the default one.
+///
+/// # Errors
+/// As [`create`].
+pub fn create_with(
+    pod: &mut Value,
+    runtime_class: impl FnOnce(&str) -> Option<Value>,
+    priority_class: impl FnOnce(Option<&str>) -> Option<Value>,
+) -> Result<(), Refused> {
     let Some(spec) = pod.get_mut("spec").and_then(Value::as_object_mut) else {
         return Ok(());
     };
@@ -205,7 +217,12 @@ pub fn create(
                 Refused(format!("pod rejected: RuntimeClass \"{name}\" not found"))
             })?),
         };
-    priority(spec, named(spec, "priorityClassName").as_deref())?;
+    let name = named(spec, "priorityClassName");
+    priority(
+        spec,
+        name.as_deref(),
+        priority_class(name.as_deref()).as_ref(),
+    )?;
     overhead(spec, class.as_ref())?;
     if let Some(class) = &class {
         scheduling(spec, &class["scheduling"])?;
@@ -260,10 +277,24 @@ pub fn is_not_ready(taint: &Value) -> bool {
     taint["key"] == TAINTS[0] && taint["effect"] == "NoSchedule"
 }
 
-fn priority(spec: &mut Map<String, Value>, class: Option<&str>) -> Result<(), Refused> {
-    let computed = match class {
-        None => 0,
-        Some(name) => PRIORITIES
+fn priority(
+    spec: &mut Map<String, Value>,
+    name: Option<&str>,
+    class: Option<&Value>,
+) -> Result<(), Refused> {
+    let policy = class
+        .and_then(|class| class["preemptionPolicy"].as_str())
+        .unwrap_or(PREEMPTION);
+    let computed = match (name, class) {
+        (_, Some(class)) => {
+            spec.insert(
+                "priorityClassName".into(),
+                class["metadata"]["name"].clone(),
+            );
+            class["value"].as_i64().unwrap_or(0)
+        }
+        (None, None) => 0,
+        (Some(name), None) => PRIORITIES
             .iter()
             .find(|(known, _)| *known == name)
             .map(|(_, value)| *value)
@@ -278,15 +309,15 @@ fn priority(spec: &mut Map<String, Value>, class: Option<&str>) -> Result<(), Re
         )));
     }
     if let Some(given) = spec.get("preemptionPolicy").and_then(Value::as_str)
-        && given != PREEMPTION
+        && given != policy
     {
         return Err(Refused(format!(
             "the string value of PreemptionPolicy ({given}) must not be provided in pod spec; priority admission controller \
-             computed {PREEMPTION} from the given PriorityClass name"
+             computed {policy} from the given PriorityClass name"
         )));
     }
     spec.insert("priority".into(), computed.into());
-    spec.insert("preemptionPolicy".into(), PREEMPTION.into());
+    spec.insert("preemptionPolicy".into(), policy.into());
     Ok(())
 }
 

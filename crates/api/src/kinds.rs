@@ -15,23 +15,30 @@ mod cron_job;
 mod csi;
 mod daemon_set;
 mod deployment;
+mod disruption_budget;
 pub mod duration;
 mod endpoint_slice;
 mod endpoints;
 mod event;
 mod events_v1;
+mod ingress;
+mod ingress_class;
 mod job;
 mod label_selector;
 mod lease;
+mod limit_range;
 mod metadata;
 mod namespace;
+mod network_policy;
 mod node;
 mod persistent_volume;
 mod pod;
 mod pod_template;
+mod priority_class;
 mod reader;
 mod replica_set;
 mod replication_controller;
+mod resource_quota;
 mod role;
 mod role_binding;
 mod runtime_class;
@@ -90,6 +97,13 @@ static ALL: &[&dyn Kind] = &[
     &Typed::<role::ClusterRoles>::new(),
     &Typed::<role_binding::RoleBindings>::new(),
     &Typed::<role::Roles>::new(),
+    &Typed::<resource_quota::ResourceQuotas>::new(),
+    &Typed::<limit_range::LimitRanges>::new(),
+    &Typed::<priority_class::PriorityClasses>::new(),
+    &Typed::<disruption_budget::DisruptionBudgets>::new(),
+    &Typed::<ingress::Ingresses>::new(),
+    &Typed::<ingress_class::IngressClasses>::new(),
+    &Typed::<network_policy::NetworkPolicies>::new(),
     &Typed::<lease::Leases>::new(),
     &Typed::<admission::MutatingPolicies>::new(),
     &Typed::<admission::MutatingBindings>::new(),

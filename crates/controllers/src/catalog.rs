@@ -3,11 +3,11 @@
 use crate::api_services::LocalApiServices;
 use crate::config_rollout::ConfigRollout;
 use crate::controller::Controller;
-use crate::controller::Controller;
 use crate::cron_job::CronJobController;
 use crate::daemon_set::DaemonSetController;
 use crate::definitions::DefinitionController;
 use crate::deployment::DeploymentController;
+use crate::disruption_budgets::DisruptionController;
 use crate::endpoints::{EndpointSliceController, EndpointsController, MirrorController};
 use crate::event_expiry::EventExpiry;
 use crate::finished_pods::FinishedPods;
@@ -16,6 +16,9 @@ use crate::namespaces::NamespaceController;
 use crate::node_health::NodeHealthController;
 use crate::owners::GarbageCollector;
 use crate::pods::PodCleanup;
+use crate::priority_classes::BuiltInPriorities;
+use crate::quotas::QuotaController;
+use crate::replica_set::ReplicaSetController;
 use crate::replica_set::{ReplicaSetController, ReplicationController};
 use crate::root_ca::RootCaPublisher;
 use crate::service_accounts::ServiceAccountController;
@@ -70,5 +73,8 @@ pub fn all() -> Vec<Box<dyn Controller>> {
             kept: FinishedPods::KEPT,
         }),
         Box::new(EventExpiry),
+        Box::new(QuotaController),
+        Box::new(DisruptionController),
+        Box::new(BuiltInPriorities),
     ]
 }

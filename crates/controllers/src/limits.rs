@@ -39,3 +39,11 @@ pub const PLAN_BYTES: usize = 2 << 20;
 
 /// Owners of owners that are looked at to find those who wait for each other. Real ones are three deep.
 pub const OWNERS_FOLLOWED: usize = 64;
+
+/// Searches for victims in one round of the scheduler. A search may look at every node. Further pods
+/// get their turn when a pod has gone.
+pub const PREEMPTIONS_PER_ROUND: usize = 32;
+
+/// Nodes with enough victims among which a preemption chooses: kube-scheduler's
+/// `minCandidateNodesAbsolute`.
+pub const PREEMPTION_NODES: usize = 100;

@@ -1,12 +1,14 @@
 //! Feeds the scheduler from the change feed, and turns its decisions into bindings and explanations.
 
+mod preemption;
+
 use crate::controller::Intent;
 use crate::limits::PODS_PER_ROUND;
 use crate::volumes::placing::Claimants;
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Service};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use pontoon_api::{NodeName, PodUid};
-use pontoon_scheduler::{Cluster, Decision, Explanation, Queue, Wake, schedule};
+use pontoon_scheduler::{Cluster, Decision, Explanation, Queue, Wake};
 use pontoon_state::{Change, Key, Object, View};
 use std::sync::Arc;
 
@@ -27,6 +29,7 @@ pub struct Scheduling {
     cluster: Cluster,
     queue: Queue,
     claimants: Claimants,
+    preemption: preemption::Preemption,
 }
 
 impl Scheduling {
@@ -37,6 +40,7 @@ impl Scheduling {
             cluster: Cluster::new(seed),
             queue: Queue::new(),
             claimants: Claimants::default(),
+            preemption: preemption::Preemption::default(),
         };
         for resource in [
             "namespaces",
@@ -100,6 +104,7 @@ impl Scheduling {
                 if !self.claimants.set_pod(&object.key, &pod) {
                     self.queue.set_pod(&pod);
                 }
+                self.note_priority(object.key.path(), &pod);
                 self.cluster.set_pod(&pod)
             }),
             _ => return,
@@ -118,6 +123,7 @@ impl Scheduling {
             "runtimeclasses.node.k8s.io" => self.cluster.remove_runtime_class(&object.key.name),
             "pods" => {
                 self.queue.remove(&path);
+                self.forget_priority(&path);
                 self.cluster.remove_pod(&path)
             }
             _ => return,
@@ -147,7 +153,7 @@ impl Scheduling {
     /// [`Scheduling::observe`] confirms it or [`Scheduling::refused`] takes it back.
     pub fn round(&mut self) -> Vec<Placement> {
         let batch = self.queue.take(PODS_PER_ROUND);
-        let decisions = schedule(&mut self.cluster, &batch);
+        let decisions = self.decide(batch);
         self.queue.answer(&decisions);
         let placement = |decision| match decision {
             Decision::Bind { pod, uid, node } => Some(Placement {

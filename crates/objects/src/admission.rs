@@ -14,7 +14,9 @@
 //! Every step sees every write, so it returns at once from those that do not concern it.
 
 pub mod claims;
+mod classes;
 mod lifecycle;
+mod limit_ranges;
 mod pod_security;
 mod pods;
 
@@ -35,6 +37,8 @@ type Validation = fn(&Review<'_>, Option<&Value>) -> Result<(), Stop>;
 
 /// What every cluster does, in Kubernetes' order.
 const MUTATIONS: &[Mutation] = &[
+    limit_ranges::mutate,
+    classes::mutate,
     // Accounts, priorities, runtime classes and tolerations of pods; taints of nodes.
     pods::mutate,
     // The requester of a certificate.
@@ -48,6 +52,8 @@ const CONFIGURED_MUTATIONS: &[Mutation] = &[];
 
 /// What every cluster checks, in Kubernetes' order. Quotas come after all lists.
 const VALIDATIONS: &[Validation] = &[
+    limit_ranges::validate,
+    classes::validate,
     // Namespaces that must stay.
     lifecycle::validate,
     // Rights that depend on what is written.

@@ -15,6 +15,7 @@ pub mod admission;
 mod amounts;
 mod catalogue;
 mod choices;
+pub mod disruption;
 mod error;
 pub mod fields;
 pub mod json;

@@ -6,6 +6,8 @@
 mod create;
 mod managed;
 mod versions;
+#[cfg(test)]
+mod races;
 
 use crate::fields::Recorded;
 use crate::json::{encoded_to_fit, meta_mut, set_condition};

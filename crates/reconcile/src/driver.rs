@@ -124,6 +124,8 @@ enum Purpose {
     Place(Vec<Placed>),
     /// The volumes of this pod, on the node that was chosen for it.
     Reserve(pontoon_state::Key),
+    /// Evictions that make room for a pod, and their events.
+    Preempt(pontoon_state::Key, Vec<EventNote>),
     /// Events that are too many.
     Events,
     /// A compaction: nobody waits for it.
@@ -329,6 +331,7 @@ impl<'a> Leading<'a> {
         if self.placements.is_empty() && self.scheduling.has_work() {
             self.scheduling.read_claims(&view);
             self.place();
+            self.preempt(&view);
         }
         self.reserve_volumes(&view);
         while self.has_room() && !self.placements.is_empty() {
@@ -537,6 +540,12 @@ impl<'a> Leading<'a> {
             Purpose::Aside => {}
             Purpose::Reserve(_) if matches!(result, Ok(Outcome::Committed { .. })) => {}
             Purpose::Reserve(pod) => self.scheduling.unreserved(&pod),
+            Purpose::Preempt(pod, events) => match result {
+                Ok(Outcome::Committed { .. }) => events
+                    .into_iter()
+                    .for_each(|note| self.events.note(SCHEDULER, note)),
+                _ => self.scheduling.preemption_failed(&pod),
+            },
             Purpose::Refusal(work) => self.turn(work, Turn::Failed, None, "failed"),
             Purpose::Events => self.ceiling.ended(),
             Purpose::Place(placed) => self.placements_ended(placed, &result),

@@ -203,6 +203,9 @@ impl<'a> Trial<'a> {
         while let Some((_, writes)) = self.scheduling.reservation(&self.view) {
             self.carry_out(writes);
         }
+        for (_, plan) in self.scheduling.preempt(&self.view, self.world.now()) {
+            self.carry_out(plan.writes);
+        }
     }
 
     fn propose_placement(&mut self, placement: &Placement) {

@@ -4,6 +4,7 @@
 //! returns which events happened, for [`Wake::intersects`].
 
 mod pods;
+mod preemption;
 mod shapes;
 mod topology;
 

@@ -13,8 +13,7 @@
 //! it calls [`Cluster::forget`], then [`Queue::wake`] with the result, and [`Queue::retry`].
 //!
 //! This crate reads no clock, no store and no random numbers. It keeps no timers and writes no
-//! bindings. It has no preemption. `place.rs` gives up on a pod at the place where preemption would
-//! begin.
+//! bindings. For preemption it says which pods must go ([`Cluster::victims`]).
 //!
 //! Invariants ([`invariant`] checks the first three):
 //! - the used resources of a node are exactly the sum of the pods on it;

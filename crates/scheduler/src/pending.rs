@@ -44,6 +44,12 @@ impl PendingPod {
         &self.uid
     }
 
+    /// Whether both ask for the same, with the same priority.
+    #[must_use]
+    pub fn is_like(&self, other: &Self) -> bool {
+        self.priority == other.priority && self.shape == other.shape
+    }
+
     /// Higher goes first.
     #[must_use]
     pub fn priority(&self) -> i32 {

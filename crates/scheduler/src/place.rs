@@ -71,6 +71,19 @@ pub fn schedule(cluster: &mut Cluster, pending: &[PendingPod]) -> Vec<Decision> 
     decisions
 }
 
+/// Whether one node takes a pod as things are.
+pub(crate) fn fits(cluster: &mut Cluster, pod: &PendingPod, slot: Slot) -> bool {
+    let pods = [resolved(cluster, pod)];
+    let mut round = Round::new(cluster, &pods);
+    let class = &mut round.classes[0];
+    for hard in &mut class.hard {
+        hard.refresh(&round.counters);
+    }
+    let fits = admits(round.cluster, class, &round.counters, slot);
+    round.finish();
+    fits
+}
+
 /// The pod, with its runtime class if that appeared since the pod was read.
 fn resolved<'a>(cluster: &Cluster, pod: &'a PendingPod) -> Cow<'a, PendingPod> {
     let Handler::UnknownClass(name) = &pod.shape.constraint.handler else {
@@ -163,7 +176,6 @@ impl<'a> Round<'a> {
             return Decision::Unschedulable { pod: key, uid, why };
         }
         let Some(slot) = self.choose(class) else {
-            // Preemption belongs here: no node takes the pod as things are.
             let why = Arc::new(self.explain(class));
             if let Some(demand) = self.classes[class].demand(self.cluster) {
                 self.refused.insert(demand, Arc::clone(&why));

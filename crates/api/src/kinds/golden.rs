@@ -17,17 +17,7 @@ const VERB_LAYER: &[&str] = &[
 ];
 
 /// Resources whose cases are left out because Pontoon does not serve them yet.
-const UNSERVED: &[&str] = &[
-    "customresourcedefinitions",
-    "ingresses",
-    "limitranges",
-    "networkpolicies",
-    "poddisruptionbudgets",
-    "priorityclasses",
-    "resourcequotas",
-    "rolebindings",
-    "roles",
-];
+const UNSERVED: &[&str] = &["customresourcedefinitions"];
 
 fn cases() -> impl Iterator<Item = Value> {
     include_str!("../../testdata/golden-api.jsonl")

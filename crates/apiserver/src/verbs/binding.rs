@@ -5,7 +5,7 @@ use crate::error::VerbError;
 use crate::request::{Caller, DeleteOptions, Target, Verb, WriteOptions};
 use pontoon_objects::json::{bind, items};
 use pontoon_objects::write::Current;
-use pontoon_objects::{Operation, Start};
+use pontoon_objects::{Operation, Start, disruption};
 use serde_json::{Value, json};
 
 impl Verbs {
@@ -46,7 +46,7 @@ impl Verbs {
         written.await.map(|_| ())
     }
 
-    /// Evicts a pod: deletes it, when nothing forbids that. (Disruption budgets take their place here.)
+    /// Evicts a pod: deletes it, if its disruption budget allows that.
     ///
     /// # Errors
     /// 400, 403, 404, 409.
@@ -75,8 +75,9 @@ impl Verbs {
             "message": "Eviction API: evicting", "lastProbeTime": null,
             "lastTransitionTime": timestamp(self.world.now()),
         });
-        self.delete_unchecked(caller, &pod, &options, |draft, _pod| {
+        self.delete_unchecked(caller, &pod, &options, |draft, current| {
             draft.admit(Operation::Create, target, &mut eviction.clone())?;
+            disruption::guard(draft, current)?;
             Ok(Some(condition.clone()))
         })
         .await

@@ -7,6 +7,7 @@ mod garbage;
 mod namespaces;
 mod nodes;
 mod pods;
+mod preemption;
 mod services;
 mod workloads;
 mod world;

@@ -33,7 +33,6 @@ fn create(review: &Review<'_>, pod: &mut Value) -> Result<(), admission::Refused
     admission::service_account(pod, namespace, suffix.as_deref(), |name| {
         review.find(&Key::new("serviceaccounts", namespace, name))
     })?;
-    admission::create(pod, |name| {
-        review.find(&Key::new("runtimeclasses.node.k8s.io", "", name))
-    })
+    let runtime = |name: &str| review.find(&Key::new("runtimeclasses.node.k8s.io", "", name));
+    admission::create_with(pod, runtime, |name| super::classes::priority(review, name))
 }

@@ -71,6 +71,17 @@ impl Leading<'_> {
         }
     }
 
+    pub(super) fn preempt(&mut self, view: &View) {
+        let world = &self.owner.world;
+        for (pod, plan) in self.scheduling.preempt(view, world.now()) {
+            match transaction::build(plan.writes, self.term, view, world) {
+                Ok(transaction) => self.propose(Purpose::Preempt(pod, plan.events), transaction),
+                // The reservation stays, because another search would end in the same way.
+                Err(error) => tracing::warn!(%error, %pod, "a preemption cannot be written"),
+            }
+        }
+    }
+
     pub(super) fn answered(&mut self, asked: Result<Asked, tokio::task::JoinError>) {
         // A task fails only when the runtime shuts down.
         if let Ok((pending, built)) = asked {

@@ -37,6 +37,17 @@ pub(in crate::kinds) fn amount(quantity: &resource::Quantity) -> Quantity {
     quantity.0.parse().unwrap_or(Quantity::ZERO)
 }
 
+/// Finds what is wrong with the name of a resource in a quota or a limit range.
+pub(in crate::kinds) fn name(name: &str, field: &Path<'_>, errors: &mut Errors) {
+    validation::each(errors, field, name, format::qualified_name(name));
+    let is_standard =
+        STANDARD.contains(&name) || is_container_resource(name.trim_start_matches("requests."));
+    if !name.contains('/') && !is_standard {
+        let detail = "must be a standard resource type or fully qualified";
+        errors.push(FieldError::invalid(field, name, detail));
+    }
+}
+
 fn is_container_resource(name: &str) -> bool {
     matches!(name, "cpu" | "memory" | "ephemeral-storage") || name.starts_with(HUGE_PAGES)
 }

@@ -5,7 +5,6 @@ pub(in crate::kinds) const WITHOUT_EFFECT: &[&str] = &[
     "hostIPC",
     "hostUsers=false",
     "os.name=windows",
-    "priorityClassName",
     "resourceClaims",
     "resources",
     "schedulingGroup",

@@ -1,0 +1,111 @@
+//! PodDisruptionBudget: how many pods evictions must leave.
+
+use super::duration::age;
+use super::typed::{Definition, spec_and_status};
+use super::{label_selector, workload};
+use crate::kind::{Behaviour, Column, Descriptor, Scope, Subresource, Verb};
+use crate::validation::{Errors, FieldError, Path};
+use jiff::Timestamp;
+use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use serde_json::Value;
+
+pub(super) struct DisruptionBudgets;
+
+static DESCRIPTOR: Descriptor = Descriptor {
+    group: "policy",
+    version: "v1",
+    kind: "PodDisruptionBudget",
+    plural: "poddisruptionbudgets",
+    singular: "poddisruptionbudget",
+    short_names: &["pdb"],
+    categories: &[],
+    scope: Scope::Namespaced,
+    verbs: Verb::ALL,
+    subresources: &[Subresource::status("PodDisruptionBudget")],
+    columns: &[
+        Column::NAME,
+        Column::text("Min Available", "Pods that must stay healthy."),
+        Column::text("Max Unavailable", "Pods that may be missing."),
+        Column::integer("Allowed Disruptions", "Pods that may be evicted now."),
+        Column::AGE,
+    ],
+};
+
+impl Definition for DisruptionBudgets {
+    type Object = PodDisruptionBudget;
+
+    const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour {
+        needs_version: true,
+        ..Behaviour::USUAL
+    };
+    const GENERATION: bool = true;
+
+    spec_and_status!();
+
+    fn settle(object: &mut PodDisruptionBudget, _old: Option<&PodDisruptionBudget>) -> Errors {
+        // Clients require the counts, also before the controller has written them.
+        let status = object.status.get_or_insert_default();
+        for count in [
+            &mut status.current_healthy,
+            &mut status.desired_healthy,
+            &mut status.disruptions_allowed,
+            &mut status.expected_pods,
+        ] {
+            count.get_or_insert(0);
+        }
+        Errors::new()
+    }
+
+    fn validate(object: &PodDisruptionBudget, errors: &mut Errors) {
+        let Some(spec) = &object.spec else { return };
+        let path = Path::new("spec");
+        if spec.min_available.is_some() && spec.max_unavailable.is_some() {
+            errors.push(FieldError::invalid(
+                &path,
+                spec,
+                "minAvailable and maxUnavailable cannot be both set",
+            ));
+        }
+        for (name, value) in [
+            ("minAvailable", &spec.min_available),
+            ("maxUnavailable", &spec.max_unavailable),
+        ] {
+            if let Some(value) = value {
+                workload::portion(value, &path.child(name), errors);
+            }
+        }
+        if let Some(selector) = &spec.selector {
+            label_selector::validate(selector, &path.child("selector"), errors);
+        }
+        if let Some(policy) = spec.unhealthy_pod_eviction_policy.as_deref() {
+            workload::choice(
+                Some(policy),
+                &path.child("unhealthyPodEvictionPolicy"),
+                &["AlwaysAllow", "IfHealthyBudget"],
+                errors,
+            );
+        }
+    }
+
+    fn cells(object: &PodDisruptionBudget, now: Timestamp) -> Vec<Value> {
+        let spec = object.spec.clone().unwrap_or_default();
+        let shown = |value: Option<IntOrString>| match value {
+            Some(IntOrString::Int(count)) => count.to_string().into(),
+            Some(IntOrString::String(share)) => share.into(),
+            None => Value::from("N/A"),
+        };
+        let allowed = object
+            .status
+            .as_ref()
+            .and_then(|status| status.disruptions_allowed);
+        vec![
+            object.metadata.name.clone().into(),
+            shown(spec.min_available),
+            shown(spec.max_unavailable),
+            allowed.unwrap_or(0).into(),
+            age(&object.metadata, now),
+        ]
+    }
+}

@@ -1,0 +1,110 @@
+//! IngressClass: which controller serves an Ingress.
+
+use super::duration::age;
+use super::ingress;
+use super::typed::Definition;
+use crate::kind::{Column, Descriptor, Part, Scope, Verb};
+use crate::validation::{self, Errors, FieldError, Path, format};
+use jiff::Timestamp;
+use k8s_openapi::api::networking::v1::IngressClass;
+use serde_json::Value;
+
+pub(super) struct IngressClasses;
+
+static DESCRIPTOR: Descriptor = Descriptor {
+    group: "networking.k8s.io",
+    version: "v1",
+    kind: "IngressClass",
+    plural: "ingressclasses",
+    singular: "ingressclass",
+    short_names: &[],
+    categories: &[],
+    scope: Scope::Cluster,
+    verbs: Verb::ALL,
+    subresources: &[],
+    columns: &[
+        Column::NAME,
+        Column::text("Controller", "The controller that serves it."),
+        Column::text("Parameters", "The object with its settings."),
+        Column::AGE,
+    ],
+};
+
+impl Definition for IngressClasses {
+    type Object = IngressClass;
+
+    const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const GENERATION: bool = true;
+
+    fn default(object: &mut IngressClass) {
+        if let Some(parameters) = &mut object.spec.get_or_insert_default().parameters {
+            parameters.scope.get_or_insert_with(|| "Cluster".into());
+        }
+    }
+
+    fn spec_changed(new: &IngressClass, old: &IngressClass) -> bool {
+        new.spec != old.spec
+    }
+
+    fn validate(object: &IngressClass, errors: &mut Errors) {
+        let Some(spec) = &object.spec else { return };
+        let field = Path::new("spec.controller");
+        let controller = spec.controller.as_deref().unwrap_or_default();
+        match controller.split_once('/') {
+            Some((domain, rest)) if !rest.is_empty() => {
+                validation::each(errors, &field, domain, format::dns_subdomain(domain))
+            }
+            _ if controller.is_empty() => errors.push(FieldError::required(&field, "")),
+            _ => errors.push(FieldError::invalid(
+                &field,
+                controller,
+                "must be a domain and a path, such as example.com/ingress",
+            )),
+        }
+        let Some(parameters) = &spec.parameters else {
+            return;
+        };
+        let path = Path::new("spec.parameters");
+        ingress::reference(&parameters.kind, &parameters.name, &path, errors);
+        let field = path.child("namespace");
+        match (
+            parameters.scope.as_deref().unwrap_or_default(),
+            &parameters.namespace,
+        ) {
+            ("Cluster", None) => {}
+            ("Cluster", Some(_)) => {
+                errors.push(FieldError::forbidden(&field, "the scope is 'Cluster'"))
+            }
+            ("Namespace", None) => {
+                errors.push(FieldError::required(&field, "the scope is 'Namespace'"))
+            }
+            ("Namespace", Some(name)) => {
+                validation::each(errors, &field, name, format::dns_label(name))
+            }
+            (other, _) => errors.push(FieldError::not_supported(
+                &path.child("scope"),
+                other,
+                &["Cluster", "Namespace"],
+            )),
+        }
+    }
+
+    fn validate_update(new: &IngressClass, old: &IngressClass, _: Part, errors: &mut Errors) {
+        let [new, old] = [new, old].map(|class| class.spec.as_ref().map(|spec| &spec.controller));
+        validation::immutable(errors, &Path::new("spec.controller"), &new, &old);
+    }
+
+    fn cells(object: &IngressClass, now: Timestamp) -> Vec<Value> {
+        let spec = object.spec.clone().unwrap_or_default();
+        let parameters = spec.parameters.map(|found| {
+            let group = found.api_group.map(|group| format!(".{group}"));
+            format!("{}{}/{}", found.kind, group.unwrap_or_default(), found.name)
+        });
+        vec![
+            object.metadata.name.clone().into(),
+            spec.controller.into(),
+            parameters.as_deref().unwrap_or("<none>").into(),
+            age(&object.metadata, now),
+        ]
+    }
+}

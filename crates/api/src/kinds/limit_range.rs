@@ -1,0 +1,166 @@
+//! LimitRange: defaults and bounds for the resources of containers, pods and claims.
+
+use super::pod::resources::{self, amount};
+use super::typed::Definition;
+use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
+use crate::quantity::Quantity;
+use crate::validation::{self, Errors, FieldError, Path, format};
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{LimitRange, LimitRangeItem};
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+pub(super) struct LimitRanges;
+
+static DESCRIPTOR: Descriptor = Descriptor {
+    group: "",
+    version: "v1",
+    kind: "LimitRange",
+    plural: "limitranges",
+    singular: "limitrange",
+    short_names: &["limits"],
+    categories: &[],
+    scope: Scope::Namespaced,
+    verbs: Verb::ALL,
+    subresources: &[],
+    columns: &[
+        Column::NAME,
+        Column {
+            kind: "date",
+            ..Column::text("Created At", "When it was created.")
+        },
+    ],
+};
+
+impl Definition for LimitRanges {
+    type Object = LimitRange;
+
+    const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const BEHAVIOUR: Behaviour = Behaviour {
+        created_by_update: true,
+        ..Behaviour::USUAL
+    };
+
+    fn default(object: &mut LimitRange) {
+        let limits = object.spec.iter_mut().flat_map(|spec| &mut spec.limits);
+        for item in limits.filter(|item| item.type_ == "Container") {
+            // Of equal names the last one stays.
+            let defaults = [&item.max, &item.default].into_iter().flatten();
+            item.default = Some(defaults.flat_map(Clone::clone).collect());
+            let requests = [&item.min, &item.default, &item.default_request]
+                .into_iter()
+                .flatten();
+            item.default_request = Some(requests.flat_map(Clone::clone).collect());
+        }
+    }
+
+    fn validate(object: &LimitRange, errors: &mut Errors) {
+        let (path, mut seen) = (Path::new("spec.limits"), BTreeSet::new());
+        for (index, item) in object.spec.iter().flat_map(|spec| &spec.limits).enumerate() {
+            let path = path.index(index);
+            if !seen.insert(&item.type_) {
+                errors.push(FieldError::duplicate(&path.child("type"), &item.type_));
+            }
+            of_type(item, &path, errors);
+            bounds(item, &path, errors);
+        }
+    }
+
+    fn cells(object: &LimitRange, _now: Timestamp) -> Vec<Value> {
+        vec![
+            object.metadata.name.clone().into(),
+            serde_json::json!(object.metadata.creation_timestamp),
+        ]
+    }
+}
+
+fn of_type(item: &LimitRangeItem, path: &Path<'_>, errors: &mut Errors) {
+    match item.type_.as_str() {
+        "Container" => {}
+        "Pod" => {
+            for (name, list) in [
+                ("default", &item.default),
+                ("defaultRequest", &item.default_request),
+            ] {
+                if list.is_some() {
+                    errors.push(FieldError::forbidden(
+                        &path.child(name),
+                        "may not be specified when `type` is 'Pod'",
+                    ));
+                }
+            }
+        }
+        "PersistentVolumeClaim" => {
+            if !item
+                .min
+                .iter()
+                .chain(&item.max)
+                .any(|list| list.contains_key("storage"))
+            {
+                errors.push(FieldError::required(
+                    &path.child("limits"),
+                    "give min.storage, max.storage, or both",
+                ));
+            }
+        }
+        other if other.contains('/') => validation::each(
+            errors,
+            &path.child("type"),
+            other,
+            format::qualified_name(other),
+        ),
+        other => errors.push(FieldError::invalid(
+            &path.child("type"),
+            other,
+            "must be a standard limit type or fully qualified",
+        )),
+    }
+}
+
+fn bounds(item: &LimitRangeItem, path: &Path<'_>, errors: &mut Errors) {
+    let (min, max) = (("min", &item.min), ("max", &item.max));
+    let (request, limit) = (
+        ("defaultRequest", &item.default_request),
+        ("default", &item.default),
+    );
+    let ratio = ("maxLimitRequestRatio", &item.max_limit_request_ratio);
+    for (field, list) in [max, min, limit, request, ratio] {
+        for (name, _) in list.iter().flatten() {
+            resources::name(name, &path.child(field).key(name), errors);
+        }
+    }
+    // The smaller, the larger, and the one that an error names.
+    let orders = [
+        (min, max, min),
+        (min, request, request),
+        (request, max, request),
+        (request, limit, request),
+        (min, limit, limit),
+        (limit, max, limit),
+    ];
+    for ((lower, lows), (upper, highs), (field, _)) in orders {
+        for (name, low) in lows.iter().flatten() {
+            let high = highs.as_ref().and_then(|highs| highs.get(name));
+            if let Some(high) = high.filter(|high| amount(low) > amount(high)) {
+                let detail = format!(
+                    "{lower} value {} is greater than {upper} value {}",
+                    low.0, high.0
+                );
+                errors.push(FieldError::invalid(
+                    &path.child(field).key(name),
+                    low,
+                    detail,
+                ));
+            }
+        }
+    }
+    for (name, given) in ratio.1.iter().flatten() {
+        if amount(given) < Quantity::from_units(1) {
+            errors.push(FieldError::invalid(
+                &path.child(ratio.0).key(name),
+                given,
+                "must be at least 1",
+            ));
+        }
+    }
+}

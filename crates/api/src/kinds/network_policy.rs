@@ -1,0 +1,192 @@
+//! NetworkPolicy: which connections pods may take and make.
+
+use super::duration::age;
+use super::ingress::port_number;
+use super::typed::Definition;
+use super::{label_selector, workload};
+use crate::kind::{Column, Descriptor, Scope, Verb};
+use crate::validation::{self, Errors, FieldError, Path, format};
+use ipnet::IpNet;
+use jiff::Timestamp;
+use k8s_openapi::api::networking::v1::{
+    IPBlock, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort,
+};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use serde_json::Value;
+
+pub(super) struct NetworkPolicies;
+
+static DESCRIPTOR: Descriptor = Descriptor {
+    group: "networking.k8s.io",
+    version: "v1",
+    kind: "NetworkPolicy",
+    plural: "networkpolicies",
+    singular: "networkpolicy",
+    short_names: &["netpol"],
+    categories: &[],
+    scope: Scope::Namespaced,
+    verbs: Verb::ALL,
+    subresources: &[],
+    columns: &[
+        Column::NAME,
+        Column::text("Pod-Selector", "Labels of the pods that it applies to."),
+        Column::AGE,
+    ],
+};
+
+impl Definition for NetworkPolicies {
+    type Object = NetworkPolicy;
+
+    const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const GENERATION: bool = true;
+
+    fn default(object: &mut NetworkPolicy) {
+        let spec = object.spec.get_or_insert_default();
+        spec.pod_selector.get_or_insert_default();
+        let inward = spec
+            .ingress
+            .iter_mut()
+            .flatten()
+            .map(|rule| &mut rule.ports);
+        let outward = spec.egress.iter_mut().flatten().map(|rule| &mut rule.ports);
+        for port in inward.chain(outward).flatten().flatten() {
+            port.protocol.get_or_insert_with(|| "TCP".into());
+        }
+        let types = spec.policy_types.get_or_insert_default();
+        if types.is_empty() {
+            types.push("Ingress".into());
+            if spec.egress.as_ref().is_some_and(|rules| !rules.is_empty()) {
+                types.push("Egress".into());
+            }
+        }
+    }
+
+    fn spec_changed(new: &NetworkPolicy, old: &NetworkPolicy) -> bool {
+        new.spec != old.spec
+    }
+
+    fn validate(object: &NetworkPolicy, errors: &mut Errors) {
+        let Some(spec) = &object.spec else { return };
+        let path = Path::new("spec");
+        if let Some(selector) = &spec.pod_selector {
+            label_selector::validate(selector, &path.child("podSelector"), errors);
+        }
+        let inward = spec
+            .ingress
+            .iter()
+            .flatten()
+            .map(|rule| ("ingress", "from", &rule.ports, &rule.from));
+        let outward = spec
+            .egress
+            .iter()
+            .flatten()
+            .map(|rule| ("egress", "to", &rule.ports, &rule.to));
+        for (index, (list, side, ports, peers)) in inward.enumerate().chain(outward.enumerate()) {
+            let list = path.child(list);
+            let rule = list.index(index);
+            for (index, one) in ports.iter().flatten().enumerate() {
+                port(one, &rule.child("ports").index(index), errors);
+            }
+            for (index, one) in peers.iter().flatten().enumerate() {
+                peer(one, &rule.child(side).index(index), errors);
+            }
+        }
+        for (index, name) in spec.policy_types.iter().flatten().enumerate() {
+            workload::choice(
+                Some(name),
+                &path.child("policyTypes").index(index),
+                &["Ingress", "Egress"],
+                errors,
+            );
+        }
+    }
+
+    fn warnings(_object: &NetworkPolicy) -> Vec<String> {
+        vec!["Pontoon does not enforce network policies yet; this one blocks no connection".into()]
+    }
+
+    fn cells(object: &NetworkPolicy, now: Timestamp) -> Vec<Value> {
+        let selector = object
+            .spec
+            .as_ref()
+            .and_then(|spec| spec.pod_selector.as_ref());
+        vec![
+            object.metadata.name.clone().into(),
+            selector.map(label_selector::shown).into(),
+            age(&object.metadata, now),
+        ]
+    }
+}
+
+fn port(port: &NetworkPolicyPort, path: &Path<'_>, errors: &mut Errors) {
+    workload::choice(
+        port.protocol.as_deref(),
+        &path.child("protocol"),
+        &["TCP", "UDP", "SCTP"],
+        errors,
+    );
+    let (first, last) = (path.child("port"), path.child("endPort"));
+    match &port.port {
+        Some(IntOrString::Int(number)) => port_number(*number, &first, errors),
+        Some(IntOrString::String(name)) => {
+            validation::each(errors, &first, name, format::port_name(name))
+        }
+        None => {}
+    }
+    match (&port.port, port.end_port) {
+        (_, None) => {}
+        (Some(IntOrString::Int(start)), Some(end)) if *start <= end => {
+            port_number(end, &last, errors)
+        }
+        (_, Some(end)) => errors.push(FieldError::invalid(
+            &last,
+            end,
+            "needs a number in `port` that is not greater",
+        )),
+    }
+}
+
+fn peer(peer: &NetworkPolicyPeer, path: &Path<'_>, errors: &mut Errors) {
+    for (name, selector) in [
+        ("podSelector", &peer.pod_selector),
+        ("namespaceSelector", &peer.namespace_selector),
+    ] {
+        if let Some(selector) = selector {
+            label_selector::validate(selector, &path.child(name), errors);
+        }
+    }
+    match (
+        &peer.ip_block,
+        peer.pod_selector.is_some() || peer.namespace_selector.is_some(),
+    ) {
+        (None, true) => {}
+        (None, false) => errors.push(FieldError::required(path, "must specify a peer")),
+        (Some(_), true) => errors.push(FieldError::forbidden(
+            path,
+            "may not specify both ipBlock and another peer",
+        )),
+        (Some(addresses), false) => block(addresses, &path.child("ipBlock"), errors),
+    }
+}
+
+fn block(block: &IPBlock, path: &Path<'_>, errors: &mut Errors) {
+    validation::each(
+        errors,
+        &path.child("cidr"),
+        &block.cidr,
+        format::cidr(&block.cidr),
+    );
+    let Ok(whole) = block.cidr.parse::<IpNet>() else {
+        return;
+    };
+    for (index, text) in block.except.iter().flatten().enumerate() {
+        let mut problems = format::cidr(text);
+        if text
+            .parse::<IpNet>()
+            .is_ok_and(|part| !whole.contains(&part) || part.contains(&whole))
+        {
+            problems.push("must be a strict subset of `cidr`".into());
+        }
+        validation::each(errors, &path.child("except").index(index), text, problems);
+    }
+}

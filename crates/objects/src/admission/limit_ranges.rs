@@ -1,0 +1,153 @@
+//! Kubernetes' LimitRanger: defaults and bounds for the resources of pods and claims.
+
+use crate::amounts::{self, Amounts};
+use crate::json::{items, meta_mut};
+use crate::{Review, Stop};
+use serde_json::Value;
+
+/// The entries of all limit ranges in the namespace of a write.
+fn entries(review: &Review<'_>) -> Vec<Value> {
+    let ranges = review
+        .view
+        .list("limitranges", Some(&review.target.namespace));
+    let ranges = ranges.filter_map(|range| range.value().ok());
+    ranges
+        .flat_map(|range| items(&range["spec"]["limits"]).cloned().collect::<Vec<_>>())
+        .collect()
+}
+
+pub(super) fn mutate(review: &Review<'_>, pod: &mut Value) -> Result<(), Stop> {
+    if !review.creates("", "pods") {
+        return Ok(());
+    }
+    let mut told = Vec::new();
+    for entry in entries(review)
+        .iter()
+        .filter(|entry| entry["type"] == "Container")
+    {
+        for (list, what) in [
+            ("/spec/containers", "container"),
+            ("/spec/initContainers", "init container"),
+        ] {
+            let containers = pod.pointer_mut(list).and_then(Value::as_array_mut);
+            for container in containers.into_iter().flatten() {
+                for (side, defaults) in [("request", "defaultRequest"), ("limit", "default")] {
+                    let given = fill(container, &format!("{side}s"), &entry[defaults]).join(", ");
+                    if !given.is_empty() {
+                        let name = container["name"].as_str().unwrap_or("");
+                        told.push(format!("{given} {side} for {what} {name}"));
+                    }
+                }
+            }
+        }
+    }
+    if !told.is_empty() {
+        let annotations = meta_mut(pod)?.entry("annotations").or_insert(Value::Null);
+        annotations["kubernetes.io/limit-ranger"] =
+            format!("LimitRanger plugin set: {}", told.join("; ")).into();
+    }
+    Ok(())
+}
+
+/// Gives a container the defaults that it lacks, and names them. Its own limit stands for a request.
+fn fill(container: &mut Value, side: &str, defaults: &Value) -> Vec<String> {
+    let mut given = Vec::new();
+    for (name, amount) in defaults.as_object().into_iter().flatten() {
+        let resources = &container["resources"];
+        if resources[side][name].is_null() && resources["limits"][name].is_null() {
+            container["resources"][side][name] = amount.clone();
+            given.push(name.clone());
+        }
+    }
+    given
+}
+
+pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    let Some(object) = object else { return Ok(()) };
+    let target = review.target;
+    let is_pod =
+        review.creates("", "pods") || (target.is("", "pods") && target.subresource == "resize");
+    let size = &object["spec"]["resources"]["requests"];
+    let is_claim = review.writes("", "persistentvolumeclaims")
+        && review
+            .old
+            .is_none_or(|old| old["spec"]["resources"]["requests"] != *size);
+    if !is_pod && !is_claim {
+        return Ok(());
+    }
+    let (sides, mut problems) = (["requests", "limits"], Vec::new());
+    for entry in entries(review) {
+        match entry["type"].as_str() {
+            Some("Container") if is_pod => {
+                for container in amounts::containers(object) {
+                    let own = sides.map(|side| amounts::read(&container["resources"][side]));
+                    check(&entry, &own, "limit", &mut problems);
+                }
+            }
+            Some("Pod") if is_pod => check(
+                &entry,
+                &sides.map(|side| amounts::of_pod(object, side)),
+                "limit",
+                &mut problems,
+            ),
+            Some("PersistentVolumeClaim") if is_claim => check(
+                &entry,
+                &sides.map(|_| amounts::read(size)),
+                "request",
+                &mut problems,
+            ),
+            _ => {}
+        }
+    }
+    match problems.as_slice() {
+        [] => Ok(()),
+        [problem] => Err(target.forbidden(problem).into()),
+        all => Err(target.forbidden(format!("[{}]", all.join(", "))).into()),
+    }
+}
+
+/// Holds requests and limits against one entry. `upper` is the word for what a maximum bounds.
+fn check(
+    entry: &Value,
+    [requests, limits]: &[Amounts; 2],
+    upper: &str,
+    problems: &mut Vec<String>,
+) {
+    let per = entry["type"].as_str().unwrap_or("");
+    let shown = |amounts: &Amounts, name: &str| {
+        amounts
+            .get(name)
+            .map_or("not set".into(), ToString::to_string)
+    };
+    for (name, least) in amounts::read(&entry["min"]) {
+        if requests.get(&name).is_none_or(|request| *request < least) {
+            problems.push(format!(
+                "minimum {name} usage per {per} is {least}, but request is {}",
+                shown(requests, &name)
+            ));
+        }
+    }
+    for (name, most) in amounts::read(&entry["max"]) {
+        let (word, amounts) = if limits.get(&name).is_none_or(|limit| *limit > most) {
+            (upper, limits)
+        } else if requests.get(&name).is_some_and(|request| *request > most) {
+            ("request", requests)
+        } else {
+            continue;
+        };
+        problems.push(format!(
+            "maximum {name} usage per {per} is {most}, but {word} is {}",
+            shown(amounts, &name)
+        ));
+    }
+    for (name, ratio) in amounts::read(&entry["maxLimitRequestRatio"]) {
+        let [request, limit] =
+            [requests, limits].map(|amounts| amounts.get(&name).map_or(0, |amount| amount.nanos()));
+        if limit == 0 || limit * 1000 > request.saturating_mul(ratio.millis().into()) {
+            problems.push(format!(
+                "{name} max limit to request ratio per {per} is {ratio}, but limit is {} and request is {}",
+                shown(limits, &name), shown(requests, &name)
+            ));
+        }
+    }
+}

@@ -1,0 +1,248 @@
+//! Disruption budgets. An eviction counts the pods itself and does not rely on the budget's status.
+//! Its transaction requires that the pods which must stay have not changed. So evictions at the same
+//! moment, through any servers, never take more than the budget allows.
+
+use crate::json::items;
+use crate::write::Current;
+use crate::{Catalogue, Cause, Draft, VerbError};
+use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use pontoon_api::selector::LabelSelector;
+use pontoon_state::{Key, Object, View};
+use serde::Deserialize;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The resource that budgets are stored under.
+pub const BUDGETS: &str = "poddisruptionbudgets.policy";
+
+/// A budget, read.
+#[derive(Debug)]
+pub struct Budget {
+    /// Where it is stored.
+    pub key: Key,
+    spec: PodDisruptionBudgetSpec,
+    selector: Option<LabelSelector>,
+}
+
+/// How a budget's pods stand.
+#[derive(Debug, Default)]
+pub struct Balance<'a> {
+    /// How many there should be.
+    pub expected: usize,
+    /// How many must be healthy.
+    pub desired: usize,
+    /// Those that are ready, and not being deleted.
+    pub healthy: Vec<&'a Arc<Object>>,
+}
+
+impl Balance<'_> {
+    /// How many healthy pods may be evicted.
+    #[must_use]
+    pub fn allowed(&self) -> usize {
+        if self.expected == 0 {
+            0
+        } else {
+            self.healthy.len().saturating_sub(self.desired)
+        }
+    }
+}
+
+impl Budget {
+    /// Reads a stored budget.
+    #[must_use]
+    pub fn read(object: &Object) -> Self {
+        let spec = object
+            .decode::<PodDisruptionBudget>()
+            .ok()
+            .and_then(|budget| budget.spec)
+            .unwrap_or_default();
+        let selector = spec
+            .selector
+            .as_ref()
+            .and_then(|typed| LabelSelector::from_typed(typed).ok());
+        Self {
+            key: object.key.clone(),
+            spec,
+            selector,
+        }
+    }
+
+    /// The budgets that select a pod.
+    pub fn of<'a>(view: &'a View, pod: &'a Object) -> impl Iterator<Item = Self> + 'a {
+        let budgets = view.list(BUDGETS, Some(&pod.key.namespace));
+        budgets
+            .map(|budget| Self::read(budget))
+            .filter(|budget| budget.selects(pod))
+    }
+
+    fn selects(&self, pod: &Object) -> bool {
+        let label = |name: &str| pod.meta.labels.get(name).map(AsRef::as_ref);
+        self.selector
+            .as_ref()
+            .is_some_and(|selector| selector.matches(label))
+    }
+
+    /// Counts the budget's pods.
+    ///
+    /// # Errors
+    /// Why the number of expected pods is not known.
+    pub fn balance<'a>(&self, view: &'a View) -> Result<Balance<'a>, String> {
+        let namespace = Some(&*self.key.namespace);
+        let mut pods: Vec<&Arc<Object>> =
+            match self.selector.as_ref().and_then(LabelSelector::equality) {
+                Some((label, value)) => view.labelled("pods", namespace, label, value).collect(),
+                None => view.list("pods", namespace).collect(),
+            };
+        pods.retain(|pod| self.selects(pod));
+        let expected = match (&self.spec.min_available, &self.spec.max_unavailable) {
+            (None, None) => 0,
+            (Some(IntOrString::Int(_)), _) => pods.len(),
+            _ => replicas(view, &pods)?,
+        };
+        let desired = match (&self.spec.min_available, &self.spec.max_unavailable) {
+            (Some(least), _) => share(least, expected),
+            (_, Some(most)) => expected.saturating_sub(share(most, expected)),
+            _ => 0,
+        };
+        pods.retain(|pod| is_healthy(pod));
+        Ok(Balance {
+            expected,
+            desired,
+            healthy: pods,
+        })
+    }
+}
+
+/// Whether a pod is ready, and not being deleted.
+#[must_use]
+pub fn is_healthy(pod: &Object) -> bool {
+    #[derive(Deserialize)]
+    struct Pod {
+        status: Status,
+    }
+    #[derive(Deserialize)]
+    struct Status {
+        conditions: Value,
+    }
+    let is_ready = |pod: Pod| {
+        items(&pod.status.conditions)
+            .any(|found| found["type"] == "Ready" && found["status"] == "True")
+    };
+    !pod.meta.deleting && pod.decode().is_ok_and(is_ready)
+}
+
+/// Lets a draft evict a pod only within its budget.
+///
+/// # Errors
+/// 429 when the budget has no room; 500 for a pod with several budgets, as in Kubernetes.
+pub fn guard(draft: &mut Draft<'_>, pod: &Current<'_>) -> Result<(), VerbError> {
+    let phase = pod.value["status"]["phase"].as_str();
+    if pod.object.meta.deleting || matches!(phase, Some("Pending" | "Succeeded" | "Failed")) {
+        return Ok(());
+    }
+    let mut budgets = Budget::of(draft.view, pod.object);
+    let Some(budget) = budgets.next() else {
+        return Ok(());
+    };
+    if let Some(other) = budgets.next() {
+        let message = format!(
+            "the disruption budgets {} and {} both select this pod; an eviction allows only one",
+            budget.key.name, other.key.name
+        );
+        return Err(VerbError::Status {
+            code: 500,
+            reason: String::new(),
+            message,
+            causes: Vec::new(),
+        });
+    }
+    let is_sick = !is_healthy(pod.object);
+    if is_sick && budget.spec.unhealthy_pod_eviction_policy.as_deref() == Some("AlwaysAllow") {
+        return Ok(());
+    }
+    let balance = budget
+        .balance(draft.view)
+        .map_err(|why| violated(&budget, &format!("cannot be counted: {why}")))?;
+    let (desired, healthy) = (balance.desired, balance.healthy.len());
+    let is_spare = is_sick && desired > 0 && healthy >= desired;
+    if balance.allowed() == 0 && !is_spare {
+        return Err(violated(
+            &budget,
+            &format!("needs {desired} healthy pods and has {healthy} currently"),
+        ));
+    }
+    let others = balance
+        .healthy
+        .iter()
+        .filter(|other| other.key != pod.object.key);
+    others.take(desired).for_each(|other| draft.require(other));
+    Ok(())
+}
+
+fn violated(budget: &Budget, why: &str) -> VerbError {
+    VerbError::Status {
+        code: 429,
+        reason: "TooManyRequests".into(),
+        message: "Cannot evict pod as it would violate the pod's disruption budget.".into(),
+        causes: vec![Cause {
+            reason: "DisruptionBudget".into(),
+            message: format!("The disruption budget {} {why}", budget.key.name),
+            field: String::new(),
+        }],
+    }
+}
+
+/// A number, or a percentage of `total` that is rounded up.
+fn share(value: &IntOrString, total: usize) -> usize {
+    match value {
+        IntOrString::Int(count) => usize::try_from(*count).unwrap_or(0),
+        IntOrString::String(text) => total
+            .saturating_mul(text.trim_end_matches('%').parse().unwrap_or(0))
+            .div_ceil(100),
+    }
+}
+
+/// The sum of the replicas that the controllers of these pods want.
+fn replicas(view: &View, pods: &[&Arc<Object>]) -> Result<usize, String> {
+    let samples: BTreeMap<_, _> = pods
+        .iter()
+        .filter_map(|pod| Some((&pod.controller()?.uid, pod)))
+        .collect();
+    let mut wanted = BTreeMap::new();
+    for pod in samples.values() {
+        let unknown = || {
+            format!(
+                "the controller of pod {} has no spec.replicas; give minAvailable as a number",
+                pod.key.name
+            )
+        };
+        let owner = controller(view, pod).ok_or_else(unknown)?;
+        let deployment =
+            controller(view, owner).filter(|above| &*above.key.resource == "deployments.apps");
+        let owner = deployment.unwrap_or(owner);
+        let count = owner
+            .value()
+            .ok()
+            .and_then(|owner| owner["spec"]["replicas"].as_u64());
+        wanted.insert(
+            &owner.key,
+            count
+                .and_then(|count| usize::try_from(count).ok())
+                .ok_or_else(unknown)?,
+        );
+    }
+    Ok(wanted.into_values().fold(0, usize::saturating_add))
+}
+
+fn controller<'a>(view: &'a View, object: &Object) -> Option<&'a Arc<Object>> {
+    let owner = object.controller()?;
+    let kind = Catalogue::of(view).by_kind(&owner.api_version, &owner.kind)?;
+    let found = view.get(&Key::new(
+        &kind.storage(),
+        &object.key.namespace,
+        &owner.name,
+    ));
+    found.filter(|found| found.meta.uid == owner.uid)
+}
