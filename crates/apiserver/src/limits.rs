@@ -49,6 +49,14 @@ pub const AUDIT_OLD_FILES: u32 = 9;
 /// thousand clients who write at once share syncs and are not sent away. Further ones get 429.
 pub const CONCURRENT_REQUESTS: usize = 1_200;
 
+/// A user may hold this many places of a gate for each one that is free. One user alone gets 1,067
+/// of the 1,200 requests.
+pub const PLACES_PER_FREE_PLACE: usize = 8;
+
+/// Lists of one user that are worked on at once; the others wait. A list can take a processor for
+/// a long time. An operator starts with some dozens of them, which pass in a few rounds.
+pub const LISTS_PER_USER: usize = 8;
+
 /// Watches and streams (logs, exec, port-forward) open at once: each costs some kilobytes, and
 /// thousands of nodes and informers hold a few each.
 pub const CONCURRENT_WATCHES: usize = 20_000;

@@ -18,7 +18,6 @@ use crate::owners::GarbageCollector;
 use crate::pods::PodCleanup;
 use crate::priority_classes::BuiltInPriorities;
 use crate::quotas::QuotaController;
-use crate::replica_set::ReplicaSetController;
 use crate::replica_set::{ReplicaSetController, ReplicationController};
 use crate::root_ca::RootCaPublisher;
 use crate::service_accounts::ServiceAccountController;

@@ -12,8 +12,8 @@
 //! - a controller deletes only what it owns, and adopts only what nobody owns.
 
 mod access;
-pub mod api_services;
 pub mod access;
+pub mod api_services;
 pub mod catalog;
 pub mod config_rollout;
 pub mod controller;

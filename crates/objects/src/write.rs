@@ -5,9 +5,9 @@
 
 mod create;
 mod managed;
-mod versions;
 #[cfg(test)]
 mod races;
+mod versions;
 
 use crate::fields::Recorded;
 use crate::json::{encoded_to_fit, meta_mut, set_condition};

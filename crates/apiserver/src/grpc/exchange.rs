@@ -106,27 +106,33 @@ fn start(
     let said: BoxFuture<'static, Result<Said, Status>> = match (caller, call.verb) {
         (Err(error), _) => futures::future::ready(Err(error.into())).boxed(),
         (Ok(caller), Some(Verb::Get(request))) => async move {
-            let found = front.run(front.read_one(&caller, request)).await?;
+            let found = front.run(&caller, front.read_one(&caller, request)).await?;
             Ok(Said::Object(found))
         }
         .boxed(),
         (Ok(caller), Some(Verb::Create(request))) => async move {
-            let made = front.run(front.write_new(&caller, request)).await?;
+            let made = front
+                .run(&caller, front.write_new(&caller, request))
+                .await?;
             Ok(Said::Written(made))
         }
         .boxed(),
         (Ok(caller), Some(Verb::Update(request))) => async move {
-            let changed = front.run(front.write_over(&caller, request)).await?;
+            let changed = front
+                .run(&caller, front.write_over(&caller, request))
+                .await?;
             Ok(Said::Written(changed))
         }
         .boxed(),
         (Ok(caller), Some(Verb::Patch(request))) => async move {
-            let changed = front.run(front.write_patch(&caller, request)).await?;
+            let changed = front
+                .run(&caller, front.write_patch(&caller, request))
+                .await?;
             Ok(Said::Written(changed))
         }
         .boxed(),
         (Ok(caller), Some(Verb::Delete(request))) => async move {
-            let deleted = front.run(front.remove(&caller, request)).await?;
+            let deleted = front.run(&caller, front.remove(&caller, request)).await?;
             Ok(Said::Deleted(deleted))
         }
         .boxed(),

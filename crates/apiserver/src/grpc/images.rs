@@ -51,7 +51,7 @@ impl Images for ImagesFront {
             .verbs
             .permit_administration(&identity, "images")
             .await?;
-        let _permit = self.server.gates.watch()?;
+        let _permit = self.server.gates.watch(&identity)?;
         let mut input = request.into_inner();
         let first = tokio::time::timeout(TUNNEL_OPEN, input.message()).await;
         let first = first.map_err(|_| Status::deadline_exceeded("no order came"))??;

@@ -45,12 +45,16 @@ impl ObjectsFront {
     }
 
     /// Runs one request within the limits, and counts it.
-    pub(super) async fn run<T, F>(&self, work: F) -> Result<T, Status>
+    pub(super) async fn run<T, F>(&self, caller: &Caller, work: F) -> Result<T, Status>
     where
         F: Future<Output = Result<T, VerbError>> + Send,
     {
         let finished = Finished::start("grpc");
-        let _permit = self.server.gates.request().map_err(Status::from)?;
+        let _permit = self
+            .server
+            .gates
+            .request(&caller.identity)
+            .map_err(Status::from)?;
         let result = work.await;
         finished.with(result.as_ref().map_or_else(respond::http_code, |_| 200));
         result.map_err(Status::from)
@@ -440,16 +444,18 @@ fn event(target: &Target, event: Event) -> wire::WatchEvent {
 impl Objects for ObjectsFront {
     async fn get(&self, request: Request<wire::GetRequest>) -> Answer<wire::Object> {
         let caller = caller(&request)?;
-        self.run(self.read_one(&caller, request.into_inner()))
+        self.run(&caller, self.read_one(&caller, request.into_inner()))
             .await
             .map(Response::new)
     }
 
     async fn list(&self, request: Request<wire::ListRequest>) -> Answer<wire::ListResponse> {
         let caller = caller(&request)?;
-        self.run(self.read_list(&caller, request.into_inner()))
-            .await
-            .map(Response::new)
+        let work = async {
+            let _turn = self.server.gates.turn_to_list(&caller.identity).await;
+            self.read_list(&caller, request.into_inner()).await
+        };
+        self.run(&caller, work).await.map(Response::new)
     }
 
     type WatchStream = Pin<Box<dyn Stream<Item = Result<wire::WatchEvent, Status>> + Send>>;
@@ -470,7 +476,7 @@ impl Objects for ObjectsFront {
             timeout: None,
         };
         target.name.clear();
-        let permit = self.server.gates.watch()?;
+        let permit = self.server.gates.watch(&caller.identity)?;
         let mut events = self.server.verbs.watch(&caller, &target, options).await?;
         let stopping = self.server.stopping.clone();
         let stream = async_stream::stream! {
@@ -502,7 +508,7 @@ impl Objects for ObjectsFront {
 
     async fn create(&self, request: Request<wire::CreateRequest>) -> Answer<wire::WriteResponse> {
         let caller = caller(&request)?;
-        self.run(self.write_new(&caller, request.into_inner()))
+        self.run(&caller, self.write_new(&caller, request.into_inner()))
             .await
             .map(Response::new)
     }
@@ -510,32 +516,32 @@ impl Objects for ObjectsFront {
     async fn update(&self, request: Request<wire::UpdateRequest>) -> Answer<wire::WriteResponse> {
         let caller = caller(&request)?;
         let work = self.write_over(&caller, request.into_inner());
-        self.run(work).await.map(Response::new)
+        self.run(&caller, work).await.map(Response::new)
     }
 
     async fn patch(&self, request: Request<wire::PatchRequest>) -> Answer<wire::WriteResponse> {
         let caller = caller(&request)?;
         let work = self.write_patch(&caller, request.into_inner());
-        self.run(work).await.map(Response::new)
+        self.run(&caller, work).await.map(Response::new)
     }
 
     async fn apply(&self, request: Request<wire::ApplyRequest>) -> Answer<wire::ApplyResponse> {
         let caller = caller(&request)?;
-        self.run(self.write_all(&caller, request.into_inner()))
+        self.run(&caller, self.write_all(&caller, request.into_inner()))
             .await
             .map(Response::new)
     }
 
     async fn plan(&self, request: Request<wire::ApplyRequest>) -> Answer<wire::PlanResponse> {
         let caller = caller(&request)?;
-        self.run(self.plan_all(&caller, request.into_inner()))
+        self.run(&caller, self.plan_all(&caller, request.into_inner()))
             .await
             .map(Response::new)
     }
 
     async fn delete(&self, request: Request<wire::DeleteRequest>) -> Answer<wire::DeleteResponse> {
         let caller = caller(&request)?;
-        self.run(self.remove(&caller, request.into_inner()))
+        self.run(&caller, self.remove(&caller, request.into_inner()))
             .await
             .map(Response::new)
     }

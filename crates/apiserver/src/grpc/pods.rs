@@ -93,7 +93,7 @@ impl Pods for PodsFront {
     ) -> Result<Response<Self::LogsStream>, Status> {
         let caller = caller(&request)?;
         let sent = request.into_inner();
-        let permit = self.server.gates.watch()?;
+        let permit = self.server.gates.watch(&caller.identity)?;
         let (pod, _) = self
             .pod(&caller, (&sent.namespace, &sent.pod), Verb::Get, "log")
             .await?;
@@ -136,7 +136,7 @@ impl Pods for PodsFront {
         request: Request<Streaming<wire::ExecInput>>,
     ) -> Result<Response<Self::ExecStream>, Status> {
         let caller = caller(&request)?;
-        let permit = self.server.gates.watch()?;
+        let permit = self.server.gates.watch(&caller.identity)?;
         let mut input = request.into_inner();
         let Some(Input::Start(start)) = first(&mut input).await?.input else {
             return Err(Status::invalid_argument(
@@ -173,7 +173,7 @@ impl Pods for PodsFront {
         request: Request<Streaming<wire::ForwardData>>,
     ) -> Result<Response<Self::PortForwardStream>, Status> {
         let caller = caller(&request)?;
-        let permit = self.server.gates.watch()?;
+        let permit = self.server.gates.watch(&caller.identity)?;
         let mut input = request.into_inner();
         let Some(Data::Start(start)) = first(&mut input).await?.data else {
             return Err(Status::invalid_argument(

@@ -78,7 +78,7 @@ pub(super) async fn enter(
     mut asked: Asked,
     target: &Target,
 ) -> Result<Entered, VerbError> {
-    let permit = server.gates.watch()?;
+    let permit = server.gates.watch(&asked.caller.identity)?;
     // What the method is does not matter: it changes what runs in the pod.
     server
         .verbs

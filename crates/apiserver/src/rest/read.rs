@@ -59,9 +59,10 @@ pub(super) async fn answer(
     if query.flag("watch") && target.subresource.is_empty() {
         return stream::watch(server, asked, target, &query, form, maker).await;
     }
-    let _permit = server.gates.request()?;
+    let _permit = server.gates.request(&asked.caller.identity)?;
     if target.name.is_empty() {
         let options = options::list(&query, &target)?;
+        let _turn = server.gates.turn_to_list(&asked.caller.identity).await;
         let listed = server.verbs.list(&asked.caller, &target, &options).await?;
         return list(target.kind.clone(), listed, form, &maker).await;
     }

@@ -26,7 +26,7 @@ pub(super) async fn answer(
         return Err(VerbError::MethodNotAllowed);
     }
     let encoding = negotiate::form(&asked.parts.headers)?.encoding;
-    let _permit = server.gates.request()?;
+    let _permit = server.gates.request(&asked.caller.identity)?;
     let sent = body::optional(&mut asked)
         .await?
         .map(|sent| sent.value)

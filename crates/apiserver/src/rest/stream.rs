@@ -44,7 +44,7 @@ pub(super) async fn watch(
     let options = options::watch(query, &target)?;
     target.name.clear();
     let handshake = handshake(&mut asked)?;
-    let permit = server.gates.watch()?;
+    let permit = server.gates.watch(&asked.caller.identity)?;
     let mut events = server.verbs.watch(&asked.caller, &target, options).await?;
     let stopping = server.stopping.clone();
     let world = server.verbs.world.clone();
@@ -157,7 +157,7 @@ pub(super) async fn logs(
     target: &Target,
     query: &Query,
 ) -> Result<Answer, VerbError> {
-    let permit = server.gates.watch()?;
+    let permit = server.gates.watch(&asked.caller.identity)?;
     let pod = server
         .verbs
         .get(&asked.caller, target, Freshness::Newest)

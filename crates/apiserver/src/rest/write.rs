@@ -26,7 +26,7 @@ pub(super) async fn answer(
     asked: Asked,
     target: Target,
 ) -> Result<Answer, VerbError> {
-    let _permit = server.gates.request()?;
+    let _permit = server.gates.request(&asked.caller.identity)?;
     let query = Query::parse(asked.parts.uri.query().unwrap_or(""))?;
     let form = negotiate::form(&asked.parts.headers)?;
     let include = query.get("includeObject");
