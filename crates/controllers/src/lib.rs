@@ -11,7 +11,6 @@
 //! - a plan never writes one object twice;
 //! - a controller deletes only what it owns, and adopts only what nobody owns.
 
-mod access;
 pub mod access;
 pub mod api_services;
 pub mod catalog;
