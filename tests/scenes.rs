@@ -430,6 +430,11 @@ fn services_nodes_and_events_are_as_in_kubernetes() {
 }
 
 #[test]
+fn pod_security_policies_and_webhooks_are_as_in_kubernetes() {
+    play("policies.yaml");
+}
+
+#[test]
 fn deployments_and_replica_sets_are_as_in_kubernetes() {
     play("deployments.yaml");
 }

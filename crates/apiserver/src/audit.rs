@@ -11,7 +11,7 @@
 mod file;
 
 use crate::authenticate::{Identity, user_info};
-use crate::limits::AUDIT_TEXT_BYTES;
+use crate::limits::{AUDIT_ANNOTATIONS, AUDIT_TEXT_BYTES};
 use crate::server::ApiServer;
 use pontoon_objects::access::{Grant, Request};
 use pontoon_world::World;
@@ -140,6 +140,16 @@ pub(crate) fn user(field: &str, identity: &Identity) {
 
 pub(crate) fn refused_token(why: &str) {
     note(|entry| entry.event["annotations"] = json!({"authentication.pontoon/reason": cut(why)}));
+}
+
+/// Notes what a step of admission wants to have on record.
+pub(crate) fn annotate(key: String, value: String) {
+    note(|entry| {
+        let annotations = &mut entry.event["annotations"];
+        if annotations.as_object().map_or(0, serde_json::Map::len) < AUDIT_ANNOTATIONS {
+            annotations[cut(&key)] = cut(&value).into();
+        }
+    });
 }
 
 /// Notes a decision about a right.

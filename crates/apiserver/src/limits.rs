@@ -39,6 +39,9 @@ pub const AUDIT_QUEUE: usize = 16_384;
 /// Bytes of a text of the client in an audit event. Names and URLs are much shorter.
 pub const AUDIT_TEXT_BYTES: usize = 2_048;
 
+/// Annotations of policies and webhooks in one entry of the audit log. One policy may have 20.
+pub const AUDIT_ANNOTATIONS: usize = 64;
+
 /// Bytes at which the audit log begins a new file: Kubernetes' default.
 pub const AUDIT_FILE_BYTES: u64 = 100 << 20;
 

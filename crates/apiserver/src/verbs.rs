@@ -130,6 +130,7 @@ impl Verbs {
         request.tag = tag.filter(|_| !dry_run);
         request.trace = pontoon_telemetry::trace::current().unwrap_or_default();
         request.addresses = Some(self.addresses);
+        request.audit = Some(crate::audit::annotate);
         if !self.plugins.is_empty() {
             let (plugins, identity) = (self.plugins.clone(), caller.identity.clone());
             request.plugin = Some(Box::new(move |review, object| {

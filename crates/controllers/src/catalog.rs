@@ -18,6 +18,7 @@ use crate::owners::GarbageCollector;
 use crate::pods::PodCleanup;
 use crate::priority_classes::BuiltInPriorities;
 use crate::quotas::QuotaController;
+use crate::policy_status::PolicyStatus;
 use crate::replica_set::{ReplicaSetController, ReplicationController};
 use crate::root_ca::RootCaPublisher;
 use crate::service_accounts::ServiceAccountController;
@@ -68,6 +69,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(ServiceAccountController),
         Box::new(NodeHealthController),
         Box::new(PodCleanup),
+        Box::new(PolicyStatus),
         Box::new(FinishedPods {
             kept: FinishedPods::KEPT,
         }),

@@ -35,6 +35,7 @@ mod pod;
 pub mod pods;
 pub mod priority_classes;
 pub mod quotas;
+pub mod policy_status;
 pub mod replica_set;
 mod revisions;
 pub mod root_ca;

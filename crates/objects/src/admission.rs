@@ -15,6 +15,7 @@
 
 pub mod claims;
 mod classes;
+mod configured;
 mod lifecycle;
 mod limit_ranges;
 mod pod_security;
@@ -27,6 +28,7 @@ use pontoon_state::{Key, View};
 use serde_json::Value;
 use std::cell::RefCell;
 
+pub use configured::{VALIDATING_POLICIES, type_warnings};
 pub(crate) use lifecycle::living_namespace;
 
 /// Changes a body before the kind validates it. A generated name and the uid are not there yet.
@@ -48,7 +50,7 @@ const MUTATIONS: &[Mutation] = &[
 ];
 
 /// What the cluster's users have set up: policies and webhooks.
-const CONFIGURED_MUTATIONS: &[Mutation] = &[];
+const CONFIGURED_MUTATIONS: &[Mutation] = &[configured::mutate];
 
 /// What every cluster checks, in Kubernetes' order. Quotas come after all lists.
 const VALIDATIONS: &[Validation] = &[
@@ -66,7 +68,7 @@ const VALIDATIONS: &[Validation] = &[
 ];
 
 /// What the cluster's users have set up: policies and webhooks.
-const CONFIGURED_VALIDATIONS: &[Validation] = &[];
+const CONFIGURED_VALIDATIONS: &[Validation] = &[configured::validate];
 
 /// What a request does to its target.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

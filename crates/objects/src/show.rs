@@ -79,8 +79,7 @@ pub async fn written(
     Ok(one[0].to_string().into())
 }
 
-/// During a write, a custom object in another version, with the kind of that version. `None` when
-/// the kind is built in or has no such version.
+/// An object in another version of its kind, and that version. `None` if there is no such version.
 ///
 /// # Errors
 /// The question for the conversion webhook; 500 when that fails.
@@ -91,13 +90,37 @@ pub fn convert(
     api_version: &str,
 ) -> Result<Option<(KindRef, Value)>, Stop> {
     let Some(definition) = CustomKind::of(&**kind).map(CustomKind::definition) else {
-        return Ok(None);
+        return Ok(convert_built_in(kind, object, api_version));
     };
     let Some(other) = definition.kind(split(api_version).1) else {
         return Ok(None);
     };
     let object = in_version(request, definition, object.clone(), &other)?;
     Ok(Some((other, object)))
+}
+
+/// The versions of a built-in kind are forms of one stored kind.
+fn convert_built_in(kind: &KindRef, object: &Value, api_version: &str) -> Option<(KindRef, Value)> {
+    let served = |version: &str| {
+        let found = pontoon_api::kinds::by_kind(version, kind.descriptor().kind);
+        found.filter(|found| found.storage() == kind.storage())
+    };
+    let (from, to) = (
+        served(object["apiVersion"].as_str()?)?,
+        served(api_version)?,
+    );
+    let mut object = object.clone();
+    if object["apiVersion"] != api_version {
+        let steps = [
+            from.form().map(|form| form.store),
+            to.form().map(|form| form.show),
+        ];
+        object = steps
+            .into_iter()
+            .flatten()
+            .fold(object, |object, step| step(object));
+    }
+    Some((to.into(), object))
 }
 
 pub(crate) fn in_version(

@@ -66,7 +66,10 @@ impl Writer {
 
     fn line(&mut self, mut event: Value, own: &Value) -> io::Result<()> {
         for (field, value) in own.as_object().into_iter().flatten() {
-            event[field] = value.clone();
+            match (&mut event[field], value) {
+                (Value::Object(shared), Value::Object(own)) => shared.extend(own.clone()),
+                (shared, own) => *shared = own.clone(),
+            }
         }
         // A link, such as /dev/stdout, is not ours to rename.
         if self.file.metadata()?.len() >= AUDIT_FILE_BYTES && !self.path.is_symlink() {

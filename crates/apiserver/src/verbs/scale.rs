@@ -5,11 +5,10 @@ use super::{Verbs, meta_text};
 use crate::error::VerbError;
 use crate::request::{Caller, Freshness, PatchBody, Target, Verb, WriteOptions, Written};
 use bytes::Bytes;
+use pontoon_api::Part;
 use pontoon_api::patch::{PatchType, apply};
-use pontoon_api::{FieldError, FieldErrorKind, Part};
-use pontoon_custom::CustomKind;
-use pontoon_custom::scale::{ScalePaths, at};
-use pontoon_objects::Cause;
+use pontoon_custom::scale::at;
+use pontoon_objects::{Cause, scale};
 use serde_json::{Value, json};
 
 impl Verbs {
@@ -25,7 +24,7 @@ impl Verbs {
     ) -> Result<Bytes, VerbError> {
         let object = self.get(caller, target, freshness).await?;
         let object = object.value()?;
-        if let Some(path) = paths(target).map(|paths| &paths.spec_replicas_path)
+        if let Some(path) = scale::paths(target).map(|paths| &paths.spec_replicas_path)
             && at(&object, path).is_null()
         {
             let message = format!("the spec replicas field {path:?} does not exist");
@@ -39,7 +38,7 @@ impl Verbs {
                 }],
             });
         }
-        plain_json(&scale_of(target, &object))
+        plain_json(&scale::of(target, &object))
     }
 
     pub(super) async fn update_scale(
@@ -91,9 +90,9 @@ impl Verbs {
         };
         let written = self
             .change(caller, target, manner, |stored| {
-                let scale = new(&scale_of(target, stored))?;
+                let scale = new(&scale::of(target, stored))?;
                 let mut body = stored.clone();
-                set_replicas(target, &mut body, replicas(target, &scale)?)?;
+                scale::apply(target, &mut body, &scale)?;
                 for member in ["resourceVersion", "uid"] {
                     match scale["metadata"]
                         .get(member)
@@ -121,7 +120,7 @@ pub(super) fn answer(target: &Target, written: Written) -> Result<Written, VerbE
     let object: Value = serde_json::from_slice(&written.json)
         .map_err(|error| VerbError::Internal(error.to_string()))?;
     Ok(Written {
-        json: plain_json(&scale_of(target, &object))?,
+        json: plain_json(&scale::of(target, &object))?,
         ..written
     })
 }
@@ -139,79 +138,6 @@ pub(super) fn configuration(target: &Target, scale: &Value) -> Result<Value, Ver
             "an applied Scale needs spec.replicas".into(),
         ));
     }
-    set_replicas(target, &mut object, replicas(target, scale)?)?;
+    scale::apply(target, &mut object, scale)?;
     Ok(object)
-}
-
-fn paths(target: &Target) -> Option<&ScalePaths> {
-    CustomKind::of(&*target.kind)?.scale()
-}
-
-fn set_replicas(target: &Target, object: &mut Value, count: i64) -> Result<(), VerbError> {
-    let Some(paths) = paths(target) else {
-        object["spec"]["replicas"] = count.into();
-        return Ok(());
-    };
-    paths.set(object, count).ok_or_else(|| {
-        VerbError::BadRequest(format!(
-            "{} cannot be set: its parent is not an object",
-            paths.spec_replicas_path
-        ))
-    })
-}
-
-fn replicas(target: &Target, scale: &Value) -> Result<i64, VerbError> {
-    match &scale["spec"]["replicas"] {
-        Value::Null => Ok(0),
-        value => match value.as_i64().filter(|count| i32::try_from(*count).is_ok()) {
-            Some(count) if count >= 0 => Ok(count),
-            Some(count) => Err(VerbError::Invalid {
-                group: "autoscaling".into(),
-                kind: "Scale".into(),
-                name: target.name.clone(),
-                errors: vec![FieldError {
-                    field: "spec.replicas".into(),
-                    kind: FieldErrorKind::Invalid,
-                    message: format!("Invalid value: {count}: must be greater than or equal to 0"),
-                }],
-            }),
-            None => Err(VerbError::BadRequest(
-                "Scale in version \"v1\" cannot be handled as a Scale: spec.replicas must be an integer".into(),
-            )),
-        },
-    }
-}
-
-/// The Scale of an object with `spec.replicas` and `spec.selector`, or the paths of its definition.
-fn scale_of(target: &Target, object: &Value) -> Value {
-    let mut metadata = json!({});
-    for member in [
-        "name",
-        "namespace",
-        "uid",
-        "resourceVersion",
-        "creationTimestamp",
-    ] {
-        if let Some(value) = object["metadata"].get(member) {
-            metadata[member] = value.clone();
-        }
-    }
-    let count = |value: &Value| value.as_i64().unwrap_or(0);
-    let mut status = json!({"replicas": count(&object["status"]["replicas"])});
-    let selector = pontoon_api::selector::LabelSelector::of_spec(object);
-    if let Some(selector) = selector {
-        status["selector"] = selector.to_string().into();
-    }
-    let mut wanted = &object["spec"]["replicas"];
-    if let Some(paths) = paths(target) {
-        wanted = at(object, &paths.spec_replicas_path);
-        status = json!({"replicas": count(at(object, &paths.status_replicas_path))});
-        if let Some(selector) = at(object, &paths.label_selector_path).as_str() {
-            status["selector"] = selector.into();
-        }
-    }
-    json!({
-        "kind": "Scale", "apiVersion": "autoscaling/v1", "metadata": metadata,
-        "spec": {"replicas": count(wanted)}, "status": status,
-    })
 }

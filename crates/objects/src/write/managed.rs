@@ -3,7 +3,7 @@
 
 use super::{Current, Draft, Drafted, Stop};
 use crate::fields::{self, Convert, Mode, Recorded, Tracker};
-use crate::{Catalogue, Origin, Target, VerbError, show};
+use crate::{Origin, Target, VerbError, show};
 use pontoon_api::Part;
 use pontoon_api::schema::Schema;
 use serde_json::Value;
@@ -83,39 +83,12 @@ impl Draft<'_> {
         object: &Value,
         version: &str,
     ) -> Result<Option<(Schema, Value)>, Stop> {
-        if target.definition().is_some() {
-            // Controllers change metadata, which all versions share, and must not wait for a webhook.
-            if self.request.origin != Origin::Client {
-                return Ok(Some((target.kind.schema(), object.clone())));
-            }
-            let converted = show::convert(self.request, &target.kind, object, version)?;
-            return Ok(converted.map(|(kind, object)| (kind.schema(), object)));
+        // Controllers change metadata, which all versions share, and must not wait for a webhook.
+        if target.definition().is_some() && self.request.origin != Origin::Client {
+            return Ok(Some((target.kind.schema(), object.clone())));
         }
-        let catalogue = Catalogue::of(self.view);
-        let kind = |version: &str| {
-            let found = catalogue.by_kind(version, target.descriptor().kind);
-            found.filter(|found| found.storage() == target.kind.storage())
-        };
-        let Some((from, to)) = object["apiVersion"]
-            .as_str()
-            .and_then(kind)
-            .zip(kind(version))
-        else {
-            return Ok(None);
-        };
-        let mut object = object.clone();
-        if object["apiVersion"] != version {
-            for step in [
-                from.form().map(|form| form.store),
-                to.form().map(|form| form.show),
-            ]
-            .into_iter()
-            .flatten()
-            {
-                object = step(object);
-            }
-        }
-        Ok(Some((to.schema(), object)))
+        let converted = show::convert(self.request, &target.kind, object, version)?;
+        Ok(converted.map(|(kind, object)| (kind.schema(), object)))
     }
 }
 

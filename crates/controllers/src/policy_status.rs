@@ -1,0 +1,50 @@
+//! The status of a ValidatingAdmissionPolicy tells of expressions that do not fit their kinds.
+
+use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use pontoon_api::Part;
+use pontoon_objects::admission::{VALIDATING_POLICIES, type_warnings};
+use pontoon_state::{Change, Key, View};
+use serde_json::json;
+
+/// See the module.
+#[derive(Debug, Clone, Copy)]
+pub struct PolicyStatus;
+
+impl Controller for PolicyStatus {
+    fn name(&self) -> &'static str {
+        "validatingadmissionpolicy-status-controller"
+    }
+
+    fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
+        let key = &change.object().key;
+        if &*key.resource == VALIDATING_POLICIES {
+            wake(key.clone());
+        }
+    }
+
+    fn keys(&self, view: &View) -> Vec<Key> {
+        view.list(VALIDATING_POLICIES, None)
+            .map(|policy| policy.key.clone())
+            .collect()
+    }
+
+    fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
+        let mut plan = Plan::default();
+        let Some(base) = view.get(key).cloned() else {
+            return Ok(plan);
+        };
+        let mut object = base.value()?;
+        let generation = object["metadata"]["generation"].clone();
+        if object["status"]["observedGeneration"] != generation {
+            object["status"]["typeChecking"] =
+                json!({"expressionWarnings": type_warnings(view, &object)});
+            object["status"]["observedGeneration"] = generation;
+            plan.writes.push(Intent::Update {
+                base,
+                object,
+                part: Part::Status,
+            });
+        }
+        Ok(plan)
+    }
+}

@@ -1,0 +1,138 @@
+//! The admission that a cluster's users set up: policies in CEL, and webhooks.
+//!
+//! Policies come before webhooks, and each sort goes by name. If anything changed the object, the
+//! built-in mutations run once more, and so does each mutator that asked for it. Without policies
+//! and webhooks, a write costs one look at a cached value for each phase.
+
+mod configuration;
+mod expressions;
+mod matching;
+mod params;
+mod policy;
+mod subject;
+#[cfg(test)]
+mod tests;
+mod webhook;
+
+pub use configuration::VALIDATING_POLICIES;
+pub use expressions::type_warnings;
+
+use crate::{Review, Stop};
+use configuration::{Configuration, GROUP};
+use policy::Bound;
+use serde_json::Value;
+use webhook::Webhook;
+
+enum Mutator<'a> {
+    Policy(&'a Bound),
+    Webhook(&'a Webhook),
+}
+
+/// What a mutator did.
+enum Mutated {
+    Skipped,
+    Unchanged,
+    Changed(Value),
+}
+
+pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
+    let configuration = Configuration::of(review.view);
+    let policies = configuration.mutating.policies(review).map(Mutator::Policy);
+    let webhooks = configuration
+        .mutating
+        .webhooks(review)
+        .map(Mutator::Webhook);
+    // Those that may be called again, each with the number of changes that it has seen.
+    let (mut again, mut changes) = (Vec::new(), 0_usize);
+    for mutator in policies.chain(webhooks) {
+        if mutator.run(review, object, &mut changes)? && mutator.reinvokes() {
+            again.push((mutator, changes));
+        }
+    }
+    if changes == 0 {
+        return Ok(());
+    }
+    // A container that was added needs its token and its default limits too.
+    let before = object.clone();
+    super::MUTATIONS
+        .iter()
+        .try_for_each(|step| step(review, object))?;
+    changes += usize::from(*object != before);
+    for (mutator, seen) in again {
+        if seen != changes {
+            mutator.run(review, object, &mut changes)?;
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    if let Some(object) = object.filter(|_| review.target.descriptor().group == GROUP) {
+        expressions::validate(review, object)?;
+        params::authorize(review, object)?;
+    }
+    let configuration = Configuration::of(review.view);
+    if object.is_none() {
+        // A deletion has nothing to mutate, but mutating webhooks may refuse it.
+        for webhook in configuration.mutating.webhooks(review) {
+            webhook.call(review, None)?;
+        }
+    }
+    for policy in configuration.validating.policies(review) {
+        policy.validate(review, object)?;
+    }
+    let mut questions = Vec::new();
+    for webhook in configuration.validating.webhooks(review) {
+        match webhook.call(review, object) {
+            Ok(_) => {}
+            Err(Stop::Ask(more)) => questions.extend(more),
+            Err(refusal) => return Err(refusal),
+        }
+    }
+    if questions.is_empty() {
+        Ok(())
+    } else {
+        Err(Stop::Ask(questions))
+    }
+}
+
+impl Mutator<'_> {
+    /// Whether the request concerned it.
+    fn run(
+        &self,
+        review: &Review<'_>,
+        object: &mut Value,
+        changes: &mut usize,
+    ) -> Result<bool, Stop> {
+        let mutated = match self {
+            Self::Policy(policy) => policy.mutate(review, object)?,
+            Self::Webhook(webhook) => webhook.call(review, Some(object))?,
+        };
+        match mutated {
+            Mutated::Skipped => return Ok(false),
+            Mutated::Changed(changed) if changed != *object => {
+                *object = changed;
+                *changes += 1;
+            }
+            Mutated::Changed(_) | Mutated::Unchanged => {}
+        }
+        Ok(true)
+    }
+
+    fn reinvokes(&self) -> bool {
+        let spec = match self {
+            Self::Policy(bound) => &bound.policy.spec,
+            Self::Webhook(webhook) => &webhook.spec,
+        };
+        spec["reinvocationPolicy"] == "IfNeeded"
+    }
+}
+
+/// A string; empty when it is absent.
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or("")
+}
+
+fn lists(list: &Value, item: &str) -> bool {
+    crate::json::items(list).any(|found| found == item)
+}

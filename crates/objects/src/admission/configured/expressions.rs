@@ -1,0 +1,255 @@
+//! The expressions of policies and webhooks: compiled for use, and checked when they are written.
+
+use super::text;
+use crate::json::items;
+use crate::limits::{
+    KINDS_TYPE_CHECKED, MATCH_CONDITIONS_COST, SCHEMA_LEVELS_TYPE_CHECKED,
+    SCHEMA_NODES_TYPE_CHECKED,
+};
+use crate::{Catalogue, Review, Stop};
+use pontoon_api::kind::Refusal;
+use pontoon_api::schema::{Scalar, Schema};
+use pontoon_api::validation::Path;
+use pontoon_api::{FieldError, KindRef};
+use pontoon_expression::{Bindings, Budget, CompileError, EvalError, Program, Type};
+use pontoon_state::View;
+use serde_json::{Map, Value, json};
+
+pub(super) const VARIABLES: [&str; 7] = [
+    "object",
+    "oldObject",
+    "request",
+    "authorizer",
+    "namespaceObject",
+    "variables",
+    "params",
+];
+
+pub(super) struct Expression {
+    pub(super) source: String,
+    /// A stored expression compiles, unless a later version of Pontoon wrote it.
+    pub(super) program: Result<Program, CompileError>,
+}
+
+/// An expression in an object that is written.
+struct Written<'a> {
+    path: String,
+    source: &'a str,
+    result: Type<'static>,
+}
+
+impl Expression {
+    pub(super) fn new(source: &Value) -> Self {
+        let source = text(source).trim().to_owned();
+        Self {
+            program: Program::compile(&source),
+            source,
+        }
+    }
+
+    /// The expressions that the items of a list have in one field.
+    pub(super) fn each(list: &Value, field: &str) -> Vec<Self> {
+        items(list).map(|item| Self::new(&item[field])).collect()
+    }
+
+    pub(super) fn uses(&self, variable: &str) -> bool {
+        self.program
+            .as_ref()
+            .is_ok_and(|program| program.uses(variable))
+    }
+
+    pub(super) fn run<T>(
+        &self,
+        how: impl FnOnce(&Program) -> Result<T, EvalError>,
+    ) -> Result<T, String> {
+        let program = self
+            .program
+            .as_ref()
+            .map_err(|error| format!("compilation failed: {error}"))?;
+        how(program)
+            .map_err(|error| format!("expression '{}' resulted in error: {error}", self.source))
+    }
+}
+
+/// Whether all match conditions hold. One that is false wins over the errors of others.
+pub(super) fn hold(conditions: &[Expression], bindings: &Bindings<'_>) -> Result<bool, String> {
+    let (mut budget, mut result) = (Budget::new(MATCH_CONDITIONS_COST), Ok(true));
+    for condition in conditions {
+        match condition.run(|program| program.test(bindings, &mut budget)) {
+            Ok(false) => return Ok(false),
+            other => result = result.and(other),
+        }
+    }
+    result
+}
+
+/// Refuses a policy or a webhook configuration with an expression that cannot work.
+pub(super) fn validate(review: &Review<'_>, object: &Value) -> Result<(), Stop> {
+    if review
+        .old
+        .is_some_and(|old| old["spec"] == object["spec"] && old["webhooks"] == object["webhooks"])
+    {
+        return Ok(());
+    }
+    let names = items(&object["spec"]["variables"])
+        .map(|variable| (text(&variable["name"]).to_owned(), json!({})));
+    let variables = json!({"properties": names.collect::<Map<_, _>>()});
+    let declared = VARIABLES.into_iter().filter_map(|name| match name {
+        "params" if object["spec"]["paramKind"].is_null() => None,
+        "variables" => Some((name, Type::Object(&variables))),
+        _ => Some((name, Type::Any)),
+    });
+    let declared: Vec<_> = declared.collect();
+    let errors = written(object).into_iter().filter_map(|found| {
+        let mistake = found.check(&declared).err()?;
+        Some(FieldError::invalid(
+            &Path::new(&found.path),
+            found.source,
+            mistake,
+        ))
+    });
+    let errors: Vec<_> = errors.collect();
+    if errors.is_empty() {
+        Ok(())
+    } else {
+        Err(review.target.refused(Refusal::Invalid(errors)).into())
+    }
+}
+
+/// The `expressionWarnings` of a ValidatingAdmissionPolicy: what its expressions get wrong about
+/// the kinds that its rules name without wildcards.
+#[must_use]
+pub fn type_warnings(view: &View, policy: &Value) -> Vec<Value> {
+    let schemas = named_kinds(view, policy).into_iter().map(|kind| {
+        let name = format!(
+            "{}, Kind={}",
+            kind.descriptor().api_version(),
+            kind.descriptor().kind
+        );
+        (
+            name,
+            openapi(&kind.schema(), SCHEMA_LEVELS_TYPE_CHECKED, &mut {
+                SCHEMA_NODES_TYPE_CHECKED
+            }),
+        )
+    });
+    let schemas: Vec<_> = schemas.collect();
+    let warning = |found: Written<'_>| {
+        let mistakes = schemas.iter().filter_map(|(kind, schema)| {
+            let declared = VARIABLES.map(|name| match name {
+                "object" | "oldObject" => (name, Type::of(schema)),
+                _ => (name, Type::Any),
+            });
+            Some(format!("{kind}: {}", found.check(&declared).err()?))
+        });
+        let warning = mistakes.collect::<Vec<_>>().join("\n");
+        (!warning.is_empty()).then(|| json!({"fieldRef": found.path, "warning": warning}))
+    };
+    let validations = written(policy)
+        .into_iter()
+        .filter(|found| found.path.starts_with("spec.validations"));
+    validations.filter_map(warning).collect()
+}
+
+impl Written<'_> {
+    fn check(&self, declared: &[(&str, Type<'_>)]) -> Result<(), String> {
+        let checked = Program::compile(self.source).and_then(|program| program.check(declared));
+        let found = checked
+            .map_err(|error| format!("compilation failed: {error}"))?
+            .result;
+        match self.result {
+            _ if found.may_be(&self.result) => Ok(()),
+            Type::Map(..) => Err(format!("must evaluate to Object, not to {found}")),
+            _ => Err(format!("must evaluate to {}, not to {found}", self.result)),
+        }
+    }
+}
+
+fn written(object: &Value) -> Vec<Written<'_>> {
+    let any = || Box::new(Type::Any);
+    let places: [(&str, &[(&str, Type<'static>)]); 5] = [
+        ("matchConditions", &[("expression", Type::Bool)]),
+        ("variables", &[("expression", Type::Any)]),
+        (
+            "validations",
+            &[
+                ("expression", Type::Bool),
+                ("messageExpression", Type::String),
+            ],
+        ),
+        ("auditAnnotations", &[("valueExpression", Type::String)]),
+        (
+            "mutations",
+            &[
+                ("applyConfiguration.expression", Type::Map(any(), 0)),
+                ("jsonPatch.expression", Type::List(any(), 0)),
+            ],
+        ),
+    ];
+    let webhooks = items(&object["webhooks"])
+        .enumerate()
+        .map(|(index, webhook)| (format!("webhooks[{index}]"), webhook));
+    let mut found = Vec::new();
+    for (owner, spec) in webhooks.chain([("spec".to_owned(), &object["spec"])]) {
+        for (list, fields) in places {
+            for (index, item) in items(&spec[list]).enumerate() {
+                found.extend(fields.iter().filter_map(|(field, result)| {
+                    let source = field
+                        .split('.')
+                        .fold(item, |value, name| &value[name])
+                        .as_str()?;
+                    Some(Written {
+                        path: format!("{owner}.{list}[{index}].{field}"),
+                        source,
+                        result: result.clone(),
+                    })
+                }));
+            }
+        }
+    }
+    found
+}
+
+fn named_kinds(view: &View, policy: &Value) -> Vec<KindRef> {
+    let (catalogue, mut kinds) = (Catalogue::of(view), Vec::new());
+    for rule in items(&policy["spec"]["matchConstraints"]["resourceRules"]).take(KINDS_TYPE_CHECKED)
+    {
+        let names = |list: &str| items(&rule[list]).take(KINDS_TYPE_CHECKED).map(text);
+        for group in names("apiGroups") {
+            for version in names("apiVersions") {
+                kinds.extend(
+                    names("resources")
+                        .filter_map(|plural| catalogue.by_plural(group, version, plural)),
+                );
+            }
+        }
+    }
+    kinds.truncate(KINDS_TYPE_CHECKED);
+    kinds
+}
+
+/// The types of a schema in the form that the checker reads. What is left open is not checked.
+fn openapi(schema: &Schema, levels: usize, nodes: &mut usize) -> Value {
+    if levels == 0 || *nodes == 0 {
+        return json!({});
+    }
+    *nodes -= 1;
+    let mut inner = |schema| openapi(schema, levels - 1, nodes);
+    match schema {
+        Schema::Scalar(Scalar::Text) => json!({"type": "string"}),
+        Schema::Scalar(Scalar::Flag) => json!({"type": "boolean"}),
+        Schema::Scalar(Scalar::Int32 | Scalar::Int64) => json!({"type": "integer"}),
+        Schema::List(list) => json!({"type": "array", "items": inner(&list.items)}),
+        Schema::Object(object) => match object.others() {
+            Some(others) => json!({"type": "object", "additionalProperties": inner(others)}),
+            None => {
+                let fields = object
+                    .fields()
+                    .iter()
+                    .map(|field| (field.name.to_string(), inner(&field.schema)));
+                json!({"type": "object", "properties": fields.collect::<Map<_, _>>()})
+            }
+        },
+        _ => json!({}),
+    }
+}

@@ -1,0 +1,125 @@
+//! The objects that a binding gives to its policy as `params`.
+
+use super::configuration::{MUTATING_POLICIES, VALIDATING_POLICIES};
+use super::{matching, subject, text};
+use crate::access::{self, Access};
+use crate::limits::POLICY_PARAMS;
+use crate::{Catalogue, Origin, Review, Stop};
+use pontoon_api::{KindRef, Scope};
+use pontoon_state::Key;
+use serde_json::Value;
+
+/// The values of `params`, or what is wrong with the binding. The policy runs once for each.
+pub(super) fn find(
+    review: &Review<'_>,
+    policy: &Value,
+    binding: &Value,
+) -> Result<Result<Vec<Value>, String>, Stop> {
+    let (named, reference) = (&policy["paramKind"], &binding["paramRef"]);
+    if named.is_null() || reference.is_null() {
+        return Ok(Ok(vec![Value::Null]));
+    }
+    let Some(kind) = kind(review, named) else {
+        return Ok(Err(format!("the paramKind {named} is not served")));
+    };
+    let mut found = stored(review, &kind, reference);
+    for params in found.iter_mut().flatten() {
+        *params = subject::in_version(review, &kind, params)?.into_owned();
+    }
+    Ok(found)
+}
+
+/// A policy can put its parameters in a message. So whoever names them must be allowed to read them.
+pub(super) fn authorize(review: &Review<'_>, object: &Value) -> Result<(), Stop> {
+    let (spec, old) = (&object["spec"], &review.old.unwrap_or(&Value::Null)["spec"]);
+    let reference = &spec["paramRef"];
+    if review.request.origin != Origin::Client
+        || (spec["paramKind"].is_null() && reference.is_null())
+        || ["paramKind", "paramRef", "policyName"]
+            .iter()
+            .all(|field| spec[field] == old[field])
+    {
+        return Ok(());
+    }
+    let is_mutating = text(&object["kind"]).starts_with("Mutating");
+    let policies = if is_mutating {
+        MUTATING_POLICIES
+    } else {
+        VALIDATING_POLICIES
+    };
+    let policy = review.find(&Key::new(policies, "", text(&spec["policyName"])));
+    let kind = kind(
+        review,
+        &policy.as_ref().unwrap_or(object)["spec"]["paramKind"],
+    );
+    let request = access::Request {
+        verb: if reference["selector"].is_null() {
+            "get"
+        } else {
+            "list"
+        },
+        group: kind.as_ref().map_or("*", |kind| kind.descriptor().group),
+        resource: kind.as_ref().map_or("*", |kind| kind.descriptor().plural),
+        namespace: text(&reference["namespace"]),
+        name: text(&reference["name"]),
+        ..access::Request::default()
+    };
+    if Access::of(review.view).allows(review.user, &request) {
+        return Ok(());
+    }
+    let detail = format!(
+        "to use them as parameters, user {:?} must be allowed to {} {:?}",
+        review.user.name, request.verb, request.resource
+    );
+    Err(review.target.forbidden(detail).into())
+}
+
+fn kind(review: &Review<'_>, named: &Value) -> Option<KindRef> {
+    Catalogue::of(review.view).by_kind(text(&named["apiVersion"]), text(&named["kind"]))
+}
+
+fn stored(review: &Review<'_>, kind: &KindRef, reference: &Value) -> Result<Vec<Value>, String> {
+    let namespace = match (kind.descriptor().scope, reference["namespace"].as_str()) {
+        (Scope::Cluster, None) => None,
+        (Scope::Cluster, Some(_)) => {
+            return Err(
+                "paramRef.namespace must not be set for a cluster-scoped paramKind".to_owned(),
+            );
+        }
+        (Scope::Namespaced, named) => Some(
+            named
+                .or(review.target.scope())
+                .ok_or("paramRef.namespace must be set to match cluster-scoped resources")?,
+        ),
+    };
+    let resource = kind.storage();
+    let found: Vec<_> = if let Some(name) = reference["name"].as_str() {
+        review
+            .find(&Key::new(&resource, namespace.unwrap_or(""), name))
+            .into_iter()
+            .collect()
+    } else {
+        let selector = matching::selector(&reference["selector"]);
+        let selected = review.view.list(&resource, namespace).filter(|object| {
+            let label = |label: &str| object.meta.labels.get(label).map(|value| &**value);
+            selector
+                .as_ref()
+                .is_none_or(|selector| selector.matches(label))
+        });
+        selected
+            .take(POLICY_PARAMS + 1)
+            .filter_map(|object| object.value().ok())
+            .collect()
+    };
+    if found.len() > POLICY_PARAMS {
+        return Err(format!(
+            "paramRef.selector selects more than {POLICY_PARAMS} objects"
+        ));
+    }
+    if found.is_empty() && reference["parameterNotFoundAction"] == "Deny" {
+        return Err(
+            "no params found for policy binding with `Deny` parameterNotFoundAction".to_owned(),
+        );
+    }
+    Ok(found)
+}

@@ -1,0 +1,323 @@
+//! Validating and mutating admission policies (KEP-3488, KEP-3962).
+
+use super::expressions::{Expression, VARIABLES, hold};
+use super::matching::Matching;
+use super::subject::{Subject, refusal};
+use super::{Mutated, lists, params, text};
+use crate::json::{items, meta_text};
+use crate::limits::POLICY_MESSAGE_BYTES;
+use crate::{Review, Stop, fields};
+use pontoon_api::patch::{self, PatchType};
+use pontoon_expression::{Bindings, Budget};
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+/// A policy with the expressions of each list of its spec, in the same order.
+pub(super) struct Policy {
+    pub(super) name: String,
+    pub(super) spec: Value,
+    matching: Matching,
+    conditions: Vec<Expression>,
+    variables: Vec<Expression>,
+    validations: Vec<Expression>,
+    messages: Vec<Expression>,
+    annotations: Vec<Expression>,
+    mutations: Vec<Expression>,
+    /// The variables that any of them uses.
+    used: Vec<&'static str>,
+}
+
+pub(super) struct Binding {
+    name: String,
+    pub(super) spec: Value,
+    matching: Matching,
+}
+
+/// A policy that a binding puts in force.
+pub(super) struct Bound {
+    pub(super) policy: Arc<Policy>,
+    pub(super) binding: Arc<Binding>,
+}
+
+impl Policy {
+    pub(super) fn new(object: &Value) -> Self {
+        let spec = &object["spec"];
+        let mutations = items(&spec["mutations"]).map(|mutation| {
+            Expression::new(
+                &mutation
+                    .get("jsonPatch")
+                    .unwrap_or(&mutation["applyConfiguration"])["expression"],
+            )
+        });
+        let lists = [
+            Expression::each(&spec["matchConditions"], "expression"),
+            Expression::each(&spec["variables"], "expression"),
+            Expression::each(&spec["validations"], "expression"),
+            Expression::each(&spec["validations"], "messageExpression"),
+            Expression::each(&spec["auditAnnotations"], "valueExpression"),
+            mutations.collect(),
+        ];
+        let is_used = |name: &&str| {
+            lists
+                .iter()
+                .flatten()
+                .any(|expression| expression.uses(name))
+        };
+        let used = VARIABLES.into_iter().filter(is_used).collect();
+        let [
+            conditions,
+            variables,
+            validations,
+            messages,
+            annotations,
+            mutations,
+        ] = lists;
+        Self {
+            name: meta_text(object, "name").to_owned(),
+            spec: spec.clone(),
+            matching: Matching::of_resources(&spec["matchConstraints"]),
+            conditions,
+            variables,
+            validations,
+            messages,
+            annotations,
+            mutations,
+            used,
+        }
+    }
+
+    fn bind<T>(
+        &self,
+        subject: &Subject<'_>,
+        params: &Value,
+        budget: &mut Budget,
+        work: impl FnOnce(&Bindings<'_>, &mut Budget) -> T,
+    ) -> T {
+        subject.bind(
+            |name| self.used.contains(&name),
+            |bindings| {
+                let variables = items(&self.spec["variables"]).zip(&self.variables);
+                let programs = variables.filter_map(|(variable, value)| {
+                    Some((text(&variable["name"]), value.program.as_ref().ok()?))
+                });
+                work(
+                    &bindings.json("params", params).variables(programs, budget),
+                    budget,
+                )
+            },
+        )
+    }
+
+    /// What a validation says when it does not hold.
+    fn message(&self, index: usize, bindings: &Bindings<'_>, budget: &mut Budget) -> String {
+        let computed = self.messages[index]
+            .run(|program| program.text(bindings, budget))
+            .unwrap_or_default();
+        let choices = [
+            computed.trim(),
+            text(&self.spec["validations"][index]["message"]).trim(),
+        ];
+        let usable = |message: &&str| {
+            (1..=POLICY_MESSAGE_BYTES).contains(&message.len()) && !message.contains('\n')
+        };
+        let plain = || format!("failed expression: {}", self.validations[index].source);
+        choices
+            .into_iter()
+            .find(usable)
+            .map_or_else(plain, str::to_owned)
+    }
+
+    fn ignores_errors(&self) -> bool {
+        self.spec["failurePolicy"] == "Ignore"
+    }
+}
+
+impl Binding {
+    pub(super) fn new(object: &Value) -> Self {
+        Self {
+            name: meta_text(object, "name").to_owned(),
+            spec: object["spec"].clone(),
+            matching: Matching::of_resources(&object["spec"]["matchResources"]),
+        }
+    }
+}
+
+impl Bound {
+    pub(super) fn validate(&self, review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+        let Some(subject) = self.subject(review, object)? else {
+            return Ok(());
+        };
+        let budget = &mut Budget::default();
+        for params in self.params(review)? {
+            self.policy
+                .bind(&subject, &params, budget, |bindings, budget| {
+                    match hold(&self.policy.conditions, bindings) {
+                        Ok(true) => self.judge(review, bindings, budget),
+                        Err(error) if !self.policy.ignores_errors() => {
+                            self.act(review, 0, "", &error)
+                        }
+                        _ => Ok(()),
+                    }
+                })?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn mutate(&self, review: &Review<'_>, object: &Value) -> Result<Mutated, Stop> {
+        let Some(mut subject) = self.subject(review, Some(object))? else {
+            return Ok(Mutated::Skipped);
+        };
+        let (policy, budget, mut ran) = (&self.policy, &mut Budget::default(), false);
+        for params in self.params(review)? {
+            let holds = policy.bind(&subject, &params, budget, |bindings, _| {
+                hold(&policy.conditions, bindings)
+            });
+            if !self.or_fail(review, holds)? {
+                continue;
+            }
+            ran = true;
+            for (spec, mutation) in items(&policy.spec["mutations"]).zip(&policy.mutations) {
+                let change = policy.bind(&subject, &params, budget, |bindings, budget| {
+                    mutation.run(|program| program.evaluate(bindings, budget))
+                });
+                let changed = change.and_then(|change| match text(&spec["patchType"]) {
+                    "JSONPatch" => json_patch(&subject.object, &change),
+                    _ => fields::merge(&subject.kind.schema(), &subject.object, &change),
+                });
+                self.or_fail(review, changed.and_then(|changed| subject.replace(changed)))?;
+            }
+        }
+        if ran {
+            subject.finish(object)
+        } else {
+            Ok(Mutated::Skipped)
+        }
+    }
+
+    fn subject<'a>(
+        &self,
+        review: &'a Review<'a>,
+        object: Option<&'a Value>,
+    ) -> Result<Option<Subject<'a>>, Stop> {
+        let kind = self.policy.matching.kind(review, object);
+        let kind = kind.filter(|_| self.binding.matching.kind(review, object).is_some());
+        kind.map(|kind| Subject::new(review, kind, object))
+            .transpose()
+    }
+
+    fn params(&self, review: &Review<'_>) -> Result<Vec<Value>, Stop> {
+        let found = params::find(review, &self.policy.spec, &self.binding.spec)?;
+        self.or_fail(
+            review,
+            found.map_err(|error| format!("failed to configure binding: {error}")),
+        )
+    }
+
+    fn judge(
+        &self,
+        review: &Review<'_>,
+        bindings: &Bindings<'_>,
+        budget: &mut Budget,
+    ) -> Result<(), Stop> {
+        let policy = &self.policy;
+        for (spec, annotation) in items(&policy.spec["auditAnnotations"]).zip(&policy.annotations) {
+            let value = self.or_fail(
+                review,
+                annotation.run(|program| program.evaluate(bindings, budget)),
+            )?;
+            if !text(&value).is_empty() {
+                review.audit(
+                    format!("{}/{}", policy.name, text(&spec["key"])),
+                    text(&value).to_owned(),
+                );
+            }
+        }
+        for (index, validation) in policy.validations.iter().enumerate() {
+            match validation.run(|program| program.test(bindings, budget)) {
+                Ok(false) => {
+                    let reason = text(&policy.spec["validations"][index]["reason"]);
+                    self.act(
+                        review,
+                        index,
+                        reason,
+                        &policy.message(index, bindings, budget),
+                    )?;
+                }
+                Err(error) if !policy.ignores_errors() => self.act(review, index, "", &error)?,
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Does what the binding asks for when a validation fails.
+    fn act(
+        &self,
+        review: &Review<'_>,
+        index: usize,
+        reason: &str,
+        message: &str,
+    ) -> Result<(), Stop> {
+        let actions = &self.binding.spec["validationActions"];
+        if lists(actions, "Audit") {
+            let failure = json!([{
+                "message": message, "policy": self.policy.name, "binding": self.binding.name,
+                "expressionIndex": index, "validationActions": actions,
+            }]);
+            review.audit(
+                "validation.policy.admission.k8s.io/validation_failure".to_owned(),
+                failure.to_string(),
+            );
+        }
+        if lists(actions, "Warn") {
+            review.warn(format!("Validation failed for {}: {message}", self.title()));
+        }
+        if lists(actions, "Deny") {
+            Err(self.denial(review, reason, message))
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Applies the failure policy. An error that is ignored gives the empty value.
+    fn or_fail<T: Default>(
+        &self,
+        review: &Review<'_>,
+        result: Result<T, String>,
+    ) -> Result<T, Stop> {
+        match result {
+            Err(error) if !self.policy.ignores_errors() => Err(self.denial(review, "", &error)),
+            other => Ok(other.unwrap_or_default()),
+        }
+    }
+
+    fn denial(&self, review: &Review<'_>, reason: &str, message: &str) -> Stop {
+        let (code, reason) = match reason {
+            "Forbidden" => (403, reason),
+            "RequestEntityTooLarge" => (413, reason),
+            _ => (422, "Invalid"),
+        };
+        let message = format!("{} denied request: {message}", self.title());
+        refusal(code, reason, &review.target.forbidden(&message), message)
+    }
+
+    fn title(&self) -> String {
+        let phase = if self.policy.mutations.is_empty() {
+            "Validating"
+        } else {
+            "Mutating"
+        };
+        format!(
+            "{phase}AdmissionPolicy '{}' with binding '{}'",
+            self.policy.name, self.binding.name
+        )
+    }
+}
+
+/// A `test` that does not hold is a condition here and no error: the object stays as it is.
+fn json_patch(object: &Value, operations: &Value) -> Result<Value, String> {
+    match patch::apply("", object, operations, PatchType::Json).map_err(|error| error.to_string()) {
+        Err(error) if error.ends_with("value did not match") => Ok(object.clone()),
+        other => other,
+    }
+}

@@ -1,0 +1,207 @@
+//! The questions to an admission webhook, and what its answers mean.
+
+use super::expressions::{Expression, hold};
+use super::matching::Matching;
+use super::subject::{Subject, refusal};
+use super::{Mutated, text};
+use crate::json::{items, meta_text};
+use crate::limits::WEBHOOK_MESSAGE_BYTES;
+use crate::{Question, Review, Stop, VerbError};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use pontoon_api::patch::{self, PatchType};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+const V1: &str = "admission.k8s.io/v1";
+
+pub(super) struct Webhook {
+    pub(super) spec: Value,
+    /// Its configuration, as kubectl names it.
+    owner: String,
+    mutates: bool,
+    /// The `apiVersion` of its reviews.
+    version: String,
+    matching: Matching,
+    conditions: Vec<Expression>,
+}
+
+impl Webhook {
+    /// The webhooks of a configuration.
+    pub(super) fn all(configuration: &Value) -> Vec<Self> {
+        let kind = text(&configuration["kind"]).to_lowercase();
+        let webhook = |spec: &Value| {
+            let mut versions = items(&spec["admissionReviewVersions"]).map(text);
+            let version = versions.find(|version| matches!(*version, "v1" | "v1beta1"));
+            Self {
+                spec: spec.clone(),
+                owner: format!("{kind} {}", meta_text(configuration, "name")),
+                mutates: kind.starts_with("mutating"),
+                version: format!("admission.k8s.io/{}", version.unwrap_or("v1")),
+                matching: Matching::of_webhook(spec),
+                conditions: Expression::each(&spec["matchConditions"], "expression"),
+            }
+        };
+        items(&configuration["webhooks"]).map(webhook).collect()
+    }
+
+    pub(super) fn call(
+        &self,
+        review: &Review<'_>,
+        object: Option<&Value>,
+    ) -> Result<Mutated, Stop> {
+        let Some(kind) = self.matching.kind(review, object) else {
+            return Ok(Mutated::Skipped);
+        };
+        let mut subject = Subject::new(review, kind, object)?;
+        let (name, ignores_errors) = (
+            text(&self.spec["name"]),
+            self.spec["failurePolicy"] == "Ignore",
+        );
+        let uses = |variable: &str| {
+            self.conditions
+                .iter()
+                .any(|condition| condition.uses(variable))
+        };
+        match subject.bind(uses, |bindings| hold(&self.conditions, &bindings)) {
+            Ok(true) => {}
+            Err(error) if !ignores_errors => {
+                return Err(review
+                    .target
+                    .forbidden(format!(
+                        "a match condition of webhook {name:?} failed: {error}"
+                    ))
+                    .into());
+            }
+            _ => return Ok(Mutated::Skipped),
+        }
+        let uid = review.request.entropy().uuid().to_string();
+        let answer = review.ask(self.question(&subject, &uid))?;
+        let (response, operations) = match answer.and_then(|body| self.read(&body, &uid)) {
+            Ok(read) => read,
+            Err(error) if ignores_errors => {
+                review.audit(format!("{name}/failed-open"), error);
+                return Ok(Mutated::Unchanged);
+            }
+            Err(error) => return Err(self.failure(&error)),
+        };
+        for warning in items(&response["warnings"]) {
+            review.warn(text(warning));
+        }
+        for (key, value) in response["auditAnnotations"]
+            .as_object()
+            .into_iter()
+            .flatten()
+        {
+            review.audit(format!("{name}/{key}"), text(value).to_owned());
+        }
+        if response["allowed"] != true {
+            return Err(denial(name, &response["status"]).into());
+        }
+        if operations.is_empty() {
+            return Ok(Mutated::Unchanged);
+        }
+        let object =
+            object.ok_or_else(|| self.failure("it patches an object that is being deleted"))?;
+        patch::apply("", &subject.object, &operations.into(), PatchType::Json)
+            .map_err(|error| error.to_string())
+            .and_then(|patched| subject.replace(patched))
+            .map_err(|error| {
+                self.failure(&format!("its patch does not fit the object: {error}"))
+            })?;
+        subject.finish(object)
+    }
+
+    fn question(&self, subject: &Subject<'_>, uid: &str) -> Question {
+        let mut review = json!({"apiVersion": self.version, "kind": "AdmissionReview", "request": subject.request()});
+        review["request"]["uid"] = uid.into();
+        review["request"]["object"] = Value::clone(&subject.object);
+        review["request"]["oldObject"] = Value::clone(&subject.old);
+        Question {
+            client: self.spec["clientConfig"].clone(),
+            timeout: Duration::from_secs(self.spec["timeoutSeconds"].as_u64().unwrap_or(10)),
+            body: review.to_string().into(),
+        }
+    }
+
+    /// The `response` of an answer and the operations of its patch, or what is wrong with it.
+    fn read(&self, body: &[u8], uid: &str) -> Result<(Value, Vec<Value>), String> {
+        let review: Value = serde_json::from_slice(body)
+            .map_err(|error| format!("its answer is not JSON: {error}"))?;
+        let response = &review["response"];
+        let patch = STANDARD
+            .decode(text(&response["patch"]))
+            .ok()
+            .filter(|_| !response["patch"].is_array());
+        let patch = patch.ok_or("response.patch must be a string in base64")?;
+        // Version v1beta1 did not ask for more than a response.
+        let strict = self.version == V1;
+        let mistakes = [
+            (!response.is_object(), "its answer has no response"),
+            (
+                strict && (review["apiVersion"] != V1 || review["kind"] != "AdmissionReview"),
+                "its answer must be an AdmissionReview of admission.k8s.io/v1",
+            ),
+            (
+                strict && response["uid"] != uid,
+                "response.uid must repeat request.uid",
+            ),
+            (
+                strict && !patch.is_empty() && !self.mutates,
+                "a validating webhook may not return response.patch",
+            ),
+            (
+                strict && !patch.is_empty() && response["patchType"] != "JSONPatch",
+                "response.patchType must be JSONPatch",
+            ),
+        ];
+        if let Some((_, mistake)) = mistakes.into_iter().find(|(is_made, _)| *is_made) {
+            return Err(mistake.to_owned());
+        }
+        // Programs in Go encode an empty patch as null.
+        let mut operations: Option<Vec<Value>> = None;
+        if self.mutates && !patch.is_empty() {
+            operations = serde_json::from_slice(&patch)
+                .map_err(|error| format!("response.patch is not a JSON patch: {error}"))?;
+        }
+        Ok((response.clone(), operations.unwrap_or_default()))
+    }
+
+    fn failure(&self, error: &str) -> Stop {
+        let message = format!(
+            "failed calling webhook {}: {}. Repair the webhook, or change its configuration, which \
+             no webhook can block: kubectl edit {}",
+            self.spec["name"],
+            clipped(error),
+            self.owner
+        );
+        refusal(
+            500,
+            "InternalError",
+            &VerbError::Internal(message.clone()),
+            message,
+        )
+    }
+}
+
+fn denial(name: &str, status: &Value) -> VerbError {
+    let (message, reason) = (
+        clipped(text(&status["message"])),
+        clipped(text(&status["reason"])),
+    );
+    let why = [message, reason].into_iter().find(|why| !why.is_empty());
+    let why = why.map_or(" without explanation".to_owned(), |why| format!(": {why}"));
+    let code = status["code"]
+        .as_u64()
+        .and_then(|code| u16::try_from(code).ok());
+    VerbError::Status {
+        code: code.filter(|code| (400..600).contains(code)).unwrap_or(400),
+        reason: reason.to_owned(),
+        message: format!("admission webhook {name:?} denied the request{why}"),
+        causes: serde_json::from_value(status["details"]["causes"].clone()).unwrap_or_default(),
+    }
+}
+
+fn clipped(text: &str) -> &str {
+    &text[..text.floor_char_boundary(WEBHOOK_MESSAGE_BYTES)]
+}
