@@ -3,6 +3,7 @@
 
 mod access;
 mod accounts;
+mod admission;
 mod agents;
 mod bad_input;
 mod certificates;
