@@ -163,6 +163,7 @@ fn run_as(
     let has_groups = group.is_some() || !groups.is_empty() || strict;
     let image_user = match image_user {
         ImageUser::Id(id) if has_groups => Some(i64::from(*id)),
+        ImageUser::Name(_) if has_groups => Some(i64::from(RunAs::IMAGE_USER)),
         _ => None,
     };
     let Some(user) = user.or(image_user) else {
@@ -321,6 +322,9 @@ mod tests {
             .unwrap();
         assert_eq!((user.uid, user.gid, user.groups), (0, None, vec![7]));
         assert!(user.strict);
+        let named = ImageUser::Name("web".to_owned());
+        let user = run_as(&shared, container, &named).unwrap().unwrap();
+        assert_eq!((user.uid, user.groups), (RunAs::IMAGE_USER, vec![7]));
         let plain = pod(json!({"containers": [{"name": "a"}]}));
         assert_eq!(run_as(&plain, container, &ImageUser::Id(0)).unwrap(), None);
     }

@@ -53,7 +53,7 @@ macro_rules! conformance_suite {
                 an_image_has_a_stop_signal, layers_lie_on_each_other, attempts_do_not_see_each_others_files,
                 a_read_only_root_refuses_writes, capabilities_are_the_pods_choice,
                 a_profile_filters_system_calls, the_nodes_files_are_out_of_reach, devices_are_the_usual_ones, images_are_listed_and_removed,
-                a_mounted_device_can_be_opened;
+                a_mounted_device_can_be_opened, containers_share_memory;
             recovery: a_running_container_is_found_again, an_end_after_a_restart_is_told, an_end_is_remembered,
                 a_failed_start_is_remembered, a_killed_supervisor_ends_the_container_once;
         }

@@ -20,6 +20,7 @@ pub mod conformance;
 pub mod contract;
 pub mod error;
 pub mod fake;
+pub mod ipc;
 pub mod limits;
 pub mod log;
 pub mod records;

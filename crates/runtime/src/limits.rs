@@ -42,3 +42,7 @@ pub const REST_ATTEMPTS: usize = 20;
 
 /// Pause between two attempts of these kinds.
 pub const ATTEMPT_PAUSE: std::time::Duration = std::time::Duration::from_millis(10);
+
+/// Size of a pod's /dev/shm: Docker's and containerd's default. A pod that needs more mounts an
+/// `emptyDir` in memory there.
+pub const SHARED_MEMORY_BYTES: u64 = 64 << 20;

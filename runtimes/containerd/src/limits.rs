@@ -42,7 +42,7 @@ pub const LOOK_PAUSE: Duration = Duration::from_millis(10);
 pub const PIPE_READ_BYTES: usize = 16 * 1024;
 
 /// Size of the memory file system at /dev/shm, in bytes: Docker's and containerd's default.
-pub const SHM_BYTES: u64 = 64 * 1024 * 1024;
+pub const SHM_BYTES: u64 = pontoon_runtime::limits::SHARED_MEMORY_BYTES;
 
 /// Largest frame of an attached stream, in bytes: what the logger reads at once.
 pub const FRAME_BYTES: usize = PIPE_READ_BYTES;

@@ -5,6 +5,7 @@
 //! STATE/sandboxes/SANDBOX/sandbox.json    what was asked, and when; without it the directory is rubbish
 //!                         stopped         its presence means that no container may start
 //!                         resolv.conf, hosts, hostname
+//!                         shm/, ipc       mounts: what its containers of images share
 //!                         pids.json       the first process of a pid namespace that its containers share
 //!                         containers/NAME-ATTEMPT/plan.json     what was asked
 //!                                                 lock          held by the attempt's shim for life
@@ -23,6 +24,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
+use pontoon_runtime::ipc::Ipc;
 use pontoon_runtime::{ContainerId, SandboxId};
 
 /// Whether a write must survive a power cut.
@@ -91,6 +93,10 @@ impl SandboxDirectory {
         pids = "pids.json";
         stage = "stage";
         containers = "containers";
+    }
+
+    pub(crate) fn ipc(&self) -> Ipc {
+        Ipc::below(&self.0)
     }
 
     pub(crate) fn container(&self, name: &str, attempt: u32) -> ContainerDirectory {

@@ -44,7 +44,7 @@ pub const SETTLE_PAUSE_SECONDS: u64 = 1;
 
 /// Size of a container's /dev/shm in bytes: Docker's and containerd's default. A pod that needs
 /// more mounts an emptyDir.
-pub const SHARED_MEMORY_BYTES: u64 = 64 * 1024 * 1024;
+pub const SHARED_MEMORY_BYTES: u64 = pontoon_runtime::limits::SHARED_MEMORY_BYTES;
 
 /// How long a killed process may take to end before the others are looked at again, in
 /// milliseconds.

@@ -5,6 +5,7 @@
 
 use jiff::Timestamp;
 pub(crate) use pontoon_runtime::cgroup::CgroupPlan;
+use pontoon_runtime::ipc::Ipc;
 use pontoon_runtime::{ContainerSpec, Privileges, RunAs, RuntimeError};
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -72,6 +73,9 @@ pub(crate) struct LaunchPlan {
     /// `None` for a program of the node.
     #[serde(default)]
     pub image: Option<ImagePlan>,
+    /// The pod's shared memory. Without it, a container of an image gets its own.
+    #[serde(default)]
+    pub ipc: Option<Ipc>,
     /// What could not be enforced, in words; part of the status.
     pub warnings: Vec<String>,
 }

@@ -118,6 +118,31 @@ pub async fn an_image_has_a_user<S: Subject>(case: Case<S>) {
         };
         let told = exec::run(&case, &status.id, &script).await;
         assert_eq!(told.expect("it runs").1, expected);
+        next(&mut spec, "echo $(id -u):$(id -g) $(id -G)");
+        spec.run_as = Some(RunAs {
+            uid: RunAs::IMAGE_USER,
+            gid: None,
+            groups: vec![7777],
+            strict: false,
+        });
+        assert_eq!(case.output_of(&spec).await.0, "1234:2345 2345 3456 7777\n");
+    }
+    case.finish().await;
+}
+
+/// The containers of a pod have one /dev/shm and one ipc namespace, which are not the node's.
+pub async fn containers_share_memory<S: Subject>(case: Case<S>) {
+    if has_images(&case).await {
+        let mut spec = case.container(&Program::Exit { code: 0 });
+        next(
+            &mut spec,
+            "echo kept > /dev/shm/of-a-pod; : > /dev/mqueue/of-a-pod",
+        );
+        assert_eq!(case.run_to_end(&spec).await.exit_code, 0);
+        spec.name = "second".to_owned();
+        next(&mut spec, "cat /dev/shm/of-a-pod; ls /dev/mqueue");
+        assert_eq!(case.output_of(&spec).await.0, "kept\nof-a-pod\n");
+        assert!(!std::path::Path::new("/dev/shm/of-a-pod").exists());
     }
     case.finish().await;
 }

@@ -131,7 +131,7 @@ pub struct Mount {
 /// The user a program runs as: the pod's `securityContext`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunAs {
-    /// Numeric user.
+    /// Numeric user, or [`RunAs::IMAGE_USER`].
     pub uid: u32,
     /// Numeric primary group; `None` takes the one that the container's /etc/passwd gives the user, or 0.
     pub gid: Option<u32>,
@@ -141,6 +141,12 @@ pub struct RunAs {
     /// Whether the groups of the container's /etc/group are left out: `supplementalGroupsPolicy: Strict`.
     #[serde(default)]
     pub strict: bool,
+}
+
+impl RunAs {
+    /// Stands for the user that the image names, when the pod names only groups. No user has this
+    /// number: it is -1 to the kernel.
+    pub const IMAGE_USER: u32 = u32::MAX;
 }
 
 /// One attempt to run one container.

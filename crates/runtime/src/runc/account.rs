@@ -35,7 +35,11 @@ impl Accounts<'_> {
     /// A sentence, when a name is in neither file.
     pub fn resolve(&self, run_as: Option<&RunAs>, image_user: &str) -> Result<Account, String> {
         if let Some(run_as) = run_as {
-            let mut account = self.of(run_as.uid, run_as.gid);
+            let mut account = match run_as.uid {
+                RunAs::IMAGE_USER => self.resolve(None, image_user)?,
+                uid => self.of(uid, None),
+            };
+            account.gid = run_as.gid.unwrap_or(account.gid);
             if run_as.strict {
                 account.groups.clear();
             }

@@ -2,10 +2,11 @@
 //! group.
 
 use jiff::Timestamp;
-use nix::mount::{MntFlags, MsFlags, mount, umount2};
+use nix::mount::{MntFlags, umount2};
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::statfs::statfs;
 use parking_lot::Mutex;
+use pontoon_runtime::ipc::{Ipc, keep_namespace};
 use pontoon_runtime::{
     ContainerState, ContainerStatus, ProcessScope, RuntimeError, SandboxId, SandboxSpec,
     SandboxState, SandboxStatus,
@@ -13,14 +14,13 @@ use pontoon_runtime::{
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use super::container::{Container, ContainerRecord};
 use super::{Inner, unavailable};
 use crate::layout::{self, ContainerDirectory, SandboxDirectory};
-use crate::limits::SHM_BYTES;
 use crate::logger::POD_INIT;
 use crate::logger::init::PodInit;
 
@@ -162,45 +162,19 @@ fn build(inner: &Inner, directory: &SandboxDirectory, record: &SandboxRecord) ->
             layout::write_whole(&path, contents.as_bytes(), 0o644)?;
         }
     }
-    make_shm(&directory.shm())?;
-    make_namespaces(directory, &spec.hostname)?;
+    let ipc = Ipc {
+        memory: directory.shm(),
+        namespace: directory.ipc(),
+    };
+    ipc.ensure()?;
+    keep_namespace("uts", &directory.uts(), || {
+        unshare(CloneFlags::CLONE_NEWUTS)?;
+        nix::unistd::sethostname(&spec.hostname)
+    })?;
     if spec.processes == ProcessScope::Pod {
         start_init(inner, directory, spec)?;
     }
     layout::write_record(&directory.record(), record)
-}
-
-fn make_shm(path: &Path) -> io::Result<()> {
-    fs::create_dir(path)?;
-    let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
-    let options = format!("mode=1777,size={SHM_BYTES}");
-    Ok(mount(
-        Some("shm"),
-        path,
-        Some("tmpfs"),
-        flags,
-        Some(options.as_str()),
-    )?)
-}
-
-/// Makes namespaces that live as long as the mounts that name them.
-fn make_namespaces(directory: &SandboxDirectory, hostname: &str) -> io::Result<()> {
-    let work = || -> io::Result<()> {
-        unshare(CloneFlags::CLONE_NEWIPC | CloneFlags::CLONE_NEWUTS)?;
-        nix::unistd::sethostname(hostname)?;
-        for (kind, path) in [("ipc", directory.ipc()), ("uts", directory.uts())] {
-            fs::write(&path, "")?;
-            let own = PathBuf::from("/proc/thread-self/ns").join(kind);
-            let none: Option<&str> = None;
-            mount(Some(&own), &path, none, MsFlags::MS_BIND, none)?;
-        }
-        Ok(())
-    };
-    // In a thread of its own, which takes its namespaces with it.
-    std::thread::scope(|scope| {
-        let made = scope.spawn(work).join();
-        made.unwrap_or_else(|_| Err(io::Error::other("the maker of namespaces has panicked")))
-    })
 }
 
 /// The namespaces that all containers of a pod share, besides that of their processes.

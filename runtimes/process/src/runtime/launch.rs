@@ -218,6 +218,7 @@ fn prepare(
         cgroups,
         isolation,
         first_process: pids.first,
+        ipc: image.is_some().then(|| sandbox.ipc()).transpose()?,
         image,
         warnings,
         spec,

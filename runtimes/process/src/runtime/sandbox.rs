@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use nix::sys::statfs::statfs;
 use parking_lot::Mutex;
+use pontoon_runtime::ipc::Ipc;
 use pontoon_runtime::{RuntimeError, SandboxId, SandboxSpec, SandboxState, SandboxStatus};
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -48,6 +49,8 @@ pub(super) struct Sandbox {
     pub record: SandboxRecord,
     /// Held while the process that keeps the pod's pid namespace is started or ended.
     pub pids_gate: tokio::sync::Mutex<()>,
+    /// Held while the pod's shared memory is made.
+    ipc_gate: Mutex<()>,
     state: Mutex<SandboxState>,
 }
 
@@ -63,6 +66,7 @@ impl Sandbox {
             directory,
             record,
             pids_gate: tokio::sync::Mutex::new(()),
+            ipc_gate: Mutex::new(()),
             state: Mutex::new(state),
         }
     }
@@ -75,6 +79,14 @@ impl Sandbox {
             state: *self.state.lock(),
             created_at: self.record.created_at,
         }
+    }
+
+    /// The pod's shared memory, which is made for the first container that needs it. Blocks.
+    pub(super) fn ipc(&self) -> io::Result<Ipc> {
+        let _gate = self.ipc_gate.lock();
+        let ipc = self.directory.ipc();
+        ipc.ensure()?;
+        Ok(ipc)
     }
 
     pub(super) fn is_ready(&self) -> bool {

@@ -45,11 +45,16 @@ pub(super) fn become_program(
     usual_umask();
     join_cgroups(&plan.cgroups)?;
     take_oom_score(plan);
-    enter_netns(plan.netns.as_deref())?;
+    if let Some(path) = &plan.netns {
+        enter("network", path, CloneFlags::CLONE_NEWNET)?;
+    }
     if plan.image.is_some() {
         // After the control groups are joined: they become the roots of what the program sees.
         unshare(CloneFlags::CLONE_NEWIPC | CloneFlags::CLONE_NEWCGROUP)
             .map_err(|e| StartFailure::preparation("ipc and cgroup namespaces", e))?;
+    }
+    if let Some(ipc) = &plan.ipc {
+        enter("ipc", &ipc.namespace, CloneFlags::CLONE_NEWIPC)?;
     }
     if plan.isolation.uts {
         unshare(CloneFlags::CLONE_NEWUTS)
@@ -111,11 +116,10 @@ pub(super) fn usual_umask() {
     nix::sys::stat::umask(Mode::from_bits_truncate(0o022));
 }
 
-fn enter_netns(path: Option<&Path>) -> Result<(), StartFailure> {
-    let Some(path) = path else { return Ok(()) };
-    let what = || format!("network namespace {}", path.display());
+fn enter(name: &str, path: &Path, kind: CloneFlags) -> Result<(), StartFailure> {
+    let what = || format!("{name} namespace {}", path.display());
     let file = File::open(path).map_err(|e| StartFailure::preparation(what(), e))?;
-    setns(file, CloneFlags::CLONE_NEWNET).map_err(|e| StartFailure::preparation(what(), e))
+    setns(file, kind).map_err(|e| StartFailure::preparation(what(), e))
 }
 
 fn connect(ends: &ProgramEnds) -> Result<(), StartFailure> {

@@ -19,9 +19,17 @@ pub(super) fn become_user(identity: &Identity) -> Result<String, StartFailure> {
     let own = nix::unistd::geteuid();
     let of_image = match (&identity.run_as, &identity.image_user) {
         (None, Some(user)) => Some(named_by_image(user)?),
+        (Some(pod), user) if pod.uid == RunAs::IMAGE_USER => {
+            let image = named_by_image(user.as_deref().unwrap_or(&own.to_string()))?;
+            Some(RunAs {
+                uid: image.uid,
+                gid: pod.gid.or(image.gid),
+                ..pod.clone()
+            })
+        }
         _ => None,
     };
-    let asked = identity.run_as.as_ref().or(of_image.as_ref());
+    let asked = of_image.as_ref().or(identity.run_as.as_ref());
     let uid = asked.map_or(own, |run_as| Uid::from_raw(run_as.uid));
     let mut account = Account::of(uid.as_raw(), Path::new("/"));
     if asked.is_some_and(|run_as| run_as.strict) {

@@ -26,14 +26,20 @@ pub(super) struct Devices {
     usual: Vec<(&'static str, OwnedFd)>,
     all: Vec<Shown>,
     console: Option<OwnedFd>,
+    memory: Option<OwnedFd>,
 }
 
 impl Devices {
-    /// `terminal` is the program's, which it finds as /dev/console.
-    pub(super) fn open(privileged: bool, terminal: Option<&Path>) -> io::Result<Self> {
+    /// `terminal` is the program's, which it finds as /dev/console. `memory` is the pod's /dev/shm.
+    pub(super) fn open(
+        privileged: bool,
+        terminal: Option<&Path>,
+        memory: Option<&Path>,
+    ) -> io::Result<Self> {
         let mut devices = Self {
             usual: Vec::new(),
             all: Vec::new(),
+            memory: memory.map(syscall::clone_tree).transpose()?,
             console: terminal.map(syscall::clone_tree).transpose()?,
         };
         if privileged {
@@ -77,7 +83,7 @@ impl Devices {
         ] {
             symlink(target, dev.join(name))?;
         }
-        mount_own(dev)
+        mount_own(dev, self.memory)
     }
 }
 
@@ -87,7 +93,7 @@ fn attach(tree: &OwnedFd, target: &PathBuf) -> io::Result<()> {
 }
 
 /// Terminals, shared memory and message queues.
-fn mount_own(dev: &Path) -> io::Result<()> {
+fn mount_own(dev: &Path, shared: Option<OwnedFd>) -> io::Result<()> {
     let (terminals, memory, queues) = (dev.join("pts"), dev.join("shm"), dev.join("mqueue"));
     for directory in [&terminals, &memory, &queues] {
         fs::create_dir(directory)?;
@@ -99,7 +105,10 @@ fn mount_own(dev: &Path) -> io::Result<()> {
         .or_else(|_| own("devpts", &terminals, flags, options))?;
     let flags = flags | MsFlags::MS_NODEV;
     let options = format!("mode=1777,size={SHARED_MEMORY_BYTES}");
-    own("tmpfs", &memory, flags, &options)?;
+    match shared {
+        Some(tree) => syscall::attach_tree(tree.as_fd(), &memory)?,
+        None => own("tmpfs", &memory, flags, &options)?,
+    }
     // A kernel without POSIX message queues has nothing to show.
     match own("mqueue", &queues, flags, "") {
         Err(error) if error.raw_os_error() != Some(nix::libc::ENODEV) => Err(error),

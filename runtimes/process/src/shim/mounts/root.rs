@@ -34,7 +34,8 @@ pub(super) fn prepare(
 ) -> Result<(), StartFailure> {
     let failed = |what: &'static str| move |e: io::Error| StartFailure::preparation(what, e);
     let privileged = plan.spec.privileges.privileged;
-    let devices = Devices::open(privileged, terminal).map_err(failed("/dev"))?;
+    let memory = plan.ipc.as_ref().map(|ipc| &*ipc.memory);
+    let devices = Devices::open(privileged, terminal, memory).map_err(failed("/dev"))?;
     let kernel = Kernel::open(plan).map_err(failed("/proc and /sys"))?;
     let restrictions = restrictions(privileged);
     enter_layers(
