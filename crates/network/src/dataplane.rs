@@ -66,6 +66,15 @@ pub struct PodAttachment {
     pub host_ports: Vec<HostPort>,
 }
 
+/// Limits on a pod's traffic, in bits per second. `None` is no limit.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Bandwidth {
+    /// What the pod receives.
+    pub ingress: Option<u64>,
+    /// What the pod sends.
+    pub egress: Option<u64>,
+}
+
 /// A pod's place in the network.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attached {
@@ -146,6 +155,7 @@ pub struct ServiceRule {
     /// Namespace and name.
     pub key: ServiceKey,
     /// The service's addresses. IPv6 ones are passed over by a data plane that has none.
+    /// Those outside the service network are a load balancer's: their clients are masqueraded.
     pub cluster_ips: Vec<IpAddr>,
     /// The ports. At most [`crate::limits::PORTS_PER_OBJECT_COUNT`].
     pub ports: Vec<ServicePort>,
@@ -266,6 +276,15 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
     /// What the kernel said; [`DataplaneError::Config`] where pods have no namespaces.
     async fn move_into(&self, _uid: &PodUid, _namespace: PathBuf) -> Result<(), DataplaneError> {
         let detail = "pods have no network namespaces on this node".to_owned();
+        Err(DataplaneError::Config { detail })
+    }
+
+    /// Limits the traffic of an attached pod until it is detached.
+    ///
+    /// # Errors
+    /// When the pod has no link of its own, or the kernel cannot limit it.
+    async fn limit(&self, _uid: &PodUid, _bandwidth: Bandwidth) -> Result<(), DataplaneError> {
+        let detail = "pods of this node have no link of their own".to_owned();
         Err(DataplaneError::Config { detail })
     }
 

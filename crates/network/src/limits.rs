@@ -52,3 +52,21 @@ pub const TRIAL_REQUESTS_COUNT: u16 = 3;
 /// How often [`crate::dataplane::Dataplane::tend`] is to be called: as long as a reloaded firewall may keep pods apart. A look costs two or three
 /// runs of `nft`, some milliseconds.
 pub const TEND_PERIOD: Duration = Duration::from_secs(20);
+
+/// How much unused time a limited link may make up for at once. A busy kernel is this late.
+pub const SHAPING_BURST_MILLIS: u64 = 20;
+
+/// How long packets wait at a limited link before more are dropped: a round trip on a continent.
+pub const SHAPING_QUEUE_MILLIS: u64 = 50;
+
+/// So many packets may wait however slow the link is: TCP hands over 64 KiB at once.
+pub const SHAPING_QUEUE_PACKETS: u32 = 48;
+
+/// The smallest MTU that is measured. Every IPv4 host takes packets of this size (RFC 791).
+pub const MTU_FLOOR_BYTES: u16 = 576;
+
+/// Sizes that are tried at once in the search for an MTU. Three rounds then cover Ethernet's range.
+pub const MTU_SIZES_COUNT: u16 = 12;
+
+/// Nodes whose MTU is checked in one [`TEND_PERIOD`]. Their answers fit into a socket's buffer.
+pub const MTU_NODES_COUNT: usize = 32;

@@ -12,6 +12,7 @@
 //! The process must stay in one network and one mount namespace: the socket, the programs it runs and the files it mounts all
 //! belong to those of the thread that called [`LinuxDataplane::start`].
 
+mod mtu;
 mod names;
 pub(crate) mod netlink;
 mod openings;
@@ -44,8 +45,8 @@ use self::rules::{Fragment, Layout, Owner, RANGES, Wanted};
 use self::table::Table;
 use self::turns::{Turn, Turns};
 use crate::dataplane::{
-    Attached, Dataplane, DataplaneError, Description, PodAttachment, RemoteNode, ServiceDelta,
-    ServiceKey, ServiceRule, check_limits, within,
+    Attached, Bandwidth, Dataplane, DataplaneError, Description, PodAttachment, RemoteNode,
+    ServiceDelta, ServiceKey, ServiceRule, check_limits, within,
 };
 use crate::ledger::{Lease, Ledger};
 use crate::limits::{ETHERNET_MTU_BYTES, NODES_COUNT, PORTS_PER_OBJECT_COUNT, SERVICES_COUNT};
@@ -234,6 +235,24 @@ impl LinuxDataplane {
         };
         let plain = self.remotes.lock().choose(&near, &answered)?;
         self.table.lock().await.set_neighbours(plain).await
+    }
+
+    /// Finds the largest packets that reach the pods of some other nodes, and tells their routes.
+    async fn measure_routes(&self) -> Result<(), DataplaneError> {
+        let mut searches = self.remotes.lock().next_searches()?;
+        if searches.is_empty() {
+            return Ok(());
+        }
+        let source = self.node_end();
+        let measure = move || {
+            mtu::search(&mut searches, |probes| trial::echoed(source, probes)).map(|()| searches)
+        };
+        let searches = tokio::task::spawn_blocking(measure)
+            .await
+            .map_err(std::io::Error::other)
+            .flatten()
+            .map_err(|error| failed("send a trial packet", error))?;
+        self.remotes.lock().set_mtus(&searches)
     }
 
     fn node_end(&self) -> Ipv4Addr {
@@ -546,6 +565,15 @@ impl Dataplane for LinuxDataplane {
         self.build(plan, turn).await.0
     }
 
+    async fn limit(&self, uid: &PodUid, bandwidth: Bandwidth) -> Result<(), DataplaneError> {
+        let uid = uid.as_str();
+        let _turn = self.turns.of(uid).await;
+        let (netns, link, mtu) = (self.names.netns(uid), self.names.link(uid), self.mtu);
+        tokio::task::spawn_blocking(move || plumbing::limit(&netns, &link, mtu, bandwidth))
+            .await
+            .map_err(|error| failed("limit a pod's link", error.into()))?
+    }
+
     async fn detach(&self, uid: &PodUid) -> Result<(), DataplaneError> {
         let turn = self.turns.of(uid.as_str()).await;
         self.release(uid.as_str(), turn).await
@@ -636,6 +664,9 @@ impl Dataplane for LinuxDataplane {
         self.open_others().await;
         if let Err(error) = self.try_plain_routes().await {
             tracing::warn!(%error, "the plain way to other nodes could not be tried");
+        }
+        if let Err(error) = self.measure_routes().await {
+            tracing::warn!(%error, "the MTU on the way to other nodes could not be measured");
         }
     }
 

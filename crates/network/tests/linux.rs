@@ -4,6 +4,8 @@
 //! makes them, and `nft` (nftables) and `conntrack` must be installed.
 #![allow(clippy::unwrap_used)]
 
+#[path = "linux/bandwidth.rs"]
+mod bandwidth;
 #[path = "linux/isolation.rs"]
 mod isolation;
 #[path = "linux/nodes.rs"]

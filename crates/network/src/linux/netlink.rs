@@ -4,6 +4,7 @@
 //! only get in the way: a batch of requests is written with one system call and answered within microseconds.
 
 mod remote;
+mod shaping;
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -30,7 +31,9 @@ use ipnet::Ipv4Net;
 
 pub(crate) use remote::{
     NodeRoute, Vxlan, Way, add_node_route, add_tunnel, add_vxlan, delete_node_route, delete_tunnel,
+    set_route_mtu,
 };
+pub(crate) use shaping::limit_rate;
 
 /// One open socket.
 #[derive(Debug)]

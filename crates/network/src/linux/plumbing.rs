@@ -19,9 +19,10 @@ use parking_lot::Mutex;
 
 use super::names::{HOST_MAC, LINK_GATEWAY, pod_mac};
 use super::netlink::{
-    Netlink, Refused, VethEnd, add_address, add_neighbour, add_route, add_veth, delete_link, set_up,
+    Netlink, Refused, VethEnd, add_address, add_neighbour, add_route, add_veth, delete_link,
+    limit_rate, set_up,
 };
-use crate::dataplane::DataplaneError;
+use crate::dataplane::{Bandwidth, DataplaneError};
 use crate::limits::{LINK_READY_PAUSE, LINK_READY_PAUSE_MAX, LINK_READY_TIMEOUT};
 use ipnet::Ipv4Net;
 
@@ -138,6 +139,38 @@ fn enter(given: Option<&Path>) -> io::Result<()> {
         Some(path) => Ok(setns(File::open(path)?, CloneFlags::CLONE_NEWNET)?),
         None => Ok(unshare(CloneFlags::CLONE_NEWNET)?),
     }
+}
+
+/// Limits what each end of a pod's link sends.
+///
+/// # Errors
+/// What the kernel said.
+pub(crate) fn limit(
+    netns: &Path,
+    link: &str,
+    mtu: u32,
+    bandwidth: Bandwidth,
+) -> Result<(), DataplaneError> {
+    let limit_end = |name: &str, bits: Option<u64>| {
+        let Some(bits) = bits else { return Ok(()) };
+        let mut netlink =
+            Netlink::open().map_err(|error| failed("open the routing socket", error))?;
+        let index = netlink.link_index(name);
+        let index = index.map_err(|error| failed("find the pod's interface", error))?;
+        netlink
+            .change(vec![limit_rate(index, bits, mtu)])
+            .map_err(refused)
+    };
+    limit_end(link, bandwidth.ingress)?;
+    let inside = || {
+        File::open(netns)
+            .and_then(|file| Ok(setns(file, CloneFlags::CLONE_NEWNET)?))
+            .map_err(|error| failed("enter the pod's namespace", error))?;
+        limit_end(POD_LINK, bandwidth.egress)
+    };
+    // The thread stays in the pod's namespace until it ends.
+    std::thread::scope(|scope| scope.spawn(inside).join())
+        .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
 /// Waits until one end of a link takes packets: what is sent before is lost without a trace. This is a thread of its own, so it may sleep.

@@ -10,13 +10,15 @@
 //! The first address of a node's pod network is the node's end of its pods' links. The network's own address is for trials
 //! alone: its route is always the plain one.
 
+use super::mtu::Search;
 use super::names::{Names, pod_mac};
 use super::netlink::{
     Netlink, NodeRoute, Request, Vxlan, Way, add_address, add_neighbour, add_node_route,
-    add_tunnel, add_vxlan, delete_link, delete_node_route, delete_tunnel,
+    add_tunnel, add_vxlan, delete_link, delete_node_route, delete_tunnel, set_route_mtu,
 };
 use super::plumbing::{LOOPBACK, failed, refused, write_sysctl};
 use crate::dataplane::{DataplaneError, RemoteNode};
+use crate::limits::MTU_NODES_COUNT;
 use crate::ranges::{first_host, overlap};
 use ipnet::Ipv4Net;
 use parking_lot::Mutex;
@@ -46,6 +48,8 @@ pub(super) struct Remotes {
     here: Here,
     netlink: Arc<Mutex<Netlink>>,
     nodes: Vec<RemoteNode>,
+    /// The place in `nodes` at which the next check of MTUs begins.
+    next_measured: usize,
 }
 
 /// A node on a link of this one.
@@ -75,6 +79,7 @@ impl Remotes {
             here,
             netlink,
             nodes: Vec::new(),
+            next_measured: 0,
         }
     }
 
@@ -99,7 +104,7 @@ impl Remotes {
             steps.extend(enter(node, tunnel));
             let is_reached = present
                 .get(&node.pods)
-                .is_some_and(|way| way.gateway == Some(node.address) || way.index == tunnel);
+                .is_some_and(|way| way.index == tunnel || self.is_plain_way(way, node));
             if !is_reached {
                 steps.push(self.route(node, Road::Tunnel(tunnel)));
             }
@@ -107,6 +112,17 @@ impl Remotes {
         self.netlink.lock().change(steps).map_err(refused)?;
         self.nodes = nodes;
         Ok(())
+    }
+
+    /// Whether a route leads straight to a node. Either node may have moved to another network.
+    fn is_plain_way(&self, route: &Way, node: &RemoteNode) -> bool {
+        let is_on_link = |way: Way| way.gateway.is_none() && way.index == route.index;
+        route.gateway == Some(node.address)
+            && self
+                .netlink
+                .lock()
+                .way_to(node.address)
+                .is_ok_and(is_on_link)
     }
 
     /// Takes away what belongs to nodes that are gone, or that have another range or address.
@@ -185,6 +201,41 @@ impl Remotes {
         }
         self.netlink.lock().change(steps).map_err(refused)?;
         Ok(plain)
+    }
+
+    /// The routes whose MTU is to be checked. All nodes take turns.
+    pub(super) fn next_searches(&mut self) -> Result<Vec<Search>, DataplaneError> {
+        if self.nodes.is_empty() {
+            return Ok(Vec::new());
+        }
+        let present = self.routes()?;
+        let links = self.netlink.lock().links();
+        let links = links.map_err(|error| failed("list interfaces", error))?;
+        let first = self.next_measured % self.nodes.len();
+        let count = MTU_NODES_COUNT.min(self.nodes.len());
+        self.next_measured = first + count;
+        let nodes = self.nodes.iter().cycle().skip(first).take(count);
+        let searches = nodes.filter_map(|node| {
+            let (to, way) = (node.pods, *present.get(&node.pods)?);
+            let link = links.iter().find(|link| link.index == way.index)?;
+            Some(Search::new(NodeRoute { to, way }, link.mtu))
+        });
+        Ok(searches.collect())
+    }
+
+    /// Gives routes the MTU that was found for them, unless they have changed meanwhile.
+    pub(super) fn set_mtus(&self, searches: &[Search]) -> Result<(), DataplaneError> {
+        let present = self.routes()?;
+        let steps = searches.iter().filter_map(|search| {
+            let (route, found) = (&search.route, search.found?);
+            let mtu = (found < search.link_mtu).then_some(found.into());
+            if mtu == route.way.mtu || present.get(&route.to) != Some(&route.way) {
+                return None;
+            }
+            tracing::info!(pods = %route.to, mtu = found, "the way to a node has another MTU");
+            set_route_mtu(route, first_host(self.here.pods), mtu)
+        });
+        self.netlink.lock().change(steps.collect()).map_err(refused)
     }
 
     fn route(&self, node: &RemoteNode, road: Road) -> Request {

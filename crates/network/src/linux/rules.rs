@@ -472,17 +472,16 @@ impl Fragment {
         let mine = |address: Ipv4Addr| address == layout.dns_address && port.port == 53;
         for address in addresses.iter().copied().filter(|address| !mine(*address)) {
             let key = format!("{address} . {} . {}", port.protocol, port.port);
+            let entry = if layout.services.contains(&address) {
+                chain.clone()
+            } else {
+                self.external_chain(&id)
+            };
             self.elements
-                .insert(("services", key), format!(" : goto {chain}"));
+                .insert(("services", key), format!(" : goto {entry}"));
         }
         if let Some(node_port) = port.node_port {
-            // The answer must come back through this node, whichever node the endpoint is on.
-            let external = format!("n_{id}");
-            let rules = vec![
-                format!("meta mark set meta mark or {MASQUERADE_MARK}"),
-                format!("goto {chain}"),
-            ];
-            self.chains.insert(external.clone(), rules);
+            let external = self.external_chain(&id);
             let key = format!("{} . {node_port}", port.protocol);
             self.elements
                 .insert(("nodeports", key), format!(" : goto {external}"));
@@ -506,6 +505,18 @@ impl Fragment {
                 }));
             }
         }
+    }
+
+    /// Adds the chain for clients from outside, and gives its name. It masquerades them, because the
+    /// answer must come back through this node, whichever node the endpoint is on.
+    fn external_chain(&mut self, id: &str) -> String {
+        let name = format!("n_{id}");
+        let rules = vec![
+            format!("meta mark set meta mark or {MASQUERADE_MARK}"),
+            format!("goto s_{id}"),
+        ];
+        self.chains.insert(name.clone(), rules);
+        name
     }
 
     /// A service with session affinity: each endpoint remembers its clients in a set of its own, and the service asks the sets first

@@ -1,7 +1,8 @@
 //! Pods of several nodes that share a link. Each node is a thread in a network namespace of its own.
 
 use super::isolation::{
-    attach, call, config, greeting, inside, isolated, output_of, serve_tcp, test_name,
+    attach, call, config, greeting, inside, isolated, output_of, serve_tcp, serve_udp, test_name,
+    udp_to,
 };
 use nix::sched::{CloneFlags, unshare};
 use pontoon_network::dataplane::{Attached, Dataplane, RemoteNode};
@@ -203,5 +204,48 @@ fn nothing_of_the_way_to_other_nodes_is_left_at_the_end() {
         for trace in ["vx", "10.244."] {
             assert!(!after.contains(trace), "{after}");
         }
+    });
+}
+
+#[test]
+fn large_packets_pass_a_network_that_drops_them_silently() {
+    isolated(test_name!(), |dir| async move {
+        ip("link add switch type bridge");
+        ip("link set switch up");
+        let (one, two) = (Node::start(1, &dir), Node::start(2, &dir));
+        one.connect(&[2]);
+        two.connect(&[1]);
+        let (a, b) = (one.pod("a"), two.pod("b"));
+        let (at_b, tcp) = (serve_udp(&b), serve_tcp(&b));
+        inside(&a, || call(tcp)).unwrap();
+        let socket = inside(&a, || udp_to(at_b));
+        socket
+            .set_read_timeout(Some(Duration::from_secs(1)))
+            .unwrap();
+        let passes = || socket.send(&[0; 1_400]).is_ok() && socket.recv(&mut [0; 8]).is_ok();
+        let route = || {
+            one.tend();
+            one.run("ip", "route show 10.244.2.0/24")
+        };
+        for words in [
+            "add table ip cloud",
+            "add chain ip cloud in { type filter hook prerouting priority -500 ; }",
+            "add rule ip cloud in iifname uplink ip saddr 10.244.0.0/16 drop",
+            "add rule ip cloud in iifname uplink ip length > 1300 drop",
+        ] {
+            two.run("nft", words);
+        }
+        assert!(!passes());
+        let narrow = route();
+        assert!(narrow.contains("mtu 1250"), "{narrow}");
+        // The node refuses the first packet and tells the pod why.
+        assert!((0..10).any(|_| passes()));
+        two.run("nft", "flush chain ip cloud in");
+        two.run(
+            "nft",
+            "add rule ip cloud in iifname uplink ip saddr 10.244.0.0/16 drop",
+        );
+        let wide = route();
+        assert!(wide.contains("dev vx") && !wide.contains("mtu"), "{wide}");
     });
 }

@@ -9,7 +9,7 @@ use rtnetlink::packet_route::neighbour::{
     NeighbourAddress, NeighbourAttribute, NeighbourFlags, NeighbourMessage, NeighbourState,
 };
 use rtnetlink::packet_route::route::{
-    RouteAddress, RouteAttribute, RouteMessage, RouteProtocol, RouteType,
+    RouteAddress, RouteAttribute, RouteMessage, RouteMetric, RouteProtocol, RouteType,
 };
 use rtnetlink::packet_route::{AddressFamily, RouteNetlinkMessage};
 use rtnetlink::{LinkVxlan, RouteMessageBuilder};
@@ -29,6 +29,8 @@ pub(crate) struct Way {
     pub(crate) gateway: Option<Ipv4Addr>,
     /// Whether the destination is this node.
     pub(crate) local: bool,
+    /// The largest packet, where the route takes less than its interface.
+    pub(crate) mtu: Option<u32>,
 }
 
 /// One of our routes to another node's pods.
@@ -120,9 +122,16 @@ fn way_of(route: &RouteMessage) -> Way {
         index: 0,
         gateway: None,
         local: route.header.kind == RouteType::Local,
+        mtu: None,
     };
     for attribute in &route.attributes {
         match attribute {
+            RouteAttribute::Metrics(metrics) => {
+                way.mtu = metrics.iter().find_map(|metric| match metric {
+                    RouteMetric::Mtu(mtu) => Some(*mtu),
+                    _ => None,
+                });
+            }
             RouteAttribute::Oif(index) => way.index = *index,
             RouteAttribute::Gateway(RouteAddress::Inet(gateway)) => way.gateway = Some(*gateway),
             _ => {}
@@ -155,6 +164,23 @@ pub(crate) fn add_node_route(
         flags: REPLACE,
         already: None,
     }
+}
+
+/// Gives one of our routes an MTU of its own, or with `None` that of its interface.
+pub(crate) fn set_route_mtu(
+    route: &NodeRoute,
+    source: Ipv4Addr,
+    mtu: Option<u32>,
+) -> Option<Request> {
+    let mut message = node_route(route.to, route.way.gateway?, route.way.index, source);
+    let metrics = mtu.map(|mtu| RouteAttribute::Metrics(vec![RouteMetric::Mtu(mtu)]));
+    message.attributes.extend(metrics);
+    Some(Request {
+        what: "set the MTU of a route to another node's pods",
+        message: RouteNetlinkMessage::NewRoute(message),
+        flags: REPLACE,
+        already: None,
+    })
 }
 
 /// Takes our route to `to` away.
