@@ -12,6 +12,7 @@ use crate::endpoints::{EndpointSliceController, EndpointsController, MirrorContr
 use crate::event_expiry::EventExpiry;
 use crate::finished_pods::FinishedPods;
 use crate::job::JobController;
+use crate::load_balancers::LoadBalancers;
 use crate::namespaces::NamespaceController;
 use crate::node_health::NodeHealthController;
 use crate::owners::GarbageCollector;
@@ -63,6 +64,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(volumes::EphemeralClaims),
         Box::new(volumes::LocalClass),
         Box::new(volumes::AttributesProtection),
+        Box::new(LoadBalancers),
         Box::new(GarbageCollector),
         Box::new(DefinitionController),
         Box::new(NamespaceController),

@@ -27,6 +27,7 @@ pub mod finished_pods;
 mod glance;
 pub mod job;
 pub mod limits;
+pub mod load_balancers;
 pub mod namespaces;
 pub mod node_health;
 pub mod owners;

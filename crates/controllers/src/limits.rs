@@ -47,3 +47,10 @@ pub const PREEMPTIONS_PER_ROUND: usize = 32;
 /// Nodes with enough victims among which a preemption chooses: kube-scheduler's
 /// `minCandidateNodesAbsolute`.
 pub const PREEMPTION_NODES: usize = 100;
+
+/// Addresses of nodes that a LoadBalancer service gets. People put them into DNS, and 28 fit into an
+/// answer of 512 bytes.
+pub const BALANCER_ADDRESSES: usize = 28;
+
+/// LoadBalancer services that one plan writes, so that its transaction stays small.
+pub const BALANCERS_PER_PLAN: usize = 16;

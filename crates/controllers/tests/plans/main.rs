@@ -4,6 +4,7 @@
 mod access;
 mod events;
 mod garbage;
+mod load_balancers;
 mod namespaces;
 mod nodes;
 mod pods;
