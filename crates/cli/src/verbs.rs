@@ -3,6 +3,7 @@
 pub mod annotate;
 pub mod api_resources;
 pub mod apply;
+pub mod attach;
 pub mod can_i;
 pub mod cluster;
 pub mod completion;
@@ -99,6 +100,8 @@ pub enum UserCommand {
     Logs(logs::LogsArgs),
     /// Run a command in a container.
     Exec(exec::ExecArgs),
+    /// Connect to the input and output of a container's program.
+    Attach(attach::AttachArgs),
     /// Forward local ports to a pod.
     PortForward(port_forward::PortForwardArgs),
     /// Serve the API on a local port for kubectl, also when a server fails.
@@ -197,6 +200,7 @@ pub(crate) async fn perform(
         UserCommand::Wait(args) => args.run(session, console).await,
         UserCommand::Events(args) => args.run(session, console).await,
         UserCommand::Logs(args) => args.run(session, console).await,
+        UserCommand::Attach(args) => args.run(session, console).await,
         UserCommand::Exec(args) => args.run(session, console).await,
         UserCommand::PortForward(args) => args.run(session, console).await,
         UserCommand::Cordon(args) => args.run(true, session, console).await,

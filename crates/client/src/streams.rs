@@ -87,6 +87,18 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn exec(&self, start: ExecStart) -> Result<Exec, ClientError> {
+        self.enter(start, false).await
+    }
+
+    /// Connects to the streams of a container's own program. The command of `start` is not used.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn attach(&self, start: ExecStart) -> Result<Exec, ClientError> {
+        self.enter(start, true).await
+    }
+
+    async fn enter(&self, start: ExecStart, attach: bool) -> Result<Exec, ClientError> {
         let send = |mut pods: PodsClient<_>, request: Request<ExecStart>| async move {
             let (sender, receiver) = mpsc::channel(limits::INPUT_MESSAGES);
             let first = ExecInput {
@@ -95,7 +107,12 @@ impl Client {
             sender
                 .try_send(first)
                 .expect("the channel is new and has room");
-            let output = pods.exec(ReceiverStream::new(receiver)).await?;
+            let input = ReceiverStream::new(receiver);
+            let output = if attach {
+                pods.attach(input).await?
+            } else {
+                pods.exec(input).await?
+            };
             Ok(output.map(|output| Exec {
                 input: ExecStdin(sender),
                 output: ExecStdout(output),

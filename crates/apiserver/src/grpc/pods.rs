@@ -23,6 +23,8 @@ use wire::exec_input::Input;
 use wire::exec_output::Output;
 use wire::forward_data::Data;
 
+type ExecStream = ReceiverStream<Result<wire::ExecOutput, Status>>;
+
 pub(super) struct PodsFront {
     server: Arc<ApiServer>,
 }
@@ -30,6 +32,48 @@ pub(super) struct PodsFront {
 impl PodsFront {
     pub(super) const fn new(server: Arc<ApiServer>) -> Self {
         Self { server }
+    }
+
+    /// Serves `exec` or `attach`.
+    async fn enter(
+        &self,
+        request: Request<Streaming<wire::ExecInput>>,
+        subresource: &str,
+    ) -> Result<Response<ExecStream>, Status> {
+        let caller = caller(&request)?;
+        let permit = self.server.gates.watch(&caller.identity)?;
+        let mut input = request.into_inner();
+        let Some(Input::Start(start)) = first(&mut input).await?.input else {
+            return Err(Status::invalid_argument(format!(
+                "the first message of {subresource} must be its start"
+            )));
+        };
+        let (pod, target) = self
+            .pod(
+                &caller,
+                (&start.namespace, &start.pod),
+                Verb::Create,
+                subresource,
+            )
+            .await?;
+        let options = ExecOptions {
+            container: start.container,
+            command: start.command,
+            stdin: start.stdin,
+            tty: start.tty,
+        };
+        let options = self
+            .server
+            .verbs
+            .admit_exec(&caller, &target, options)
+            .await?;
+        let tunnel = match subresource {
+            "attach" => self.server.nodes.attach(&pod, options).await?,
+            _ => self.server.nodes.exec(&pod, options).await?,
+        };
+        let (sender, receiver) = mpsc::channel(TUNNEL_FRAMES);
+        tokio::spawn(exec(tunnel, input, sender, permit));
+        Ok(Response::new(ReceiverStream::new(receiver)))
     }
 
     /// The pod, for a caller who may do `subresource` to it.
@@ -84,7 +128,8 @@ fn stdin_of(input: Option<Input>) -> Option<Frame> {
 #[tonic::async_trait]
 impl Pods for PodsFront {
     type LogsStream = Pin<Box<dyn Stream<Item = Result<wire::LogChunk, Status>> + Send>>;
-    type ExecStream = ReceiverStream<Result<wire::ExecOutput, Status>>;
+    type ExecStream = ExecStream;
+    type AttachStream = ExecStream;
     type PortForwardStream = ReceiverStream<Result<wire::ForwardData, Status>>;
 
     async fn logs(
@@ -134,38 +179,15 @@ impl Pods for PodsFront {
     async fn exec(
         &self,
         request: Request<Streaming<wire::ExecInput>>,
-    ) -> Result<Response<Self::ExecStream>, Status> {
-        let caller = caller(&request)?;
-        let permit = self.server.gates.watch(&caller.identity)?;
-        let mut input = request.into_inner();
-        let Some(Input::Start(start)) = first(&mut input).await?.input else {
-            return Err(Status::invalid_argument(
-                "the first message of exec must be its start",
-            ));
-        };
-        let (pod, target) = self
-            .pod(
-                &caller,
-                (&start.namespace, &start.pod),
-                Verb::Create,
-                "exec",
-            )
-            .await?;
-        let options = ExecOptions {
-            container: start.container,
-            command: start.command,
-            stdin: start.stdin,
-            tty: start.tty,
-        };
-        let options = self
-            .server
-            .verbs
-            .admit_exec(&caller, &target, options)
-            .await?;
-        let tunnel = self.server.nodes.exec(&pod, options).await?;
-        let (sender, receiver) = mpsc::channel(TUNNEL_FRAMES);
-        tokio::spawn(exec(tunnel, input, sender, permit));
-        Ok(Response::new(ReceiverStream::new(receiver)))
+    ) -> Result<Response<ExecStream>, Status> {
+        self.enter(request, "exec").await
+    }
+
+    async fn attach(
+        &self,
+        request: Request<Streaming<wire::ExecInput>>,
+    ) -> Result<Response<ExecStream>, Status> {
+        self.enter(request, "attach").await
     }
 
     async fn port_forward(

@@ -9,7 +9,7 @@ use crate::{
 use bytes::Bytes;
 use pontoon_client::{
     messages::ExecStart,
-    streams::{ExecStdin, Said},
+    streams::{Exec, ExecStdin, Said},
 };
 use rustix::termios::{self, OptionalActions, Termios};
 use tokio::{
@@ -49,15 +49,25 @@ impl ExecArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let start = self.start(session, console).await?;
+        let (start, _) = self.start(session, console).await?;
         let tty = start.tty;
+        let exec = session.client.exec(start).await?;
+        self.carry(exec, tty, console).await
+    }
+
+    /// Connects the console to a program until it ends, and gives its exit code.
+    pub(super) async fn carry(
+        &self,
+        exec: Exec,
+        tty: bool,
+        console: &mut Console,
+    ) -> Result<u8, CliError> {
         // The terminal is ours again when this is dropped, however the command ends.
         let raw = if tty && console.terminal().input {
             RawMode::enter()?
         } else {
             None
         };
-        let exec = session.client.exec(start).await?;
         let input = if self.stdin {
             console.take_input()
         } else {
@@ -92,7 +102,12 @@ impl ExecArgs {
         Ok(u8::try_from(code).unwrap_or(exit::ERROR))
     }
 
-    async fn start(&self, session: &Session, console: &mut Console) -> Result<ExecStart, CliError> {
+    /// What to ask the server for, and the pod.
+    pub(super) async fn start(
+        &self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<(ExecStart, serde_json::Value), CliError> {
         let (resource, name) = pods::parse(session, &self.target).await?;
         let pod = pods::one(session, &resource, &name).await?.value;
         let phase = fields::text(&pod, "/status/phase");
@@ -129,7 +144,7 @@ impl ExecArgs {
             console.note("Unable to use a TTY - input is not a terminal or the right kind of file");
             tty = false;
         }
-        Ok(ExecStart {
+        let start = ExecStart {
             namespace: fields::namespace(&pod).to_owned(),
             pod: fields::name(&pod).to_owned(),
             container: container.to_owned(),
@@ -139,7 +154,8 @@ impl ExecArgs {
             stdout: true,
             // A terminal has one stream.
             stderr: !tty,
-        })
+        };
+        Ok((start, pod))
     }
 }
 
