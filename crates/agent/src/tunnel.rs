@@ -3,6 +3,8 @@
 //! Tunnels share a connection that the session does not use, so that their bytes never delay a heartbeat. Each tunnel ends with a
 //! frame that says how: an exit code, or an error. A server that gets neither knows that the stream broke.
 
+mod node;
+
 use crate::context::Context;
 use crate::images;
 use crate::limits::{
@@ -26,7 +28,7 @@ use prost::Message as _;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, OnceLock};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
@@ -144,6 +146,9 @@ impl Tunnels {
         let uid = match &request {
             Some(open_tunnel::Request::Logs(logs)) => &logs.pod_uid,
             Some(open_tunnel::Request::Exec(exec)) => &exec.pod_uid,
+            Some(open_tunnel::Request::Forward(forward)) if forward.pod_uid.is_empty() => {
+                return node::serve(self.pods.context(), forward.port, tunnel).await;
+            }
             Some(open_tunnel::Request::Forward(forward)) => &forward.pod_uid,
             Some(open_tunnel::Request::Images(images)) => {
                 return serve_images(self.pods.context(), images.clone(), tunnel).await;
@@ -416,8 +421,20 @@ fn dial_loopback(port: u16) -> io::Result<std::net::TcpStream> {
 /// Carries a connection, each way at its own pace. One that breaks on either side is reset on the other: a mere end would look as if
 /// everything had been said.
 async fn carry_bytes(mut stream: TcpStream, tunnel: &mut Tunnel) -> Result<Frame, Gone> {
+    let ended = carry_stream(&mut stream, tunnel).await;
+    if ended.is_err() {
+        // A socket that the pod has closed already cannot be reset, nor need it be.
+        let _ = stream.set_zero_linger();
+    }
+    ended
+}
+
+async fn carry_stream(
+    stream: impl AsyncRead + AsyncWrite,
+    tunnel: &mut Tunnel,
+) -> Result<Frame, Gone> {
     let Tunnel { up, down } = tunnel;
-    let (mut read, mut write) = stream.split();
+    let (mut read, mut write) = tokio::io::split(stream);
     let outward = async {
         let mut buffer = vec![0; LOG_CHUNK_BYTES];
         loop {
@@ -444,16 +461,11 @@ async fn carry_bytes(mut stream: TcpStream, tunnel: &mut Tunnel) -> Result<Frame
         }
         Gone
     };
-    let ended = tokio::select! {
+    tokio::select! {
         last = outward => last,
         gone = inward => Err(gone),
         () = up.closed() => Err(Gone),
-    };
-    if ended.is_err() {
-        // A socket that the pod has closed already cannot be reset, nor need it be.
-        let _ = stream.set_zero_linger();
     }
-    ended
 }
 
 #[cfg(test)]

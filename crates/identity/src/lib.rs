@@ -15,7 +15,7 @@
 //! [`seal`]).
 //!
 //! Invariants:
-//! - only TLS 1.3 is used;
+//! - only TLS 1.3 is used, except with programs in pods ([`unverified`]);
 //! - a private key is written with mode 0600, atomically and with fsync, or not at all;
 //! - an authority is never replaced silently: if only half of one is on disk, this is an error;
 //! - a key encrypts nothing before it is durable here, and no nonce is used twice with one key;
@@ -42,6 +42,7 @@ pub mod seal;
 pub mod tls;
 pub mod token;
 pub mod told;
+pub mod unverified;
 pub mod vault;
 
 pub use account_token::TokenKeys;

@@ -184,6 +184,20 @@ impl NodeService {
         self.inner.open_tunnel(&node, Request::Exec(request)).await
     }
 
+    /// Connects to a port of a node.
+    ///
+    /// # Errors
+    /// 503 when the node is not connected.
+    pub async fn forward_to_node(&self, node: &str, port: u32) -> Result<Tunnel, VerbError> {
+        let request = wire::ForwardTunnel {
+            pod_uid: String::new(),
+            port,
+        };
+        self.inner
+            .open_tunnel(node, Request::Forward(request))
+            .await
+    }
+
     /// Connects to a port of a pod.
     ///
     /// # Errors

@@ -1,10 +1,13 @@
-//! The `proxy` part of pods and services: an HTTP request that a program in a pod answers.
+//! The `proxy` part of pods, services and nodes: an HTTP request that a program there answers.
 //!
 //! The request goes through the tunnel of the pod's node, as port-forward does. The caller's
 //! credentials stay here.
 
+mod exchange;
+
 use super::Asked;
 use super::query::decode;
+use crate::authenticate::bearer;
 use crate::error::VerbError;
 use crate::node_service::Tunnel;
 use crate::request::{Freshness, Target, Verb};
@@ -15,9 +18,9 @@ use http::header::{
     UPGRADE,
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode};
-use hyper_util::rt::TokioIo;
 use pontoon_api::kinds;
 use pontoon_state::{Key, Object, View};
+use pontoon_wire::AGENT_PORT;
 use pontoon_wire::node::v1 as wire;
 use serde_json::Value;
 use std::sync::Arc;
@@ -55,15 +58,21 @@ pub(super) struct Way {
     rest: Option<String>,
 }
 
-/// Reads `/api/v1/namespaces/NAMESPACE/pods/[SCHEME:]NAME[:PORT]/proxy/PATH`, and the same of services.
-/// Other paths are `None`.
+/// Reads `/api/v1/namespaces/NAMESPACE/pods/[SCHEME:]NAME[:PORT]/proxy/PATH`, and the same of
+/// services and nodes. Other paths are `None`.
 pub(super) fn way(path: &str) -> Option<Way> {
-    let inner = path.strip_prefix("/api/v1/namespaces/")?;
-    let mut parts = inner.splitn(5, '/');
-    let (namespace, plural, id) = (parts.next()?, parts.next()?, parts.next()?);
-    let plural = ["pods", "services"]
-        .into_iter()
-        .find(|known| *known == plural)?;
+    let (namespace, inner) = match path.strip_prefix("/api/v1/namespaces/") {
+        Some(inner) => inner.split_once('/')?,
+        None => ("", path.strip_prefix("/api/v1/")?),
+    };
+    let mut parts = inner.splitn(4, '/');
+    let plural = match (parts.next()?, namespace.is_empty()) {
+        ("nodes", true) => "nodes",
+        ("pods", false) => "pods",
+        ("services", false) => "services",
+        _ => return None,
+    };
+    let id = parts.next()?;
     if parts.next()? != "proxy" {
         return None;
     }
@@ -105,13 +114,8 @@ pub(super) async fn answer(
         .verbs
         .permit_verb(&asked.caller, verb, &target)
         .await?;
-    let Some(path) = &way.rest else {
+    if way.rest.is_none() && asked.method == Method::GET && !upgrades(&asked.parts.headers) {
         return redirect(&way, asked.parts.uri.query());
-    };
-    if way.tls {
-        return Err(VerbError::BadRequest(
-            "the proxy speaks HTTP with pods, not HTTPS: use port-forward".into(),
-        ));
     }
     let found = server
         .verbs
@@ -122,29 +126,60 @@ pub(super) async fn answer(
         .verbs
         .admit_connection(&asked.caller, &target, options)
         .await?;
-    let (pod, port) = if way.plural == "pods" {
-        let port = port_of_pod(&found, &way.port)?;
-        (found, port)
-    } else {
-        endpoint(server, &found, &way.port)?
-    };
-    let tunnel = server.nodes.forward(&pod, port).await?;
-    let query = asked.parts.uri.query();
-    let uri = query.map_or_else(|| path.clone(), |query| format!("{path}?{query}"));
-    let mut request = Request::builder()
-        .method(asked.method)
-        .uri(uri)
-        .body(asked.body)
-        .map_err(|error| VerbError::BadRequest(error.to_string()))?;
-    *request.headers_mut() = passed_on(asked.parts.headers);
+    let (tunnel, port) = open(server, &found, &way).await?;
+    let (path, query) = (way.rest.as_deref().unwrap_or("/"), asked.parts.uri.query());
+    let uri = query.map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
+    let mut request = Request::from_parts(asked.parts, asked.body);
+    *request.uri_mut() =
+        http::Uri::try_from(uri).map_err(|error| VerbError::BadRequest(error.to_string()))?;
+    *request.version_mut() = http::Version::HTTP_11;
+    *request.headers_mut() = passed_on(std::mem::take(request.headers_mut()));
     let host = HeaderValue::from_str(&format!("{}:{port}", way.name));
     request
         .headers_mut()
         .insert(HOST, host.unwrap_or(HeaderValue::from_static("localhost")));
-    let mut response = exchange(tunnel, request).await?;
+    let is_agent = way.plural == "nodes" && port == AGENT_PORT;
+    let mut response = exchange::send(tunnel, request, way.tls && !is_agent).await?;
     *response.headers_mut() = passed_on(std::mem::take(response.headers_mut()));
     keep_inside(response.headers_mut(), &way.prefix);
     Ok(response)
+}
+
+/// A tunnel to the program behind a pod, a service or a node, and the program's port.
+async fn open(
+    server: &ApiServer,
+    found: &Arc<Object>,
+    way: &Way,
+) -> Result<(Tunnel, u32), VerbError> {
+    let (pod, port) = match way.plural {
+        "pods" => (found.clone(), port_of_pod(found, &way.port)?),
+        "services" => endpoint(server, found, &way.port)?,
+        _ => {
+            let port = port_of_node(&way.port)?;
+            return Ok((server.nodes.forward_to_node(&way.name, port).await?, port));
+        }
+    };
+    Ok((server.nodes.forward(&pod, port).await?, port))
+}
+
+fn port_of_node(port: &str) -> Result<u32, VerbError> {
+    match port.parse() {
+        Ok(number @ 1..=65_535) => Ok(number),
+        _ if port.is_empty() => Ok(AGENT_PORT),
+        _ => Err(VerbError::BadRequest(format!(
+            "port {port:?} of a node must be a number from 1 to 65535"
+        ))),
+    }
+}
+
+/// Whether a message asks for another protocol, such as WebSocket, or agrees to it.
+fn upgrades(headers: &HeaderMap) -> bool {
+    let values = headers.get_all(CONNECTION).into_iter();
+    let mut options = values
+        .filter_map(|value| value.to_str().ok())
+        .flat_map(|value| value.split(','));
+    headers.contains_key(UPGRADE)
+        && options.any(|option| option.trim().eq_ignore_ascii_case("upgrade"))
 }
 
 fn verb(method: &Method) -> Verb {
@@ -169,10 +204,19 @@ fn redirect(way: &Way, query: Option<&str>) -> Result<Response<Body>, VerbError>
 
 /// Headers without those of one connection, and without the caller's credentials.
 fn passed_on(mut headers: HeaderMap) -> HeaderMap {
+    let protocol = headers.get(UPGRADE).filter(|_| upgrades(&headers)).cloned();
     for name in HOP_BY_HOP {
         headers.remove(name);
     }
     headers.remove(AUTHORIZATION);
+    // A WebSocket can have a token among its subprotocols.
+    if bearer::take(&mut headers).is_err() {
+        headers.remove(http::header::SEC_WEBSOCKET_PROTOCOL);
+    }
+    if let Some(protocol) = protocol {
+        headers.insert(UPGRADE, protocol);
+        headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
+    }
     headers
 }
 
@@ -262,24 +306,8 @@ fn serving(view: &View, service: &Object, port_name: &Value) -> Vec<(Arc<Object>
     found
 }
 
-/// Speaks HTTP through a tunnel.
-async fn exchange(tunnel: Tunnel, request: Request<Body>) -> Result<Response<Body>, VerbError> {
-    let unreached = |error: hyper::Error| {
-        VerbError::Unavailable(format!("error trying to reach service: {error}"))
-    };
-    let (ours, theirs) = tokio::io::duplex(BUFFER_BYTES);
-    tokio::spawn(carry(tunnel, theirs));
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(ours))
-        .await
-        .map_err(unreached)?;
-    // It ends with the answer's last byte, or when the client goes.
-    tokio::spawn(connection);
-    let response = sender.send_request(request).await.map_err(unreached)?;
-    Ok(response.map(Body::new))
-}
-
-/// Carries a connection's bytes until either side ends it.
-pub(crate) async fn carry(tunnel: Tunnel, stream: DuplexStream) {
+/// Carries a connection's bytes until either side ends it. Gives the node's reason if it broke.
+pub(crate) async fn carry(tunnel: Tunnel, stream: DuplexStream) -> Option<String> {
     let (send, mut receive, _open) = tunnel.split();
     let (mut read, mut write) = tokio::io::split(stream);
     let up = async {
@@ -287,28 +315,24 @@ pub(crate) async fn carry(tunnel: Tunnel, stream: DuplexStream) {
         while let Ok(count @ 1..) = read.read(&mut buffer).await {
             let bytes = bytes::Bytes::copy_from_slice(&buffer[..count]);
             let frame = Some(Frame::Stdin(bytes));
-            if send.send(wire::TunnelFrame { frame }).await.is_err() {
-                break;
-            }
+            // A node that takes no more may still have an answer or an error on its way.
+            let _ = send.send(wire::TunnelFrame { frame }).await;
         }
     };
     let down = async {
         while let Some(frame) = receive.recv().await {
             match frame.frame {
-                Some(Frame::Stdout(bytes)) => {
-                    let written = write.write_all(&bytes).await;
-                    if written.is_err() {
-                        return;
-                    }
-                }
-                Some(Frame::ExitCode(_) | Frame::Error(_) | Frame::Lost(_)) => return,
+                Some(Frame::Stdout(bytes)) => write.write_all(&bytes).await.ok()?,
+                Some(Frame::Error(why) | Frame::Lost(why)) => return Some(why),
+                Some(Frame::ExitCode(_)) => break,
                 _ => {}
             }
         }
+        None
     };
     tokio::select! {
-        () = up => {}
-        () = down => {}
+        () = up => None,
+        why = down => why,
     }
 }
 
