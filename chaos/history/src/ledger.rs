@@ -192,12 +192,6 @@ impl Ledger {
         &self.anomalies
     }
 
-    /// The greatest revision known.
-    #[must_use]
-    pub fn last_revision(&self) -> u64 {
-        self.changes.keys().next_back().copied().unwrap_or(0)
-    }
-
     /// What `key` held just before `revision`.
     #[must_use]
     pub fn before(&self, key: u64, revision: u64) -> Option<Version> {

@@ -140,12 +140,6 @@ impl Machines {
         setns(file, CloneFlags::CLONE_NEWNET).context("enter the clients' network namespace")
     }
 
-    /// The file that stands for the clients' network.
-    #[must_use]
-    pub fn clients_namespace(&self) -> PathBuf {
-        namespace_file(&self.clients)
-    }
-
     /// Cuts the power of these machines at one moment: programs end, and what was not synced is lost or torn.
     ///
     /// # Errors
