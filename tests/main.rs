@@ -22,6 +22,7 @@ mod metrics;
 mod network;
 mod nodes;
 mod plan;
+mod pod_access;
 mod python;
 mod repair;
 mod rollouts;

@@ -34,7 +34,7 @@ spec:
 "#
         )
     });
-    let service = "apiVersion: v1\nkind: Service\nmetadata: {name: web}\nspec:\n  type: NodePort\n  selector: {app: web}\n  ports: [{port: 80, targetPort: 8080, nodePort: 30080}]\n";
+    let service = "apiVersion: v1\nkind: Service\nmetadata: {name: web}\nspec:\n  type: LoadBalancer\n  selector: {app: web}\n  ports: [{port: 80, targetPort: 8080, nodePort: 30080}]\n";
     pods.collect::<String>() + service
 }
 
@@ -164,6 +164,9 @@ fn pods_of_three_machines_reach_each_other_by_address_and_name() {
         let url = format!("http://192.168.77.{machine}:30080/");
         servers.namespace().run("curl", &format!("-sS -m 3 {url}"));
     }
+    the_load_balancer_answers_at(&servers, [1, 2, 3]);
+    a_machine_gets_another_address(&servers, &networks[2], &addresses);
+    the_load_balancer_answers_at(&servers, [1, 2, 33]);
     // Without any server, a new agent makes the routes again from what is on its disk.
     servers.kill(1);
     agents[0].kill();
@@ -181,4 +184,50 @@ fn pods_of_three_machines_reach_each_other_by_address_and_name() {
     assert!(reached().is_err());
     agents[0].launch_on(machine, &[]);
     eventually("another machine's pod answers again", reached);
+}
+
+fn shows(servers: &Servers, object: &str, template: &str, expected: &str) {
+    eventually(&format!("{object} shows {expected}"), || {
+        let shown = servers
+            .pontoon(1, ["get", object, &format!("-o=jsonpath={template}")])
+            .ok();
+        (shown.trim() == expected).then_some(()).ok_or(shown)
+    });
+}
+
+/// From outside the cluster, each of these machines leads to the pods of all machines.
+fn the_load_balancer_answers_at(servers: &Servers, machines: [u8; 3]) {
+    let addresses = machines.map(|number| format!("192.168.77.{number}"));
+    shows(
+        servers,
+        "service/web",
+        "{.status.loadBalancer.ingress[*].ip}",
+        &addresses.join(" "),
+    );
+    for address in addresses {
+        let mut seen = String::new();
+        eventually(&format!("{address} leads to every pod"), || {
+            let mut curl = servers.namespace().command("curl");
+            let said = curl.args(["-s", "-m", "3", &address]).output().unwrap();
+            seen.push_str(&String::from_utf8_lossy(&said.stdout));
+            NAMES
+                .iter()
+                .all(|name| seen.contains(name))
+                .then_some(())
+                .ok_or(seen.clone())
+        });
+    }
+}
+
+/// The third machine's pod runs on, and is reached again.
+fn a_machine_gets_another_address(servers: &Servers, machine: &NetworkNamespace, pods: &[String]) {
+    machine.run("ip", "address del 192.168.77.3/24 dev uplink");
+    machine.run("ip", "address add 192.168.77.33/24 dev uplink");
+    let template = "{.status.hostIP} {.status.containerStatuses[0].restartCount}";
+    shows(servers, "pod/web-three", template, "192.168.77.33 0");
+    for (from, to) in [("web-one", &pods[2]), ("web-three", &pods[0])] {
+        eventually(&format!("{to} answers {from}"), || {
+            asked(servers, from, &format!("http://{to}:8080/"))
+        });
+    }
 }

@@ -80,6 +80,7 @@ impl AgentProcess {
             .arg(self.data_dir())
             .args(more)
             .env_remove("PONTOON_TOKEN")
+            .env("PONTOON_CONTAINER_LOGS", self.container_logs())
             .env(
                 "RUST_LOG",
                 std::env::var("PONTOON_TEST_LOG").unwrap_or_else(|_| "info".into()),
@@ -125,6 +126,12 @@ impl AgentProcess {
     #[must_use]
     pub fn data_dir(&self) -> PathBuf {
         self.directory.join("data")
+    }
+
+    /// What it has in the place of /var/log.
+    #[must_use]
+    pub fn container_logs(&self) -> PathBuf {
+        self.directory.join("log")
     }
 
     fn log_path(&self) -> PathBuf {

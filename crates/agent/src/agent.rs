@@ -101,6 +101,18 @@ impl Agent {
     /// # Errors
     /// See [`StartError`].
     pub async fn start(config: Config) -> Result<Self, StartError> {
+        Self::start_with_logs(config, None).await
+    }
+
+    /// As [`Agent::start`]. With an absolute `log_root` such as /var/log, the logs of containers are
+    /// in `pods/` and `containers/` below it.
+    ///
+    /// # Errors
+    /// See [`StartError`].
+    pub async fn start_with_logs(
+        config: Config,
+        log_root: Option<PathBuf>,
+    ) -> Result<Self, StartError> {
         let (labels, dial) = (config.labels.clone(), Arc::clone(&config.dial));
         let (ledger, contents) = match config.memory {
             Memory::None => (Ledger::blank(), Contents::default()),
@@ -110,7 +122,7 @@ impl Agent {
                 opened.await.expect("opening the ledger does not panic")?
             }
         };
-        let context = Arc::new(context(config, ledger)?);
+        let context = Arc::new(context(config, ledger, log_root)?);
         *context.settings.write() = contents.settings;
         context.services.restore(&contents.services);
         if !contents.nodes.is_empty() {
@@ -186,7 +198,11 @@ async fn tend(dataplane: Arc<dyn Dataplane>, nodes: Arc<Nodes>) {
     }
 }
 
-fn context(config: Config, ledger: Arc<Ledger>) -> Result<Context, StartError> {
+fn context(
+    config: Config,
+    ledger: Arc<Ledger>,
+    log_root: Option<PathBuf>,
+) -> Result<Context, StartError> {
     let first = config.runtimes.first().ok_or(StartError::NoRuntime)?;
     let default_handler = first.handler().to_owned();
     let mut runtimes: BTreeMap<String, Arc<dyn Runtime>> = BTreeMap::new();
@@ -208,6 +224,7 @@ fn context(config: Config, ledger: Arc<Ledger>) -> Result<Context, StartError> {
         node: config.node,
         world: config.world,
         directory: config.directory,
+        log_root,
         runtimes,
         default_handler,
         dataplane: config.dataplane,

@@ -32,6 +32,8 @@ pub(crate) struct Context {
     pub(crate) node: NodeName,
     pub(crate) world: World,
     pub(crate) directory: PathBuf,
+    /// Where log collectors look, if logs are kept there.
+    pub(crate) log_root: Option<PathBuf>,
     pub(crate) runtimes: BTreeMap<String, Arc<dyn Runtime>>,
     pub(crate) default_handler: String,
     pub(crate) dataplane: Arc<dyn Dataplane>,

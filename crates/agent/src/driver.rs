@@ -7,6 +7,7 @@ use crate::environment::{ConfigError, Facts};
 use crate::hooks;
 use crate::limits::{GRACE_AFTER_HOOK, VOLUME_LOOK_PERIOD, VOLUME_LOOK_SHARE};
 use crate::probes;
+use crate::published_logs;
 use crate::references::References;
 use crate::termination;
 use crate::view::{Attempt, Place, PodView};
@@ -287,8 +288,14 @@ impl Driver {
         if let Some(folder) = spec.log_path.parent()
             && self.view.runtime.uses_files()
         {
-            let made = tokio::fs::create_dir_all(folder).await;
+            let made = published_logs::ensure(&self.view.logs).await;
+            let made = made.and(tokio::fs::create_dir_all(folder).await);
             made.map_err(|error| refused(format!("log directory: {error}")))?;
+            let linked = published_logs::link(&self.view.logs, &self.view.pod, container, attempt);
+            if let Err(error) = linked.await {
+                let message = format!("log collectors will not find the log: {error}");
+                self.warn("LogsNotPublished", message, Some(container));
+            }
         }
         match self.view.runtime.start_container(&sandbox, &spec).await {
             Ok(status) => Ok(status),
@@ -480,6 +487,7 @@ impl Driver {
             let words = self.termination_file(container, old.attempt);
             let _ = tokio::fs::remove_file(words).await;
             let log = container::log_path(&self.view.logs, container, old.attempt);
+            let _ = published_logs::unlink(&self.view.logs, container, old.attempt).await;
             let files = pontoon_runtime::log::files_of(&log);
             for file in files {
                 let _ = tokio::fs::remove_file(file).await;

@@ -20,6 +20,7 @@
 //! - every queue has a limit; [`limits`] says what happens when it is full.
 
 pub mod agent;
+mod bandwidth;
 mod container;
 mod context;
 mod driver;
@@ -39,6 +40,7 @@ mod pods;
 mod privileges;
 mod probes;
 mod provisioner;
+mod published_logs;
 pub mod references;
 mod report;
 pub mod services;

@@ -237,7 +237,10 @@ impl Pods {
                 };
                 if !known.contains(uid) && !self.state.lock().driven.contains_key(uid) {
                     // What stays is tried again at the next sync.
-                    let _ = tokio::fs::remove_dir_all(entry.path()).await;
+                    let _ = match folder {
+                        "logs" => crate::published_logs::remove(&entry.path()).await,
+                        _ => tokio::fs::remove_dir_all(entry.path()).await,
+                    };
                 }
             }
         }

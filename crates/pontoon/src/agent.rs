@@ -3,6 +3,7 @@
 //! It joins once with a token, and needs none after that. Its pods outlive it: an agent that is ended, upgraded or killed touches
 //! none of them, unless they are hollow.
 
+mod address;
 mod options;
 
 use crate::config::Config;
@@ -29,6 +30,7 @@ use std::sync::Arc;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 
 pub(crate) use options::{Options, RuntimeChoice, arguments};
 
@@ -42,6 +44,7 @@ pub(crate) fn run(config: &Config, options: &Options) -> anyhow::Result<()> {
     let runtime = wiring::runtime()?;
     let process = runtime.block_on(async { Process::start(config) })?;
     let ended = runtime.block_on(async {
+        let moved = CancellationToken::new();
         let requests = Requests::heed()?;
         let mut tasks = JoinSet::new();
         let health = Health::with_ping();
@@ -61,21 +64,38 @@ pub(crate) fn run(config: &Config, options: &Options) -> anyhow::Result<()> {
             &data_dir,
             &health,
             &mut tasks,
+            &moved,
         ));
         let running = tokio::select! {
             started = run => started?,
-            () = requests.first() => return Ok(()),
+            () = requests.first() => return Ok(End::Asked),
+            () = moved.cancelled() => return Ok(End::Moved),
         };
-        requests.first().await;
+        let end = tokio::select! {
+            biased;
+            () = requests.first() => End::Asked,
+            () = moved.cancelled() => End::Moved,
+        };
         for node in running {
             node.stop().await;
         }
         tasks.shutdown().await;
-        Ok(())
+        anyhow::Ok(end)
     });
     drop(process);
     drop(lock);
-    ended
+    match ended? {
+        End::Asked => Ok(()),
+        End::Moved => Err(address::start_again()).context("the agent cannot start again"),
+    }
+}
+
+/// Why an agent ends.
+enum End {
+    /// A signal came.
+    Asked,
+    /// The machine has another address.
+    Moved,
 }
 
 /// A node that runs.
@@ -116,8 +136,10 @@ async fn nodes(
     data_dir: &Path,
     health: &Health,
     tasks: &mut JoinSet<()>,
+    moved: &CancellationToken,
 ) -> anyhow::Result<Vec<Running>> {
-    let mut tokens = options.tokens()?.into_iter();
+    // The file of tokens may be gone once the node has joined.
+    let mut tokens = None;
     let names = names(config, options);
     let mut applicants = Vec::new();
     for node in &names {
@@ -126,7 +148,11 @@ async fn nodes(
             _ => data_dir.join("nodes").join(node.as_str()),
         };
         let kept = applicant(&directory, node, options, world).kept()?;
-        let token = if kept.is_none() { tokens.next() } else { None };
+        let token = match (&kept, &mut tokens) {
+            (Some(_), _) => None,
+            (None, None) => tokens.insert(options.tokens()?.into_iter()).next(),
+            (None, Some(tokens)) => tokens.next(),
+        };
         applicants.push((node.clone(), directory, kept, token));
     }
     let start = |(node, directory, kept, token): (
@@ -136,7 +162,7 @@ async fn nodes(
         Option<String>,
     )| async move {
         let member = enrol(&directory, &node, options, world, kept, token).await?;
-        let running = Box::pin(start(&directory, &node, options, world, &member)).await?;
+        let running = Box::pin(start(&directory, &node, options, world, &member, moved)).await?;
         Ok::<_, anyhow::Error>((member, running))
     };
     let started: Vec<(Arc<Member>, Running)> =
@@ -232,6 +258,7 @@ async fn start(
     options: &Options,
     world: &World,
     member: &Arc<Member>,
+    moved: &CancellationToken,
 ) -> anyhow::Result<Running> {
     let pod_cidr = member
         .node_cidr(ENROL_PATIENCE)
@@ -246,16 +273,22 @@ async fn start(
         pod_cidr: pod_cidr.clone(),
         address,
         shared: IpAddr::V4(address.unwrap_or(Ipv4Addr::LOCALHOST)),
+        log_root: options.log_root.clone(),
     };
     match &options.runtime {
         RuntimeChoice::Hollow => hollow(directory, &ground(None), world, member)
             .await
             .map(Running::Hollow),
         RuntimeChoice::Real(engines) => {
-            let ground = ground(own_address(&known.servers).await);
+            let ground = ground(address::own(&known.servers).await);
             let network = Network::start(&ground, directory, place()).await?;
             let dial = member.clone();
             let node = Node::start(&ground, directory, network, engines, dial, world).await?;
+            let (servers, moved) = (known.servers.clone(), moved.clone());
+            tokio::spawn(async move {
+                address::changed(ground.address, &servers).await;
+                moved.cancel();
+            });
             Ok(Running::Real(Box::new(node)))
         }
     }
@@ -297,31 +330,4 @@ async fn hollow(
         resolv_conf: String::new(),
     });
     agent.await.context("the agent cannot be started")
-}
-
-/// The machine's address on the way to a server; `None` when that way leaves it nowhere, as over loopback.
-async fn own_address(servers: &[String]) -> Option<Ipv4Addr> {
-    for server in servers {
-        let uri: http::Uri = server.parse().ok()?;
-        let (host, port) = (uri.host()?.trim_matches(['[', ']']), uri.port_u16());
-        let Ok(found) = tokio::net::lookup_host((host, port.unwrap_or(6443))).await else {
-            continue;
-        };
-        for address in found {
-            // Nothing is sent: the kernel only says which of its addresses it would use.
-            let socket = tokio::net::UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))
-                .await
-                .ok()?;
-            let own = socket
-                .connect(address)
-                .await
-                .and_then(|()| socket.local_addr());
-            if let Ok(std::net::SocketAddr::V4(own)) = own
-                && !own.ip().is_loopback()
-            {
-                return Some(*own.ip());
-            }
-        }
-    }
-    None
 }

@@ -62,3 +62,9 @@ pub(crate) const WATCHER_PATIENCE: Duration = Duration::from_secs(30);
 /// What `--history-seconds` may be: with less a client that was away for an election begins anew, with more than a week the disk is a
 /// museum.
 pub(crate) const HISTORY_SECONDS: std::ops::RangeInclusive<u64> = 10..=604_800;
+
+/// How often an agent checks that the machine still has its address. A look is four system calls.
+pub(crate) const ADDRESS_LOOK_PERIOD: Duration = Duration::from_millis(250);
+
+/// How often an agent that started without an address looks for one. A look may ask a name server.
+pub(crate) const ADDRESS_WAIT_PERIOD: Duration = Duration::from_secs(5);

@@ -65,6 +65,8 @@ pub(crate) struct Ground {
     pub(crate) address: Option<Ipv4Addr>,
     /// Where pods are when they share the machine's network.
     pub(crate) shared: IpAddr,
+    /// Where log collectors look. Without it, logs are in the data directory.
+    pub(crate) log_root: Option<PathBuf>,
 }
 
 impl Ground {
@@ -78,6 +80,7 @@ impl Ground {
             pod_cidr: format!("{}/24", in_range(&config.pod_cidr, 0)?),
             address: None,
             shared: config.listen.ip(),
+            log_root: None,
         })
     }
 
@@ -292,7 +295,7 @@ impl Node {
         words.extend(missing.map(str::to_owned));
         // Where it cannot be made, each pod gets a view of the directory above it in which it can.
         let _ = std::fs::create_dir_all(ACCOUNT_FILES);
-        let agent = Agent::start(pontoon_agent::Config {
+        let config = pontoon_agent::Config {
             node: ground.node.clone(),
             directory: data_dir.join("agent"),
             memory: Memory::Kept,
@@ -313,9 +316,10 @@ impl Node {
             pods: None,
             // The names know it at each moment.
             resolv_conf: String::new(),
-        })
-        .await
-        .context("the agent cannot be started")?;
+        };
+        let agent = Agent::start_with_logs(config, ground.log_root.clone())
+            .await
+            .context("the agent cannot be started")?;
         Ok(Self {
             agent,
             dns: names,

@@ -1,8 +1,10 @@
 //! The pod's sandbox: its network, its resolver's files, and everything's removal.
 
 use super::{Driver, is_host_network, remove_tree};
+use crate::bandwidth;
 use crate::container;
 use crate::privileges;
+use crate::published_logs;
 use crate::view::Place;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::name::PodUid;
@@ -37,6 +39,7 @@ impl Driver {
         }
         let (place, logs) = tokio::join!(self.attach(&pod), self.make_logs());
         let place = place?;
+        self.limit_bandwidth(&pod).await?;
         logs.map_err(|error| format!("{}: {error}", self.view.logs.display()))?;
         let spec = self.sandbox_spec(&pod, attempt, &place);
         let made = self.view.runtime.create_sandbox(&spec).await;
@@ -53,12 +56,37 @@ impl Driver {
         Ok(place)
     }
 
-    async fn make_logs(&self) -> std::io::Result<()> {
-        if self.view.runtime.uses_files() {
-            tokio::fs::create_dir_all(&self.view.logs).await
+    /// A wrong annotation keeps the pod from starting, as in Kubernetes. A node that cannot limit
+    /// traffic runs the pod and says so.
+    async fn limit_bandwidth(&self, pod: &Pod) -> Result<(), String> {
+        let Some(limits) = bandwidth::of(pod)? else {
+            return Ok(());
+        };
+        let limited = if is_host_network(pod) {
+            Err("the pod has hostNetwork".to_owned())
         } else {
-            Ok(())
+            let uid = PodUid::new(&self.view.pod.uid);
+            let limited = self.context.dataplane.limit(&uid, limits).await;
+            limited.map_err(|error| error.to_string())
+        };
+        if let Err(why) = limited {
+            let message = format!("the bandwidth annotations have no effect: {why}");
+            self.warn("BandwidthNotLimited", message, None);
         }
+        Ok(())
+    }
+
+    async fn make_logs(&self) -> std::io::Result<()> {
+        if !self.view.runtime.uses_files() {
+            return Ok(());
+        }
+        if let Some(root) = &self.context.log_root
+            && let Err(error) = published_logs::make(root, &self.view.logs).await
+        {
+            let message = format!("logs cannot be kept below {}: {error}", root.display());
+            self.warn("LogsNotPublished", message, None);
+        }
+        published_logs::ensure(&self.view.logs).await
     }
 
     /// A pod whose RuntimeClass names a handler that this node has not is held back, never run by another.
@@ -227,7 +255,8 @@ impl Driver {
     pub(crate) async fn remove_everything(&self) -> Result<(), String> {
         self.remove_sandboxes(None).await?;
         self.free().await?;
-        remove_tree(&self.view.logs).await
+        let removed = published_logs::remove(&self.view.logs).await;
+        removed.map_err(|error| format!("{}: {error}", self.view.logs.display()))
     }
 
     /// Removes the pod's sandboxes, but for the one of this attempt.

@@ -42,6 +42,8 @@ pub(crate) struct Options {
     pub(crate) nodes: u32,
     /// Where metrics and health are told, if anywhere.
     pub(crate) metrics_listen: Option<SocketAddr>,
+    /// Where log collectors look. Without it, logs are in the data directory.
+    pub(crate) log_root: Option<PathBuf>,
 }
 
 /// The flags.
@@ -104,6 +106,12 @@ pub(crate) fn arguments() -> Vec<Arg> {
         )
         .value_parser(clap::value_parser!(SocketAddr))
         .env("PONTOON_METRICS_LISTEN"),
+        flag(
+            "container-logs",
+            "DIR",
+            "Keep the logs of containers in DIR/pods and DIR/containers [default for root: /var/log]",
+        )
+        .env("PONTOON_CONTAINER_LOGS"),
     ]
 }
 
@@ -121,6 +129,10 @@ impl Options {
             nodes == 1 || runtime == RuntimeChoice::Hollow,
             "--nodes {nodes}: only hollow nodes can be several in one process: add --runtime hollow"
         );
+        let usual = nix::unistd::geteuid()
+            .is_root()
+            .then(|| "/var/log".to_owned());
+        let log_root = text("container-logs").or(usual).map(std::path::absolute);
         Ok(Self {
             servers: servers
                 .map(|server| server.trim().to_owned())
@@ -130,6 +142,9 @@ impl Options {
             token_file: text("token-file").map(PathBuf::from),
             runtime,
             nodes,
+            log_root: log_root
+                .transpose()
+                .context("--container-logs needs a directory")?,
             metrics_listen: matches.get_one("metrics-listen").copied(),
         })
     }

@@ -1,0 +1,108 @@
+//! Ways to a pod and its node beside `logs` and `exec`: log files, `attach`, and `proxy`.
+
+use pontoon_tests::{AgentProcess, Caller, Servers, binary, client_program, eventually};
+use std::fs;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+
+/// A server, a node, and the pod `subject` that has printed `ready`.
+fn running(spec: serde_json::Value) -> (Servers, AgentProcess, Caller) {
+    let servers = Servers::of(1);
+    let token = servers.token(1, "agent");
+    let agent = AgentProcess::start(
+        &servers,
+        "worker",
+        &["--server", &Servers::url(1), "--token", &token],
+    );
+    let caller = Caller::new(&servers, servers.kubeconfig(1));
+    let pod = serde_json::json!({"apiVersion": "v1", "kind": "Pod", "spec": spec, "metadata": {
+        "name": "subject", "annotations": {"kubernetes.io/ingress-bandwidth": "7M"}}});
+    let path = servers.directory().join("pod.json");
+    fs::write(&path, pod.to_string()).unwrap();
+    let _ = caller.pontoon(["apply", "-f", path.to_str().unwrap()]).ok();
+    eventually("the pod is ready", || {
+        let log = caller.pontoon(["logs", "subject"]);
+        log.stdout
+            .contains("ready\n")
+            .then_some(())
+            .ok_or(format!("{log:?}"))
+    });
+    (servers, agent, caller)
+}
+
+fn entries(directory: &Path) -> Vec<PathBuf> {
+    fs::read_dir(directory)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .collect()
+}
+
+#[test]
+fn a_pod_is_attached_to_and_its_log_is_where_collectors_look() {
+    let (servers, agent, caller) = running(
+        serde_json::json!({"restartPolicy": "Never", "containers": [{
+        "name": "main", "image": "host", "stdin": true,
+        "command": ["sh", "-c", "echo ready; read word; echo got $word"]}]}),
+    );
+    assert!(
+        servers
+            .namespace()
+            .run("tc", "qdisc")
+            .contains("rate 7Mbit")
+    );
+    let mut attach = caller
+        .command(binary(), ["attach", "-i", "subject"])
+        .spawn()
+        .unwrap();
+    attach.stdin.as_mut().unwrap().write_all(b"it\n").unwrap();
+    let ended = attach.wait_with_output().unwrap();
+    assert!(
+        ended.status.success() && ended.stdout.ends_with(b"got it\n"),
+        "{ended:?}"
+    );
+
+    let [pods, links] = ["pods", "containers"].map(|name| agent.container_logs().join(name));
+    let uid = caller
+        .pontoon(["get", "pod/subject", "-o=jsonpath={.metadata.uid}"])
+        .ok();
+    let [link] = entries(&links).try_into().unwrap();
+    let file = pods.join(format!("default_subject_{}/main/0.log", uid.trim()));
+    assert_eq!(link.canonicalize().unwrap(), file);
+    assert!(
+        fs::read_to_string(file)
+            .unwrap()
+            .contains(" stdout F ready\n")
+    );
+    let stem = link.file_stem().unwrap().to_str().unwrap();
+    assert_eq!(
+        stem.strip_prefix("subject_default_main-").map(str::len),
+        Some(64)
+    );
+
+    let foreign = links.join("of-a-kubelet.log");
+    std::os::unix::fs::symlink(pods.join("other/main/0.log"), &foreign).unwrap();
+    let _ = caller.pontoon(["delete", "pod/subject"]).ok();
+    eventually("only the pod's own logs go", || {
+        let left = [entries(&pods), entries(&links)].concat();
+        (left == [&*foreign])
+            .then_some(())
+            .ok_or(format!("{left:?}"))
+    });
+}
+
+#[test]
+fn the_proxy_speaks_https_and_websocket_and_reaches_nodes() {
+    let script = include_str!("testdata/proxied.py");
+    let (servers, _agent, caller) = running(serde_json::json!({"hostNetwork": true,
+        "volumes": [{"name": "keys", "emptyDir": {}}],
+        "containers": [{"name": "main", "image": "host", "workingDir": "/keys",
+            "volumeMounts": [{"name": "keys", "mountPath": "/keys"}],
+            "command": ["python3", "-u", "-c", script]}]}));
+    let (python, kubeconfig) = (client_program("python"), servers.kubeconfig(1));
+    let _ = caller
+        .run(
+            python.to_str().unwrap(),
+            ["-c", script, kubeconfig.to_str().unwrap()],
+        )
+        .ok();
+}
