@@ -51,6 +51,7 @@ impl Driver {
             let moved = self.context.dataplane.move_into(&uid, namespace).await;
             moved.map_err(|error| format!("network: {error}"))?;
             // The link is a new one, and needs all that was set on the first.
+            self.limit_bandwidth(&pod).await?;
             return self.attach(&pod).await;
         }
         Ok(place)

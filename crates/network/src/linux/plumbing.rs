@@ -163,9 +163,7 @@ pub(crate) fn limit(
     };
     limit_end(link, bandwidth.ingress)?;
     let inside = || {
-        File::open(netns)
-            .and_then(|file| Ok(setns(file, CloneFlags::CLONE_NEWNET)?))
-            .map_err(|error| failed("enter the pod's namespace", error))?;
+        enter(Some(netns)).map_err(|error| failed("enter the pod's namespace", error))?;
         limit_end(POD_LINK, bandwidth.egress)
     };
     // The thread stays in the pod's namespace until it ends.

@@ -36,6 +36,7 @@ pub(super) async fn resolve(
     inner: &Inner,
     name: &str,
     image: &Digest,
+    image_user: &str,
     spec: &ContainerSpec,
 ) -> Result<Option<Account>, RuntimeError> {
     let Some(run_as) = &spec.run_as else {
@@ -49,7 +50,7 @@ pub(super) async fn resolve(
         }
     }
     let [users, groups] = &texts;
-    let account = Accounts { users, groups }.resolve(Some(run_as), "");
+    let account = Accounts { users, groups }.resolve(Some(run_as), image_user);
     account.map(Some).map_err(refused)
 }
 

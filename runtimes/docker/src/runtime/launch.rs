@@ -111,7 +111,7 @@ async fn launch(
         return Err(RuntimeError::StartError { message });
     };
     let (oom_score_adj, warning) = oom_score(spec.oom_score_adj, daemon.facts()?.may_protect);
-    let account = accounts::resolve(inner, name, &image.id, spec).await?;
+    let account = accounts::resolve(inner, name, &image.id, &image.config.user, spec).await?;
     let mounts = mounts(sandbox, spec);
     let body = spec::container(&Plan {
         instance: &inner.instance,
