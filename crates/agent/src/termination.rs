@@ -79,25 +79,13 @@ fn end_of(path: &Path, bytes: usize) -> io::Result<Vec<u8>> {
 
 /// The last lines of a log in CRI format, as text, within kubelet's bounds.
 fn last_lines(log: &[u8]) -> String {
-    let mut lines: Vec<Vec<u8>> = vec![Vec::new()];
+    let mut text = Vec::new();
     for entry in log.split(|byte| *byte == b'\n').filter_map(parse_entry) {
-        if let Some(line) = lines.last_mut() {
-            line.extend_from_slice(entry.text);
-        }
-        if !entry.partial {
-            lines.push(Vec::new());
-        }
+        text.extend_from_slice(entry.text);
+        text.extend((!entry.partial).then_some(b'\n'));
     }
-    let whole: Vec<u8> = lines
-        .iter()
-        .filter(|line| !line.is_empty())
-        .rev()
-        .take(TERMINATION_LOG_LINES)
-        .collect::<Vec<_>>()
-        .into_iter()
-        .rev()
-        .flat_map(|line| line.iter().copied().chain([b'\n']))
-        .collect();
+    let lines: Vec<&[u8]> = text.split_inclusive(|byte| *byte == b'\n').collect();
+    let whole = lines[lines.len().saturating_sub(TERMINATION_LOG_LINES)..].concat();
     let start = whole.len().saturating_sub(TERMINATION_LOG_BYTES);
     String::from_utf8_lossy(&whole[start..]).into_owned()
 }
@@ -180,5 +168,6 @@ mod tests {
         )
         .unwrap();
         assert_eq!(message(&file, &log, &falls_back, 2).len(), 2_048);
+        assert_eq!(last_lines(b"2026-01-01T00:00:00Z stdout P DONE\n"), "DONE");
     }
 }

@@ -120,7 +120,7 @@ impl Driver {
             labels: pod.metadata.labels.clone().unwrap_or_default(),
             netns: place.netns.clone(),
             resolv_conf: Some(self.resolv_conf(pod, host_network).render()),
-            hosts: self.hosts(pod, &hostname, place),
+            hosts: Some(self.hosts(pod, &hostname, place)),
             limits: container::pod_limits(pod),
             log_dir: self.view.logs.clone(),
             processes: privileges::scope(pod),
@@ -181,8 +181,8 @@ impl Driver {
         ResolvConf::for_pod(policy, namespace, &cluster, &node, &config)
     }
 
-    /// The pod's /etc/hosts; `None` leaves the node's.
-    fn hosts(&self, pod: &Pod, hostname: &str, place: &Place) -> Option<String> {
+    /// The pod's /etc/hosts. In the node's network it is a copy of the node's.
+    fn hosts(&self, pod: &Pod, hostname: &str, place: &Place) -> String {
         let spec = pod.spec.as_ref();
         let aliases = spec
             .into_iter()
@@ -196,8 +196,12 @@ impl Driver {
             })
             .collect();
         if is_host_network(pod) {
-            let node = || std::fs::read_to_string("/etc/hosts").unwrap_or_default();
-            return (!aliases.is_empty()).then(|| resolv::hosts_of_node(&node(), &aliases));
+            let node = std::fs::read_to_string("/etc/hosts").unwrap_or_default();
+            return if aliases.is_empty() {
+                node
+            } else {
+                resolv::hosts_of_node(&node, &aliases)
+            };
         }
         // A name that overrides the host name stands for itself (KEP-4762).
         let subdomain = spec
@@ -209,7 +213,7 @@ impl Driver {
             format!("{subdomain}.{namespace}.svc.{}", self.cluster_domain())
         });
         let domain = domain.as_deref();
-        Some(resolv::hosts(&place.ips, hostname, domain, &aliases))
+        resolv::hosts(&place.ips, hostname, domain, &aliases)
     }
 
     pub(super) async fn stop_sandbox(&self) -> Input {
