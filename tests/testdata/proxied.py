@@ -18,6 +18,9 @@ class Web(http.server.BaseHTTPRequestHandler):
             return self.shout()
         body = f"{self.command} {self.path}".encode() * int(self.headers.get("Times", 1))
         self.send_response(200)
+        if self.headers["Page"]:
+            body = self.headers["Page"].encode()
+            self.send_header("Content-Type", "text/html")
         self.send_header("Content-Length", len(body))
         self.end_headers()
         self.wfile.write(body)
@@ -70,6 +73,9 @@ def check(kubeconfig):
     pods = "namespaces/default/pods"
     for place in (f"{pods}/subject:8080", f"{pods}/https:subject:8443", "nodes/worker:8080"):
         expect(f"{place}/proxy/a?b", 200, "GET /a?b" * 500_000, Times=500_000)
+        inside = f"/api/v1/{place}/proxy"
+        page = f'<a id=a href="%s/x"> src="/text"</a><img src="//other/y"><a href="{inside}/z">'
+        expect(f"{place}/proxy/", 200, page % inside, Page=page % "")
         expect(f"{place}/proxy", 301, "")
         expect(f"{place}/proxy", 200, "DELETE /", method="DELETE")
         url = f"wss://{host}/api/v1/{place}/proxy/"

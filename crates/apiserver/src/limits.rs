@@ -190,6 +190,9 @@ pub const WEBSOCKET_MESSAGE_BYTES: usize = 1 << 20;
 /// How long a WebSocket that is over waits for the client's goodbye.
 pub const WEBSOCKET_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Largest page behind `proxy` whose links are rewritten. It is in memory meanwhile.
+pub const PROXY_PAGE_BYTES: usize = 1 << 20;
+
 /// How long the agent has to answer an opened tunnel.
 pub const TUNNEL_OPEN: Duration = Duration::from_secs(10);
 

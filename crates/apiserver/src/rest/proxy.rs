@@ -4,6 +4,7 @@
 //! credentials stay here.
 
 mod exchange;
+mod links;
 
 use super::Asked;
 use super::query::decode;
@@ -142,7 +143,7 @@ pub(super) async fn answer(
     let mut response = exchange::send(tunnel, request, way.tls && !is_agent).await?;
     *response.headers_mut() = passed_on(std::mem::take(response.headers_mut()));
     keep_inside(response.headers_mut(), &way.prefix);
-    Ok(response)
+    links::rewrite(response, &way.prefix).await
 }
 
 /// A tunnel to the program behind a pod, a service or a node, and the program's port.
