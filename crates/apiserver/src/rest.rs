@@ -10,6 +10,7 @@ mod documents;
 mod exec;
 mod forward;
 mod health;
+mod legacy;
 mod negotiate;
 mod openapi;
 mod options;
@@ -146,6 +147,8 @@ async fn dispatch(server: &Arc<ApiServer>, asked: Asked) -> Result<Answer, VerbE
             server.verbs.permit(identity, &reading(path)).await?;
             documents::answer(server, asked, &document).await
         }
+        Route::Bindings(namespace) => legacy::bind(server, asked, &namespace).await,
+        Route::Components(name) => legacy::components(server, asked, &name).await,
         Route::Review(kind, namespace) => reviews::answer(server, asked, kind, &namespace).await,
         Route::Resource(target) => {
             let deprecation = target.kind.deprecation();

@@ -41,7 +41,7 @@ pub(crate) enum Joined {
     /// The pod has gone or changed, so that the decision is void.
     Void(Placement),
     /// It cannot be written.
-    Unwritable(Placement, VerbError),
+    Unwritable(Placement, Box<VerbError>),
 }
 
 impl Batch {
@@ -76,7 +76,7 @@ impl Batch {
                 self.placed.push(Placed { placement, note });
                 Joined::Yes
             }
-            Err(error) => Joined::Unwritable(placement, error),
+            Err(error) => Joined::Unwritable(placement, error.into()),
         }
     }
 }

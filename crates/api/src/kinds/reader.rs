@@ -351,6 +351,7 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
                 entries: entries.iter(),
                 value: None,
                 owner: None,
+                unset: None,
             }),
             _ => Err(self.mismatch(&format!("map[string]{}", go_type::<V>()))),
         }
@@ -374,6 +375,7 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
             entries: entries.iter(),
             value: None,
             owner: Some(name),
+            unset: (name == "Condition" && self.value[CHANGED].is_null()).then_some(CHANGED),
         })
     }
 
@@ -436,7 +438,15 @@ struct Entries<'de, 'a> {
     value: Option<(&'de str, &'de Value)>,
     /// The struct whose fields these are; none for a map.
     owner: Option<&'static str>,
+    /// A time that the type requires and the body lacks. It is read last, as Go's zero time.
+    unset: Option<&'static str>,
 }
+
+/// The time of a condition. Go's clients send null when nobody has set it.
+const CHANGED: &str = "lastTransitionTime";
+
+static ZERO_TIME: std::sync::LazyLock<Value> =
+    std::sync::LazyLock::new(|| "0001-01-01T00:00:00Z".into());
 
 impl<'de> MapAccess<'de> for Entries<'de, '_> {
     type Error = ReadError;
@@ -445,7 +455,11 @@ impl<'de> MapAccess<'de> for Entries<'de, '_> {
         &mut self,
         seed: K,
     ) -> Result<Option<K::Value>, ReadError> {
-        let Some((key, value)) = self.entries.next() else {
+        let sent = self
+            .entries
+            .next()
+            .map(|(key, value)| (key.as_str(), value));
+        let Some((key, value)) = sent.or_else(|| Some((self.unset.take()?, &*ZERO_TIME))) else {
             return Ok(None);
         };
         self.value = Some((key, value));
@@ -482,6 +496,18 @@ mod tests {
     use k8s_openapi::api::coordination::v1::Lease;
     use k8s_openapi::api::core::v1::{ConfigMap, Pod};
     use serde_json::json;
+
+    #[test]
+    fn a_condition_without_a_time_has_the_zero_time() {
+        use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+        for body in [json!({"type": "A"}), json!({"lastTransitionTime": null})] {
+            let (condition, _) = read::<Condition>(&body).unwrap();
+            assert_eq!(
+                json!(condition.last_transition_time),
+                "0001-01-01T00:00:00Z"
+            );
+        }
+    }
 
     #[test]
     fn unknown_fields_are_named_by_their_path() {

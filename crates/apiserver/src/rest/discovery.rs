@@ -214,7 +214,9 @@ impl Group {
 
 /// Every built-in kind that can be asked for, the stored ones first.
 fn descriptors() -> impl Iterator<Item = &'static Descriptor> {
-    let stored = definitions::built_in().map(Kind::descriptor);
+    let stored = definitions::built_in()
+        .map(Kind::descriptor)
+        .chain(&super::legacy::KINDS);
     stored.chain(reviews::all().iter().map(|review| &review.descriptor))
 }
 
@@ -280,7 +282,16 @@ fn resources(kinds: &[&Descriptor]) -> Vec<Value> {
             }
             resources.push(resource);
         }
+        // `proxy.rs` serves these before any kind is asked.
+        if descriptor.group.is_empty() && matches!(descriptor.plural, "nodes" | "pods" | "services")
+        {
+            resources.push(json!({
+                "name": format!("{}/proxy", descriptor.plural), "singularName": "", "namespaced": namespaced,
+                "kind": format!("{}ProxyOptions", descriptor.kind), "verbs": ["create", "delete", "get", "patch", "update"],
+            }));
+        }
     }
+    resources.sort_by(|one, other| one["name"].as_str().cmp(&other["name"].as_str()));
     resources
 }
 

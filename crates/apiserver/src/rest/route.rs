@@ -13,6 +13,10 @@ pub(super) enum Route {
     Document(Vec<String>),
     /// An object, a collection, or a part of an object.
     Resource(Target),
+    /// The bindings of this namespace.
+    Bindings(String),
+    /// The status of this component, or of all.
+    Components(String),
     /// A question that is answered and not stored, with its namespace.
     Review(&'static Descriptor, String),
 }
@@ -25,6 +29,12 @@ pub(super) fn parse(kinds: &Catalogue, path: &str) -> Result<Route, VerbError> {
     let segments = segments(path)?;
     let texts: Vec<&str> = segments.iter().map(String::as_str).collect();
     match texts.as_slice() {
+        ["api", "v1", "namespaces", namespace, "bindings"] => {
+            Ok(Route::Bindings((*namespace).to_owned()))
+        }
+        ["api", "v1", "componentstatuses", name @ ..] if name.len() < 2 => {
+            Ok(Route::Components(name.concat()))
+        }
         ["api", version, rest @ ..] if !rest.is_empty() => {
             resource(kinds, "", version, rest).map(Route::Resource)
         }
