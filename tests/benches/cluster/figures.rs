@@ -6,6 +6,7 @@ pub mod etcd;
 pub mod footprint;
 pub mod pods;
 pub mod reads;
+pub mod rules;
 pub mod start;
 pub mod watch;
 pub mod writes;
@@ -23,6 +24,7 @@ pub enum Figures {
     Failover,
     Start,
     Writes,
+    Rules,
     Reads,
     Watch,
     Bind,
@@ -40,6 +42,7 @@ pub const ALL: &[(&str, Figures)] = &[
     ("start", Figures::Start),
     ("footprint", Figures::Footprint),
     ("writes", Figures::Writes),
+    ("rules", Figures::Rules),
     ("reads", Figures::Reads),
     ("watch", Figures::Watch),
     ("bind", Figures::Bind),

@@ -80,6 +80,7 @@ fn run(
         Figures::Start => runtime.block_on(figures::start::measure(effort, report)),
         Figures::Writes => runtime.block_on(figures::writes::measure(effort, report)),
         Figures::Reads => runtime.block_on(figures::reads::measure(effort, report)),
+        Figures::Rules => runtime.block_on(figures::rules::measure(effort, report)),
         Figures::Watch => runtime.block_on(figures::watch::measure(effort, report)),
         Figures::Bind => runtime.block_on(figures::bind::measure(effort, report)),
         Figures::Pods => runtime.block_on(figures::pods::measure(effort, report)),

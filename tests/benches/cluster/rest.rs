@@ -23,6 +23,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct Rest {
     sender: SendRequest<Full<Bytes>>,
     host: String,
+    /// The user to impersonate.
+    pub user: Option<&'static str>,
 }
 
 impl Rest {
@@ -45,7 +47,11 @@ impl Rest {
         let (sender, connection) = handshake(TokioIo::new(stream)).await?;
         // It ends with the sender; what goes wrong shows in the request that meets it.
         tokio::spawn(connection);
-        Ok(Self { sender, host })
+        Ok(Self {
+            sender,
+            host,
+            user: None,
+        })
     }
 
     /// The answer's beginning. A watch goes on reading its body.
@@ -55,13 +61,18 @@ impl Rest {
         path: &str,
         body: Bytes,
     ) -> Result<http::Response<Incoming>> {
-        let request = Request::builder()
+        let mut request = Request::builder()
             .method(method)
             .uri(path)
             .header(header::HOST, &self.host)
             .header(header::CONTENT_TYPE, "application/json")
             .header(header::ACCEPT, "application/json")
             .body(Full::new(body))?;
+        if let Some(user) = self.user {
+            request
+                .headers_mut()
+                .insert("impersonate-user", user.parse()?);
+        }
         self.sender.ready().await?;
         Ok(self.sender.send_request(request).await?)
     }
