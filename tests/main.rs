@@ -5,6 +5,7 @@ mod access;
 mod accounts;
 mod admission;
 mod agents;
+mod apply;
 mod bad_input;
 mod certificates;
 mod containers;

@@ -420,6 +420,11 @@ fn roles_reviews_and_certificate_requests_are_as_in_kubernetes() {
 }
 
 #[test]
+fn server_side_apply_is_as_in_kubernetes() {
+    play("apply.yaml");
+}
+
+#[test]
 fn pods_are_as_in_kubernetes() {
     play("pods.yaml");
 }

@@ -46,6 +46,21 @@ pub fn yaml(body: &[u8]) -> Result<Document, SyntaxError> {
         .map_err(|error| SyntaxError(error.to_string()))
 }
 
+/// The first key that a YAML document has twice, with its line, as Kubernetes reports it.
+#[must_use]
+pub fn repeated_key(body: &[u8]) -> Option<String> {
+    let mut options = yaml_options();
+    options.duplicate_keys = serde_saphyr::DuplicateKeyPolicy::Error;
+    match serde_saphyr::from_slice_with_options::<Document>(body, options) {
+        Err(serde_saphyr::Error::DuplicateMappingKey { key, location }) => Some(format!(
+            "line {}: key {:?} already set in map",
+            location.line(),
+            key?
+        )),
+        _ => None,
+    }
+}
+
 /// Reads every document of a file: of a YAML stream, or of JSON values one behind the other. Empty documents are left out.
 /// A file may have as many documents as its bytes hold; each has the limits of [`yaml`], but for its number of fields.
 ///

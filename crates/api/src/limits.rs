@@ -14,6 +14,9 @@ pub const MATCH_CONDITIONS: usize = 64;
 /// Audit annotations of one policy, as in Kubernetes.
 pub const AUDIT_ANNOTATIONS: usize = 20;
 
+/// All annotations of an object together: Kubernetes' `TotalAnnotationSizeLimitB`.
+pub const ANNOTATIONS_BYTES: usize = 256 << 10;
+
 /// Most operations in one JSON patch: Kubernetes' cap since CVE-2019-1002100.
 pub const PATCH_OPERATIONS: usize = 10_000;
 

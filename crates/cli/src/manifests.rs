@@ -53,7 +53,8 @@ impl FileArgs {
         self.filename.is_empty() && self.kustomize.is_none()
     }
 
-    /// Every object of the files, in their order, each of a kind that the server knows and with its namespace.
+    /// Every object of the files, in their order, each of a kind that the server knows or the files
+    /// define, and with its namespace.
     pub async fn read(
         &self,
         session: &Session,
@@ -65,14 +66,20 @@ impl FileArgs {
                 "name files or directories with -f, or - for standard input",
             ));
         }
-        let mut manifests = Vec::new();
+        let mut files = Vec::new();
         for (source, text) in self.sources(session, console).await? {
             let mut values = Vec::new();
             for document in parse(&source, &text)? {
                 flatten(document, &mut values);
             }
+            files.push((source, values));
+        }
+        let all = files.iter().flat_map(|(_, values)| values);
+        let defined: Vec<Resource> = all.flat_map(defined_by).collect();
+        let mut manifests = Vec::new();
+        for (source, values) in files {
             for value in values {
-                manifests.push(place(session, &source, value).await?);
+                manifests.push(place(session, &defined, &source, value).await?);
             }
         }
         if manifests.is_empty() {
@@ -113,8 +120,32 @@ fn flatten(document: Value, values: &mut Vec<Value>) {
     }
 }
 
+/// The kinds of a CustomResourceDefinition, one for each version. Other objects define none.
+fn defined_by(object: &Value) -> impl Iterator<Item = Resource> {
+    let versions = object["spec"]["versions"]
+        .as_array()
+        .filter(|_| object["kind"] == "CustomResourceDefinition");
+    let text = |pointer: &str| fields::text(object, pointer).to_owned();
+    versions.into_iter().flatten().map(move |version| Resource {
+        group: text("/spec/group"),
+        version: fields::text(version, "/name").to_owned(),
+        kind: text("/spec/names/kind"),
+        plural: text("/spec/names/plural"),
+        singular: text("/spec/names/kind").to_lowercase(),
+        short_names: Vec::new(),
+        categories: Vec::new(),
+        columns: Vec::new(),
+        namespaced: text("/spec/scope") != "Cluster",
+    })
+}
+
 /// Checks what every object must have, and gives it its namespace.
-async fn place(session: &Session, source: &str, mut value: Value) -> Result<Manifest, CliError> {
+async fn place(
+    session: &Session,
+    defined: &[Resource],
+    source: &str,
+    mut value: Value,
+) -> Result<Manifest, CliError> {
     let (api_version, kind) = (
         fields::text(&value, "/apiVersion"),
         fields::text(&value, "/kind"),
@@ -130,7 +161,13 @@ async fn place(session: &Session, source: &str, mut value: Value) -> Result<Mani
             missing.join(", ")
         )));
     }
-    let Some(resource) = session.of_kind(api_version, kind).await? else {
+    let in_files = || {
+        defined
+            .iter()
+            .find(|found| found.kind == kind && found.api_version() == api_version)
+            .cloned()
+    };
+    let Some(resource) = session.of_kind(api_version, kind).await?.or_else(in_files) else {
         return Err(CliError::hinted(
             format!(
                 "resource mapping not found for name: {:?} namespace: {:?} from {source:?}: no matches for kind \

@@ -6,8 +6,8 @@ use crate::limits::PLAN_BYTES;
 use crate::owners::{has_finalizer, owner_key, without_finalizer};
 use pontoon_api::Part;
 use pontoon_api::deletion::{CLEANUP, Options};
+use pontoon_custom::Definition;
 use pontoon_custom::definitions::RESOURCE;
-use pontoon_custom::{Definition, Names};
 use pontoon_objects::Catalogue;
 use pontoon_objects::json::{set_condition, timestamp};
 use pontoon_state::{Change, Key, Object, View};
@@ -105,10 +105,13 @@ fn status(
     }
     let taken: BTreeSet<_> = others
         .iter()
-        .flat_map(|other| claims(&other.accepted))
+        .flat_map(|other| other.accepted.claims())
         .map(|(_, claim)| claim)
         .collect();
-    let conflict = claims(&definition.wanted).find(|(_, claim)| taken.contains(claim));
+    let conflict = definition
+        .wanted
+        .claims()
+        .find(|(_, claim)| taken.contains(claim));
     let accepted = if conflict.is_some() {
         &definition.accepted
     } else {
@@ -175,9 +178,13 @@ fn status(
         part: Part::Status,
     });
     // Of two definitions that ask for one name at the same time, only one may get it.
-    let wanted: BTreeSet<_> = claims(&definition.wanted).map(|(_, claim)| claim).collect();
+    let wanted: BTreeSet<_> = definition.wanted.claims().map(|(_, claim)| claim).collect();
     let rivals = others.iter().filter(|other| {
-        conflict.is_none() && claims(&other.wanted).any(|(_, claim)| wanted.contains(&claim))
+        conflict.is_none()
+            && other
+                .wanted
+                .claims()
+                .any(|(_, claim)| wanted.contains(&claim))
     });
     plan.writes.extend(
         rivals
@@ -186,22 +193,6 @@ fn status(
             .map(Intent::Unchanged),
     );
     Ok(plan)
-}
-
-/// Each name with the reason that a conflict over it has. Kinds and resources have separate sets.
-fn claims(names: &Names) -> impl Iterator<Item = (&'static str, (&'static str, &String))> {
-    let single = [
-        ("ListKindConflict", ("kind", &names.list_kind)),
-        ("KindConflict", ("kind", &names.kind)),
-        ("SingularConflict", ("resource", &names.singular)),
-        ("PluralConflict", ("resource", &names.plural)),
-    ];
-    single.into_iter().chain(
-        names
-            .short_names
-            .iter()
-            .map(|name| ("ShortNamesConflict", ("resource", name))),
-    )
 }
 
 fn condition(kind: &str, status: &str, reason: &str, message: &str) -> Value {

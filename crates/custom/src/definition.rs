@@ -123,6 +123,23 @@ struct Subresources {
     scale: Option<ScalePaths>,
 }
 
+impl Names {
+    /// Each name with the reason that a conflict over it has. Kinds and resources have separate sets.
+    pub fn claims(&self) -> impl Iterator<Item = (&'static str, (&'static str, &String))> {
+        let single = [
+            ("ListKindConflict", ("kind", &self.list_kind)),
+            ("KindConflict", ("kind", &self.kind)),
+            ("SingularConflict", ("resource", &self.singular)),
+            ("PluralConflict", ("resource", &self.plural)),
+        ];
+        single.into_iter().chain(
+            self.short_names
+                .iter()
+                .map(|name| ("ShortNamesConflict", ("resource", name))),
+        )
+    }
+}
+
 impl Definition {
     /// Reads a stored definition. Its schemas are skipped, not parsed.
     ///

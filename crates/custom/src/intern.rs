@@ -1,7 +1,8 @@
 //! Names and descriptors that live as long as the process, as those of built-in kinds do.
 //!
 //! Equal values are kept once. So a definition that changes its schema, or is deleted and created
-//! again, costs nothing more. Only stored definitions come here, never a refused or dry request.
+//! again, costs nothing more. Only valid definitions come here: stored ones, and those that a
+//! permitted apply brings together with their objects.
 
 use crate::limits::INTERNED_BYTES;
 use std::any::{Any, TypeId};

@@ -1,5 +1,10 @@
 //! Every kind that is served at one revision: the built-in ones, and those of definitions.
 
+mod foreseen;
+
+pub use foreseen::Foreseen;
+pub(crate) use foreseen::UNWRITTEN;
+
 use crate::{Target, VerbError};
 use pontoon_api::{Descriptor, Kind, KindRef};
 use pontoon_custom::definitions::{RESOURCE, built_in, is_reserved};
@@ -131,7 +136,10 @@ impl Target {
     /// # Errors
     /// 404 when the kind is gone.
     pub fn as_of(&self, view: &View) -> Result<Cow<'_, Self>, VerbError> {
-        let Some(known) = self.definition() else {
+        let Some(known) = self
+            .definition()
+            .filter(|known| known.revision != UNWRITTEN)
+        else {
             return Ok(Cow::Borrowed(self));
         };
         let catalogue = Catalogue::of(view);

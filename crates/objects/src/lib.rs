@@ -32,7 +32,7 @@ pub mod write;
 mod writer;
 
 pub use admission::{Operation, Review};
-pub use catalogue::Catalogue;
+pub use catalogue::{Catalogue, Foreseen};
 pub use error::{Cause, VerbError};
 pub use request::{Origin, Request, User};
 pub use target::{ResourceName, Target};

@@ -83,9 +83,6 @@ pub const CONFLICTS_NAMED: usize = 256;
 /// Longest path of a conflict. A key can be as long as an object, and is in every path below it.
 pub const CONFLICT_PATH_BYTES: usize = 1024;
 
-/// All annotations of an object together: Kubernetes' `TotalAnnotationSizeLimitB`.
-pub const ANNOTATIONS_BYTES: usize = 256 << 10;
-
 /// Bytes of objects that one call of a conversion webhook takes. Web frameworks refuse bodies of
 /// more than a megabyte or two unless they are told otherwise.
 pub const CONVERSION_BYTES: usize = 512 << 10;

@@ -2,12 +2,10 @@
 
 use crate::deletion::{FOREGROUND, ORPHAN};
 use crate::kind::Scope;
+use crate::limits::ANNOTATIONS_BYTES;
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
 use std::collections::BTreeMap;
-
-/// Most bytes of all annotations of an object together.
-const ANNOTATIONS_BYTES: usize = 256 * 1024;
 
 /// Clears what only the server sets.
 pub(super) fn prepare_create(metadata: &mut ObjectMeta, generation: bool) {

@@ -8,7 +8,7 @@ use super::stream::not_yet;
 use super::table::Maker;
 use super::{Asked, body, options, reviews};
 use crate::error::VerbError;
-use crate::request::{PatchBody, Target, Written};
+use crate::request::{FieldValidation, PatchBody, Target, Written};
 use crate::respond;
 use crate::server::ApiServer;
 use crate::verbs::{Deleted, managed_by};
@@ -150,6 +150,14 @@ impl Work<'_> {
         let sent = decode::json(&bytes).or_else(|_| decode::yaml(&bytes));
         let sent =
             sent.map_err(|error| VerbError::BadRequest(format!("error decoding YAML: {error}")))?;
+        if options.validation == FieldValidation::Strict
+            && !sent.duplicates.is_empty()
+            && let Some(place) = decode::repeated_key(&bytes)
+        {
+            return Err(VerbError::BadRequest(format!(
+                "error strict decoding YAML: {place}"
+            )));
+        }
         let verbs = &self.server.verbs;
         let written = verbs
             .apply_patch(&self.asked.caller, &self.target, sent, mode, &options)

@@ -17,7 +17,7 @@ use pontoon_api::{Part, Revision};
 use pontoon_objects::fields::{LAST_APPLIED, Mode};
 use pontoon_objects::json::{self, OBJECT_TOO_LARGE};
 use pontoon_objects::write::Current;
-use pontoon_objects::{Catalogue, Draft, Drafted, Effect, Request, Start, Stop};
+use pontoon_objects::{Draft, Drafted, Effect, Foreseen, Request, Start, Stop};
 use pontoon_state::{Change, Key, RequestTag, View};
 use serde_json::Value;
 use std::collections::{BTreeSet, HashMap};
@@ -94,7 +94,7 @@ impl Verbs {
         default_namespace: &str,
         options: &WriteOptions,
     ) -> Result<(Vec<Applied>, Revision), VerbError> {
-        let items = items(self, documents, default_namespace, options).await?;
+        let items = items(self, caller, documents, default_namespace, options).await?;
         let keys: Vec<String> = items
             .iter()
             .map(|item| item.target.key().to_string())
@@ -161,7 +161,7 @@ impl Verbs {
         default_namespace: &str,
         options: &WriteOptions,
     ) -> Result<Planned, VerbError> {
-        let items = items(self, documents, default_namespace, options).await?;
+        let items = items(self, caller, documents, default_namespace, options).await?;
         let view = self.replica.read().await?;
         let mut request = self.apply_request(caller, &items, None, true);
         let writer = self.writer();
@@ -308,6 +308,7 @@ fn too_much(error: VerbError, count: usize) -> VerbError {
 
 async fn items(
     verbs: &Verbs,
+    caller: &Caller,
     documents: Vec<Document>,
     default_namespace: &str,
     options: &WriteOptions,
@@ -318,16 +319,7 @@ async fn items(
             documents.len()
         )));
     }
-    let mut catalogue = Arc::new(Catalogue::default());
-    let is_built_in = |Document { value, .. }: &Document| {
-        value["apiVersion"]
-            .as_str()
-            .zip(value["kind"].as_str())
-            .is_some_and(|(version, kind)| catalogue.by_kind(version, kind).is_some())
-    };
-    if !documents.iter().all(is_built_in) {
-        catalogue = Catalogue::of(&*verbs.replica.read().await?);
-    }
+    let catalogue = kinds_for(verbs, caller, &documents).await?;
     let mut seen = BTreeSet::new();
     let mut items = Vec::with_capacity(documents.len());
     for (index, document) in documents.into_iter().enumerate() {
@@ -353,8 +345,52 @@ async fn items(
     Ok(items)
 }
 
+/// The kinds of the cluster, and those that the documents both define and use.
+async fn kinds_for(
+    verbs: &Verbs,
+    caller: &Caller,
+    documents: &[Document],
+) -> Result<Foreseen, VerbError> {
+    fn text(value: &Value) -> &str {
+        value.as_str().unwrap_or("")
+    }
+    let built_in = Foreseen::default();
+    let (mut used, mut definitions) = (BTreeSet::new(), Vec::new());
+    for Document { value, .. } in documents {
+        let (version, name) = (text(&value["apiVersion"]), text(&value["kind"]));
+        match built_in.by_kind(version, name) {
+            Some(kind) if name == "CustomResourceDefinition" => {
+                definitions.push((Target::new(kind, "", meta_text(value, "name")), value));
+            }
+            Some(_) => {}
+            None => _ = used.insert((version.split('/').next().unwrap_or(""), name)),
+        }
+    }
+    if used.is_empty() {
+        return Ok(built_in);
+    }
+    let view = verbs.replica.read().await?;
+    let mut kinds = Foreseen::of(&view);
+    for (target, sent) in definitions {
+        if used.contains(&(
+            text(&sent["spec"]["group"]),
+            text(&sent["spec"]["names"]["kind"]),
+        )) {
+            let verb = view
+                .get(&target.key())
+                .map_or(Verb::Create, |_| Verb::Patch);
+            verbs.authorize(caller, verb, &target)?;
+            let mut sent = sent.clone();
+            fit_to_target(&target, &mut sent)?;
+            kinds.bring(&target, &sent)?;
+            tokio::task::yield_now().await;
+        }
+    }
+    Ok(kinds)
+}
+
 fn item(
-    catalogue: &Catalogue,
+    catalogue: &Foreseen,
     document: Document,
     default_namespace: &str,
     options: &WriteOptions,

@@ -248,6 +248,39 @@ async fn an_apply_takes_away_one_of_two_gates_and_keeps_both_protocols_of_a_port
 }
 
 #[tokio::test]
+async fn a_server_side_apply_conflicts_with_another_manager_unless_it_is_forced() {
+    use wire::patch_request::Type::{self, Apply, ForcedApply};
+    let mut client = Grpc::new(server().await, admin()).objects;
+    let patch = |manager: &str, how: Type| wire::PatchRequest {
+        target: Some(wire::Target {
+            resource: "configmaps".into(),
+            namespace: "default".into(),
+            name: "a".into(),
+            ..Default::default()
+        }),
+        r#type: how.into(),
+        patch: map("default", "a", &json!({"by": manager}))
+            .to_string()
+            .into(),
+        options: Some(wire::WriteOptions {
+            field_manager: manager.into(),
+            ..Default::default()
+        }),
+    };
+    let nameless = client.patch(patch("", Apply)).await.unwrap_err();
+    assert_eq!(nameless.code(), Code::InvalidArgument);
+    client.patch(patch("alice", Apply)).await.unwrap();
+    let conflict = client.patch(patch("bob", Apply)).await.unwrap_err();
+    assert!(
+        conflict.message().ends_with("\"alice\": .data.by"),
+        "{conflict}"
+    );
+    let forced = client.patch(patch("bob", ForcedApply)).await.unwrap();
+    let again = client.patch(patch("bob", Apply)).await.unwrap();
+    assert_eq!(again.into_inner().object, forced.into_inner().object);
+}
+
+#[tokio::test]
 async fn an_apply_takes_back_its_own_annotations_and_finalizers_and_no_others() {
     let mut client = Grpc::new(server().await, admin()).objects;
     let with = |meta: Value| {

@@ -3,7 +3,7 @@
 use super::compare::compare;
 use super::parts::named;
 use super::set::Set;
-use crate::limits::ANNOTATIONS_BYTES;
+use pontoon_api::limits::ANNOTATIONS_BYTES;
 use pontoon_api::schema::Schema;
 use serde_json::{Map, Value, json};
 

@@ -22,6 +22,7 @@ impl Draft<'_> {
         part: Part,
         mode: Mode,
     ) -> Result<Drafted, Stop> {
+        let target = &*target.as_of(self.view)?;
         let remembered = (mode == Mode::TakeOver).then(|| fields::remembered(sent));
         let live = current.map(|current| target.shown_value(&current.value));
         let convert = |object: &Value, version: &str| self.in_version(target, object, version);
@@ -43,6 +44,7 @@ impl Draft<'_> {
         current: Option<&Current<'_>>,
         mut body: Value,
     ) -> Result<(Value, Recorded), Stop> {
+        let target = &*target.as_of(self.view)?;
         let sent = fields::take(&mut body);
         let own = self.request.origin != Origin::Client;
         // The cluster's own events are many, and nobody applies to them.

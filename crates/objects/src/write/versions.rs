@@ -1,6 +1,7 @@
 //! Custom objects between the version of a request and the version in the store.
 
 use super::{Current, Draft, Drafted, Stop};
+use crate::catalogue::UNWRITTEN;
 use crate::show::in_version;
 use crate::{Origin, Target, VerbError};
 use pontoon_custom::definitions::RESOURCE;
@@ -38,10 +39,12 @@ impl Draft<'_> {
         let Some(definition) = target.definition() else {
             return Ok(object);
         };
-        let key = Key::new(RESOURCE, "", &definition.name);
-        self.transaction
-            .preconditions
-            .push(Precondition::Revision(key, definition.revision));
+        if definition.revision != UNWRITTEN {
+            let key = Key::new(RESOURCE, "", &definition.name);
+            self.transaction
+                .preconditions
+                .push(Precondition::Revision(key, definition.revision));
+        }
         let storage = definition.storage().ok_or(VerbError::NoSuchResource)?;
         // Controllers leave an object in its version. So they work while a webhook is down.
         if storage.descriptor().version == target.descriptor().version
