@@ -546,7 +546,7 @@ impl<'a> Leading<'a> {
                     .for_each(|note| self.events.note(SCHEDULER, note)),
                 _ => self.scheduling.preemption_failed(&pod),
             },
-            Purpose::Refusal(work) => self.turn(work, Turn::Failed, None, "failed"),
+            Purpose::Refusal(work) => self.turn(work, Turn::Refused, None, "failed"),
             Purpose::Events => self.ceiling.ended(),
             Purpose::Place(placed) => self.placements_ended(placed, &result),
             Purpose::Key(work, look_again, events) => {

@@ -16,7 +16,7 @@ pub const BACKOFF_FIRST: Duration = Duration::from_millis(10);
 /// Longest wait after failures. client-go allows 1000 s; a person waits for this.
 pub const BACKOFF_LONGEST: Duration = Duration::from_secs(60);
 
-/// Longest wait after failures once something has changed, such as the template that was refused.
+/// Longest wait after refusals once something has changed, such as the template that was refused.
 pub const BACKOFF_WOKEN: Duration = Duration::from_secs(2);
 
 /// How often every key is looked at though nothing changed. Kubernetes' controllers resync every ten minutes or more.

@@ -20,6 +20,8 @@ pub(crate) enum Turn {
     Overtaken,
     /// It failed: wait longer each time.
     Failed,
+    /// Admission refused it: the same, but a change shortens the wait.
+    Refused,
 }
 
 #[derive(Debug, Default)]
@@ -29,8 +31,8 @@ struct Entry {
     again: bool,
     swept: bool,
     failures: u32,
-    /// When its last turn ended.
-    ended: Duration,
+    /// When a change may bring its next turn, if the last one was refused.
+    soonest: Option<Duration>,
     successes: u32,
     due: Option<Duration>,
 }
@@ -80,10 +82,12 @@ impl Queue {
         // One that has a timer would have come back by itself.
         let is_awaited = entry.queued || entry.again || entry.due.is_some();
         entry.swept = swept && (entry.swept || !is_awaited);
-        // A change may mend a failing key, but must not turn its back-off into a busy loop.
+        // A change may mend a refused key, but must not turn a back-off into a busy loop.
         if entry.failures > 0 && entry.due.is_some() {
-            let soon = entry.ended + BACKOFF_WOKEN;
-            if !swept && entry.due > Some(soon) {
+            if let Some(soon) = entry.soonest
+                && !swept
+                && entry.due > Some(soon)
+            {
                 entry.due = Some(soon);
                 self.timers.push(Reverse((soon, work)));
             }
@@ -121,7 +125,7 @@ impl Queue {
     ) {
         let entry = self.entries.entry(work.clone()).or_default();
         entry.in_flight = false;
-        entry.ended = now;
+        entry.soonest = (turn == Turn::Refused).then_some(now + BACKOFF_WOKEN);
         let mut again = std::mem::take(&mut entry.again);
         match turn {
             Turn::Unchanged => (entry.failures, entry.successes) = (0, 0),
@@ -129,12 +133,12 @@ impl Queue {
                 (entry.failures, entry.successes) = (0, entry.successes.saturating_add(1))
             }
             Turn::Overtaken => again = true,
-            Turn::Failed => {
+            Turn::Failed | Turn::Refused => {
                 entry.successes = 0;
                 entry.failures = entry.failures.saturating_add(1);
             }
         }
-        let due = if turn == Turn::Failed {
+        let due = if matches!(turn, Turn::Failed | Turn::Refused) {
             again = false;
             Some(now + backoff(entry.failures))
         } else {
@@ -207,10 +211,10 @@ mod tests {
     }
 
     #[test]
-    fn a_change_shortens_a_long_back_off() {
+    fn a_change_shortens_the_wait_after_refusals() {
         let (mut queue, work) = (Queue::default(), (0, Key::new("jobs.batch", "a", "b")));
         for _ in 0..20 {
-            queue.done(work.clone(), Turn::Failed, None, Duration::ZERO);
+            queue.done(work.clone(), Turn::Refused, None, Duration::ZERO);
         }
         queue.release(BACKOFF_WOKEN);
         queue.wake(work);

@@ -139,7 +139,7 @@ impl Leading<'_> {
             Ok(Ok((transaction, _))) if !transaction.writes.is_empty() => {
                 self.propose(Purpose::Refusal(work), transaction)
             }
-            _ => self.turn(work, Turn::Failed, None, "failed"),
+            _ => self.turn(work, Turn::Refused, None, "failed"),
         }
     }
 }
