@@ -123,9 +123,16 @@ pub(crate) fn without_finalizer(object: &Arc<Object>, name: &str) -> Result<Inte
     })
 }
 
+/// An object in a namespace owns nothing outside of it, whatever a reference says.
+fn dependents<'a>(view: &'a View, owner: &'a Object) -> impl Iterator<Item = &'a Arc<Object>> {
+    let namespace = &owner.key.namespace;
+    view.owned_by(&owner.meta.uid)
+        .filter(move |dependent| namespace.is_empty() || dependent.key.namespace == *namespace)
+}
+
 fn orphan_dependents(plan: &mut Plan, view: &View, owner: &Arc<Object>) -> Result<(), PlanError> {
     let mut bytes = 0;
-    for dependent in view.owned_by(&owner.meta.uid).take(DEPENDENTS) {
+    for dependent in dependents(view, owner).take(DEPENDENTS) {
         plan.writes
             .push(without_owners(dependent, |uid| uid == &*owner.meta.uid)?);
         bytes += dependent.json.len();
@@ -142,7 +149,7 @@ fn orphan_dependents(plan: &mut Plan, view: &View, owner: &Arc<Object>) -> Resul
 fn delete_dependents(plan: &mut Plan, view: &View, owner: &Arc<Object>) -> Result<(), PlanError> {
     let mut blocked = false;
     let mut bytes = 0;
-    for dependent in view.owned_by(&owner.meta.uid) {
+    for dependent in dependents(view, owner) {
         let blocks = dependent
             .meta
             .owners
