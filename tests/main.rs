@@ -32,3 +32,4 @@ mod scenes;
 mod storage;
 mod streams;
 mod traces;
+mod workloads;

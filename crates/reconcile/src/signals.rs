@@ -4,6 +4,8 @@
 //! keys must find nothing to do. Time stands still, so that nothing is found by looking again later.
 #![allow(clippy::unwrap_used)]
 
+mod trials;
+
 use crate::queue::Work;
 use crate::transaction;
 use bytes::Bytes;
@@ -11,14 +13,14 @@ use jiff::Timestamp;
 use pontoon_api::deletion::{Options, Propagation};
 use pontoon_api::{Part, Term};
 use pontoon_controllers::node_health::Survey;
-use pontoon_controllers::{Context, Controller, Intent, Liveness, catalog};
+use pontoon_controllers::{Context, Controller, Intent, Liveness, Plan, Requeue, catalog};
 use pontoon_state::{
     Command, Entry, Key, Machine, MemKv, Object, Outcome, Transaction, View, encode,
 };
 use pontoon_world::{World, manual};
 use proptest::prelude::*;
 use serde_json::{Value, json};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 const NOW: &str = "2026-01-01T00:00:00Z";
@@ -26,12 +28,22 @@ const NOW: &str = "2026-01-01T00:00:00Z";
 /// More plans than any change needs: beyond them, controllers undo each other's work.
 const STEPS: usize = 2_000;
 
+/// Workloads that must not do a step twice.
+const ONCE: [&str; 4] = [
+    "cronjobs.batch",
+    "daemonsets.apps",
+    "jobs.batch",
+    "statefulsets.apps",
+];
+
 struct Cluster {
     machine: Machine<MemKv>,
     view: Arc<View>,
     world: World,
     controllers: Vec<Box<dyn Controller>>,
     woken: BTreeSet<Work>,
+    clock: Arc<manual::ManualClock>,
+    timers: BTreeMap<Work, Timestamp>,
 }
 
 struct Alive(Timestamp);
@@ -48,7 +60,7 @@ impl Liveness for Alive {
 
 impl Cluster {
     fn start() -> Self {
-        let (world, _clock) = manual::world(NOW.parse().unwrap(), 1);
+        let (world, clock) = manual::world(NOW.parse().unwrap(), 1);
         let machine = Machine::open(Arc::new(MemKv::default())).unwrap();
         let mut cluster = Self {
             view: machine.view(),
@@ -56,6 +68,8 @@ impl Cluster {
             world,
             controllers: catalog::of_cluster("PEM".into()),
             woken: BTreeSet::new(),
+            clock,
+            timers: BTreeMap::new(),
         };
         let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "default", "uid": "default"}});
         let key = Key::new("namespaces", "", "default");
@@ -89,7 +103,17 @@ impl Cluster {
         built.is_ok_and(|transaction| self.apply(transaction))
     }
 
-    fn plan(&self, (index, key): &Work) -> Vec<Intent> {
+    /// A proposal whose outcome is unknown is planned again, maybe from the same view. Only one of
+    /// the two may count.
+    fn carry_out_twice(&mut self, key: &Key, intents: Vec<Intent>) {
+        let build =
+            |intents| transaction::build(intents, Term(1), &self.view, &self.world).unwrap();
+        let [first, second] = [intents.clone(), intents].map(build);
+        assert!(self.apply(first), "{key}");
+        assert!(!self.apply(second), "{key}");
+    }
+
+    fn plan(&self, (index, key): &Work) -> Plan {
         let now = self.world.now();
         let context = Context {
             now,
@@ -98,7 +122,7 @@ impl Cluster {
             survey: &Survey::default(),
         };
         let plan = self.controllers[*index].plan(&self.view, key, &context);
-        plan.map(|plan| plan.writes).unwrap_or_default()
+        plan.unwrap_or_default()
     }
 
     /// Plans what was woken, until nothing is.
@@ -107,8 +131,15 @@ impl Cluster {
             let Some(work) = self.woken.pop_first() else {
                 return;
             };
-            let writes = self.plan(&work);
-            if !writes.is_empty() {
+            let Plan {
+                writes, requeue, ..
+            } = self.plan(&work);
+            if let Requeue::After(wait) = requeue {
+                self.timers.insert(work.clone(), self.world.now() + wait);
+            }
+            if ONCE.contains(&&*work.1.resource) && !writes.is_empty() {
+                self.carry_out_twice(&work.1, writes);
+            } else if !writes.is_empty() {
                 self.carry_out(writes);
             }
         }
@@ -121,7 +152,7 @@ impl Cluster {
         let mut missed = Vec::new();
         for (index, controller) in self.controllers.iter().enumerate() {
             for key in controller.keys(&self.view) {
-                let writes = self.plan(&(index, key.clone()));
+                let writes = self.plan(&(index, key.clone())).writes;
                 let built = transaction::build(writes, Term(1), &self.view, &self.world);
                 // What cannot be written is tried again with back-off.
                 if built.is_ok_and(|transaction| !transaction.writes.is_empty()) {
@@ -199,8 +230,17 @@ impl Cluster {
                 object["status"]["podIP"] = json!("10.0.0.1");
                 return Part::Status;
             }
-            Change::Finish => {
-                object["status"]["phase"] = json!("Failed");
+            Change::Image(image) => {
+                object["spec"]["template"]["spec"]["containers"][0]["image"] =
+                    json!(format!("i{image}"))
+            }
+            Change::Suspend(suspend) => object["spec"]["suspend"] = suspend.into(),
+            Change::Overdue => {
+                object["status"]["lastScheduleTime"] = json!("2025-01-01T00:00:00Z");
+                return Part::Status;
+            }
+            Change::Finish(well) => {
+                object["status"]["phase"] = json!(if well { "Succeeded" } else { "Failed" });
                 return Part::Status;
             }
         }
@@ -209,7 +249,8 @@ impl Cluster {
 
     fn made(&self, kind: &str, name: u8, label: bool) -> Value {
         let api_version = match kind {
-            "Deployment" | "ReplicaSet" => "apps/v1",
+            "Deployment" | "ReplicaSet" | "StatefulSet" | "DaemonSet" => "apps/v1",
+            "Job" | "CronJob" => "batch/v1",
             _ => "v1",
         };
         let mut object = json!({
@@ -223,6 +264,9 @@ impl Cluster {
                     "replicas": name % 3, "selector": {"matchLabels": labels(label)},
                     "template": {"metadata": {"labels": labels(label)}, "spec": {"containers": containers}},
                 });
+            }
+            "StatefulSet" | "DaemonSet" | "ReplicationController" | "Job" | "CronJob" => {
+                object["spec"] = workload(kind, name, label)
             }
             "Pod" => {
                 object["spec"] =
@@ -241,6 +285,43 @@ impl Cluster {
             _ => {}
         }
         object
+    }
+}
+
+/// The spec of a workload. The bits of `choice` select its options.
+fn workload(kind: &str, choice: u8, label: bool) -> Value {
+    let either = |bit: u8, options: [&'static str; 2]| options[usize::from((choice >> bit) & 1)];
+    let mut template = json!({"metadata": {"labels": labels(label)}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
+    let selector = json!({"matchLabels": labels(label)});
+    match kind {
+        "ReplicationController" => json!({"template": template}),
+        "DaemonSet" => {
+            template["spec"]["nodeSelector"] = labels(label);
+            json!({"template": template, "selector": selector})
+        }
+        "StatefulSet" => json!({
+            "template": template, "selector": selector, "replicas": 2,
+            "podManagementPolicy": either(2, ["Parallel", "OrderedReady"]),
+            "persistentVolumeClaimRetentionPolicy": {
+                "whenScaled": either(3, ["Delete", "Retain"]), "whenDeleted": either(4, ["Delete", "Retain"]),
+            },
+            "volumeClaimTemplates": [{
+                "metadata": {"name": "data"},
+                "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+            }],
+        }),
+        "CronJob" => {
+            json!({"schedule": "@hourly", "jobTemplate": {"spec": workload("Job", choice, label)}})
+        }
+        _ => {
+            template["spec"]["restartPolicy"] = json!("Never");
+            json!({
+                "template": template, "completions": 2, "parallelism": 1 + (choice >> 7), "backoffLimit": choice % 3,
+                "completionMode": either(2, ["NonIndexed", "Indexed"]),
+                "backoffLimitPerIndex": (choice & 0b1100 == 0b1100).then_some(1),
+                "podReplacementPolicy": either(4, ["Failed", "TerminatingOrFailed"]),
+            })
+        }
     }
 }
 
@@ -269,10 +350,20 @@ enum Change {
     Select(bool),
     Taint(bool),
     Ready(bool),
-    Finish,
+    Finish(bool),
+    Image(u8),
+    Suspend(bool),
+    Overdue,
 }
 
-const RESOURCES: [&str; 8] = [
+const RESOURCES: [&str; 15] = [
+    "controllerrevisions.apps",
+    "cronjobs.batch",
+    "daemonsets.apps",
+    "jobs.batch",
+    "persistentvolumeclaims",
+    "replicationcontrollers",
+    "statefulsets.apps",
     "configmaps",
     "deployments.apps",
     "endpoints",
@@ -283,7 +374,12 @@ const RESOURCES: [&str; 8] = [
     "services",
 ];
 
-const KINDS: [&str; 6] = [
+const KINDS: [&str; 11] = [
+    "CronJob",
+    "DaemonSet",
+    "Job",
+    "ReplicationController",
+    "StatefulSet",
     "ConfigMap",
     "Deployment",
     "Node",
@@ -302,14 +398,22 @@ fn change() -> impl Strategy<Value = (&'static str, Change)> {
         Just(Change::Hold),
         Just(Change::Release),
     ];
-    let sized = prop::sample::select(vec!["deployments.apps", "replicasets.apps"]);
+    let sized = prop::sample::select(vec![
+        "deployments.apps",
+        "replicasets.apps",
+        "statefulsets.apps",
+    ]);
+    let rolled = prop::sample::select(vec!["daemonsets.apps", "statefulsets.apps"]);
     prop_oneof![
         6 => (any_of, metadata),
         1 => (sized, (0_u8..4).prop_map(Change::Resize)),
         1 => any::<bool>().prop_map(|label| ("services", Change::Select(label))),
         1 => any::<bool>().prop_map(|taints| ("nodes", Change::Taint(taints))),
         2 => any::<bool>().prop_map(|ready| ("pods", Change::Ready(ready))),
-        1 => Just(("pods", Change::Finish)),
+        2 => any::<bool>().prop_map(|well| ("pods", Change::Finish(well))),
+        1 => (rolled, (0_u8..2).prop_map(Change::Image)),
+        1 => any::<bool>().prop_map(|suspend| ("jobs.batch", Change::Suspend(suspend))),
+        1 => Just(("cronjobs.batch", Change::Overdue)),
     ]
 }
 
@@ -330,11 +434,26 @@ fn act() -> impl Strategy<Value = Act> {
     ]
 }
 
+#[test]
+fn an_owner_in_a_namespace_does_not_take_a_node_along() {
+    let mut cluster = Cluster::start();
+    for act in [
+        Act::Create("Node", 0, false),
+        Act::Change("nodes", 0, Change::Own(0)),
+        Act::Delete("configmaps", 0, Some(Propagation::Foreground)),
+    ] {
+        cluster.act(&act);
+        cluster.work();
+    }
+    assert_eq!(cluster.missed(), Vec::<String>::new());
+    assert_eq!(cluster.view.count("nodes", None), 1);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { cases: 200, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_full_pass_finds_nothing_that_no_signal_told_of(acts in prop::collection::vec(act(), 1..25)) {
+    fn a_full_pass_finds_nothing_that_no_signal_told_of(acts in prop::collection::vec(act(), 1..40)) {
         let mut cluster = Cluster::start();
         for act in acts {
             cluster.act(&act);

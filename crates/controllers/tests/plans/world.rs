@@ -1,5 +1,9 @@
 //! A world made of JSON, and plans told in lines.
 
+mod steps;
+
+pub use steps::{ask, workload};
+
 use bytes::Bytes;
 use jiff::{SignedDuration, Timestamp};
 use pontoon_api::{Term, kinds};

@@ -1,0 +1,146 @@
+use crate::world::{World, ago, ask, object, workload};
+use pontoon_controllers::daemon_set::DaemonSetController;
+use pontoon_controllers::stateful_set::StatefulSetController;
+use serde_json::{Value, json};
+
+const STATEFUL: &str = "statefulsets.apps/default/w";
+const DAEMON: &str = "daemonsets.apps/default/w";
+const CLAIMS: &str = "persistentvolumeclaims";
+
+fn ready(pod: &mut Value) {
+    pod["status"] =
+        json!({"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]});
+}
+
+fn new_image(set: &mut Value) {
+    set["spec"]["template"]["spec"]["containers"][0]["image"] = "next".into();
+}
+
+fn claims(size: &str) -> Value {
+    let spec = json!({"accessModes": ["ReadWriteOnce"], "storageClassName": "c", "resources": {"requests": {"storage": size}}});
+    json!({"volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": spec}]})
+}
+
+fn stateful(spec: Value) -> World {
+    let class = object(
+        "storage.k8s.io/v1",
+        "StorageClass",
+        "c",
+        json!({"namespace": null}),
+    );
+    World::of([class, workload("StatefulSet", spec)]).settled(&StatefulSetController, STATEFUL)
+}
+
+fn daemon(nodes: usize, spec: Value) -> World {
+    let nodes =
+        (0..nodes).map(|at| object("v1", "Node", &format!("n{at}"), json!({"namespace": null})));
+    let world = World::of(nodes.chain([workload("DaemonSet", spec)]));
+    world
+        .settled(&DaemonSetController, DAEMON)
+        .changed("pods", ready)
+}
+
+#[test]
+fn a_pod_that_may_still_run_gets_no_successor() {
+    let leaving = |pod: &mut Value| pod["metadata"]["deletionTimestamp"] = ago(3_600).into();
+    for world in [
+        stateful(json!({}))
+            .changed("pods", leaving)
+            .settled(&StatefulSetController, STATEFUL),
+        daemon(1, json!({}))
+            .changed("pods", leaving)
+            .settled(&DaemonSetController, DAEMON),
+    ] {
+        let pods: Vec<bool> = world
+            .view
+            .list("pods", None)
+            .map(|pod| pod.meta.deleting)
+            .collect();
+        assert_eq!(pods, [true]);
+    }
+}
+
+#[test]
+fn a_bound_claim_grows_with_its_template_if_its_class_allows() {
+    let world = stateful(claims("1Gi"))
+        .changed(CLAIMS, |claim| claim["status"]["phase"] = "Bound".into())
+        .changed("statefulsets.apps", ask(claims("2Gi")));
+    assert_eq!(
+        world.plan(&StatefulSetController, STATEFUL).events[0].reason,
+        "FailedResize"
+    );
+    let world = world.changed("storageclasses.storage.k8s.io", |class| {
+        class["allowVolumeExpansion"] = true.into()
+    });
+    let claim = world
+        .settled(&StatefulSetController, STATEFUL)
+        .get("persistentvolumeclaims/default/data-w-0");
+    assert_eq!(claim["spec"]["resources"]["requests"]["storage"], "2Gi");
+}
+
+#[test]
+fn a_change_to_retain_saves_the_claims_that_have_no_pod() {
+    let policy = |when: &str| json!({"replicas": 0, "persistentVolumeClaimRetentionPolicy": {"whenDeleted": when}});
+    let mut world = stateful(claims("1Gi"));
+    for (when, owners) in [("Delete", 1), ("Retain", 0)] {
+        world = world
+            .changed("statefulsets.apps", ask(policy(when)))
+            .settled(&StatefulSetController, STATEFUL);
+        assert_eq!(world.view.count("pods", None), 0);
+        assert_eq!(
+            world
+                .view
+                .list(CLAIMS, None)
+                .next()
+                .unwrap()
+                .meta
+                .owners
+                .len(),
+            owners
+        );
+    }
+}
+
+#[test]
+fn a_new_pod_does_not_get_a_claim_that_is_about_to_be_collected() {
+    let mut world = stateful(claims("1Gi"));
+    for replicas in [0, 1] {
+        let spec = json!({"replicas": replicas, "persistentVolumeClaimRetentionPolicy": {"whenScaled": "Delete"}});
+        world = world
+            .changed("statefulsets.apps", ask(spec))
+            .settled(&StatefulSetController, STATEFUL);
+    }
+    assert_eq!(world.view.count("pods", None), 0);
+    assert_eq!(
+        world.plan(&StatefulSetController, STATEFUL).events[0].reason,
+        "FailedCreate"
+    );
+}
+
+#[test]
+fn a_stateful_set_updates_as_many_at_once_as_may_be_unavailable() {
+    let world = stateful(
+        json!({"replicas": 5, "podManagementPolicy": "Parallel", "updateStrategy": {"rollingUpdate": {"maxUnavailable": 2}}}),
+    );
+    let world = world
+        .changed("pods", ready)
+        .changed("statefulsets.apps", new_image)
+        .settled(&StatefulSetController, STATEFUL);
+    let images = [0, 1, 2, 3, 4].map(|at| {
+        world.get(&format!("pods/default/w-{at}"))["spec"]["containers"][0]["image"].take()
+    });
+    assert_eq!(images, ["first", "first", "first", "next", "next"]);
+}
+
+#[test]
+fn with_a_surge_every_node_keeps_a_ready_pod() {
+    let spec = json!({"updateStrategy": {"rollingUpdate": {"maxSurge": 2, "maxUnavailable": 0}}});
+    let mut world = daemon(3, spec).changed("daemonsets.apps", new_image);
+    for pods in [5, 4, 3] {
+        world = world.settled(&DaemonSetController, DAEMON);
+        assert_eq!(world.view.count("pods", None), pods);
+        assert_eq!(world.get(DAEMON)["status"]["numberAvailable"], 3);
+        world = world.changed("pods", ready);
+    }
+    assert_eq!(world.get(DAEMON)["status"]["updatedNumberScheduled"], 3);
+}
