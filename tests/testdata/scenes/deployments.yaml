@@ -1,3 +1,56 @@
+- scene: a Deployment says when its pods cannot be made
+  steps:
+  - POST: /api/v1/namespaces/{ns}/resourcequotas
+    body:
+      apiVersion: v1
+      kind: ResourceQuota
+      metadata: {name: none}
+      spec:
+        hard: {pods: '0'}
+    keep: [spec]
+    code: 201
+    answer:
+      spec:
+        hard: {pods: '0'}
+  - GET: /api/v1/namespaces/{ns}/resourcequotas/none
+    until: {status.hard.pods: '0'}
+    keep: [status.hard]
+    code: 200
+    answer:
+      status.hard: {pods: '0'}
+  - POST: /apis/apps/v1/namespaces/{ns}/deployments
+    body:
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata: {name: web}
+      spec:
+        replicas: 1
+        selector:
+          matchLabels: {app: web}
+        template:
+          metadata:
+            labels: {app: web, v: '1'}
+          spec:
+            schedulerName: by-hand
+            containers:
+            - {name: app, image: 'app:1'}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: web}
+  - GET: /apis/apps/v1/namespaces/{ns}/replicasets
+    until: {items.0.status.conditions.0.type: ReplicaFailure}
+    keep: [items.0.status.conditions.*.reason]
+    code: 200
+    answer:
+      items.0.status.conditions.*.reason: [FailedCreate]
+  - GET: /apis/apps/v1/namespaces/{ns}/deployments/web
+    until: {status.conditions.2.type: ReplicaFailure}
+    keep: [status.conditions.*.type, status.conditions.*.status, status.conditions.*.reason]
+    code: 200
+    answer:
+      status.conditions.*.type: [Progressing, Available, ReplicaFailure]
+      status.conditions.*.status: ['True', 'False', 'True']
+      status.conditions.*.reason: [NewReplicaSetCreated, MinimumReplicasUnavailable, FailedCreate]
 - scene: a ReplicationController selects by the labels of its template and keeps its pods running
   steps:
   - POST: /api/v1/namespaces/{ns}/replicationcontrollers

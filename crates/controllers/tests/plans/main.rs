@@ -4,8 +4,8 @@
 mod access;
 mod events;
 mod garbage;
-mod load_balancers;
 mod jobs;
+mod load_balancers;
 mod namespaces;
 mod nodes;
 mod pods;
