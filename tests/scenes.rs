@@ -450,6 +450,11 @@ fn stateful_sets_are_as_in_kubernetes() {
 }
 
 #[test]
+fn quotas_limits_and_priorities_are_as_in_kubernetes() {
+    play("quotas.yaml");
+}
+
+#[test]
 fn daemon_sets_are_as_in_kubernetes() {
     play("daemonsets.yaml");
 }

@@ -2036,3 +2036,747 @@
     reason: Invalid
     causes:
     - {reason: FieldValueInvalid, field: spec.revisionHistoryLimit}
+- scene: a disruption budget counts healthy pods and the disruptions it allows
+  steps:
+  - POST: /apis/apps/v1/namespaces/{ns}/replicasets
+    body:
+      apiVersion: apps/v1
+      kind: ReplicaSet
+      metadata: {name: set}
+      spec:
+        replicas: 2
+        selector:
+          matchLabels: {app: web}
+        template:
+          metadata:
+            labels: {app: web}
+          spec:
+            schedulerName: by-hand
+            containers:
+            - {name: app, image: 'app:1'}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: set}
+  - GET: /api/v1/namespaces/{ns}/pods
+    until:
+      items.*.metadata.labels.app: [web, web]
+    keep: [items.*.metadata.labels.app]
+    save: {p: items.0.metadata.name, q: items.1.metadata.name}
+    code: 200
+    answer:
+      items.*.metadata.labels.app: [web, web]
+  - PATCH: /api/v1/namespaces/{ns}/pods/{p}/status
+    body:
+      status:
+        phase: Running
+        conditions:
+        - {type: Ready, status: 'True', lastTransitionTime: '2024-01-01T00:00:00Z'}
+    until: {status.phase: Running}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Running}
+  - PATCH: /api/v1/namespaces/{ns}/pods/{q}/status
+    body:
+      status:
+        phase: Running
+        conditions:
+        - {type: Ready, status: 'True', lastTransitionTime: '2024-01-01T00:00:00Z'}
+    until: {status.phase: Running}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Running}
+  - POST: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets
+    body:
+      apiVersion: policy/v1
+      kind: PodDisruptionBudget
+      metadata: {name: guard}
+      spec:
+        selector:
+          matchLabels: {app: web}
+        minAvailable: 1
+    keep: [spec, metadata.generation]
+    code: 201
+    answer:
+      spec:
+        minAvailable: 1
+        selector:
+          matchLabels: {app: web}
+      metadata.generation: 1
+  - GET: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets/guard
+    until: {status.disruptionsAllowed: 1}
+    keep: [status]
+    code: 200
+    answer:
+      status:
+        observedGeneration: 1
+        disruptionsAllowed: 1
+        currentHealthy: 2
+        desiredHealthy: 1
+        expectedPods: 2
+        conditions:
+        - {type: DisruptionAllowed, status: 'True', observedGeneration: 1, lastTransitionTime: '*', reason: SufficientPods, message: ''}
+- scene: a disruption budget with too few healthy pods allows none and says why
+  steps:
+  - POST: /apis/apps/v1/namespaces/{ns}/replicasets
+    body:
+      apiVersion: apps/v1
+      kind: ReplicaSet
+      metadata: {name: set}
+      spec:
+        replicas: 2
+        selector:
+          matchLabels: {app: web}
+        template:
+          metadata:
+            labels: {app: web}
+          spec:
+            schedulerName: by-hand
+            containers:
+            - {name: app, image: 'app:1'}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: set}
+  - GET: /api/v1/namespaces/{ns}/pods
+    until:
+      items.*.metadata.labels.app: [web, web]
+    keep: [items.*.metadata.labels.app]
+    save: {p: items.0.metadata.name}
+    code: 200
+    answer:
+      items.*.metadata.labels.app: [web, web]
+  - PATCH: /api/v1/namespaces/{ns}/pods/{p}/status
+    body:
+      status:
+        phase: Running
+        conditions:
+        - {type: Ready, status: 'True', lastTransitionTime: '2024-01-01T00:00:00Z'}
+    until: {status.phase: Running}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Running}
+  - POST: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets
+    body:
+      apiVersion: policy/v1
+      kind: PodDisruptionBudget
+      metadata: {name: guard}
+      spec:
+        selector:
+          matchLabels: {app: web}
+        minAvailable: 1
+    keep: [spec, metadata.generation]
+    code: 201
+    answer:
+      spec:
+        minAvailable: 1
+        selector:
+          matchLabels: {app: web}
+      metadata.generation: 1
+  - GET: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets/guard
+    until: {status.currentHealthy: 1}
+    keep: [status]
+    code: 200
+    answer:
+      status:
+        observedGeneration: 1
+        disruptionsAllowed: 0
+        currentHealthy: 1
+        desiredHealthy: 1
+        expectedPods: 2
+        conditions:
+        - {type: DisruptionAllowed, status: 'False', observedGeneration: 1, lastTransitionTime: '*', reason: InsufficientPods, message: ''}
+- scene: an allowed eviction deletes the pod and uses up the budget
+  steps:
+  - POST: /apis/apps/v1/namespaces/{ns}/replicasets
+    body:
+      apiVersion: apps/v1
+      kind: ReplicaSet
+      metadata: {name: set}
+      spec:
+        replicas: 2
+        selector:
+          matchLabels: {app: web}
+        template:
+          metadata:
+            labels: {app: web}
+          spec:
+            schedulerName: by-hand
+            containers:
+            - {name: app, image: 'app:1'}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: set}
+  - GET: /api/v1/namespaces/{ns}/pods
+    until:
+      items.*.metadata.labels.app: [web, web]
+    keep: [items.*.metadata.labels.app]
+    save: {p: items.0.metadata.name, q: items.1.metadata.name}
+    code: 200
+    answer:
+      items.*.metadata.labels.app: [web, web]
+  - PATCH: /api/v1/namespaces/{ns}/pods/{p}/status
+    body:
+      status:
+        phase: Running
+        conditions:
+        - {type: Ready, status: 'True', lastTransitionTime: '2024-01-01T00:00:00Z'}
+    until: {status.phase: Running}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Running}
+  - PATCH: /api/v1/namespaces/{ns}/pods/{q}/status
+    body:
+      status:
+        phase: Running
+        conditions:
+        - {type: Ready, status: 'True', lastTransitionTime: '2024-01-01T00:00:00Z'}
+    until: {status.phase: Running}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Running}
+  - POST: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets
+    body:
+      apiVersion: policy/v1
+      kind: PodDisruptionBudget
+      metadata: {name: guard}
+      spec:
+        selector:
+          matchLabels: {app: web}
+        maxUnavailable: 1
+    keep: [spec, metadata.generation]
+    code: 201
+    answer:
+      spec:
+        selector:
+          matchLabels: {app: web}
+        maxUnavailable: 1
+      metadata.generation: 1
+  - GET: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets/guard
+    until: {status.disruptionsAllowed: 1}
+    keep: [status.currentHealthy, status.desiredHealthy, status.disruptionsAllowed, status.expectedPods]
+    code: 200
+    answer: {status.currentHealthy: 2, status.desiredHealthy: 1, status.disruptionsAllowed: 1, status.expectedPods: 2}
+  - POST: /api/v1/namespaces/{ns}/pods/{p}/eviction
+    body:
+      apiVersion: policy/v1
+      kind: Eviction
+      metadata: {name: '{p}'}
+    keep: [status, kind]
+    code: 201
+    answer: {status: Success, kind: Status}
+  - GET: /api/v1/namespaces/{ns}/pods/{p}
+    until: {code: 404}
+    code: 404
+    reason: NotFound
+  - POST: /api/v1/namespaces/{ns}/pods/{q}/eviction
+    body:
+      apiVersion: policy/v1
+      kind: Eviction
+      metadata: {name: '{q}'}
+    code: 429
+    reason: TooManyRequests
+    causes:
+    - {reason: DisruptionBudget, field: null}
+  - GET: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets/guard
+    until: {status.currentHealthy: 1}
+    keep: [status.currentHealthy, status.desiredHealthy, status.disruptionsAllowed, status.expectedPods]
+    code: 200
+    answer: {status.currentHealthy: 1, status.desiredHealthy: 1, status.disruptionsAllowed: 0, status.expectedPods: 2}
+- scene: minAvailable as a percentage is rounded up
+  steps:
+  - POST: /apis/apps/v1/namespaces/{ns}/replicasets
+    body:
+      apiVersion: apps/v1
+      kind: ReplicaSet
+      metadata: {name: set}
+      spec:
+        replicas: 3
+        selector:
+          matchLabels: {app: web}
+        template:
+          metadata:
+            labels: {app: web}
+          spec:
+            schedulerName: by-hand
+            containers:
+            - {name: app, image: 'app:1'}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: set}
+  - GET: /api/v1/namespaces/{ns}/pods
+    until:
+      items.*.metadata.labels.app: [web, web, web]
+    keep: [items.*.metadata.labels.app]
+    code: 200
+    answer:
+      items.*.metadata.labels.app: [web, web, web]
+  - POST: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets
+    body:
+      apiVersion: policy/v1
+      kind: PodDisruptionBudget
+      metadata: {name: guard}
+      spec:
+        selector:
+          matchLabels: {app: web}
+        minAvailable: 50%
+    keep: [spec, metadata.generation]
+    code: 201
+    answer:
+      spec:
+        minAvailable: 50%
+        selector:
+          matchLabels: {app: web}
+      metadata.generation: 1
+  - GET: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets/guard
+    until: {status.expectedPods: 3}
+    keep: [status.currentHealthy, status.desiredHealthy, status.disruptionsAllowed, status.expectedPods]
+    code: 200
+    answer: {status.currentHealthy: 0, status.desiredHealthy: 2, status.disruptionsAllowed: 0, status.expectedPods: 3}
+- scene: a pending or finished pod may always be evicted
+  steps:
+  - POST: /apis/apps/v1/namespaces/{ns}/replicasets
+    body:
+      apiVersion: apps/v1
+      kind: ReplicaSet
+      metadata: {name: set}
+      spec:
+        replicas: 2
+        selector:
+          matchLabels: {app: web}
+        template:
+          metadata:
+            labels: {app: web}
+          spec:
+            schedulerName: by-hand
+            containers:
+            - {name: app, image: 'app:1'}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: set}
+  - GET: /api/v1/namespaces/{ns}/pods
+    until:
+      items.*.metadata.labels.app: [web, web]
+    keep: [items.*.metadata.labels.app]
+    save: {p: items.0.metadata.name, q: items.1.metadata.name}
+    code: 200
+    answer:
+      items.*.metadata.labels.app: [web, web]
+  - POST: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets
+    body:
+      apiVersion: policy/v1
+      kind: PodDisruptionBudget
+      metadata: {name: guard}
+      spec:
+        selector:
+          matchLabels: {app: web}
+        maxUnavailable: 0
+    keep: [spec, metadata.generation]
+    code: 201
+    answer:
+      spec:
+        selector:
+          matchLabels: {app: web}
+        maxUnavailable: 0
+      metadata.generation: 1
+  - GET: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets/guard
+    until: {status.expectedPods: 2}
+    keep: [status.currentHealthy, status.desiredHealthy, status.disruptionsAllowed, status.expectedPods]
+    code: 200
+    answer: {status.currentHealthy: 0, status.desiredHealthy: 2, status.disruptionsAllowed: 0, status.expectedPods: 2}
+  - POST: /api/v1/namespaces/{ns}/pods/{p}/eviction
+    body:
+      apiVersion: policy/v1
+      kind: Eviction
+      metadata: {name: '{p}'}
+    keep: [status]
+    code: 201
+    answer: {status: Success}
+  - PATCH: /api/v1/namespaces/{ns}/pods/{q}/status
+    body:
+      status:
+        phase: Failed
+        containerStatuses:
+        - name: app
+          image: app:1
+          imageID: ''
+          ready: false
+          restartCount: 0
+          state:
+            terminated: {exitCode: 1, startedAt: '2024-01-01T00:00:00Z', finishedAt: '2024-01-01T00:00:00Z'}
+    until: {status.phase: Failed}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Failed}
+  - POST: /api/v1/namespaces/{ns}/pods/{q}/eviction
+    body:
+      apiVersion: policy/v1
+      kind: Eviction
+      metadata: {name: '{q}'}
+    keep: [status]
+    code: 201
+    answer: {status: Success}
+- scene: a running pod that is not ready may go while enough others are healthy
+  steps:
+  - POST: /apis/apps/v1/namespaces/{ns}/replicasets
+    body:
+      apiVersion: apps/v1
+      kind: ReplicaSet
+      metadata: {name: set}
+      spec:
+        replicas: 2
+        selector:
+          matchLabels: {app: web}
+        template:
+          metadata:
+            labels: {app: web}
+          spec:
+            schedulerName: by-hand
+            containers:
+            - {name: app, image: 'app:1'}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: set}
+  - GET: /api/v1/namespaces/{ns}/pods
+    until:
+      items.*.metadata.labels.app: [web, web]
+    keep: [items.*.metadata.labels.app]
+    save: {p: items.0.metadata.name, q: items.1.metadata.name}
+    code: 200
+    answer:
+      items.*.metadata.labels.app: [web, web]
+  - PATCH: /api/v1/namespaces/{ns}/pods/{p}/status
+    body:
+      status:
+        phase: Running
+        conditions:
+        - {type: Ready, status: 'True', lastTransitionTime: '2024-01-01T00:00:00Z'}
+    until: {status.phase: Running}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Running}
+  - PATCH: /api/v1/namespaces/{ns}/pods/{q}/status
+    body:
+      status:
+        phase: Running
+        conditions:
+        - {type: Ready, status: 'False', lastTransitionTime: '2024-01-01T00:00:00Z'}
+    until: {status.phase: Running}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Running}
+  - POST: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets
+    body:
+      apiVersion: policy/v1
+      kind: PodDisruptionBudget
+      metadata: {name: guard}
+      spec:
+        selector:
+          matchLabels: {app: web}
+        minAvailable: 1
+    keep: [spec, metadata.generation]
+    code: 201
+    answer:
+      spec:
+        minAvailable: 1
+        selector:
+          matchLabels: {app: web}
+      metadata.generation: 1
+  - GET: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets/guard
+    until: {status.currentHealthy: 1}
+    keep: [status.currentHealthy, status.desiredHealthy, status.disruptionsAllowed, status.expectedPods]
+    code: 200
+    answer: {status.currentHealthy: 1, status.desiredHealthy: 1, status.disruptionsAllowed: 0, status.expectedPods: 2}
+  - POST: /api/v1/namespaces/{ns}/pods/{p}/eviction
+    body:
+      apiVersion: policy/v1
+      kind: Eviction
+      metadata: {name: '{p}'}
+    code: 429
+    reason: TooManyRequests
+    causes:
+    - {reason: DisruptionBudget, field: null}
+  - POST: /api/v1/namespaces/{ns}/pods/{q}/eviction
+    body:
+      apiVersion: policy/v1
+      kind: Eviction
+      metadata: {name: '{q}'}
+    keep: [status]
+    code: 201
+    answer: {status: Success}
+- scene: a pod in two budgets cannot be evicted
+  steps:
+  - POST: /apis/apps/v1/namespaces/{ns}/replicasets
+    body:
+      apiVersion: apps/v1
+      kind: ReplicaSet
+      metadata: {name: set}
+      spec:
+        replicas: 2
+        selector:
+          matchLabels: {app: web}
+        template:
+          metadata:
+            labels: {app: web}
+          spec:
+            schedulerName: by-hand
+            containers:
+            - {name: app, image: 'app:1'}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: set}
+  - GET: /api/v1/namespaces/{ns}/pods
+    until:
+      items.*.metadata.labels.app: [web, web]
+    keep: [items.*.metadata.labels.app]
+    save: {p: items.0.metadata.name, q: items.1.metadata.name}
+    code: 200
+    answer:
+      items.*.metadata.labels.app: [web, web]
+  - PATCH: /api/v1/namespaces/{ns}/pods/{p}/status
+    body:
+      status:
+        phase: Running
+        conditions:
+        - {type: Ready, status: 'True', lastTransitionTime: '2024-01-01T00:00:00Z'}
+    until: {status.phase: Running}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Running}
+  - PATCH: /api/v1/namespaces/{ns}/pods/{q}/status
+    body:
+      status:
+        phase: Running
+        conditions:
+        - {type: Ready, status: 'True', lastTransitionTime: '2024-01-01T00:00:00Z'}
+    until: {status.phase: Running}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Running}
+  - POST: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets
+    body:
+      apiVersion: policy/v1
+      kind: PodDisruptionBudget
+      metadata: {name: guard}
+      spec:
+        selector:
+          matchLabels: {app: web}
+        minAvailable: 0
+    keep: [spec, metadata.generation]
+    code: 201
+    answer:
+      spec:
+        minAvailable: 0
+        selector:
+          matchLabels: {app: web}
+      metadata.generation: 1
+  - POST: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets
+    body:
+      apiVersion: policy/v1
+      kind: PodDisruptionBudget
+      metadata: {name: second}
+      spec:
+        selector:
+          matchLabels: {app: web}
+        minAvailable: 0
+    keep: [spec, metadata.generation]
+    code: 201
+    answer:
+      spec:
+        minAvailable: 0
+        selector:
+          matchLabels: {app: web}
+      metadata.generation: 1
+  - GET: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets/guard
+    until: {status.currentHealthy: 2}
+    keep: [status.currentHealthy, status.desiredHealthy, status.disruptionsAllowed, status.expectedPods]
+    code: 200
+    answer: {status.currentHealthy: 2, status.desiredHealthy: 0, status.disruptionsAllowed: 2, status.expectedPods: 2}
+  - POST: /api/v1/namespaces/{ns}/pods/{p}/eviction
+    body:
+      apiVersion: policy/v1
+      kind: Eviction
+      metadata: {name: '{p}'}
+    code: 500
+    reason: null
+  - GET: /api/v1/namespaces/{ns}/pods/{p}
+    until: {metadata.deletionTimestamp: null}
+    keep: [metadata.labels.app]
+    code: 200
+    answer: {metadata.labels.app: web}
+- scene: an eviction may be tried without effect
+  steps:
+  - POST: /apis/apps/v1/namespaces/{ns}/replicasets
+    body:
+      apiVersion: apps/v1
+      kind: ReplicaSet
+      metadata: {name: set}
+      spec:
+        replicas: 2
+        selector:
+          matchLabels: {app: web}
+        template:
+          metadata:
+            labels: {app: web}
+          spec:
+            schedulerName: by-hand
+            containers:
+            - {name: app, image: 'app:1'}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: set}
+  - GET: /api/v1/namespaces/{ns}/pods
+    until:
+      items.*.metadata.labels.app: [web, web]
+    keep: [items.*.metadata.labels.app]
+    save: {p: items.0.metadata.name, q: items.1.metadata.name}
+    code: 200
+    answer:
+      items.*.metadata.labels.app: [web, web]
+  - PATCH: /api/v1/namespaces/{ns}/pods/{p}/status
+    body:
+      status:
+        phase: Running
+        conditions:
+        - {type: Ready, status: 'True', lastTransitionTime: '2024-01-01T00:00:00Z'}
+    until: {status.phase: Running}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Running}
+  - PATCH: /api/v1/namespaces/{ns}/pods/{q}/status
+    body:
+      status:
+        phase: Running
+        conditions:
+        - {type: Ready, status: 'True', lastTransitionTime: '2024-01-01T00:00:00Z'}
+    until: {status.phase: Running}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Running}
+  - POST: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets
+    body:
+      apiVersion: policy/v1
+      kind: PodDisruptionBudget
+      metadata: {name: guard}
+      spec:
+        selector:
+          matchLabels: {app: web}
+        minAvailable: 1
+    keep: [spec, metadata.generation]
+    code: 201
+    answer:
+      spec:
+        minAvailable: 1
+        selector:
+          matchLabels: {app: web}
+      metadata.generation: 1
+  - GET: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets/guard
+    until: {status.disruptionsAllowed: 1}
+    keep: [status.currentHealthy, status.desiredHealthy, status.disruptionsAllowed, status.expectedPods]
+    code: 200
+    answer: {status.currentHealthy: 2, status.desiredHealthy: 1, status.disruptionsAllowed: 1, status.expectedPods: 2}
+  - POST: /api/v1/namespaces/{ns}/pods/{p}/eviction?dryRun=All
+    body:
+      apiVersion: policy/v1
+      kind: Eviction
+      metadata: {name: '{p}'}
+    keep: [status]
+    code: 201
+    answer: {status: Success}
+  - GET: /api/v1/namespaces/{ns}/pods/{p}
+    until: {metadata.deletionTimestamp: null}
+    keep: [metadata.labels.app]
+    code: 200
+    answer: {metadata.labels.app: web}
+  - GET: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets/guard
+    until: {status.disruptionsAllowed: 1}
+    keep: [status.currentHealthy, status.desiredHealthy, status.disruptionsAllowed, status.expectedPods]
+    code: 200
+    answer: {status.currentHealthy: 2, status.desiredHealthy: 1, status.disruptionsAllowed: 1, status.expectedPods: 2}
+  - POST: /api/v1/namespaces/{ns}/pods/{p}/eviction
+    body:
+      apiVersion: policy/v1
+      kind: Eviction
+      metadata: {name: '{p}'}
+      deleteOptions:
+        dryRun: [All]
+    keep: [status]
+    code: 201
+    answer: {status: Success}
+  - GET: /api/v1/namespaces/{ns}/pods/{p}
+    until: {metadata.deletionTimestamp: null}
+    keep: [metadata.labels.app]
+    code: 200
+    answer: {metadata.labels.app: web}
+- scene: an empty selector guards every pod of the namespace, none at all guards nothing
+  steps:
+  - POST: /apis/apps/v1/namespaces/{ns}/replicasets
+    body:
+      apiVersion: apps/v1
+      kind: ReplicaSet
+      metadata: {name: set}
+      spec:
+        replicas: 1
+        selector:
+          matchLabels: {app: web}
+        template:
+          metadata:
+            labels: {app: web}
+          spec:
+            schedulerName: by-hand
+            containers:
+            - {name: app, image: 'app:1'}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: set}
+  - GET: /api/v1/namespaces/{ns}/pods
+    until:
+      items.*.metadata.labels.app: [web]
+    keep: [items.*.metadata.labels.app]
+    save: {p: items.0.metadata.name}
+    code: 200
+    answer:
+      items.*.metadata.labels.app: [web]
+  - PATCH: /api/v1/namespaces/{ns}/pods/{p}/status
+    body:
+      status:
+        phase: Running
+        conditions:
+        - {type: Ready, status: 'True', lastTransitionTime: '2024-01-01T00:00:00Z'}
+    until: {status.phase: Running}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Running}
+  - POST: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets
+    body:
+      apiVersion: policy/v1
+      kind: PodDisruptionBudget
+      metadata: {name: guard}
+      spec:
+        selector: {}
+        minAvailable: 1
+    keep: [spec, metadata.generation]
+    code: 201
+    answer:
+      spec:
+        minAvailable: 1
+        selector: {}
+      metadata.generation: 1
+  - GET: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets/guard
+    until: {status.currentHealthy: 1}
+    keep: [status.currentHealthy, status.desiredHealthy, status.disruptionsAllowed, status.expectedPods]
+    code: 200
+    answer: {status.currentHealthy: 1, status.desiredHealthy: 1, status.disruptionsAllowed: 0, status.expectedPods: 1}
+  - POST: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets
+    body:
+      apiVersion: policy/v1
+      kind: PodDisruptionBudget
+      metadata: {name: nothing}
+      spec: {minAvailable: 1}
+    keep: [spec]
+    code: 201
+    answer:
+      spec: {minAvailable: 1}
+  - GET: /apis/policy/v1/namespaces/{ns}/poddisruptionbudgets/nothing
+    until: {status.observedGeneration: 1}
+    keep: [status.currentHealthy, status.desiredHealthy, status.disruptionsAllowed, status.expectedPods]
+    code: 200
+    answer: {status.currentHealthy: 0, status.desiredHealthy: 1, status.disruptionsAllowed: 0, status.expectedPods: 0}

@@ -2816,3 +2816,164 @@
   - {DELETE: '/api/v1/namespaces/{ns}/pods?gracePeriodSeconds=0'}
   - {DELETE: '/api/v1/nodes/{ns}-a'}
   - {DELETE: '/api/v1/nodes/{ns}-b'}
+- scene: a priority class gives a pod its priority
+  steps:
+  - POST: /apis/scheduling.k8s.io/v1/priorityclasses
+    body:
+      apiVersion: scheduling.k8s.io/v1
+      kind: PriorityClass
+      metadata: {name: '{ns}-high'}
+      value: 1000
+      preemptionPolicy: Never
+    keep: [value]
+    code: 201
+    answer: {value: 1000}
+  - GET: /apis/scheduling.k8s.io/v1/priorityclasses/{ns}-high
+    hold: 0.3
+    keep: [value]
+    code: 200
+    answer: {value: 1000}
+  - POST: /api/v1/namespaces/{ns}/pods
+    body:
+      apiVersion: v1
+      kind: Pod
+      metadata: {name: a}
+      spec:
+        priorityClassName: '{ns}-high'
+        containers:
+        - {name: c, image: x}
+    keep: [spec.priority, spec.preemptionPolicy]
+    code: 201
+    answer: {spec.priority: 1000, spec.preemptionPolicy: Never}
+  - POST: /api/v1/namespaces/{ns}/pods
+    body:
+      apiVersion: v1
+      kind: Pod
+      metadata: {name: b}
+      spec:
+        priorityClassName: system-node-critical
+        containers:
+        - {name: c, image: x}
+    keep: [spec.priority, spec.preemptionPolicy]
+    code: 201
+    answer: {spec.priority: 2000001000, spec.preemptionPolicy: PreemptLowerPriority}
+  - POST: /api/v1/namespaces/{ns}/pods
+    body:
+      apiVersion: v1
+      kind: Pod
+      metadata: {name: c}
+      spec:
+        priorityClassName: '{ns}-high'
+        priority: 5
+        containers:
+        - {name: c, image: x}
+    code: 403
+    reason: Forbidden
+  - POST: /api/v1/namespaces/{ns}/pods
+    body:
+      apiVersion: v1
+      kind: Pod
+      metadata: {name: c}
+      spec:
+        priorityClassName: '{ns}-none'
+        containers:
+        - {name: c, image: x}
+    code: 403
+    reason: Forbidden
+  after:
+  - {DELETE: '/apis/scheduling.k8s.io/v1/priorityclasses/{ns}-high'}
+- scene: a pod that does not preempt waits, whatever its priority
+  steps:
+  - POST: /apis/scheduling.k8s.io/v1/priorityclasses
+    body:
+      apiVersion: scheduling.k8s.io/v1
+      kind: PriorityClass
+      metadata: {name: '{ns}-calm'}
+      value: 1000
+      preemptionPolicy: Never
+    keep: [preemptionPolicy]
+    code: 201
+    answer: {preemptionPolicy: Never}
+  - POST: /api/v1/nodes
+    body:
+      apiVersion: v1
+      kind: Node
+      metadata:
+        name: '{ns}-a'
+        labels: {scene: '{ns}', kubernetes.io/hostname: '{ns}-a', zone: '1'}
+      spec:
+        taints:
+        - {key: scene, value: '{ns}', effect: NoSchedule}
+      status:
+        capacity: {cpu: '2', memory: 4Gi, pods: '10'}
+        allocatable: {cpu: '2', memory: 4Gi, pods: '10'}
+        conditions:
+        - {type: Ready, status: 'True', reason: KubeletReady}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: '{ns}-a'}
+  - GET: /api/v1/nodes/{ns}-a
+    until: {spec.taints.0.key: scene, spec.taints.1: null}
+    keep: [status.allocatable]
+    code: 200
+    answer:
+      status.allocatable: {cpu: '2', memory: 4Gi, pods: '10'}
+  - POST: /api/v1/namespaces/{ns}/pods
+    body:
+      apiVersion: v1
+      kind: Pod
+      metadata: {name: low}
+      spec:
+        nodeSelector: {scene: '{ns}'}
+        tolerations:
+        - {key: scene, operator: Exists}
+        containers:
+        - name: c
+          image: x
+          resources:
+            requests: {cpu: 1500m}
+    keep: [spec.priority]
+    code: 201
+    answer: {spec.priority: 0}
+  - GET: /api/v1/namespaces/{ns}/pods/low
+    until: {spec.nodeName: '{ns}-a'}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Pending}
+  - POST: /api/v1/namespaces/{ns}/pods
+    body:
+      apiVersion: v1
+      kind: Pod
+      metadata: {name: a}
+      spec:
+        priorityClassName: '{ns}-calm'
+        nodeSelector: {scene: '{ns}'}
+        tolerations:
+        - {key: scene, operator: Exists}
+        containers:
+        - name: c
+          image: x
+          resources:
+            requests: {cpu: '1'}
+    keep: [spec.preemptionPolicy]
+    code: 201
+    answer: {spec.preemptionPolicy: Never}
+  - GET: /api/v1/namespaces/{ns}/pods/a
+    until: {status.conditions.0.reason: Unschedulable}
+    keep: [status.phase, status.conditions.*.type, status.conditions.*.status, status.conditions.*.reason]
+    code: 200
+    answer:
+      status.phase: Pending
+      status.conditions.*.type: [PodScheduled]
+      status.conditions.*.status: ['False']
+      status.conditions.*.reason: [Unschedulable]
+  - GET: /api/v1/namespaces/{ns}/pods/low
+    hold: 0.5
+    until: {metadata.deletionTimestamp: null}
+    keep: [status.phase]
+    code: 200
+    answer: {status.phase: Pending}
+  after:
+  - {DELETE: '/api/v1/namespaces/{ns}/pods?gracePeriodSeconds=0'}
+  - {DELETE: '/api/v1/nodes/{ns}-a'}
+  - {DELETE: '/apis/scheduling.k8s.io/v1/priorityclasses/{ns}-calm'}

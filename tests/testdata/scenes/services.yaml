@@ -2063,3 +2063,627 @@
   - {DELETE: '/api/v1/namespaces/{ns}/pods/stays'}
   - {DELETE: '/api/v1/namespaces/{ns}/pods/goes'}
   - {DELETE: '/api/v1/nodes/{ns}-node'}
+- scene: applied ports are told apart by number and protocol, and one that is no longer applied goes
+  steps:
+  - PATCH: /api/v1/namespaces/{ns}/services/web?fieldManager=team
+    type: apply
+    body:
+      apiVersion: v1
+      kind: Service
+      metadata: {name: web}
+      spec:
+        ports:
+        - {name: udp, port: 53, protocol: UDP}
+        - {name: tcp, port: 53, protocol: TCP}
+    save: {ip: spec.clusterIP}
+    keep: [spec.ports]
+    code: 201
+    answer:
+      spec.ports:
+      - {name: udp, protocol: UDP, port: 53, targetPort: 53}
+      - {name: tcp, protocol: TCP, port: 53, targetPort: 53}
+  - PATCH: /api/v1/namespaces/{ns}/services/web?fieldManager=team
+    type: apply
+    body:
+      apiVersion: v1
+      kind: Service
+      metadata: {name: web}
+      spec:
+        ports:
+        - {name: udp, port: 53, protocol: UDP, targetPort: 5353}
+        - {name: tcp, port: 53, protocol: TCP}
+    keep: [spec.ports]
+    code: 200
+    answer:
+      spec.ports:
+      - {name: udp, protocol: UDP, port: 53, targetPort: 5353}
+      - {name: tcp, protocol: TCP, port: 53, targetPort: 53}
+  - PATCH: /api/v1/namespaces/{ns}/services/web?fieldManager=team
+    type: apply
+    body:
+      apiVersion: v1
+      kind: Service
+      metadata: {name: web}
+      spec:
+        ports:
+        - {name: tcp, port: 53, protocol: TCP}
+    keep: [spec.ports]
+    code: 200
+    answer:
+      spec.ports:
+      - {name: tcp, protocol: TCP, port: 53, targetPort: 53}
+  - GET: /api/v1/namespaces/{ns}/services/web
+    until: {spec.clusterIP: '{ip}'}
+    keep: [spec.type]
+    code: 200
+    answer: {spec.type: ClusterIP}
+- scene: paths of an ingress need a type, and begin with a slash
+  steps:
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata: {name: web}
+      spec:
+        rules:
+        - host: www.example.com
+          http:
+            paths:
+            - path: /
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueRequired, field: 'spec.rules[0].http.paths[0].pathType'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata: {name: web}
+      spec:
+        rules:
+        - host: www.example.com
+          http:
+            paths:
+            - path: /
+              pathType: Regex
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueNotSupported, field: 'spec.rules[0].http.paths[0].pathType'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata: {name: web}
+      spec:
+        rules:
+        - host: www.example.com
+          http:
+            paths:
+            - path: api
+              pathType: Prefix
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.rules[0].http.paths[0].path'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata: {name: web}
+      spec:
+        rules:
+        - host: www.example.com
+          http:
+            paths:
+            - path: /a/../b
+              pathType: Prefix
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.rules[0].http.paths[0].path'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata: {name: web}
+      spec:
+        rules:
+        - host: www.example.com
+          http:
+            paths:
+            - path: /a//b
+              pathType: Exact
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.rules[0].http.paths[0].path'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata: {name: web}
+      spec:
+        rules:
+        - host: www.example.com
+          http:
+            paths:
+            - path: .*
+              pathType: ImplementationSpecific
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.rules[0].http.paths[0].path'}
+- scene: hosts of an ingress are names, with one star at the front at most
+  steps:
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata: {name: web}
+      spec:
+        rules:
+        - host: '*.example.com'
+          http:
+            paths:
+            - path: /
+              pathType: Prefix
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+        tls:
+        - hosts: ['*.example.com']
+        - {}
+    keep: [spec.rules.*.host, spec.tls]
+    code: 201
+    answer:
+      spec.rules.*.host: ['*.example.com']
+      spec.tls:
+      - hosts: ['*.example.com']
+      - {}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata: {name: a}
+      spec:
+        rules:
+        - host: 192.0.2.1
+          http:
+            paths:
+            - path: /
+              pathType: Prefix
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.rules[0].host'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata: {name: a}
+      spec:
+        rules:
+        - host: www.*.com
+          http:
+            paths:
+            - path: /
+              pathType: Prefix
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.rules[0].host'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata: {name: a}
+      spec:
+        rules:
+        - host: www.example.com:80
+          http:
+            paths:
+            - path: /
+              pathType: Prefix
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.rules[0].host'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata: {name: a}
+      spec:
+        rules:
+        - host: www.example.com
+          http:
+            paths:
+            - path: /
+              pathType: Prefix
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+        tls:
+        - hosts: [no host]
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.tls[0].hosts[0]'}
+- scene: the old class annotation of an ingress may not contradict its class
+  steps:
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata:
+        name: web
+        annotations: {kubernetes.io/ingress.class: nginx}
+      spec:
+        rules:
+        - host: www.example.com
+          http:
+            paths:
+            - path: /
+              pathType: Prefix
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+    keep: [metadata.annotations]
+    code: 201
+    answer:
+      metadata.annotations: {kubernetes.io/ingress.class: nginx}
+  - GET: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses/web
+    until: {spec.ingressClassName: null}
+    keep: [kind]
+    code: 200
+    answer: {kind: Ingress}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata:
+        name: both
+        annotations: {kubernetes.io/ingress.class: nginx}
+      spec:
+        rules:
+        - host: www.example.com
+          http:
+            paths:
+            - path: /
+              pathType: Prefix
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+        ingressClassName: other
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: annotations.kubernetes.io/ingress.class}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata:
+        name: alike
+        annotations: {kubernetes.io/ingress.class: nginx}
+      spec:
+        rules:
+        - host: www.example.com
+          http:
+            paths:
+            - path: /
+              pathType: Prefix
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+        ingressClassName: nginx
+    keep: [spec.ingressClassName]
+    code: 201
+    answer: {spec.ingressClassName: nginx}
+  - PATCH: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses/web
+    body:
+      spec: {ingressClassName: other}
+    keep: [spec.ingressClassName]
+    code: 200
+    answer: {spec.ingressClassName: other}
+- scene: an ingress without a class gets the default one
+  steps:
+  - POST: /apis/networking.k8s.io/v1/ingressclasses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: IngressClass
+      metadata:
+        name: '{ns}'
+        annotations: {ingressclass.kubernetes.io/is-default-class: 'true'}
+      spec: {controller: example.com/ingress}
+    keep: [kind]
+    code: 201
+    answer: {kind: IngressClass}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses?dryRun=All
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata: {name: web}
+      spec:
+        rules:
+        - host: www.example.com
+          http:
+            paths:
+            - path: /
+              pathType: Prefix
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+    until: {spec.ingressClassName: '{ns}'}
+    keep: [kind]
+    code: 201
+    answer: {kind: Ingress}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata: {name: web}
+      spec:
+        rules:
+        - host: www.example.com
+          http:
+            paths:
+            - path: /
+              pathType: Prefix
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+    keep: [spec.ingressClassName]
+    code: 201
+    answer: {spec.ingressClassName: '{ns}'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/ingresses
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: Ingress
+      metadata: {name: own}
+      spec:
+        rules:
+        - host: www.example.com
+          http:
+            paths:
+            - path: /
+              pathType: Prefix
+              backend:
+                service:
+                  name: web
+                  port: {number: 80}
+        ingressClassName: other
+    keep: [spec.ingressClassName]
+    code: 201
+    answer: {spec.ingressClassName: other}
+  after:
+  - {DELETE: '/apis/networking.k8s.io/v1/ingressclasses/{ns}'}
+- scene: ports of a network policy may be a range of numbers
+  steps:
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/networkpolicies
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: NetworkPolicy
+      metadata: {name: a}
+      spec:
+        podSelector: {}
+        ingress:
+        - ports:
+          - {port: 8000, endPort: 8100, protocol: UDP}
+          - {port: http}
+    keep: [spec.ingress]
+    code: 201
+    answer:
+      spec.ingress:
+      - ports:
+        - {protocol: UDP, port: 8000, endPort: 8100}
+        - {protocol: TCP, port: http}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/networkpolicies
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: NetworkPolicy
+      metadata: {name: b}
+      spec:
+        podSelector: {}
+        ingress:
+        - ports:
+          - {port: 8000, endPort: 7000}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.ingress[0].ports[0].endPort'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/networkpolicies
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: NetworkPolicy
+      metadata: {name: b}
+      spec:
+        podSelector: {}
+        ingress:
+        - ports:
+          - {port: http, endPort: 7000}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.ingress[0].ports[0].endPort'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/networkpolicies
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: NetworkPolicy
+      metadata: {name: b}
+      spec:
+        podSelector: {}
+        ingress:
+        - ports:
+          - {endPort: 7000}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.ingress[0].ports[0].endPort'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/networkpolicies
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: NetworkPolicy
+      metadata: {name: b}
+      spec:
+        podSelector: {}
+        ingress:
+        - ports:
+          - {port: 70000}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.ingress[0].ports[0].port'}
+- scene: a network policy names blocks of addresses, with exceptions inside of them
+  steps:
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/networkpolicies
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: NetworkPolicy
+      metadata: {name: b}
+      spec:
+        podSelector: {}
+        ingress:
+        - from:
+          - ipBlock:
+              cidr: 10.0.0.0/8
+              except: [10.1.0.0/16]
+    keep: [spec.ingress]
+    code: 201
+    answer:
+      spec.ingress:
+      - from:
+        - ipBlock:
+            cidr: 10.0.0.0/8
+            except: [10.1.0.0/16]
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/networkpolicies
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: NetworkPolicy
+      metadata: {name: b}
+      spec:
+        podSelector: {}
+        ingress:
+        - from:
+          - ipBlock: {cidr: 10.0.0.1}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.ingress[0].from[0].ipBlock.cidr'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/networkpolicies
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: NetworkPolicy
+      metadata: {name: b}
+      spec:
+        podSelector: {}
+        ingress:
+        - from:
+          - ipBlock:
+              cidr: 10.0.0.0/8
+              except: [11.0.0.0/16]
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.ingress[0].from[0].ipBlock.except[0]'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/networkpolicies
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: NetworkPolicy
+      metadata: {name: b}
+      spec:
+        podSelector: {}
+        ingress:
+        - from:
+          - ipBlock:
+              cidr: 10.0.0.0/8
+              except: [10.0.0.0/8]
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'spec.ingress[0].from[0].ipBlock.except[0]'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/networkpolicies
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: NetworkPolicy
+      metadata: {name: b}
+      spec:
+        podSelector: {}
+        ingress:
+        - from:
+          - ipBlock: {cidr: 10.0.0.0/8}
+            podSelector: {}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueForbidden, field: 'spec.ingress[0].from[0]'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/networkpolicies
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: NetworkPolicy
+      metadata: {name: b}
+      spec:
+        podSelector: {}
+        ingress:
+        - from:
+          - {}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueRequired, field: 'spec.ingress[0].from[0]'}
+  - POST: /apis/networking.k8s.io/v1/namespaces/{ns}/networkpolicies
+    body:
+      apiVersion: networking.k8s.io/v1
+      kind: NetworkPolicy
+      metadata: {name: b}
+      spec:
+        podSelector: {}
+        policyTypes: [Sideways]
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueNotSupported, field: 'spec.policyTypes[0]'}

@@ -1670,3 +1670,763 @@
   - PATCH: /api/v1/namespaces/{ns}-b/configmaps/stuck
     body:
       metadata: {finalizers: null}
+- scene: events, namespaces and jobs select by the fields that clients use
+  steps:
+  - POST: /api/v1/namespaces/{ns}/events
+    body:
+      apiVersion: v1
+      kind: Event
+      metadata: {name: e1}
+      involvedObject: {kind: Pod, name: web, namespace: '{ns}'}
+      reason: Started
+      type: Normal
+      source: {component: tester}
+    keep: [reason]
+    code: 201
+    answer: {reason: Started}
+  - POST: /api/v1/namespaces/{ns}/events
+    body:
+      apiVersion: v1
+      kind: Event
+      metadata: {name: e2}
+      involvedObject: {kind: Pod, name: db, namespace: '{ns}'}
+      reason: Failed
+      type: Warning
+      source: {component: tester}
+    keep: [reason]
+    code: 201
+    answer: {reason: Failed}
+  - GET: /api/v1/namespaces/{ns}/events?fieldSelector=involvedObject.name=web,involvedObject.kind=Pod
+    keep: [items.*.metadata.name]
+    code: 200
+    answer:
+      items.*.metadata.name: [e1]
+  - GET: /api/v1/namespaces/{ns}/events?fieldSelector=type=Warning,reason=Failed
+    keep: [items.*.metadata.name]
+    code: 200
+    answer:
+      items.*.metadata.name: [e2]
+  - GET: /api/v1/namespaces/{ns}/events?fieldSelector=type!=Normal,source=tester
+    keep: [items.*.metadata.name]
+    code: 200
+    answer:
+      items.*.metadata.name: [e2]
+  - GET: /api/v1/namespaces?fieldSelector=status.phase=Active,metadata.name={ns}
+    keep: [items.*.metadata.name]
+    code: 200
+    answer:
+      items.*.metadata.name: ['{ns}']
+  - POST: /apis/batch/v1/namespaces/{ns}/jobs
+    body:
+      apiVersion: batch/v1
+      kind: Job
+      metadata: {name: later}
+      spec:
+        suspend: true
+        template:
+          spec:
+            restartPolicy: Never
+            containers:
+            - {name: c, image: x}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: later}
+  - GET: /apis/batch/v1/namespaces/{ns}/jobs?fieldSelector=status.successful=0
+    keep: [items.*.metadata.name]
+    code: 200
+    answer:
+      items.*.metadata.name: [later]
+  - GET: /apis/batch/v1/namespaces/{ns}/jobs?fieldSelector=status.successful=1
+    until:
+      items: []
+    keep: [kind]
+    code: 200
+    answer: {kind: JobList}
+- scene: items of a list carry no kind of their own
+  steps:
+  - POST: /api/v1/namespaces/{ns}/secrets
+    body:
+      apiVersion: v1
+      kind: Secret
+      metadata:
+        name: s1
+        labels: {page: 'yes'}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: s1}
+  - GET: /api/v1/namespaces/{ns}/secrets
+    until: {items.0.kind: null, items.0.apiVersion: null, metadata.resourceVersion: '*'}
+    code: 200
+    answer:
+      kind: SecretList
+      apiVersion: v1
+      metadata: {resourceVersion: '*'}
+      items:
+      - metadata:
+          name: s1
+          namespace: '{ns}'
+          uid: '*'
+          resourceVersion: '*'
+          creationTimestamp: '*'
+          labels: {page: 'yes'}
+        type: Opaque
+- scene: an update may not name another object nor another uid
+  steps:
+  - POST: /api/v1/namespaces/{ns}/configmaps
+    body:
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: {name: a}
+    save: {old: metadata.uid}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: a}
+  - PUT: /api/v1/namespaces/{ns}/configmaps/a
+    body:
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: {name: b}
+    code: 400
+    reason: BadRequest
+  - PUT: /api/v1/namespaces/{ns}/configmaps/a
+    body:
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: {}
+    code: 400
+    reason: BadRequest
+  - DELETE: /api/v1/namespaces/{ns}/configmaps/a
+    keep: [status]
+    code: 200
+    answer: {status: Success}
+  - POST: /api/v1/namespaces/{ns}/configmaps
+    body:
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: {name: a}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: a}
+  - PUT: /api/v1/namespaces/{ns}/configmaps/a
+    body:
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: {name: a, uid: '{old}'}
+      data: {late: writer}
+    code: 409
+    reason: Conflict
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    body:
+      metadata: {uid: '{old}'}
+      data: {late: writer}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: metadata.uid}
+    - {reason: FieldValueInvalid, field: metadata.uid}
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    body:
+      metadata: {name: b}
+    code: 400
+    reason: BadRequest
+- scene: an update cannot move the creation time or start a deletion
+  steps:
+  - POST: /api/v1/namespaces/{ns}/configmaps
+    body:
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: {name: a}
+    save: {made: metadata.creationTimestamp}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: a}
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    body:
+      metadata: {creationTimestamp: null}
+      data: {x: '1'}
+    until: {metadata.creationTimestamp: '{made}'}
+    keep: [data]
+    code: 200
+    answer:
+      data: {x: '1'}
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    body:
+      metadata: {creationTimestamp: '2001-01-01T00:00:00Z'}
+    until: {metadata.creationTimestamp: '{made}'}
+    keep: [data]
+    code: 200
+    answer:
+      data: {x: '1'}
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    body:
+      metadata: {deletionTimestamp: '2001-01-01T00:00:00Z'}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: metadata.deletionTimestamp}
+    - {reason: FieldValueInvalid, field: metadata.deletionTimestamp}
+- scene: the status subresource writes status alone, and the object's own path everything else
+  steps:
+  - POST: /api/v1/namespaces/{ns}/services
+    body:
+      apiVersion: v1
+      kind: Service
+      metadata: {name: web}
+      spec:
+        type: LoadBalancer
+        ports:
+        - {port: 80}
+      status:
+        loadBalancer:
+          ingress:
+          - {ip: 192.0.2.1}
+    until: {status.loadBalancer.ingress: null}
+    keep: [spec.type]
+    code: 201
+    answer: {spec.type: LoadBalancer}
+  - PATCH: /api/v1/namespaces/{ns}/services/web
+    body:
+      spec: {sessionAffinity: ClientIP}
+      status:
+        loadBalancer:
+          ingress:
+          - {ip: 192.0.2.1}
+    until: {status.loadBalancer.ingress: null}
+    keep: [spec.sessionAffinity]
+    code: 200
+    answer: {spec.sessionAffinity: ClientIP}
+  - PATCH: /api/v1/namespaces/{ns}/services/web/status
+    body:
+      spec: {sessionAffinity: None}
+      status:
+        loadBalancer:
+          ingress:
+          - {ip: 192.0.2.1}
+    keep: [spec.sessionAffinity, status.loadBalancer]
+    code: 200
+    answer:
+      spec.sessionAffinity: ClientIP
+      status.loadBalancer:
+        ingress:
+        - {ip: 192.0.2.1, ipMode: VIP}
+  - GET: /api/v1/namespaces/{ns}/services/web/status
+    keep: [kind, spec.type, status.loadBalancer]
+    code: 200
+    answer:
+      kind: Service
+      spec.type: LoadBalancer
+      status.loadBalancer:
+        ingress:
+        - {ip: 192.0.2.1, ipMode: VIP}
+  - PATCH: /api/v1/namespaces/{ns}/services/web
+    body:
+      metadata:
+        labels: {a: b}
+    keep: [status.loadBalancer]
+    code: 200
+    answer:
+      status.loadBalancer:
+        ingress:
+        - {ip: 192.0.2.1, ipMode: VIP}
+- scene: a JSON patch that fails one step changes nothing
+  steps:
+  - POST: /api/v1/namespaces/{ns}/configmaps
+    body:
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: {name: a}
+      data: {a: '1'}
+    keep: [data]
+    code: 201
+    answer:
+      data: {a: '1'}
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    type: jsonpatch
+    body:
+    - {op: add, path: /data/b, value: '2'}
+    - {op: test, path: /data/a, value: other}
+    code: 422
+    reason: Invalid
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    type: jsonpatch
+    body:
+    - {op: remove, path: /data/nope}
+    code: 422
+    reason: Invalid
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    type: jsonpatch
+    body:
+    - {op: add, path: /metadata/labels/app, value: x}
+    code: 422
+    reason: Invalid
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    type: jsonpatch
+    body:
+    - {op: shuffle, path: /data}
+    code: 422
+    reason: Invalid
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    type: jsonpatch
+    body:
+      data: {b: '2'}
+    code: 400
+    reason: BadRequest
+  - GET: /api/v1/namespaces/{ns}/configmaps/a
+    keep: [data]
+    code: 200
+    answer:
+      data: {a: '1'}
+- scene: a patch to an invalid object is refused as an update would be
+  steps:
+  - POST: /api/v1/namespaces/{ns}/configmaps
+    body:
+      apiVersion: v1
+      kind: ConfigMap
+      metadata: {name: a}
+      data: {a: '1'}
+    keep: [data]
+    code: 201
+    answer:
+      data: {a: '1'}
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    body:
+      data: {bad key: x}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: 'data[bad key]'}
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    body:
+      data: {a: 5}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: patch}
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    body: {kind: Secret}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: patch}
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    type: strategic
+    body: {data: text}
+    code: 422
+    reason: Invalid
+    causes:
+    - {reason: FieldValueInvalid, field: patch}
+  - PATCH: /api/v1/namespaces/{ns}/configmaps/a
+    body: [1, 2]
+    code: 400
+    reason: BadRequest
+- scene: a strategic merge patch merges containers by name and environment by name
+  steps:
+  - POST: /apis/apps/v1/namespaces/{ns}/deployments
+    body:
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata: {name: web}
+      spec:
+        replicas: 0
+        selector:
+          matchLabels: {app: web}
+        template:
+          metadata:
+            labels: {app: web}
+          spec:
+            containers:
+            - name: web
+              image: nginx:1
+              env:
+              - {name: A, value: '1'}
+              - {name: B, value: '2'}
+              ports:
+              - {containerPort: 80, name: http}
+              volumeMounts:
+              - {name: data, mountPath: /data}
+            - {name: log, image: 'fluentd:1'}
+            volumes:
+            - name: data
+              emptyDir: {}
+            tolerations:
+            - {key: a, operator: Exists}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: web}
+  - PATCH: /apis/apps/v1/namespaces/{ns}/deployments/web
+    type: strategic
+    body:
+      spec:
+        template:
+          spec:
+            containers:
+            - name: web
+              image: nginx:2
+              env:
+              - {name: B, value: changed}
+              - {name: C, value: '3'}
+    keep: [spec.template.spec.containers.*.name, spec.template.spec.containers.*.image, spec.template.spec.containers.0.env]
+    code: 200
+    answer:
+      spec.template.spec.containers.*.name: [web, log]
+      spec.template.spec.containers.*.image: ['nginx:2', 'fluentd:1']
+      spec.template.spec.containers.0.env:
+      - {name: A, value: '1'}
+      - {name: B, value: changed}
+      - {name: C, value: '3'}
+  - PATCH: /apis/apps/v1/namespaces/{ns}/deployments/web
+    type: strategic
+    body:
+      spec:
+        template:
+          spec:
+            containers:
+            - name: web
+              ports:
+              - {containerPort: 81, name: admin}
+              volumeMounts:
+              - {mountPath: /data, readOnly: true}
+            - {name: new, image: redis}
+    keep: [spec.template.spec.containers.*.name, spec.template.spec.containers.1.ports, spec.template.spec.containers.0.ports, spec.template.spec.containers.1.volumeMounts, spec.template.spec.containers.0.volumeMounts]
+    code: 200
+    answer:
+      spec.template.spec.containers.*.name: [web, new, log]
+      spec.template.spec.containers.1.ports: null
+      spec.template.spec.containers.0.ports:
+      - {name: admin, containerPort: 81, protocol: TCP}
+      - {name: http, containerPort: 80, protocol: TCP}
+      spec.template.spec.containers.1.volumeMounts: null
+      spec.template.spec.containers.0.volumeMounts:
+      - {name: data, readOnly: true, mountPath: /data}
+- scene: Tables of deployments, services and jobs have the columns that kubectl prints
+  steps:
+  - POST: /apis/apps/v1/namespaces/{ns}/deployments
+    body:
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata: {name: web}
+      spec:
+        replicas: 0
+        selector:
+          matchLabels: {app: web}
+        template:
+          metadata:
+            labels: {app: web}
+          spec:
+            containers:
+            - {name: c, image: nginx}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: web}
+  - GET: /apis/apps/v1/namespaces/{ns}/deployments
+    accept: table
+    keep: [columnDefinitions.*.name, rows.*.cells.0, rows.*.cells.1, rows.*.cells.2, rows.*.cells.3, rows.*.cells.5, rows.*.cells.6, rows.*.cells.7]
+    code: 200
+    answer:
+      columnDefinitions.*.name: [Name, Ready, Up-to-date, Available, Age, Containers, Images, Selector]
+      rows.*.cells.0: [web]
+      rows.*.cells.1: [0/0]
+      rows.*.cells.2: [0]
+      rows.*.cells.3: [0]
+      rows.*.cells.5: [c]
+      rows.*.cells.6: [nginx]
+      rows.*.cells.7: [app=web]
+  - POST: /api/v1/namespaces/{ns}/services
+    body:
+      apiVersion: v1
+      kind: Service
+      metadata: {name: headless}
+      spec:
+        clusterIP: None
+        selector: {app: web}
+        ports:
+        - {name: a, port: 80}
+        - {name: b, port: 53, protocol: UDP}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: headless}
+  - POST: /api/v1/namespaces/{ns}/services
+    body:
+      apiVersion: v1
+      kind: Service
+      metadata: {name: outside}
+      spec: {type: ExternalName, externalName: example.com}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: outside}
+  - GET: /api/v1/namespaces/{ns}/services
+    accept: table
+    keep: [columnDefinitions.*.name, rows.*.cells.0, rows.*.cells.1, rows.*.cells.2, rows.*.cells.3, rows.*.cells.4, rows.*.cells.6]
+    code: 200
+    answer:
+      columnDefinitions.*.name: [Name, Type, Cluster-IP, External-IP, Port(s), Age, Selector]
+      rows.*.cells.0: [headless, outside]
+      rows.*.cells.1: [ClusterIP, ExternalName]
+      rows.*.cells.2: [None, <none>]
+      rows.*.cells.3: [<none>, example.com]
+      rows.*.cells.4: ['80/TCP,53/UDP', <none>]
+      rows.*.cells.6: [app=web, <none>]
+  - POST: /apis/batch/v1/namespaces/{ns}/jobs
+    body:
+      apiVersion: batch/v1
+      kind: Job
+      metadata: {name: once}
+      spec:
+        suspend: true
+        completions: 3
+        template:
+          spec:
+            restartPolicy: Never
+            containers:
+            - {name: c, image: 'busybox:1'}
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: once}
+  - GET: /apis/batch/v1/namespaces/{ns}/jobs
+    accept: table
+    until: {rows.0.cells.1: Suspended}
+    keep: [columnDefinitions.*.name, rows.*.cells.0, rows.*.cells.1, rows.*.cells.2, rows.*.cells.5, rows.*.cells.6]
+    code: 200
+    answer:
+      columnDefinitions.*.name: [Name, Status, Completions, Duration, Age, Containers, Images, Selector]
+      rows.*.cells.0: [once]
+      rows.*.cells.1: [Suspended]
+      rows.*.cells.2: [0/3]
+      rows.*.cells.5: [c]
+      rows.*.cells.6: ['busybox:1']
+- scene: discovery of the core group
+  steps:
+  - GET: /api
+    keep: [kind, versions]
+    code: 200
+    answer:
+      kind: APIVersions
+      versions: [v1]
+  - GET: /api/v1
+    keep: [kind, groupVersion, resources.*.name, resources.*.kind, resources.*.namespaced, resources.*.singularName, resources.*.shortNames, resources.*.verbs, resources.*.categories]
+    code: 200
+    answer:
+      kind: APIResourceList
+      groupVersion: v1
+      resources.*.name: [bindings, componentstatuses, configmaps, endpoints, events, limitranges, namespaces, namespaces/finalize, namespaces/status, nodes, nodes/proxy, nodes/status, persistentvolumeclaims,
+        persistentvolumeclaims/status, persistentvolumes, persistentvolumes/status, pods, pods/attach, pods/binding, pods/ephemeralcontainers, pods/eviction, pods/exec, pods/log, pods/portforward, pods/proxy,
+        pods/resize, pods/status, podtemplates, replicationcontrollers, replicationcontrollers/scale, replicationcontrollers/status, resourcequotas, resourcequotas/status, secrets, serviceaccounts, serviceaccounts/token,
+        services, services/proxy, services/status]
+      resources.*.kind: [Binding, ComponentStatus, ConfigMap, Endpoints, Event, LimitRange, Namespace, Namespace, Namespace, Node, NodeProxyOptions, Node, PersistentVolumeClaim, PersistentVolumeClaim, PersistentVolume,
+        PersistentVolume, Pod, PodAttachOptions, Binding, Pod, Eviction, PodExecOptions, Pod, PodPortForwardOptions, PodProxyOptions, Pod, Pod, PodTemplate, ReplicationController, Scale, ReplicationController,
+        ResourceQuota, ResourceQuota, Secret, ServiceAccount, TokenRequest, Service, ServiceProxyOptions, Service]
+      resources.*.namespaced: [true, false, true, true, true, true, false, false, false, false, false, false, true, true, false, false, true, true, true, true, true, true, true, true, true, true, true,
+        true, true, true, true, true, true, true, true, true, true, true, true]
+      resources.*.singularName: [binding, componentstatus, configmap, endpoints, event, limitrange, namespace, '', '', node, '', '', persistentvolumeclaim, '', persistentvolume, '', pod, '', '', '', '',
+        '', '', '', '', '', '', podtemplate, replicationcontroller, '', '', resourcequota, '', secret, serviceaccount, '', service, '', '']
+      resources.*.shortNames:
+      - null
+      - [cs]
+      - [cm]
+      - [ep]
+      - [ev]
+      - [limits]
+      - [ns]
+      - null
+      - null
+      - ['no']
+      - null
+      - null
+      - [pvc]
+      - null
+      - [pv]
+      - null
+      - [po]
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - [rc]
+      - null
+      - null
+      - [quota]
+      - null
+      - null
+      - [sa]
+      - null
+      - [svc]
+      - null
+      - null
+      resources.*.verbs:
+      - [create]
+      - [get, list]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [create, delete, get, list, patch, update, watch]
+      - [update]
+      - [get, patch, update]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [create, delete, get, patch, update]
+      - [get, patch, update]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [get, patch, update]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [get, patch, update]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [create, get]
+      - [create]
+      - [get, patch, update]
+      - [create]
+      - [create, get]
+      - [get]
+      - [create, get]
+      - [create, delete, get, patch, update]
+      - [get, patch, update]
+      - [get, patch, update]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [get, patch, update]
+      - [get, patch, update]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [get, patch, update]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [create]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [create, delete, get, patch, update]
+      - [get, patch, update]
+      resources.*.categories:
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - [all]
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - [all]
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - null
+      - [all]
+      - null
+      - null
+- scene: discovery of named groups
+  steps:
+  - GET: /apis
+    until: {kind: APIGroupList, groups: '*'}
+    keep: [kind, apiVersion]
+    code: 200
+    answer: {kind: APIGroupList, apiVersion: v1}
+  - GET: /apis/apps
+    code: 200
+    answer:
+      kind: APIGroup
+      apiVersion: v1
+      name: apps
+      versions:
+      - {groupVersion: apps/v1, version: v1}
+      preferredVersion: {groupVersion: apps/v1, version: v1}
+  - GET: /apis/autoscaling
+    code: 200
+    answer:
+      kind: APIGroup
+      apiVersion: v1
+      name: autoscaling
+      versions:
+      - {groupVersion: autoscaling/v2, version: v2}
+      - {groupVersion: autoscaling/v1, version: v1}
+      preferredVersion: {groupVersion: autoscaling/v2, version: v2}
+  - GET: /apis/apps/v1
+    keep: [kind, groupVersion, resources.*.name, resources.*.kind, resources.*.group, resources.*.version, resources.*.shortNames, resources.*.verbs]
+    code: 200
+    answer:
+      kind: APIResourceList
+      groupVersion: apps/v1
+      resources.*.name: [controllerrevisions, daemonsets, daemonsets/status, deployments, deployments/scale, deployments/status, replicasets, replicasets/scale, replicasets/status, statefulsets, statefulsets/scale,
+        statefulsets/status]
+      resources.*.kind: [ControllerRevision, DaemonSet, DaemonSet, Deployment, Scale, Deployment, ReplicaSet, Scale, ReplicaSet, StatefulSet, Scale, StatefulSet]
+      resources.*.group: [null, null, null, null, autoscaling, null, null, autoscaling, null, null, autoscaling, null]
+      resources.*.version: [null, null, null, null, v1, null, null, v1, null, null, v1, null]
+      resources.*.shortNames:
+      - null
+      - [ds]
+      - null
+      - [deploy]
+      - null
+      - null
+      - [rs]
+      - null
+      - null
+      - [sts]
+      - null
+      - null
+      resources.*.verbs:
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [get, patch, update]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [get, patch, update]
+      - [get, patch, update]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [get, patch, update]
+      - [get, patch, update]
+      - [create, delete, deletecollection, get, list, patch, update, watch]
+      - [get, patch, update]
+      - [get, patch, update]
+  - GET: /apis/batch/v1
+    keep: [groupVersion, resources.*.name, resources.*.kind, resources.*.shortNames]
+    code: 200
+    answer:
+      groupVersion: batch/v1
+      resources.*.name: [cronjobs, cronjobs/status, jobs, jobs/status]
+      resources.*.kind: [CronJob, CronJob, Job, Job]
+      resources.*.shortNames:
+      - [cj]
+      - null
+      - null
+      - null
+  - {GET: /apis/apps/v9, code: 404, reason: NotFound}
+- scene: OpenAPI v3 lists one document for each group and version
+  steps:
+  - GET: /openapi/v3
+    until: {paths.api/v1.serverRelativeURL: '*', paths.apis/apps/v1.serverRelativeURL: '*', paths.apis/batch/v1.serverRelativeURL: '*', paths.apis/rbac\.authorization\.k8s\.io/v1.serverRelativeURL: '*'}
+    keep: [nothing]
+    code: 200
+    answer: {nothing: null}
+  - GET: /openapi/v3/apis/apps/v1
+    until: {components.schemas.io\.k8s\.api\.apps\.v1\.Deployment.properties.spec: '*'}
+    keep: [components.schemas.io\.k8s\.api\.apps\.v1\.Deployment.x-kubernetes-group-version-kind, components.schemas.io\.k8s\.api\.apps\.v1\.Deployment.type]
+    code: 200
+    answer:
+      components.schemas.io\.k8s\.api\.apps\.v1\.Deployment.x-kubernetes-group-version-kind:
+      - {group: apps, kind: Deployment, version: v1}
+      components.schemas.io\.k8s\.api\.apps\.v1\.Deployment.type: object

@@ -45,7 +45,7 @@ pub(super) async fn answer(
             return forward::answer(server, asked, &target, &query).await;
         }
         "exec" | "attach" | "portforward" => return Err(stream::not_yet(&target)),
-        "" | "status" | "scale" | "resize" | "ephemeralcontainers" => {}
+        "" | "status" | "scale" | "approval" | "resize" | "ephemeralcontainers" => {}
         _ => return Err(VerbError::MethodNotAllowed),
     }
     let form = negotiate::form(&asked.parts.headers)?;

@@ -25,7 +25,15 @@ pub(super) async fn answer(
     if asked.method != Method::POST {
         return Err(VerbError::MethodNotAllowed);
     }
-    let encoding = negotiate::form(&asked.parts.headers)?.encoding;
+    let negotiate::Form {
+        encoding,
+        shape: negotiate::Shape::Object,
+    } = negotiate::form(&asked.parts.headers)?
+    else {
+        return Err(VerbError::NotAcceptable(
+            "application/json, application/yaml",
+        ));
+    };
     let _permit = server.gates.request(&asked.caller.identity)?;
     let sent = body::optional(&mut asked)
         .await?
