@@ -12,11 +12,16 @@ help: ## Shows this list
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
 
 .PHONY: demo
-demo: packages build ## Runs a guestbook on a cluster on this machine: apply, scale, roll out, roll back
+demo: packages build ## Runs a guestbook on this machine and changes it, then a container from an image, then two nodes
 	PONTOON=$(TARGET)/debug/pontoon examples/guestbook/demo.sh
+	PONTOON=$(TARGET)/debug/pontoon examples/hello/demo.sh
+
+.PHONY: images
+images: ## Builds nginx, an API and PostgreSQL from Debian's packages into images, in target/images
+	examples/shop/build.sh $(TARGET)/images
 
 .PHONY: test
-test: packages clients ## Runs all tests: unit, property, scripted, and end to end with real clients
+test: engines clients images ## Runs all tests: unit, property, scripted, and end to end with real clients
 	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace
 
 .PHONY: quick
@@ -24,7 +29,7 @@ quick: packages ## Runs the tests that need no cluster: about a minute after the
 	$(CARGO) test --workspace --lib
 
 .PHONY: verify
-verify: packages clients ## Checks format, lints, documentation and tests, and changes nothing
+verify: engines clients ## Checks format, lints, documentation and tests, and changes nothing
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps
@@ -84,6 +89,10 @@ package: packages ## Builds a Debian package with systemd units, and the contain
 .PHONY: packages
 packages:
 	@deploy/packages.sh
+
+.PHONY: engines
+engines:
+	@deploy/packages.sh --test
 
 .PHONY: clients
 clients: $(VENV)/.ready

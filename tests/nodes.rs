@@ -77,6 +77,11 @@ pub(crate) const NAMES: [&str; 3] = ["one", "two", "three"];
 
 impl Machines {
     pub(crate) fn start() -> Self {
+        Self::start_with(&[])
+    }
+
+    /// The same with more flags for the agents.
+    pub(crate) fn start_with(flags: &[&str]) -> Self {
         let mut servers = Servers::new();
         for words in [
             "link add switch type bridge",
@@ -94,7 +99,7 @@ impl Machines {
             .map(|(name, machine)| {
                 let token = servers.token(1, "agent");
                 let joining = ["--server", &url, "--token", &token];
-                AgentProcess::start_on(machine, &servers, name, &joining)
+                AgentProcess::start_on(machine, &servers, name, &[&joining, flags].concat())
             })
             .collect();
         Self {

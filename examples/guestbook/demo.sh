@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Starts a cluster on this machine, runs the guestbook on it, changes it while it runs, and cleans up.
-# Needs the program pontoon ($PONTOON) and Debian's redis-server, python3 and curl.
+# Needs the program pontoon ($PONTOON) and Debian's redis-server, python3, curl and busybox-static.
 set -euo pipefail
 
 here="$(cd "$(dirname "$0")" && pwd)"
@@ -8,9 +8,7 @@ pontoon="$(realpath "${PONTOON:-pontoon}")"
 data="$(mktemp -d "${TMPDIR:-/tmp}/pontoon-demo.XXXXXX")"
 export KUBECONFIG="$data/admin.kubeconfig"
 
-say() { printf '\n\033[1m== %s\033[0m\n' "$*"; }
-run() { printf '\033[2m$ pontoon %s\033[0m\n' "$*"; "$pontoon" "$@"; }
-fail() { echo "demo: $*" >&2; exit 1; }
+source "$here/../steps.sh"
 
 cleanup() {
   code=$?
@@ -65,5 +63,17 @@ run rollout status deployment/web --timeout 60s
 ask | tee "$data/answer"
 grep -q '^guestbook v1 on ' "$data/answer" || fail "version 1 did not answer after the rollback"
 grep -q '^- hello from the demo$' "$data/answer" || fail "the entry was lost"
+
+say "A container from an image, without a container engine"
+if unshare --mount true 2>/dev/null || unshare --map-root-user --mount true 2>/dev/null; then
+  "$here/../hello/build.sh" >"$data/hello.tar"
+  run image load "$data/hello.tar"
+  run apply -f "$here/../hello/hello.yaml"
+  run rollout status deployment/hello --timeout 60s
+  run exec deploy/hello -- ls /bin
+  run exec deploy/hello -- wget -qO- http://127.0.0.1:8080/
+else
+  echo "Left out: this user may not make the mount namespace that an image needs."
+fi
 
 say "Done: the cluster and its pods go"
