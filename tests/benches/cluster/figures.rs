@@ -7,6 +7,7 @@ pub mod footprint;
 pub mod pods;
 pub mod reads;
 pub mod rules;
+pub mod runtimes;
 pub mod start;
 pub mod watch;
 pub mod writes;
@@ -29,6 +30,7 @@ pub enum Figures {
     Watch,
     Bind,
     Pods,
+    Runtimes,
     Footprint,
 }
 
@@ -47,6 +49,7 @@ pub const ALL: &[(&str, Figures)] = &[
     ("watch", Figures::Watch),
     ("bind", Figures::Bind),
     ("pods", Figures::Pods),
+    ("runtimes", Figures::Runtimes),
 ];
 
 /// How long to look. The quick one shows that everything works; its numbers mean little.

@@ -84,6 +84,7 @@ fn run(
         Figures::Watch => runtime.block_on(figures::watch::measure(effort, report)),
         Figures::Bind => runtime.block_on(figures::bind::measure(effort, report)),
         Figures::Pods => runtime.block_on(figures::pods::measure(effort, report)),
+        Figures::Runtimes => runtime.block_on(figures::runtimes::measure(effort, report)),
         Figures::Footprint => runtime.block_on(figures::footprint::measure(effort, report)),
     }
 }

@@ -21,7 +21,33 @@ const WARM_UP: usize = 5;
 /// Made at once: a node takes 110.
 const BURST: usize = 50;
 
-const READY_TIMEOUT: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// What the pods run, and what runs them.
+#[derive(Debug, Clone, Copy)]
+pub struct Workload {
+    pub runtime: &'static str,
+    pub image: &'static str,
+    /// For one pod alone, in milliseconds.
+    pub aim: Option<f64>,
+}
+
+const HOST: Workload = Workload {
+    runtime: "process",
+    image: "host",
+    aim: Some(50.0),
+};
+
+impl std::fmt::Display for Workload {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let image = if self.image == HOST.image {
+            ""
+        } else {
+            " with an image"
+        };
+        write!(f, "{} runtime{image}", self.runtime)
+    }
+}
 
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let directory = server::directory()?;
@@ -31,9 +57,9 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     objects::namespace(&mut rest).await?;
     objects::quiet(&mut rest).await?;
     let client = server.grpc()?;
-    let measured = singly(&mut rest, &client, effort, report).await;
+    let measured = singly(&mut rest, &client, HOST, effort, report).await;
     let measured = match measured {
-        Ok(()) => at_once(&server, &client, effort, report).await,
+        Ok(()) => at_once(&server, &client, HOST, effort.of(BURST), report).await,
         failed => failed,
     };
     // Its pods end with it, whatever was measured.
@@ -42,21 +68,23 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
 }
 
 /// One container, no probe: Ready says that it runs.
-fn sleeper(name: &str) -> Value {
+fn sleeper(name: &str, workload: Workload) -> Value {
     json!({
         "apiVersion": "v1", "kind": "Pod",
         "metadata": {"name": name, "namespace": objects::NAMESPACE},
         "spec": {
             "terminationGracePeriodSeconds": 0,
-            "containers": [{"name": "main", "image": "host", "command": ["sleep", "infinity"]}],
+            "containers": [{"name": "main", "image": workload.image, "command": ["sleep", "86400"]}],
+            "runtimeClassName": workload.runtime,
         },
     })
 }
 
 /// One pod after the other, each gone before the next.
-async fn singly(
+pub async fn singly(
     rest: &mut Rest,
     client: &Client,
+    workload: Workload,
     effort: Effort,
     report: &mut Report,
 ) -> Result<()> {
@@ -73,7 +101,8 @@ async fn singly(
             .watch(&target, &Selection::default(), revision)
             .await?;
         let created = Instant::now();
-        rest.post(&path, sleeper(&name).to_string().into()).await?;
+        rest.post(&path, sleeper(&name, workload).to_string().into())
+            .await?;
         wait(&mut events, |event| {
             event
                 .object
@@ -91,26 +120,27 @@ async fn singly(
             down.add_duration(deleted.elapsed());
         }
     }
-    let figure = Figure::new(
-        "pod from create to seen Ready, process runtime, one at a time",
+    let mut figure = Figure::new(
+        format!("pod from create to seen Ready, {workload}, one at a time"),
         Unit::Milliseconds,
         up,
     );
-    report.add(&figure.aim(50.0).peer("5,000 (its objective)"));
-    let name = "pod from delete (no grace) to seen gone, one at a time";
+    figure.aim = workload.aim;
+    report.add(&figure.peer("5,000 (its objective)"));
+    let name = format!("pod from delete (no grace) to seen gone, {workload}, one at a time");
     report.add(&Figure::new(name, Unit::Milliseconds, down));
     Ok(())
 }
 
 /// Many pods in one transaction; each one's time, and the last one's.
-async fn at_once(
+pub async fn at_once(
     server: &Server,
     client: &Client,
-    effort: Effort,
+    workload: Workload,
+    pods: usize,
     report: &mut Report,
 ) -> Result<()> {
     let target = target::collection::<Pod>(objects::NAMESPACE);
-    let pods = effort.of(BURST);
     let revision = client
         .list_page(&target, &Selection::default(), "")
         .await?
@@ -121,7 +151,7 @@ async fn at_once(
     let created = Instant::now();
     objects::apply(
         server,
-        (0..pods).map(|at| sleeper(&format!("burst-{at:04}"))),
+        (0..pods).map(|at| sleeper(&format!("burst-{at:04}"), workload)),
     )
     .await?;
     let (mut seen, mut times) = (std::collections::HashSet::new(), Samples::default());
@@ -134,8 +164,9 @@ async fn at_once(
         seen.len() == pods
     })
     .await?;
-    let name =
-        format!("{pods} pods in one transaction on one node: each from create to seen Ready");
+    let name = format!(
+        "{pods} pods in one transaction on one node, {workload}: each from create to seen Ready"
+    );
     report.add(&Figure::new(name, Unit::Milliseconds, times));
     Ok(())
 }
