@@ -93,7 +93,14 @@ impl Stage {
             if wanted(&pods) {
                 return pods;
             }
-            assert!(begun.elapsed() < PATIENCE, "{:#}", json!(pods));
+            let states: Value = pods
+                .iter()
+                .map(|pod| pod["status"]["containerStatuses"].clone())
+                .collect();
+            let has_failed = pods.iter().any(|pod| {
+                pod["status"]["phase"] == "Failed" && pod["metadata"]["deletionTimestamp"].is_null()
+            });
+            assert!(!has_failed && begun.elapsed() < PATIENCE, "{states:#}");
             longest = longest.mul_f64(1.5);
         }
     }
@@ -181,6 +188,12 @@ impl Stage {
             .chain(self.agent.files())
             .map(|path| path.display().to_string());
         left.extend(paths.filter(|path| self.uids.iter().any(|uid| path.contains(uid))));
+        let shims = processes_of(self.engines.socket("containerd").as_ref(), None).into_iter();
+        left.extend(
+            shims
+                .map(|p| p.command)
+                .filter(|command| command.contains("shim")),
+        );
         left.extend(mounts_below(directory));
         left.push(self.servers.namespace().run("ip", "-o link show type veth"));
         left.push(self.engines.docker("ps --all --format {{.Names}}"));

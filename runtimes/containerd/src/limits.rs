@@ -53,3 +53,9 @@ pub const ATTACHED_COUNT: usize = 16;
 /// Largest manifest, index or configuration of an image that is read, in bytes: what registries
 /// accept.
 pub const MANIFEST_BYTES: usize = 4 * 1024 * 1024;
+
+/// How long a shim without a task may take to end by itself. It takes some milliseconds.
+pub const ORPHAN_WAIT: Duration = Duration::from_millis(200);
+
+/// Pause between two searches for such a shim. Each reads the names of all processes.
+pub const ORPHAN_PAUSE: Duration = Duration::from_millis(25);

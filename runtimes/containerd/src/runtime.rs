@@ -36,6 +36,7 @@ mod ending;
 mod exec;
 mod follow;
 mod launch;
+mod orphans;
 mod sandbox;
 mod stop;
 mod streams;

@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use super::attach;
 use super::container::{BegunRecord, Container, ContainerRecord};
-use super::{CallError, Inner, STEP_WAIT};
+use super::{CallError, Inner, STEP_WAIT, blocking, orphans};
 use crate::daemon::unless_absent;
 use crate::layout;
 use crate::limits::{KILL_WAIT, LOG_WAIT, LOOK_PAUSE};
@@ -136,6 +136,9 @@ pub(super) async fn settle(
         tracing::warn!(container = %container.id, %error, "the end of a container is not recorded");
     }
     let deleted = delete_task(inner, container).await;
+    if deleted.is_ok() {
+        await_logger(container).await;
+    }
     if container.set_exited(exit) {
         inner.announce(container.status());
     }
@@ -160,9 +163,18 @@ async fn resume(
 
 /// Records an end that containerd has no part in.
 pub(super) fn record(inner: &Inner, container: &Container, exit: Exit) -> io::Result<()> {
+    note(container)?;
+    layout::write_record(&container.directory.exit(), &exit)?;
+    if container.set_exited(exit) {
+        inner.announce(container.status());
+    }
+    Ok(())
+}
+
+/// Gives an attempt a record unless it has one, so that the next agent knows of it.
+pub(super) fn note(container: &Container) -> io::Result<()> {
     layout::make_private_directory(container.directory.path())?;
     if !container.directory.plan().exists() {
-        // It failed before there was one.
         let status = container.status();
         let record = ContainerRecord {
             name: status.name,
@@ -176,10 +188,6 @@ pub(super) fn record(inner: &Inner, container: &Container, exit: Exit) -> io::Re
         };
         layout::write_record(&container.directory.plan(), &record)?;
     }
-    layout::write_record(&container.directory.exit(), &exit)?;
-    if container.set_exited(exit) {
-        inner.announce(container.status());
-    }
     Ok(())
 }
 
@@ -189,14 +197,18 @@ fn is_logged(container: &Container) -> bool {
     lock.is_ok_and(|lock| lock.try_lock().is_err())
 }
 
-/// Lets containerd forget the task, and waits until the last output is in the log.
+/// Lets containerd forget the task.
 async fn delete_task(inner: &Inner, container: &Container) -> Result<(), CallError> {
     let request = tasks::DeleteTaskRequest {
         container_id: container.id.to_string(),
     };
     let mut client = inner.daemon.tasks_client();
     let deleted = inner.daemon.call(STEP_WAIT, client.delete(request)).await;
-    unless_absent(deleted.map(drop))?;
+    unless_absent(deleted.map(drop))
+}
+
+/// Waits until the last output is in the log.
+async fn await_logger(container: &Container) {
     let record = layout::read_record::<ContainerRecord>(&container.directory.plan());
     if record.is_ok_and(|record| record.is_some_and(|record| record.is_interactive())) {
         attach::tell_end(container).await;
@@ -209,7 +221,6 @@ async fn delete_task(inner: &Inner, container: &Container) -> Result<(), CallErr
         }
         tokio::time::sleep(LOOK_PAUSE).await;
     }
-    Ok(())
 }
 
 /// Removes all that containerd has of a container, whatever state it is in. The caller holds its
@@ -217,6 +228,10 @@ async fn delete_task(inner: &Inner, container: &Container) -> Result<(), CallErr
 pub(super) async fn discard(inner: &Inner, container: &Container) -> Result<(), CallError> {
     kill_task(inner, container.id.as_str()).await?;
     delete_task(inner, container).await?;
+    let (namespace, id) = (inner.config.namespace.clone(), container.id.clone());
+    let ended = blocking(move || orphans::end(&namespace, id.as_str())).await;
+    ended.map_err(|error| CallError::Refused(error.to_string()))?;
+    await_logger(container).await;
     discard_rest(inner, container.id.as_str()).await
 }
 

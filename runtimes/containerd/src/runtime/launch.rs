@@ -122,6 +122,10 @@ async fn launch(
     if container.directory.plan().exists() {
         ending::discard(inner, container).await.map_err(lost)?;
     }
+    // Without a record, the snapshot of an agent that dies here would stay for ever.
+    let own = container.clone();
+    let noted = blocking(move || ending::note(&own)).await?;
+    noted.map_err(|error| unavailable(&container.id, error))?;
     let mounts = snapshot(inner, container, &image).await?;
     let prepared = {
         let (inner, sandbox, container) = (inner.clone(), sandbox.clone(), container.clone());

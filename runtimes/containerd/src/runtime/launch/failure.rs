@@ -15,6 +15,12 @@ pub(in crate::runtime) fn judge(
     error: CallError,
 ) -> RuntimeError {
     match error {
+        // containerd has not yet removed the directory of a start that was interrupted.
+        CallError::Refused(message)
+            if message.contains("file exists") && !message.contains("OCI runtime") =>
+        {
+            RuntimeError::Unavailable { message }
+        }
         CallError::Refused(message) => {
             // The logger prepares what runc then misses.
             let complaint = fs::read_to_string(logger::complaint(directory));
