@@ -50,7 +50,8 @@ for number in 1 2; do
   nsenter --net="$network" ip link set uplink up
   token="$("$pontoon" cluster token create --role agent 2>>"$data/token.log")"
   PONTOON_TOKEN="$token" nsenter --net="$network" "$pontoon" agent --server https://192.168.77.100:6443 \
-    --node-name "$node" --runtime process --data-dir "$data/$node" >"$data/$node.log" 2>&1 &
+    --node-name "$node" --runtime process --data-dir "$data/$node" --container-logs "$data/$node-logs" \
+    >"$data/$node.log" 2>&1 &
   await "$node joins" "$pontoon" wait --for=condition=Ready "node/$node" --timeout=5s
 done
 run get nodes -o wide
