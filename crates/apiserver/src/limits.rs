@@ -293,3 +293,15 @@ pub const CATALOGUE_WAIT: Duration = Duration::from_secs(2);
 
 /// How often a watch of custom objects looks whether their definition has changed.
 pub const DEFINITION_POLL: Duration = Duration::from_secs(1);
+
+/// How long an extension API server may take to begin its answer: Kubernetes' request time-out.
+pub const EXTENSION_WAIT: Duration = Duration::from_secs(60);
+
+/// How often each extension API server is asked for its resources, and how long it may take.
+pub const EXTENSION_CHECK: Duration = Duration::from_secs(5);
+
+/// Extension API servers that are checked at once. Clusters have a handful.
+pub const EXTENSION_CHECKS_AT_ONCE: usize = 32;
+
+/// Longest list of an extension's resources, in bytes. Adapters of metrics list thousands.
+pub const EXTENSION_DISCOVERY_BYTES: usize = 8 << 20;

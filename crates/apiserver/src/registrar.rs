@@ -131,7 +131,7 @@ impl Registrar {
         }
     }
 
-    fn authorities(&self) -> Result<&Authorities, RegistrarError> {
+    pub(crate) fn authorities(&self) -> Result<&Authorities, RegistrarError> {
         self.authorities.as_deref().ok_or_else(|| {
             RegistrarError::Refused("this server has no certificate authorities".into())
         })

@@ -8,6 +8,7 @@ mod body;
 mod discovery;
 mod documents;
 mod exec;
+pub(crate) mod extensions;
 mod forward;
 mod health;
 mod legacy;
@@ -105,6 +106,10 @@ async fn serve(server: Arc<ApiServer>, request: Request<Body>) -> Response<Body>
     };
     if let Some(way) = proxy::way(&asked.path) {
         let answered = proxy::answer(&server, asked, way).await;
+        return finish(answered.unwrap_or_else(|error| answer::error(&error)), head);
+    }
+    if let Some(extension) = extensions::find(&server, &asked.path) {
+        let answered = Box::pin(extensions::answer(&server, asked, &extension)).await;
         return finish(answered.unwrap_or_else(|error| answer::error(&error)), head);
     }
     let is_foreign = discovery::is_foreign(&asked.path);

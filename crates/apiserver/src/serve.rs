@@ -119,6 +119,7 @@ pub async fn serve(
     let places = Arc::new(Semaphore::new(CONNECTIONS));
     tokio::spawn(crate::bootstrap::maintain(server.clone()));
     tokio::spawn(sessions::keep(server.clone()));
+    tokio::spawn(rest::extensions::keep(server.clone()));
     loop {
         let accepted = tokio::select! {
             () = stop.cancelled() => break,

@@ -4,6 +4,7 @@
 //! without a certificate has never signed anything and is replaced; a certificate without a key is
 //! an authority that was lost, and an error.
 
+pub mod front_proxy;
 pub mod requested;
 
 use crate::{

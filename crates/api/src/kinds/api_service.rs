@@ -120,6 +120,12 @@ impl Definition for ApiServices {
         service(spec, &path, errors);
     }
 
+    fn warnings(object: &APIService) -> Vec<String> {
+        let service = object.spec.iter().flat_map(|spec| &spec.service);
+        let text = "spec.groupPriorityMinimum and spec.versionPriority have no effect: discovery sorts by name";
+        service.map(|_| text.to_owned()).collect()
+    }
+
     fn cells(object: &APIService, now: Timestamp) -> Vec<Value> {
         let text = |text: &Option<String>| text.clone().unwrap_or_default();
         let service = match object.spec.as_ref().and_then(|spec| spec.service.as_ref()) {

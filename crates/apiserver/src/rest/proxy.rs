@@ -183,7 +183,7 @@ fn upgrades(headers: &HeaderMap) -> bool {
         && options.any(|option| option.trim().eq_ignore_ascii_case("upgrade"))
 }
 
-fn verb(method: &Method) -> Verb {
+pub(super) fn verb(method: &Method) -> Verb {
     match *method {
         Method::POST => Verb::Create,
         Method::PUT => Verb::Update,
@@ -204,7 +204,7 @@ fn redirect(way: &Way, query: Option<&str>) -> Result<Response<Body>, VerbError>
 }
 
 /// Headers without those of one connection, and without the caller's credentials.
-fn passed_on(mut headers: HeaderMap) -> HeaderMap {
+pub(super) fn passed_on(mut headers: HeaderMap) -> HeaderMap {
     let protocol = headers.get(UPGRADE).filter(|_| upgrades(&headers)).cloned();
     for name in HOP_BY_HOP {
         headers.remove(name);

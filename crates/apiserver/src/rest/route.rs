@@ -57,7 +57,7 @@ pub(super) fn parse(kinds: &Catalogue, path: &str) -> Result<Route, VerbError> {
     }
 }
 
-fn segments(path: &str) -> Result<Vec<String>, VerbError> {
+pub(super) fn segments(path: &str) -> Result<Vec<String>, VerbError> {
     let bad = || VerbError::BadRequest(format!("the path {path:?} is not well formed"));
     let inner = path.strip_prefix('/').ok_or_else(bad)?;
     let inner = inner.strip_suffix('/').unwrap_or(inner);

@@ -183,3 +183,12 @@ fn credentials_do_not_print_their_key() {
         .unwrap();
     assert!(!format!("{issued:?}").contains("PRIVATE"));
 }
+
+#[test]
+fn every_server_of_a_cluster_has_the_same_front_proxy_authority() {
+    let [ours, other] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let authority = |directory: &Path, now| opened(directory).front_proxy(now).unwrap().0;
+    let first = authority(ours.path(), start());
+    assert_eq!(first, authority(ours.path(), start() + lifetime::BACKDATE));
+    assert_ne!(first, authority(other.path(), start()));
+}

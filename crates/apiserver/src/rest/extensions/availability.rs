@@ -1,0 +1,206 @@
+//! Every server asks the extensions for their resources, for its own discovery. The leader also
+//! writes the condition `Available`, and publishes how extensions recognize the cluster's servers.
+
+use super::{Extension, Extensions, Failure, extensions};
+use crate::authenticate::administrator;
+use crate::limits::{
+    DEFINITION_POLL, EXTENSION_CHECK, EXTENSION_CHECKS_AT_ONCE, EXTENSION_DISCOVERY_BYTES,
+};
+use crate::outbound::Destination;
+use crate::request::Target;
+use crate::rest::discovery::Remote;
+use crate::server::ApiServer;
+use axum::body::Body;
+use futures::future::join_all;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::APIResourceList;
+use pontoon_api::{Part, kinds};
+use pontoon_identity::authority::front_proxy;
+use pontoon_objects::json::{items, meta_text, set_condition, timestamp};
+use pontoon_objects::{Origin, Request, Start, User};
+use pontoon_state::Key;
+use serde_json::{Value, json};
+use std::sync::Arc;
+use tokio::time::{Instant, sleep, timeout};
+
+/// The ConfigMap in `kube-system` that the library of extension API servers reads.
+const AUTHENTICATION: &str = "extension-apiserver-authentication";
+
+/// The resources of an extension, or a reason and a message.
+type Checked = Result<Vec<Value>, (&'static str, String)>;
+
+/// Runs until the server stops.
+pub(crate) async fn keep(server: Arc<ApiServer>) {
+    let rounds = async {
+        loop {
+            let known = extensions(&server);
+            round(&server, &known).await;
+            let next = Instant::now() + EXTENSION_CHECK;
+            sleep(DEFINITION_POLL).await;
+            while Instant::now() < next && Arc::ptr_eq(&known, &extensions(&server)) {
+                sleep(DEFINITION_POLL).await;
+            }
+        }
+    };
+    server.stopping.run_until_cancelled(Box::pin(rounds)).await;
+}
+
+async fn round(server: &ApiServer, known: &Extensions) {
+    let all: Vec<_> = known.0.values().cloned().collect();
+    let leads = !all.is_empty() && server.verbs.replica.leadership().ready;
+    if leads && let Err(error) = publish(server).await {
+        tracing::warn!(%error, "cannot write the ConfigMap {AUTHENTICATION}");
+    }
+    let mut results = Vec::new();
+    for some in all.chunks(EXTENSION_CHECKS_AT_ONCE) {
+        let checks: Vec<_> = some
+            .iter()
+            .map(|extension| check(server, extension))
+            .collect();
+        results.extend(join_all(checks).await);
+    }
+    let listed = all
+        .iter()
+        .zip(&results)
+        .filter(|(extension, _)| !extension.is_built_in);
+    let remote: Remote = listed
+        .map(|(found, result)| {
+            (
+                (found.group.clone(), found.version.clone()),
+                result.clone().ok(),
+            )
+        })
+        .collect();
+    if **server.discovery.remote.lock() != remote {
+        *server.discovery.remote.lock() = Arc::new(remote);
+    }
+    for (extension, result) in all.iter().zip(results) {
+        if leads && let Err(error) = report(server, extension, result).await {
+            tracing::info!(%error, group = extension.group, "cannot write the status of an APIService");
+        }
+    }
+}
+
+async fn check(server: &ApiServer, extension: &Extension) -> Checked {
+    if extension.is_built_in {
+        return Ok(Vec::new());
+    }
+    let spec = &extension.object["spec"];
+    if let Err(why) = Destination::of(spec).and_then(|destination| destination.route(server)) {
+        let [namespace, name] =
+            ["namespace", "name"].map(|member| spec["service"][member].as_str().unwrap_or(""));
+        let exists = server
+            .verbs
+            .replica
+            .view()
+            .get(&Key::new("services", namespace, name))
+            .is_some();
+        return Err((
+            if exists {
+                "MissingEndpoints"
+            } else {
+                "ServiceNotFound"
+            },
+            why,
+        ));
+    }
+    let listed = timeout(EXTENSION_CHECK, resources(server, extension)).await;
+    listed
+        .unwrap_or_else(|late| Err(late.into()))
+        .map_err(|why| ("FailedDiscoveryCheck", why.to_string()))
+}
+
+async fn resources(server: &ApiServer, extension: &Extension) -> Result<Vec<Value>, Failure> {
+    let path = format!("/apis/{}/{}", extension.group, extension.version);
+    let request = http::Request::get(&path)
+        .header("accept", "application/json")
+        .body(Body::empty())?;
+    let response = extension
+        .send(server, &administrator("system:kube-aggregator"), request)
+        .await?;
+    if !response.status().is_success() {
+        return Err(format!("GET {path} is answered with {}", response.status()).into());
+    }
+    let body = axum::body::to_bytes(response.into_body(), EXTENSION_DISCOVERY_BYTES).await?;
+    // Read by its type, because one wrong entry would break the discovery of every client.
+    let list: APIResourceList = serde_json::from_slice(&body)?;
+    Ok(list
+        .resources
+        .iter()
+        .map(|resource| json!(resource))
+        .collect())
+}
+
+fn request(server: &ApiServer) -> Request {
+    Request::new(
+        User::controller("kube-aggregator"),
+        Origin::Server,
+        &server.verbs.world,
+    )
+}
+
+async fn report(server: &ApiServer, extension: &Extension, result: Checked) -> Result<(), Failure> {
+    let (status, reason, message) = match result {
+        Ok(_) if extension.is_built_in => (
+            "True",
+            "Local",
+            "this API is built in; the service is not asked".into(),
+        ),
+        Ok(_) => ("True", "Passed", "all checks passed".into()),
+        Err((reason, message)) => ("False", reason, message),
+    };
+    if items(&extension.object["status"]["conditions"]).any(|found| {
+        found["type"] == "Available" && found["status"] == status && found["reason"] == reason
+    }) {
+        return Ok(());
+    }
+    let condition = json!({
+        "type": "Available", "status": status, "reason": reason, "message": message,
+        "lastTransitionTime": timestamp(server.verbs.world.now()),
+    });
+    let kind =
+        kinds::by_kind("apiregistration.k8s.io/v1", "APIService").expect("the kind is built in");
+    let target = Target::new(kind, "", meta_text(&extension.object, "name")).part("status");
+    let writer = server.verbs.writer();
+    let written = writer.write(request(server), Start::Newest, |draft| {
+        let current = draft.current(&target)?;
+        let mut object = current.value.clone();
+        if object["spec"] == extension.object["spec"] {
+            set_condition(&mut object, condition.clone());
+        }
+        draft.update(&target, &current, object, Part::Status)
+    });
+    Ok(written.await.map(drop)?)
+}
+
+async fn publish(server: &ApiServer) -> Result<(), Failure> {
+    let authorities = server.registrar.authorities()?;
+    let (front, _) = authorities.front_proxy(server.verbs.world.now())?;
+    let list = |only: &str| json!([only]).to_string();
+    let wanted = json!({
+        "apiVersion": "v1", "kind": "ConfigMap",
+        "metadata": {"name": AUTHENTICATION, "namespace": "kube-system"},
+        "data": {
+            "client-ca-file": authorities.cluster.certificate_pem(),
+            "requestheader-client-ca-file": front,
+            "requestheader-allowed-names": list(front_proxy::NAME),
+            "requestheader-username-headers": list("X-Remote-User"),
+            "requestheader-group-headers": list("X-Remote-Group"),
+            "requestheader-extra-headers-prefix": list("X-Remote-Extra-"),
+        },
+    });
+    let kind = kinds::by_kind("v1", "ConfigMap").expect("the kind is built in");
+    let (target, writer) = (
+        Target::new(kind, "kube-system", AUTHENTICATION),
+        server.verbs.writer(),
+    );
+    let written = writer.write(request(server), Start::Local, |draft| {
+        if draft.view.get(&target.key()).is_none() {
+            return draft.create(&target, wanted.clone());
+        }
+        let current = draft.current(&target)?;
+        let mut object = current.value.clone();
+        object["data"] = wanted["data"].clone();
+        draft.update(&target, &current, object, Part::Main)
+    });
+    Ok(written.await.map(drop)?)
+}
