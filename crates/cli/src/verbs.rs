@@ -143,7 +143,9 @@ pub(crate) async fn dispatch(
     let compares = matches!(verb, UserCommand::Plan(_) | UserCommand::Diff(_));
     let done = match verb {
         UserCommand::Completion(args) => args.run(surroundings, console),
-        UserCommand::Explain(args) => args.run(console),
+        UserCommand::Explain(args) => {
+            Box::pin(args.run(|| Session::open(&globals, surroundings), console)).await
+        }
         UserCommand::Config(config) => config.run(&globals, surroundings, console),
         UserCommand::Proxy(args) => Box::pin(args.run(&globals, surroundings, console)).await,
         UserCommand::Version(args) => {

@@ -120,6 +120,9 @@ impl Kind for CustomKind {
         let schema = self.version().compiled();
         schema.prune(&mut body).map_err(|why| self.malformed(why))?;
         schema.fill(&mut body).map_err(|why| self.malformed(why))?;
+        // Whatever admission has made of them, the store finds the schema by these.
+        body["apiVersion"] = self.descriptor().api_version().into();
+        body["kind"] = self.descriptor().kind.into();
         Ok(body)
     }
 

@@ -30,6 +30,9 @@ pub const LISTED: usize = 128;
 /// Longest JSONPath of a column or a scale, in bytes. It is evaluated for every row.
 pub const PATH_BYTES: usize = 1024;
 
+/// Commas in such a path. Each union multiplies what the path finds, and so does a second `..`.
+pub const PATH_COMMAS: usize = 8;
+
 /// Longest deprecation warning, in bytes: Kubernetes' limit.
 pub const WARNING_BYTES: usize = 256;
 

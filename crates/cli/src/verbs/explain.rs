@@ -1,8 +1,12 @@
 //! `explain`: the fields of a type, in kubectl's layout. It asks no server: this program has the types of every kind.
 
+use crate::session::Session;
 use crate::{console::Console, error::CliError, exit, resources::Catalog};
 use pontoon_api::schema::{Definitions, REFERENCE};
+use pontoon_api::{KindRef, Revision};
+use pontoon_custom::Definition;
 use serde_json::{Map, Value};
+use std::sync::Arc;
 
 /// Columns of a line of text.
 const WIDTH: usize = 80;
@@ -22,19 +26,50 @@ pub struct ExplainArgs {
 }
 
 impl ExplainArgs {
-    pub(crate) fn run(self, console: &mut Console) -> Result<u8, CliError> {
-        let mut catalog = Catalog::builtin();
-        if let Some(version) = &self.api_version {
-            catalog.0.retain(|found| found.api_version() == *version);
+    /// A built-in kind is explained without a cluster, a custom one from its definition.
+    async fn kind(
+        &self,
+        word: &str,
+        open: impl FnOnce() -> Result<Session, CliError>,
+    ) -> Result<KindRef, CliError> {
+        let narrowed = |mut catalog: Catalog| {
+            if let Some(version) = &self.api_version {
+                catalog.0.retain(|found| found.api_version() == *version);
+            }
+            catalog
+        };
+        let catalog = narrowed(Catalog::builtin());
+        if let Some(kind) = catalog.find(word).and_then(|found| found.builtin()) {
+            return Ok(kind.into());
         }
+        let session = open().map_err(|_| catalog.unknown(word))?;
+        let catalog = narrowed(session.served().await?.clone());
+        let resource = catalog.find(word).ok_or_else(|| catalog.unknown(word))?;
+        let stored = session
+            .client
+            .get(
+                session
+                    .builtin("crd")
+                    .target("", &resource.qualified_plural()),
+                0,
+            )
+            .await?;
+        let definition = Definition::read(&stored.json, Revision(stored.revision)).ok();
+        definition
+            .and_then(|definition| Arc::new(definition).kind(&resource.version))
+            .ok_or_else(|| catalog.unknown(word))
+    }
+
+    pub(crate) async fn run(
+        self,
+        open: impl FnOnce() -> Result<Session, CliError>,
+        console: &mut Console,
+    ) -> Result<u8, CliError> {
         let mut path = self.path.trim_end_matches('.').split('.');
         let word = path.next().unwrap_or("");
-        let resource = catalog.find(word).ok_or_else(|| catalog.unknown(word))?;
-        let mut definitions = Definitions::new();
-        let name = resource
-            .builtin()
-            .map(|kind| kind.define(&mut definitions))
-            .ok_or_else(|| catalog.unknown(word))?;
+        let kind = self.kind(word, open).await?;
+        let (resource, mut definitions) = (kind.descriptor(), Definitions::new());
+        let name = kind.define(&mut definitions);
         let types = Types(definitions.finish());
 
         let mut text = String::new();

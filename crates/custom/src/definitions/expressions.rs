@@ -61,7 +61,7 @@ impl Check<'_> {
                 }
                 let path = all.index(index);
                 self.rule_members(rule, node, position, &path);
-                cost = cost.saturating_add(self.estimate(rule, &own, values, &path));
+                cost = cost.saturating_add(self.estimate(rule, node, &own, values, &path));
             }
         }
         below(node, path, &mut |inner, path, keyword| {
@@ -121,7 +121,14 @@ impl Check<'_> {
         }
     }
 
-    fn estimate(&mut self, rule: &Value, own: &Type<'_>, values: u64, path: &Path<'_>) -> u64 {
+    fn estimate(
+        &mut self,
+        rule: &Value,
+        node: &Value,
+        own: &Type<'_>,
+        values: u64,
+        path: &Path<'_>,
+    ) -> u64 {
         let old = if rule["optionalOldSelf"] == true {
             own.clone().optional()
         } else {
@@ -154,7 +161,10 @@ impl Check<'_> {
                     ));
                 }
                 Ok(checked) => {
-                    let cost = checked.cost.saturating_mul(times);
+                    let cost = checked
+                        .cost
+                        .saturating_add(comparison(text(source), node))
+                        .saturating_mul(times);
                     sum = sum.saturating_add(cost);
                     if cost > MAX_ESTIMATED_COST {
                         let detail = format!(
@@ -166,6 +176,17 @@ impl Check<'_> {
             }
         }
         sum
+    }
+}
+
+/// What `self == oldSelf` costs on a string: a unit for ten bytes. The estimate of `expression`
+/// knows no lengths of strings, so other rules meet that cost only when they run.
+fn comparison(source: &str, node: &Value) -> u64 {
+    let is_plain = node["type"] == "string" && node["format"].is_null() && node["enum"].is_null();
+    if is_plain && source.replace(' ', "") == "self==oldSelf" {
+        node["maxLength"].as_u64().unwrap_or(BODY_BYTES as u64) / 10
+    } else {
+        0
     }
 }
 

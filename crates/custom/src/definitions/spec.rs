@@ -7,6 +7,7 @@ use crate::intern;
 use crate::limits::LISTED;
 use crate::scale::at;
 use crate::schema::{list, text};
+use pontoon_api::kinds::admission::client_config;
 use pontoon_api::validation::{self, Errors, FieldError, Path, format};
 use serde_json::Value;
 
@@ -235,52 +236,6 @@ fn conversion(conversion: &Value, errors: &mut Errors) {
     }
     if client.0.is_object() {
         client_config(client.0, &client.1, errors);
-    }
-}
-
-fn client_config(client: &Value, path: &Path<'_>, errors: &mut Errors) {
-    match (client["url"].as_str(), client.get("service")) {
-        (Some(url), None) => {
-            let host = url
-                .strip_prefix("https://")
-                .and_then(|rest| rest.split('/').next());
-            if host.is_none_or(|host| host.is_empty() || host.contains('@'))
-                || url.contains(['?', '#'])
-            {
-                errors.push(FieldError::invalid(
-                    &path.child("url"),
-                    url,
-                    "must have the form https://host[/path]",
-                ));
-            }
-        }
-        (None, Some(service)) => {
-            let path = path.child("service");
-            for member in ["name", "namespace"] {
-                required(&service[member], &path.child(member), errors);
-            }
-            for problem in format::port_number(service["port"].as_i64().unwrap_or(0)) {
-                errors.push(FieldError::invalid(
-                    &path.child("port"),
-                    &service["port"],
-                    problem,
-                ));
-            }
-            if service["path"]
-                .as_str()
-                .is_some_and(|path| !path.is_empty() && !path.starts_with('/'))
-            {
-                errors.push(FieldError::invalid(
-                    &path.child("path"),
-                    &service["path"],
-                    "must start with a '/'",
-                ));
-            }
-        }
-        _ => errors.push(FieldError::required(
-            path,
-            "exactly one of url or service is required",
-        )),
     }
 }
 

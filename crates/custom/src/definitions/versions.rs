@@ -1,7 +1,7 @@
 //! Validation of a definition's versions.
 
 use super::spec::{is_short, required};
-use crate::limits::{PATH_BYTES, SELECTABLE_FIELDS, STEPS, WARNING_BYTES};
+use crate::limits::{PATH_BYTES, PATH_COMMAS, SELECTABLE_FIELDS, STEPS, WARNING_BYTES};
 use crate::schema::rules::resolve;
 use crate::schema::{Check, Programs, list, text};
 use pontoon_api::validation::{self, Errors, FieldError, Path, format};
@@ -144,6 +144,15 @@ fn json_path(value: &Value, starts: &[&str], path: &Path<'_>, errors: &mut Error
     match required(value, path, errors) {
         Some(given) if given.len() > PATH_BYTES => {
             errors.push(FieldError::too_long(path, PATH_BYTES))
+        }
+        Some(given)
+            if given.matches("..").count() > 1 || given.matches(',').count() > PATH_COMMAS =>
+        {
+            errors.push(FieldError::invalid(
+                path,
+                given,
+                format!("may have one '..' and {PATH_COMMAS} commas at most"),
+            ));
         }
         Some(given) if !starts.iter().any(|start| given.starts_with(start)) => {
             errors.push(FieldError::invalid(
