@@ -10,6 +10,7 @@ packages=(
   iptables                          # other firewalls, for tests
   slirp4netns                       # outbound traffic of a cluster without root
   redis-server                      # the guestbook's database
+  openssl                           # certificates of webhooks, for tests
   faketime                          # wrong clocks, for tests
   e2fsprogs mount                   # volumes with a size, for tests
   docker-registry apache2-utils     # a registry with logins, for tests

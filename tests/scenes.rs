@@ -430,6 +430,11 @@ fn pods_are_as_in_kubernetes() {
 }
 
 #[test]
+fn custom_resources_are_as_in_kubernetes() {
+    play("custom-resources.yaml");
+}
+
+#[test]
 fn services_nodes_and_events_are_as_in_kubernetes() {
     play("services.yaml");
 }
