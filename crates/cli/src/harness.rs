@@ -170,7 +170,7 @@ impl Harness {
                     .await
             }
             UserCommand::Completion(args) => args.run(&SURROUNDINGS, &mut console),
-            UserCommand::Explain(args) => args.run(&mut console),
+            UserCommand::Explain(args) => Box::pin(args.run(|| Ok(session), &mut console)).await,
             UserCommand::Config(config) => config.run(&line.globals, &SURROUNDINGS, &mut console),
             verb => Box::pin(verbs::perform(verb, &session, &mut console)).await,
         };

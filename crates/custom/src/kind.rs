@@ -132,7 +132,15 @@ impl Kind for CustomKind {
             untyped::copy(&mut object, &Value::Null, "status");
         }
         let errors = untyped::create(self.descriptor(), &mut object)?;
-        self.admit(object, None, errors)
+        let mut admitted = self.admit(object, None, errors)?;
+        if self.version().has_status {
+            // The status that was dropped may have a default.
+            self.version()
+                .compiled()
+                .fill(&mut admitted.object)
+                .map_err(|why| self.malformed(why))?;
+        }
+        Ok(admitted)
     }
 
     fn update(&self, body: Value, current: &Value, part: Part) -> Result<Admitted, Refusal> {

@@ -7,7 +7,8 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 
 fn manifest(spec: &Value) -> Value {
-    let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}});
+    let status = json!({"type": "string", "default": "Pending"});
+    let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"spec": spec, "status": status}}});
     json!({
         "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
         "metadata": {"name": "widgets.example.com"},
@@ -15,7 +16,7 @@ fn manifest(spec: &Value) -> Value {
             "group": "example.com", "scope": "Cluster",
             "names": {"kind": "Widget", "plural": "widgets"},
             "versions": [
-                {"name": "v1", "served": true, "storage": true, "schema": schema},
+                {"name": "v1", "served": true, "storage": true, "schema": schema, "subresources": {"status": {}}},
                 {"name": "v2", "served": true, "storage": false, "schema": schema},
             ],
         },
@@ -108,6 +109,14 @@ fn items_of_a_keyed_list_are_compared_with_their_earlier_selves() {
     update([(2, 3), (1, 9)]).unwrap();
     refused(update([(2, 1), (1, 9)]), "failed rule");
     refused(update([(2, 2), (1, 10)]), "less than or equal to 5");
+}
+
+#[test]
+fn a_new_object_has_the_default_status_and_not_the_one_that_was_sent() {
+    let mut body = widget("a");
+    body["status"] = "Ready".into();
+    let created = kind(&json!({"type": "string"})).create(body).unwrap();
+    assert_eq!(created.object["status"], "Pending");
 }
 
 #[test]
