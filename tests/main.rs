@@ -11,7 +11,6 @@ mod certificates;
 mod containers;
 mod continuity;
 mod crash;
-mod custom_resources;
 mod dev;
 mod disks;
 mod encryption;
