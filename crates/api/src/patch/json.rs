@@ -1,7 +1,7 @@
 //! RFC 6902, with limits: Kubernetes' caps on operations (CVE-2019-1002100) and on bytes that copies may add.
 
 use super::PatchError;
-use crate::limits::{BODY_BYTES, PATCH_OPERATIONS};
+use crate::limits::{BODY_BYTES, DOCUMENT_DEPTH, PATCH_OPERATIONS};
 use json_patch::{AddOperation, Patch, PatchOperation};
 use serde_json::Value;
 
@@ -22,10 +22,16 @@ pub(super) fn apply(object: &Value, patch: &Value) -> Result<Value, PatchError> 
     let mut copied = 0;
     for operation in operations {
         let operation = &upsert(&patched, operation);
-        copied += copied_bytes(&patched, operation);
+        let source = source(&patched, operation);
+        copied += source.map_or(0, |value| value.to_string().len());
         if copied > BODY_BYTES {
             return Err(PatchError::TooLarge(format!(
                 "the patch copies more than {BODY_BYTES} bytes"
+            )));
+        }
+        if depth_reached(operation, source) >= DOCUMENT_DEPTH {
+            return Err(PatchError::TooLarge(format!(
+                "the patch nests the object {DOCUMENT_DEPTH} or more levels deep"
             )));
         }
         if is_test_for_absence(&patched, operation) {
@@ -67,11 +73,40 @@ fn is_test_for_absence(object: &Value, operation: &PatchOperation) -> bool {
         && object.pointer(test.path.as_str()).is_none()
 }
 
-fn copied_bytes(object: &Value, operation: &PatchOperation) -> usize {
+/// What an operation copies, or moves to a deeper place. Both make work that grows with its size.
+fn source<'a>(object: &'a Value, operation: &PatchOperation) -> Option<&'a Value> {
     match operation {
-        PatchOperation::Copy(copy) => object.pointer(copy.from.as_str()).map_or(0, |value| {
-            serde_json::to_vec(value).map_or(0, |bytes| bytes.len())
-        }),
+        PatchOperation::Copy(copy) => object.pointer(copy.from.as_str()),
+        PatchOperation::Move(moved)
+            if levels(moved.path.as_str()) > levels(moved.from.as_str()) =>
+        {
+            object.pointer(moved.from.as_str())
+        }
+        _ => None,
+    }
+}
+
+/// How deep the value ends that an operation places. A copy of a value into itself doubles its
+/// depth, so a short patch could build what no stack can walk.
+fn depth_reached(operation: &PatchOperation, source: Option<&Value>) -> usize {
+    let (path, value) = match operation {
+        PatchOperation::Add(add) => (&add.path, Some(&add.value)),
+        PatchOperation::Replace(replace) => (&replace.path, Some(&replace.value)),
+        PatchOperation::Copy(copy) => (&copy.path, source),
+        PatchOperation::Move(moved) => (&moved.path, source),
+        PatchOperation::Remove(_) | PatchOperation::Test(_) => return 0,
+    };
+    levels(path.as_str()) + value.map_or(0, depth)
+}
+
+fn levels(pointer: &str) -> usize {
+    pointer.matches('/').count()
+}
+
+fn depth(value: &Value) -> usize {
+    match value {
+        Value::Array(items) => 1 + items.iter().map(depth).max().unwrap_or(0),
+        Value::Object(fields) => 1 + fields.values().map(depth).max().unwrap_or(0),
         _ => 0,
     }
 }
@@ -94,6 +129,17 @@ mod tests {
             apply(&object, &patch),
             Err(PatchError::DoesNotApply(_))
         ));
+    }
+
+    #[test]
+    fn a_value_cannot_be_copied_into_itself_without_end() {
+        let doubled = |times: usize| {
+            let copy =
+                |n: usize| json!({"op": "copy", "from": "/a", "path": "/a".repeat((1 << n) + 1)});
+            apply(&json!({"a": {}}), &(0..times).map(copy).collect::<Value>())
+        };
+        assert_eq!(depth(&doubled(6).unwrap()), 65);
+        assert!(matches!(doubled(17), Err(PatchError::TooLarge(_))));
     }
 
     #[test]
