@@ -66,13 +66,15 @@ const DIALECTS: [(&str, Dialect); 5] = [
 pub(super) struct Entered {
     pub(super) permit: WatchPermit,
     pub(super) pod: Arc<Object>,
-    pub(super) handshake: Handshake,
+    /// 400 for a request that is not a WebSocket's. Admission comes before this error: after a
+    /// refusal kubectl asks again over SPDY, and shows only the second answer.
+    pub(super) handshake: Result<Handshake, VerbError>,
 }
 
 /// Looks up the pod for a caller who may use this subresource of it.
 ///
 /// # Errors
-/// 403, 404, and 400 for a request that is not a WebSocket's.
+/// 403, 404.
 pub(super) async fn enter(
     server: &Arc<ApiServer>,
     mut asked: Asked,
@@ -97,7 +99,7 @@ pub(super) async fn enter(
     Ok(Entered {
         permit,
         pod,
-        handshake: Handshake::read(&mut asked.parts)?,
+        handshake: Handshake::read(&mut asked.parts),
     })
 }
 
@@ -132,12 +134,6 @@ pub(super) async fn answer(
         // A terminal has one stream.
         stderr: query.flag("stderr") && !tty,
     };
-    if !(wanted.stdin || wanted.stdout || wanted.stderr) {
-        return Err(VerbError::BadRequest(
-            "you must specify at least 1 of stdin, stdout, stderr".into(),
-        ));
-    }
-    let chosen = handshake.choose(&DIALECTS)?;
     let options = ExecOptions {
         container: query.get("container").unwrap_or("").to_owned(),
         command: query.all("command").map(str::to_owned).collect(),
@@ -145,6 +141,13 @@ pub(super) async fn answer(
         tty,
     };
     let options = server.verbs.admit_exec(&caller, target, options).await?;
+    let handshake = handshake?;
+    if !(wanted.stdin || wanted.stdout || wanted.stderr) {
+        return Err(VerbError::BadRequest(
+            "you must specify at least 1 of stdin, stdout, stderr".into(),
+        ));
+    }
+    let chosen = handshake.choose(&DIALECTS)?;
     let tunnel = if target.subresource == "attach" {
         server.nodes.attach(&pod, options).await?
     } else {

@@ -55,6 +55,7 @@ pub(super) async fn answer(
         pod,
         handshake,
     } = enter(server, asked, target).await?;
+    let handshake = handshake?;
     let chosen = handshake.choose(&DIALECTS)?;
     let (name, dialect) = match chosen {
         Some((name, dialect)) => (Some(name), dialect),
