@@ -6,6 +6,7 @@ mod accounts;
 mod admission;
 mod agents;
 mod apply;
+mod autoscaling;
 mod bad_input;
 mod certificates;
 mod containers;

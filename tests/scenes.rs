@@ -435,6 +435,18 @@ fn custom_resources_are_as_in_kubernetes() {
 }
 
 #[test]
+fn volumes_claims_and_classes_are_as_in_kubernetes() {
+    play("storage.yaml");
+    // A cluster has one default class, and the other file has a scene that sets it too.
+    play("default-classes.yaml");
+}
+
+#[test]
+fn autoscalers_are_as_in_kubernetes() {
+    play("autoscalers.yaml");
+}
+
+#[test]
 fn services_nodes_and_events_are_as_in_kubernetes() {
     play("services.yaml");
 }

@@ -23,6 +23,7 @@ pub mod bootstrap;
 pub mod error;
 mod fanout;
 mod gates;
+pub mod gauges;
 pub mod grpc;
 pub mod limits;
 mod metrics;

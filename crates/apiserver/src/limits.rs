@@ -30,6 +30,19 @@ pub const USAGE_BYTES: usize = 1 << 20;
 /// How long a report of usage counts: a node may miss a few, as when it changes its server.
 pub const USAGE_KEPT: Duration = Duration::from_secs(60);
 
+/// How long an adapter of metrics may take. It is less than [`ADAPTER_ANSWER_KEPT`], so that all
+/// answers for one autoscaler are there at the same time.
+pub const ADAPTER_DEADLINE: Duration = Duration::from_secs(8);
+
+/// How long an adapter's answer is used: less than the period of an autoscaler.
+pub const ADAPTER_ANSWER_KEPT: Duration = Duration::from_secs(12);
+
+/// The largest answer of an adapter: values for 50,000 pods.
+pub const ADAPTER_ANSWER_BYTES: usize = 16 << 20;
+
+/// Questions to adapters at once; more wait. Each may take a tunnel of the adapter's node.
+pub const ADAPTER_QUESTIONS: usize = 16;
+
 /// How often reports of usage go to the other servers, and how long that may take.
 pub const USAGE_SHARE_PERIOD: Duration = Duration::from_secs(2);
 

@@ -47,6 +47,7 @@ pub use liveness::NodeLiveness;
 pub use others::{Alone, Others};
 pub use streams::{ExecOptions, LogOptions, LogStream};
 pub use tunnels::Tunnel;
+pub(crate) use usage::Readings;
 
 /// The agents' side of the server. A clone shares it.
 #[derive(Clone)]
@@ -60,7 +61,6 @@ struct Inner {
     cluster_domain: String,
     ranges: ranges::PodRanges,
     liveness: NodeLiveness,
-    usage: usage::Readings,
     /// What agents told of lately.
     recorder: Mutex<Recorder>,
     others: Arc<dyn Others>,
@@ -104,7 +104,6 @@ impl NodeService {
             cluster_domain,
             ranges,
             liveness: NodeLiveness::default(),
-            usage: usage::Readings::default(),
             recorder: Mutex::default(),
             others,
             cut_off: watch::Sender::new(false),

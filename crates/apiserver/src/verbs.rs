@@ -19,6 +19,7 @@ mod repeat;
 mod scale;
 mod server_side;
 mod update;
+mod usage;
 mod watch;
 
 use crate::admit::{Admission, Plugin};
@@ -55,6 +56,8 @@ pub struct Verbs {
     pub(crate) plugins: Vec<Arc<dyn Plugin>>,
     pub(crate) addresses: ServiceAddresses,
     pub(crate) fanout: Fanout,
+    /// What nodes have reported of their usage.
+    pub(crate) usage: crate::node_service::Readings,
     /// Set after the sessions of nodes exist, through which services are reached.
     pub(crate) webhooks: OnceLock<Arc<dyn Webhooks>>,
     planner: Arc<dyn Planner>,
@@ -92,6 +95,7 @@ impl Verbs {
             plugins,
             addresses,
             fanout,
+            usage: crate::node_service::Readings::default(),
             webhooks: OnceLock::new(),
             planner,
             forecasts: Semaphore::new(FORECASTS),

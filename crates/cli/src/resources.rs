@@ -86,6 +86,7 @@ impl Resource {
         [self.plural.as_str(), self.singular.as_str()]
             .into_iter()
             .chain(self.short_names.iter().map(String::as_str))
+            .filter(|name| !name.is_empty())
     }
 
     /// Whether `word` names it: by a name, or one with the group or the version and group behind it.

@@ -33,6 +33,7 @@ pub mod run;
 pub mod scale;
 pub mod set;
 pub mod taint;
+pub mod top;
 pub mod version;
 pub mod wait;
 pub mod why;
@@ -114,6 +115,9 @@ pub enum UserCommand {
     Drain(drain::DrainArgs),
     /// Set and remove taints of nodes.
     Taint(taint::TaintArgs),
+    /// Show what nodes or pods use of CPU and memory.
+    #[command(subcommand)]
+    Top(top::Top),
     /// Manage the container images that nodes keep.
     #[command(subcommand)]
     Image(image::Images),
@@ -208,6 +212,7 @@ pub(crate) async fn perform(
         UserCommand::Cordon(args) => args.run(true, session, console).await,
         UserCommand::Uncordon(args) => args.run(false, session, console).await,
         UserCommand::Drain(args) => args.run(session, console).await,
+        UserCommand::Top(args) => args.run(session, console).await,
         UserCommand::Taint(args) => args.run(session, console).await,
         UserCommand::Image(images) => images.run(session, console).await,
         UserCommand::ApiResources(args) => args.run(session, console).await,

@@ -57,6 +57,8 @@ impl Controller for LocalApiServices {
                 .entry(format!("{}.{}", kind.version, kind.group))
                 .or_insert((kind, is_custom));
         }
+        // The chart of metrics-server could not be installed if its APIService existed.
+        missing.retain(|_, (kind, _)| kind.group != pontoon_api::usage::GROUP);
         for object in view.list(RESOURCE, None) {
             let is_ours = object
                 .meta

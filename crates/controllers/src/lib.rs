@@ -13,6 +13,7 @@
 
 pub mod access;
 pub mod api_services;
+pub mod autoscaler;
 pub mod catalog;
 pub mod config_rollout;
 pub mod controller;

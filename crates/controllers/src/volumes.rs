@@ -20,7 +20,7 @@ pub use classes::{AttributesProtection, LocalClass};
 pub use ephemeral::EphemeralClaims;
 pub use phases::VolumeController;
 
-use crate::controller::{EventNote, EventType, Intent, Plan, PlanError};
+use crate::controller::{EventType, Intent, Plan, PlanError};
 use crate::glance::mentions;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
@@ -73,17 +73,9 @@ impl<T: DeserializeOwned + Serialize> Stored<T> {
 
     /// The plan that only tells of the object.
     fn tell(&self, kind: EventType, reason: &str, message: impl Into<String>) -> Plan {
-        let note = EventNote {
-            about: self.base.clone(),
-            kind,
-            reason: reason.to_owned(),
-            message: message.into(),
-            made: None,
-        };
-        Plan {
-            events: vec![note],
-            ..Plan::default()
-        }
+        let mut plan = Plan::default();
+        plan.note(&self.base, kind, reason, message.into());
+        plan
     }
 }
 

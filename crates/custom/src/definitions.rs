@@ -45,7 +45,11 @@ static DESCRIPTOR: Descriptor = Descriptor {
 
 /// Every kind that is a part of the program: those of `api`, and this one.
 pub fn built_in() -> impl Iterator<Item = &'static dyn Kind> {
-    kinds::all().iter().copied().chain([KIND])
+    kinds::all().iter().copied().chain([
+        KIND,
+        &pontoon_api::usage::NODES,
+        &pontoon_api::usage::PODS,
+    ])
 }
 
 /// Whether these names belong to a built-in kind or to the cluster's own records.

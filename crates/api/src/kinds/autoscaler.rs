@@ -2,7 +2,6 @@
 
 use super::duration::age;
 use super::typed::{Definition, spec_and_status};
-use super::without_effect::Patterns;
 use crate::kind::{Column, Descriptor, Scope, Subresource, Verb};
 use crate::validation::{self, Errors, Path};
 use jiff::Timestamp;
@@ -46,10 +45,6 @@ impl Definition for Autoscalers {
     type Object = Autoscaler;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
-    const WITHOUT_EFFECT: &'static [Patterns] = &[(
-        "spec",
-        &["metrics[].external", "metrics[].object", "metrics[].pods"],
-    )];
 
     spec_and_status!();
 

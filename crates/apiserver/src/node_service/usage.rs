@@ -6,7 +6,7 @@ use super::{Inner, NodeService};
 use crate::limits::{USAGE_BYTES, USAGE_KEPT, USAGE_SHARE_PERIOD};
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
-use pontoon_api::usage::{Report, Reports};
+use pontoon_api::usage::Report;
 use pontoon_wire::node::v1::relay_client::RelayClient;
 use pontoon_wire::node::v1::{NodeUsage, UsageRequest};
 use std::collections::HashMap;
@@ -16,17 +16,18 @@ use tonic::Status;
 
 /// The last report of each node.
 #[derive(Default)]
-pub(super) struct Readings {
+pub(crate) struct Readings {
     /// With the monotonic time of its arrival.
     last: RwLock<HashMap<String, (Duration, Arc<Report>)>>,
     /// Those that the other servers have not been sent.
     unshared: Mutex<HashMap<String, Bytes>>,
 }
 
-impl Reports for NodeService {
-    fn of(&self, node: &str) -> Option<Arc<Report>> {
-        let (came, report) = self.inner.usage.last.read().get(node)?.clone();
-        (self.inner.monotonic() < came + USAGE_KEPT).then_some(report)
+impl Readings {
+    /// The last report of a node, unless it is too old at this monotonic time.
+    pub(crate) fn of(&self, node: &str, now: Duration) -> Option<Arc<Report>> {
+        let (came, report) = self.last.read().get(node)?.clone();
+        (now < came + USAGE_KEPT).then_some(report)
     }
 }
 
@@ -39,11 +40,12 @@ impl NodeService {
                 tokio::time::sleep(USAGE_SHARE_PERIOD).await;
                 let now = inner.monotonic();
                 inner
+                    .verbs
                     .usage
                     .last
                     .write()
                     .retain(|_, (came, _)| now < *came + USAGE_KEPT);
-                let requests = requests(std::mem::take(&mut *inner.usage.unshared.lock()));
+                let requests = requests(std::mem::take(&mut *inner.verbs.usage.unshared.lock()));
                 let sends = inner
                     .others
                     .ids()
@@ -65,7 +67,11 @@ impl Inner {
     /// Takes the report of an agent that has its session here.
     pub(super) fn take_usage(&self, node: &str, json: Bytes) {
         if self.keep_usage(node, &json) {
-            self.usage.unshared.lock().insert(node.to_owned(), json);
+            self.verbs
+                .usage
+                .unshared
+                .lock()
+                .insert(node.to_owned(), json);
         }
     }
 
@@ -79,7 +85,8 @@ impl Inner {
             );
             return false;
         };
-        self.usage
+        self.verbs
+            .usage
             .last
             .write()
             .insert(node.to_owned(), (self.monotonic(), Arc::new(report)));

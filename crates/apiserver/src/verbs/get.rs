@@ -21,6 +21,9 @@ impl Verbs {
         freshness: Freshness,
     ) -> Result<Arc<Object>, VerbError> {
         self.permit_verb(caller, Verb::Get, target).await?;
+        if let Some(measured) = super::usage::measured(target) {
+            return Box::pin(self.get_usage(target, &measured, freshness)).await;
+        }
         self.get_unchecked(target, freshness).await
     }
 

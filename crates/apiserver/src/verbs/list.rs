@@ -112,6 +112,9 @@ impl Verbs {
     ) -> Result<Listed, VerbError> {
         self.permit_selected(caller, Verb::List, target, &options.selection)
             .await?;
+        if let Some(measured) = super::usage::measured(target) {
+            return Box::pin(self.list_usage(&measured, options)).await;
+        }
         self.list_unchecked(target, options).await
     }
 

@@ -94,6 +94,9 @@ impl Verbs {
         target: &Target,
         options: WatchOptions,
     ) -> Result<WatchStream, VerbError> {
+        if !target.descriptor().verbs.contains(&Verb::Watch) {
+            return Err(VerbError::MethodNotAllowed);
+        }
         self.permit_selected(caller, Verb::Watch, target, &options.selection)
             .await?;
         let lifetime = options.timeout.unwrap_or_else(|| {

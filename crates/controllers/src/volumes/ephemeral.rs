@@ -63,10 +63,7 @@ impl Controller for EphemeralClaims {
                 Some(_) => {
                     let message =
                         format!("the claim {name:?} exists and was not made for this pod");
-                    plan.events.extend(
-                        pod.tell(EventType::Warning, "FailedBinding", message)
-                            .events,
-                    );
+                    plan.note(base, EventType::Warning, "FailedBinding", message);
                 }
                 None => plan.writes.push(Intent::Create(json!({
                     "apiVersion": "v1",

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, missing_docs)]
 
 mod access;
+mod autoscalers;
 mod events;
 mod garbage;
 mod jobs;
@@ -12,5 +13,6 @@ mod pods;
 mod preemption;
 mod services;
 mod sets;
+mod volumes;
 mod workloads;
 mod world;

@@ -24,7 +24,15 @@ const POSITIVE: RangeInclusive<i32> = 1..=i32::MAX;
 pub(super) fn validate(spec: &HorizontalPodAutoscalerSpec, errors: &mut Errors) {
     let path = Path::new("spec");
     let (least, most) = (spec.min_replicas.unwrap_or(1), spec.max_replicas);
-    within(least, POSITIVE, &path.child("minReplicas"), errors);
+    // Only a metric that needs no pods can bring them back from zero.
+    let mut metrics = spec.metrics.iter().flatten();
+    let needs_pods = metrics.all(|it| it.object.is_none() && it.external.is_none());
+    within(
+        least,
+        i32::from(needs_pods)..=i32::MAX,
+        &path.child("minReplicas"),
+        errors,
+    );
     let field = path.child("maxReplicas");
     match most {
         0 => errors.push(FieldError::required(
@@ -55,11 +63,7 @@ pub(super) fn validate(spec: &HorizontalPodAutoscalerSpec, errors: &mut Errors) 
     for (index, given) in metrics.iter().enumerate() {
         metric(given, &field.index(index), errors);
     }
-    if least == 0
-        && metrics
-            .iter()
-            .all(|it| it.object.is_none() && it.external.is_none())
-    {
+    if least == 0 && needs_pods {
         let detail = "must specify at least one Object or External metric to support scaling to \
                       zero replicas";
         errors.push(FieldError::forbidden(&field, detail));

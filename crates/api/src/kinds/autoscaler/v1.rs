@@ -5,7 +5,6 @@ use super::Autoscalers;
 use crate::kind::{Descriptor, Form, Part};
 use crate::kinds::reader;
 use crate::kinds::typed::Definition;
-use crate::kinds::without_effect::Patterns;
 use crate::validation::{Errors, FieldError, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v1::HorizontalPodAutoscaler as Autoscaler;
@@ -68,7 +67,6 @@ impl Definition for AutoscalersV1 {
     type Object = Autoscaler;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
-    const WITHOUT_EFFECT: &'static [Patterns] = Autoscalers::WITHOUT_EFFECT;
     const FORM: Option<Form> = Some(Form {
         resource: "horizontalpodautoscalers.autoscaling",
         show,

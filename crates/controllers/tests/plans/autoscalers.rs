@@ -1,0 +1,167 @@
+//! How many replicas an autoscaler asks for.
+
+use crate::world::{World, ago, now, object, written};
+use pontoon_api::usage::{Query, Report, Reports, Usage, Values};
+use pontoon_controllers::autoscaler::Autoscaler;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+/// A node's report, and an adapter whose external metric is the number in its name.
+struct Fixed(Arc<Report>);
+
+impl Reports for Fixed {
+    fn of(&self, _: &str) -> Option<Arc<Report>> {
+        Some(self.0.clone())
+    }
+
+    fn ask(&self, query: &Query) -> Option<Result<Values, String>> {
+        let value = query.path[2]
+            .parse::<i64>()
+            .map_err(|error| error.to_string());
+        Some(value.map(|value| Arc::new([(String::new(), value * 1000)].into())))
+    }
+}
+
+fn cpu() -> Value {
+    json!({"type": "Resource", "resource": {"name": "cpu", "target": {"averageUtilization": 50}}})
+}
+
+fn queue(length: &str) -> Value {
+    json!({"type": "External", "external": {"metric": {"name": length}, "target": {"averageValue": "10"}}})
+}
+
+/// Recommendations and changes, each so many seconds ago.
+fn past(recommended: &[(i64, i32)], changes: &[(i64, i32)]) -> Value {
+    let dated = |list: &[(i64, i32)]| {
+        Vec::from_iter(list.iter().map(|(ago, n)| (now().as_second() - ago, *n)))
+    };
+    json!({"recommended": dated(recommended), "changes": dated(changes)})
+}
+
+/// A past that holds nothing back.
+fn calm() -> Value {
+    past(&[(999, 0)], &[])
+}
+
+/// The replicas after one look, and the reasons of the conditions. Each pod requests 100m and uses
+/// the given percentage of that; a negative one is not measured.
+fn look(used: &[i64], more: Value, history: &Value) -> (i64, String) {
+    let mut deployment = object("apps/v1", "Deployment", "web", json!({}));
+    deployment["spec"] =
+        json!({"replicas": used.len(), "selector": {"matchLabels": {"app": "web"}}});
+    let metadata = json!({"annotations": {"pontoon/scaling-history": history.to_string()}});
+    let mut scaler = object("autoscaling/v2", "HorizontalPodAutoscaler", "web", metadata);
+    let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"});
+    scaler["spec"] = json!({"scaleTargetRef": target, "maxReplicas": 20, "metrics": [cpu()]});
+    scaler["spec"]
+        .as_object_mut()
+        .unwrap()
+        .extend(more.as_object().unwrap().clone());
+    let (mut objects, mut report) = (vec![deployment.clone(), scaler], Report::default());
+    for (number, used) in used.iter().enumerate() {
+        let name = format!("web-{number}");
+        let mut pod = object("v1", "Pod", &name, json!({"labels": {"app": "web"}}));
+        let container = json!({"name": "main", "resources": {"requests": {"cpu": "100m"}}});
+        pod["spec"] = json!({"nodeName": "a", "containers": [container]});
+        let ready = json!({"type": "Ready", "status": "True", "lastTransitionTime": ago(900)});
+        pod["status"] = json!({"phase": "Running", "startTime": ago(900), "conditions": [ready]});
+        objects.push(pod);
+        if let Ok(nanocores) = u64::try_from(used * 1_000_000) {
+            report.pods.insert(
+                name,
+                [(
+                    "main".to_owned(),
+                    Usage {
+                        nanocores,
+                        bytes: 0,
+                    },
+                )]
+                .into(),
+            );
+        }
+    }
+    let controller = Autoscaler::new(Arc::new(Fixed(Arc::new(report))));
+    let plan = World::of(objects).plan(
+        &controller,
+        "horizontalpodautoscalers.autoscaling/default/web",
+    );
+    let scaled = if plan.writes.len() == 2 {
+        written(&plan, 0)
+    } else {
+        &deployment
+    };
+    let conditions = written(&plan, plan.writes.len() - 1)["status"]["conditions"].to_string();
+    (scaled["spec"]["replicas"].as_i64().unwrap(), conditions)
+}
+
+#[test]
+fn replicas_follow_the_average_and_unmeasured_pods_count_against_a_change() {
+    for (used, replicas) in [
+        (&[70, 80][..], 3),
+        (&[55, 55], 2),
+        (&[10, 10, 10, 30], 2),
+        (&[900, 900, 900], 6),
+        (&[90, -1], 2),
+        (&[5, 5, 5, -1], 3),
+        (&[0, 0], 1),
+    ] {
+        assert_eq!(look(used, json!({}), &calm()).0, replicas, "{used:?}");
+    }
+}
+
+#[test]
+fn scaling_down_takes_the_highest_recommendation_of_five_minutes() {
+    let idle = |history| look(&[0; 4], json!({}), &history);
+    assert_eq!(idle(past(&[(900, 4), (301, 3), (299, 1)], &[])).0, 3);
+    assert_eq!(idle(past(&[(900, 4), (301, 1)], &[])).0, 1);
+    let (replicas, conditions) = idle(Value::Null);
+    assert!(
+        replicas == 4 && conditions.contains("ScaleDownStabilized"),
+        "{conditions}"
+    );
+}
+
+#[test]
+fn policies_count_the_changes_of_their_period() {
+    let up = |select: &str, changes| {
+        let policies = [("Pods", 3), ("Percent", 200)]
+            .map(|(kind, value)| json!({"type": kind, "value": value, "periodSeconds": 60}));
+        let more = json!({"behavior": {"scaleUp": {"selectPolicy": select, "policies": policies}}});
+        look(&[900; 4], more, &past(&[], changes)).0
+    };
+    assert_eq!(
+        [up("Max", &[]), up("Min", &[]), up("Disabled", &[])],
+        [12, 7, 4]
+    );
+    assert_eq!(
+        [
+            up("Max", &[(30, 2)]),
+            up("Min", &[(30, 2)]),
+            up("Min", &[(61, 2)])
+        ],
+        [6, 5, 7]
+    );
+    assert_eq!(
+        up("Max", &[(5, 1)]),
+        4,
+        "the metrics are older than the last change"
+    );
+}
+
+#[test]
+fn while_a_metric_is_missing_the_others_only_add_replicas() {
+    let both = || json!({"metrics": [cpu(), queue("broken")]});
+    assert_eq!(look(&[100, 100], both(), &calm()).0, 4);
+    let (replicas, conditions) = look(&[0, 0], both(), &calm());
+    assert!(
+        replicas == 2 && conditions.contains("FailedGetExternalMetric"),
+        "{conditions}"
+    );
+}
+
+#[test]
+fn an_external_metric_scales_to_zero_and_back() {
+    let with = |length| json!({"minReplicas": 0, "metrics": [queue(length)]});
+    assert_eq!(look(&[0, 0], with("0"), &calm()).0, 0);
+    assert_eq!(look(&[], with("25"), &calm()).0, 3);
+}

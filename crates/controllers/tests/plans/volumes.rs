@@ -1,0 +1,132 @@
+//! Claims, volumes, and pods that need them.
+
+use crate::world::{World, ago, object, told, written};
+use pontoon_controllers::scheduling::Scheduling;
+use pontoon_controllers::volumes::{ClaimController, VolumeController};
+use serde_json::{Value, json};
+
+const DATA: &str = "persistentvolumeclaims/default/data";
+
+fn claim(name: &str) -> Value {
+    let metadata = json!({"finalizers": ["kubernetes.io/pvc-protection"]});
+    let mut claim = object("v1", "PersistentVolumeClaim", name, metadata);
+    claim["spec"] =
+        json!({"storageClassName": "disk", "resources": {"requests": {"storage": "1Gi"}}});
+    claim
+}
+
+fn volume(name: &str, size: &str, node: &str) -> Value {
+    let term =
+        json!({"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]});
+    json!({
+        "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name},
+        "spec": {
+            "storageClassName": "disk", "capacity": {"storage": size},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}},
+        },
+    })
+}
+
+/// The claim `data` and its local volume on node `b`.
+fn bound(policy: &str) -> [Value; 2] {
+    let (mut claim, mut volume) = (claim("data"), volume("v", "1Gi", "b"));
+    claim["spec"]["volumeName"] = json!("v");
+    claim["status"]["phase"] = json!("Bound");
+    volume["metadata"]["finalizers"] = json!(["kubernetes.io/pv-protection", "pontoon/local-data"]);
+    volume["spec"]["claimRef"] = json!({"namespace": "default", "name": "data", "uid": "data"});
+    volume["spec"]["csi"] = json!({"driver": "local.pontoon", "volumeHandle": "v"});
+    volume["spec"]["persistentVolumeReclaimPolicy"] = json!(policy);
+    [claim, volume]
+}
+
+fn pod(name: &str, claims: &[&str]) -> Value {
+    let mut pod = object("v1", "Pod", name, json!({}));
+    let volume = |name| json!({"name": name, "persistentVolumeClaim": {"claimName": name}});
+    pod["spec"] = json!({"containers": [], "volumes": Vec::from_iter(claims.iter().map(volume))});
+    pod
+}
+
+fn with_nodes(objects: impl IntoIterator<Item = Value>) -> World {
+    let status =
+        json!({"allocatable": {"pods": "9"}, "conditions": [{"type": "Ready", "status": "True"}]});
+    let node = |name| json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}, "status": status});
+    World::of(["a", "b", "c"].map(node).into_iter().chain(objects))
+}
+
+/// The node of each pod of a round, or why it has none.
+fn round(scheduling: &mut Scheduling, world: &World) -> Vec<String> {
+    scheduling.read_claims(&world.view);
+    let placements = scheduling.round().into_iter();
+    placements
+        .map(|it| {
+            it.node
+                .map_or_else(|why| why.to_string(), |node| node.to_string())
+        })
+        .collect()
+}
+
+#[test]
+fn a_claim_and_the_smallest_volume_that_fits_are_bound_in_one_plan() {
+    let volumes = [("large", "9Gi"), ("right", "2Gi"), ("tiny", "1Mi")]
+        .map(|(name, size)| volume(name, size, "a"));
+    let plan = World::of(volumes.into_iter().chain([claim("data")])).plan(&ClaimController, DATA);
+    assert_eq!(written(&plan, 0)["spec"]["volumeName"], "right");
+    assert_eq!(written(&plan, 1)["spec"]["claimRef"]["uid"], "data");
+}
+
+#[test]
+fn a_volume_is_deleted_with_its_claim_only_if_unused_and_its_policy_says_so() {
+    let writes = |policy, node: Option<&str>| {
+        let ([mut claim, volume], mut pod) = (bound(policy), pod("web", &["data"]));
+        claim["metadata"]["deletionTimestamp"] = json!(ago(1));
+        pod["spec"]["nodeName"] = json!(node);
+        World::of([claim, volume, pod]).writes(&ClaimController, DATA)
+    };
+    let release = "update persistentvolumeclaims/data";
+    assert_eq!(
+        writes("Delete", None),
+        [release, "delete persistentvolumes/v"]
+    );
+    assert_eq!(writes("Retain", None), [release]);
+    assert!(writes("Delete", Some("b")).is_empty());
+}
+
+#[test]
+fn a_volume_whose_claim_is_merely_missing_keeps_its_data() {
+    let [_, mut volume] = bound("Delete");
+    volume["status"]["phase"] = json!("Released");
+    let plan = World::of([volume]).plan(&VolumeController, "persistentvolumes//v");
+    assert!(plan.writes.is_empty());
+    assert_eq!(plan.events[0].reason, "VolumeKept");
+}
+
+#[test]
+fn pods_follow_their_volume_and_only_one_of_a_round_gets_an_exclusive_claim() {
+    let [mut claim, volume] = bound("Delete");
+    claim["spec"]["accessModes"] = json!(["ReadWriteOncePod"]);
+    let world = with_nodes([claim, volume, pod("one", &["data"]), pod("two", &["data"])]);
+    let mut scheduling = Scheduling::new(&world.view, 1);
+    assert_eq!(round(&mut scheduling, &world), ["b"]);
+    assert!(round(&mut scheduling, &world)[0].contains("another pod uses it"));
+    assert!(!scheduling.has_work());
+}
+
+#[test]
+fn a_pod_with_two_open_claims_reserves_two_volumes_of_one_node_before_it_is_bound() {
+    let class = json!({
+        "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "disk"},
+        "provisioner": "kubernetes.io/no-provisioner", "volumeBindingMode": "WaitForFirstConsumer",
+    });
+    let volumes = ["a1", "b1", "c1", "c2"].map(|name| volume(name, "1Gi", &name[..1]));
+    let rest = [class, claim("x"), claim("y"), pod("web", &["x", "y"])];
+    let world = with_nodes(volumes.into_iter().chain(rest));
+    let mut scheduling = Scheduling::new(&world.view, 1);
+    assert!(round(&mut scheduling, &world).is_empty());
+    let (_, writes) = scheduling.reservation(&world.view).unwrap();
+    let mut writes: Vec<String> = writes.iter().map(told).collect();
+    writes.sort();
+    assert_eq!(
+        writes[2..],
+        ["update persistentvolumes/c1", "update persistentvolumes/c2"]
+    );
+}
