@@ -12,6 +12,7 @@ mod certificates;
 mod containers;
 mod continuity;
 mod crash;
+mod custom_resources;
 mod dev;
 mod disks;
 mod encryption;
