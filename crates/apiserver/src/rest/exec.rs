@@ -66,7 +66,7 @@ const DIALECTS: [(&str, Dialect); 5] = [
 pub(super) struct Entered {
     pub(super) permit: WatchPermit,
     pub(super) pod: Arc<Object>,
-    /// 400 for a request that is not a WebSocket's. Admission comes before this error: after a
+    /// 501 for a request that is not a WebSocket's. Admission comes before this error: after a
     /// refusal kubectl asks again over SPDY, and shows only the second answer.
     pub(super) handshake: Result<Handshake, VerbError>,
 }
@@ -99,7 +99,12 @@ pub(super) async fn enter(
     Ok(Entered {
         permit,
         pod,
-        handshake: Handshake::read(&mut asked.parts),
+        handshake: if asked.method == http::Method::GET && websocket::is_asked(&asked.parts.headers)
+        {
+            Handshake::read(&mut asked.parts)
+        } else {
+            Err(super::stream::not_yet(target))
+        },
     })
 }
 

@@ -4,9 +4,8 @@ use super::answer::Answer;
 use super::negotiate::{self, Form};
 use super::query::Query;
 use super::read::{as_item, written};
-use super::stream::not_yet;
 use super::table::Maker;
-use super::{Asked, body, options, reviews};
+use super::{Asked, body, exec, forward, options, reviews};
 use crate::error::VerbError;
 use crate::request::{FieldValidation, PatchBody, Target, Written};
 use crate::respond;
@@ -76,7 +75,12 @@ impl Work<'_> {
                 let issued = reviews::issue(self.server, &mut self.asked, &self.target).await?;
                 return Ok(Answer::value(&issued, self.form.encoding)?.code(StatusCode::CREATED));
             }
-            (false, "exec" | "attach" | "portforward") => return Err(not_yet(&self.target)),
+            (false, "exec" | "attach") => {
+                return exec::answer(self.server, self.asked, &self.target, &self.query).await;
+            }
+            (false, "portforward") => {
+                return forward::answer(self.server, self.asked, &self.target, &self.query).await;
+            }
             (false, _) => return Err(VerbError::MethodNotAllowed),
         }
         if self.target.is_namespaced() && self.target.namespace.is_empty() {
