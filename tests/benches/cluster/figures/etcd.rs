@@ -225,7 +225,7 @@ fn written_bytes(pids: &[u32]) -> Result<f64> {
 const fn aim(read: bool, members: usize, clients: usize) -> Option<f64> {
     match (read, members, clients) {
         (false, 3, 1) => Some(1.0),
-        (false, 3, 1_024) => Some(3.0),
+        (false, 3, 100..) => Some(1.5),
         (true, 3, _) => Some(5.0),
         _ => None,
     }
