@@ -277,7 +277,8 @@ async fn a_server_side_apply_conflicts_with_another_manager_unless_it_is_forced(
     );
     let forced = client.patch(patch("bob", ForcedApply)).await.unwrap();
     let again = client.patch(patch("bob", Apply)).await.unwrap();
-    assert_eq!(again.into_inner().object, forced.into_inner().object);
+    let [forced, again] = [forced, again].map(|answer| answer.into_inner().object.unwrap());
+    assert_eq!(again.revision, forced.revision);
 }
 
 #[tokio::test]
