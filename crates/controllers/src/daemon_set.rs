@@ -243,7 +243,8 @@ impl Set<'_> {
             number_misscheduled: count(
                 posts
                     .iter()
-                    .filter(|post| !post.is_wanted() && !post.pods.is_empty()),
+                    .filter(|post| !post.is_wanted() && !post.pods.is_empty())
+                    .filter(|post| step.view.get(&Key::new("nodes", "", &post.node)).is_some()),
             ),
             number_ready: count(pods().filter(|member| member.is_available(None, step.now))),
             number_available: nonzero(available),
