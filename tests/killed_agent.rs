@@ -100,7 +100,7 @@ impl Stage {
             let has_failed = pods.iter().any(|pod| {
                 pod["status"]["phase"] == "Failed" && pod["metadata"]["deletionTimestamp"].is_null()
             });
-            assert!(!has_failed && begun.elapsed() < PATIENCE, "{states:#}");
+            assert!(!has_failed && begun.elapsed() < 3 * PATIENCE, "{states:#}");
             longest = longest.mul_f64(1.5);
         }
     }

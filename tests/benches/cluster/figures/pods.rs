@@ -123,10 +123,10 @@ pub async fn singly(
     let mut figure = Figure::new(
         format!("pod from create to seen Ready, {workload}, one at a time"),
         Unit::Milliseconds,
-        up,
+        up.clone(),
     );
     figure.aim = workload.aim;
-    report.add(&figure.peer("5,000 (its objective)"));
+    report.add(&figure.latencies(up).peer("5,000 (its objective)"));
     let name = format!("pod from delete (no grace) to seen gone, {workload}, one at a time");
     report.add(&Figure::new(name, Unit::Milliseconds, down));
     Ok(())
@@ -167,7 +167,7 @@ pub async fn at_once(
     let name = format!(
         "{pods} pods in one transaction on one node, {workload}: each from create to seen Ready"
     );
-    report.add(&Figure::new(name, Unit::Milliseconds, times));
+    report.add(&Figure::new(name, Unit::Milliseconds, times.clone()).latencies(times));
     Ok(())
 }
 
