@@ -104,7 +104,10 @@ async fn control(client: Client, kind: ApiResource) {
     let reconcile = |slave: Arc<DynamicObject>, maps: Arc<Api<ConfigMap>>| {
         let wanted = json!({
             "apiVersion": "v1", "kind": "ConfigMap",
-            "metadata": {"labels": {"kept": "yes"}, "ownerReferences": [slave.controller_owner_ref(&kind)]},
+            "metadata": {
+                "name": slave.name_any(), "labels": {"kept": "yes"},
+                "ownerReferences": [slave.controller_owner_ref(&kind)],
+            },
             "data": {"version": slave.data["spec"]["version"]},
         });
         async move {
