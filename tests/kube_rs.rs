@@ -24,12 +24,14 @@ const FINALIZER: &str = "tests.pontoon.dev/site";
 
 /// A client of the kube crate that uses the cluster's kubeconfig as it is.
 pub(crate) async fn client(kubeconfig: &Path) -> Client {
+    Client::try_from(client_config(kubeconfig).await).unwrap()
+}
+
+pub(crate) async fn client_config(kubeconfig: &Path) -> kube::Config {
     let config = kube::config::Kubeconfig::read_from(kubeconfig).unwrap();
-    let config =
-        kube::Config::from_custom_kubeconfig(config, &kube::config::KubeConfigOptions::default())
-            .await
-            .unwrap();
-    Client::try_from(config).unwrap()
+    kube::Config::from_custom_kubeconfig(config, &kube::config::KubeConfigOptions::default())
+        .await
+        .unwrap()
 }
 
 pub(crate) async fn eventually<T>(what: &str, mut probe: impl AsyncFnMut() -> Option<T>) -> T {

@@ -30,7 +30,7 @@
 //! more fields than Kubernetes' answer, but no other values. A path of `keep` whose recorded value
 //! is null must be absent. "*" stands for a value that differs from run to run.
 
-use crate::kube_rs::client;
+use crate::kube_rs::client_config;
 use futures::StreamExt;
 use http::{Method, Request};
 use kube::Client;
@@ -109,7 +109,10 @@ fn play(file: &str) {
             .build()
             .unwrap();
         runtime.block_on(async {
-            let client = client(&kubeconfig).await;
+            let mut config = client_config(&kubeconfig).await;
+            // Scenes expect answers such as 429, which the client would retry for minutes.
+            config.default_retry = false;
+            let client = Client::try_from(config).unwrap();
             futures::stream::iter(chosen.enumerate())
                 .map(|(number, scene)| scene.play(client.clone(), format!("scene-{number:03}")))
                 .buffer_unordered(AT_ONCE)
