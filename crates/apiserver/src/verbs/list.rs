@@ -192,7 +192,10 @@ impl Verbs {
             (None, Freshness::Exact(revision)) => revision,
             (None, freshness) => return Ok(Source::View(self.view(freshness).await?)),
         };
-        if let Some(view) = self.pages.at(revision) {
+        // A client that asks again and again must not hold an old view for ever.
+        if revision >= self.replica.view().compacted()
+            && let Some(view) = self.pages.at(revision)
+        {
             return Ok(Source::View(view));
         }
         let view = self.reached(revision).await?;
@@ -302,7 +305,8 @@ fn expired(token: &Token) -> VerbError {
         rv: 0,
         ns: token.ns.clone(),
         name: token.name.clone(),
-        left: None,
+        // Kubernetes calls the count an estimate.
+        left: token.left,
     };
     VerbError::Expired {
         message: EXPIRED_TOKEN.into(),

@@ -39,6 +39,7 @@ macro_rules! behaviours {
             lists:
                 selectors_choose_by_labels_and_fields,
                 pages_show_one_revision_until_it_is_compacted,
+                a_kept_view_ends_with_its_revision,
                 a_forgotten_revision_is_410_with_a_way_on;
             objects:
                 an_object_lives_from_create_to_delete,

@@ -260,3 +260,24 @@ pub async fn a_forgotten_revision_is_410_with_a_way_on(stage: Stage) {
         ended.message()
     );
 }
+
+pub async fn a_kept_view_ends_with_its_revision(stage: Stage) {
+    for name in ["a", "b"] {
+        stage.made(&maps(), map(name)).await;
+    }
+    let mut query = Query {
+        limit: 1,
+        ..Query::default()
+    };
+    query.token = stage.front.list(&maps(), &query).await.unwrap().token;
+    stage.made(&maps(), map("c")).await;
+    stage
+        .store
+        .submit(Command::Compact(Revision(stage.revision())))
+        .await
+        .unwrap();
+    assert_eq!(
+        stage.front.list(&maps(), &query).await.unwrap_err().code(),
+        410
+    );
+}
