@@ -476,7 +476,7 @@ fn manifests() -> Vec<(&'static str, String, &'static str)> {
             deployment(),
             "selector",
         ),
-        ("oversized object", big(), "metadata.annotations: Too long"),
+        ("oversized object", big(), "at most 1572864 are allowed"),
         ("alias bomb", alias_bomb(), ""),
         ("deep nesting", deep(20_000), ""),
     ]

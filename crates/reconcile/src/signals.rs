@@ -71,6 +71,11 @@ impl Cluster {
             clock,
             timers: BTreeMap::new(),
         };
+        // A leader begins with all keys.
+        for (index, controller) in cluster.controllers.iter().enumerate() {
+            let keys = controller.keys(&cluster.view).into_iter();
+            cluster.woken.extend(keys.map(|key| (index, key)));
+        }
         let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "default", "uid": "default"}});
         let key = Key::new("namespaces", "", "default");
         cluster.apply(Transaction::default().put(key, encode(&namespace).unwrap()));

@@ -455,9 +455,10 @@ impl<'de> MapAccess<'de> for Entries<'de, '_> {
         &mut self,
         seed: K,
     ) -> Result<Option<K::Value>, ReadError> {
+        let unset = self.unset;
         let sent = self
             .entries
-            .next()
+            .find(|(key, _)| Some(key.as_str()) != unset)
             .map(|(key, value)| (key.as_str(), value));
         let Some((key, value)) = sent.or_else(|| Some((self.unset.take()?, &*ZERO_TIME))) else {
             return Ok(None);

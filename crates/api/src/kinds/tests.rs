@@ -2,9 +2,12 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod samples;
+
 use crate::kind::{Admitted, Kind, Part, Refusal, Scope};
 use crate::kinds;
 use proptest::prelude::*;
+use samples::samples;
 use serde_json::{Value, json};
 
 fn kind(name: &str) -> &'static dyn Kind {
@@ -60,127 +63,6 @@ fn template(labels: Value) -> Value {
 
 fn workload() -> Value {
     json!({"spec": {"selector": {"matchLabels": {"app": "a"}}, "template": template(json!({"app": "a"}))}})
-}
-
-/// A good object of each kind.
-fn samples() -> Vec<(&'static str, Value)> {
-    let everything = json!({"resourceRules": [
-        {"operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": ["*"]},
-    ]});
-    let webhooks = json!({"webhooks": [{
-        "name": "a.example.com", "sideEffects": "None", "admissionReviewVersions": ["v1"],
-        "clientConfig": {"service": {"namespace": "a", "name": "b"}},
-    }]});
-    vec![
-        (
-            "configmaps",
-            json!({"data": {"a": ""}, "binaryData": {"b": "eA=="}}),
-        ),
-        (
-            "endpoints",
-            json!({"subsets": [{"addresses": [{"ip": "10.0.0.1"}], "ports": [{"port": 80}]}]}),
-        ),
-        (
-            "events",
-            json!({"involvedObject": {"kind": "Pod", "name": "p", "namespace": "default"}, "reason": "Started"}),
-        ),
-        ("namespaces", json!({})),
-        (
-            "persistentvolumeclaims",
-            json!({"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}),
-        ),
-        (
-            "persistentvolumes",
-            json!({"spec": {"accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "hostPath": {"path": "/a"}}}),
-        ),
-        ("storageclasses", json!({"provisioner": "example.com/disk"})),
-        ("csidrivers", json!({"spec": {}})),
-        (
-            "csinodes",
-            json!({"spec": {"drivers": [{"name": "a", "nodeID": "n"}]}}),
-        ),
-        ("csistoragecapacities", json!({"storageClassName": "a"})),
-        (
-            "volumeattachments",
-            json!({"spec": {"attacher": "a", "nodeName": "n", "source": {"persistentVolumeName": "v"}}}),
-        ),
-        (
-            "volumeattributesclasses",
-            json!({"driverName": "a", "parameters": {"iops": "1"}}),
-        ),
-        (
-            "horizontalpodautoscalers",
-            json!({"spec": {"maxReplicas": 2, "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"}}}),
-        ),
-        (
-            "nodes",
-            json!({"spec": {"taints": [{"key": "a", "effect": "NoSchedule"}]}}),
-        ),
-        (
-            "pods",
-            json!({"spec": {"containers": [{"name": "c", "image": "app"}]}}),
-        ),
-        ("mutatingwebhookconfigurations", webhooks.clone()),
-        ("validatingwebhookconfigurations", webhooks),
-        (
-            "mutatingadmissionpolicies",
-            json!({"spec": {
-                "matchConstraints": everything, "reinvocationPolicy": "Never",
-                "mutations": [{"patchType": "JSONPatch", "jsonPatch": {"expression": "[]"}}],
-            }}),
-        ),
-        (
-            "validatingadmissionpolicies",
-            json!({"spec": {
-                "matchConstraints": everything, "validations": [{"expression": "true"}],
-            }}),
-        ),
-        (
-            "mutatingadmissionpolicybindings",
-            json!({"spec": {"policyName": "p"}}),
-        ),
-        (
-            "validatingadmissionpolicybindings",
-            json!({"spec": {"policyName": "p", "validationActions": ["Deny"]}}),
-        ),
-        ("secrets", json!({"stringData": {"a": "b"}})),
-        ("serviceaccounts", json!({})),
-        (
-            "roles",
-            json!({"rules": [{"apiGroups": [""], "resources": ["pods"], "verbs": ["get"]}]}),
-        ),
-        (
-            "clusterroles",
-            json!({"rules": [{"nonResourceURLs": ["/metrics"], "verbs": ["get"]}]}),
-        ),
-        (
-            "rolebindings",
-            json!({"roleRef": {"kind": "Role", "name": "r"}, "subjects": [{"kind": "User", "name": "u"}]}),
-        ),
-        (
-            "clusterrolebindings",
-            json!({"roleRef": {"kind": "ClusterRole", "name": "r"}}),
-        ),
-        (
-            "certificatesigningrequests",
-            json!({"spec": {
-                "signerName": "example.com/signer", "usages": ["client auth"],
-                "request": "LS0tLS1CRUdJTiBDRVJUSUZJQ0FURSBSRVFVRVNULS0tLS0KTUFBPQotLS0tLUVORCBDRVJUSUZJQ0FURSBSRVFVRVNULS0tLS0=",
-            }}),
-        ),
-        ("services", json!({"spec": {"ports": [{"port": 80}]}})),
-        ("deployments", workload()),
-        ("replicasets", workload()),
-        (
-            "leases",
-            json!({"spec": {"holderIdentity": "h", "renewTime": "2026-01-01T00:00:00.000001Z"}}),
-        ),
-        ("runtimeclasses", json!({"handler": "process"})),
-        (
-            "endpointslices",
-            json!({"addressType": "IPv4", "endpoints": [{"addresses": ["10.0.0.1"]}], "ports": [{"port": 80}]}),
-        ),
-    ]
 }
 
 #[test]
