@@ -65,6 +65,12 @@ pub const AUDIT_OLD_FILES: u32 = 9;
 /// thousand clients who write at once share syncs and are not sent away. Further ones get 429.
 pub const CONCURRENT_REQUESTS: usize = 1_200;
 
+/// A draft that takes longer is costly. A usual one takes less than a millisecond.
+pub const COSTLY_DRAFT: Duration = Duration::from_millis(20);
+
+/// Drafts that leave the runtime's workers after a costly one: more than can be served at once.
+pub const DRAFTS_ASIDE: usize = 2 * CONCURRENT_REQUESTS;
+
 /// A user may hold this many places of a gate for each one that is free. One user alone gets 1,067
 /// of the 1,200 requests.
 pub const PLACES_PER_FREE_PLACE: usize = 8;

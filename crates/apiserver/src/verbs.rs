@@ -6,6 +6,7 @@
 mod apply;
 mod binding;
 mod connect;
+mod costly;
 mod create;
 mod delete;
 mod delete_collection;
@@ -66,6 +67,7 @@ pub struct Verbs {
     /// The turn of applies that need much memory.
     large_applies: Semaphore,
     pages: pages::Pages,
+    costly: costly::Costly,
 }
 
 impl std::fmt::Debug for Verbs {
@@ -101,6 +103,7 @@ impl Verbs {
             forecasts: Semaphore::new(FORECASTS),
             large_applies: Semaphore::new(1),
             pages: pages::Pages::default(),
+            costly: costly::Costly::default(),
         }
     }
 

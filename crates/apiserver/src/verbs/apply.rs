@@ -136,7 +136,8 @@ impl Verbs {
         let request = self.apply_request(caller, items, tag, options.dry_run);
         let writer = self.writer();
         let done = writer.write_all(request, Start::Newest, items, |draft, item| {
-            self.draft_item(caller, draft, item)
+            self.costly
+                .run(self.world.clock(), || self.draft_item(caller, draft, item))
         });
         let mut done = Box::pin(done)
             .await
@@ -166,7 +167,8 @@ impl Verbs {
         let mut request = self.apply_request(caller, &items, None, true);
         let writer = self.writer();
         let drafted = writer.draft(&mut request, &view, &items, |draft, item| {
-            self.draft_item(caller, draft, item)
+            self.costly
+                .run(self.world.clock(), || self.draft_item(caller, draft, item))
         });
         let (transaction, applied) = drafted.await?;
         let revision = view.revision();

@@ -68,11 +68,16 @@ impl Verbs {
         request: Request,
         start: Start,
         target: &Target,
-        step: impl FnMut(&mut Draft<'_>) -> Result<Drafted, Stop> + Send,
+        mut step: impl FnMut(&mut Draft<'_>) -> Result<Drafted, Stop> + Send,
     ) -> Result<Written, VerbError> {
         let (tag, writer) = (request.tag, self.writer());
         let done = match self
-            .once(tag, Box::pin(writer.write(request, start, step)))
+            .once(
+                tag,
+                Box::pin(writer.write(request, start, |draft| {
+                    self.costly.run(self.world.clock(), || step(draft))
+                })),
+            )
             .await?
         {
             Outcome::Before(done) => return done.written(target),
