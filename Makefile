@@ -29,7 +29,7 @@ quick: packages ## Runs the tests that need no cluster: about a minute after the
 	$(CARGO) test --workspace --lib
 
 .PHONY: verify
-verify: engines clients ## Checks format, lints, documentation and tests, and changes nothing
+verify: engines clients images ## Checks format, lints, documentation and tests, and changes nothing
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps

@@ -5,7 +5,7 @@ set -euo pipefail
 
 packages=(
   g++ make libclang-dev             # for the bindings of RocksDB; its C++ code is in the crate
-  python3-venv curl openssl         # clients of the API, for tests
+  python3-venv curl                 # clients of the API, for tests
   iproute2 nftables conntrack       # the data plane
   iptables                          # other firewalls, for tests
   slirp4netns                       # outbound traffic of a cluster without root
