@@ -31,10 +31,20 @@ async fn nothing_is_left_of_a_container_of_an_image() {
     assert_eq!(status.warnings, Vec::<String>::new());
     let firsts = case.subject.firsts();
     assert_eq!(firsts.len(), 1);
-    let mounts = fs::read_to_string("/proc/self/mountinfo").unwrap();
     let own = case.subject.directory().display().to_string();
-    assert!(!mounts.contains(&own), "a mount reached the node: {mounts}");
+    let mounted = || -> Vec<String> {
+        let mounts = fs::read_to_string("/proc/self/mountinfo").unwrap();
+        let points = mounts
+            .lines()
+            .filter(|line| line.contains(&own))
+            .filter_map(|line| line.split(' ').nth(4));
+        points.map(str::to_owned).collect()
+    };
+    let mut unshared = mounted();
+    unshared.retain(|point| !point.ends_with("/shm") && !point.ends_with("/ipc"));
+    assert_eq!(unshared, [""; 0], "a container's mount reached the node");
     case.runtime().remove_sandbox(&case.sandbox).await.unwrap();
+    assert_eq!(mounted(), [""; 0]);
     for pid in [pid, firsts[0]] {
         let left = fs::read_link(format!("/proc/{pid}/cwd"));
         assert!(left.is_err(), "{pid} is left");
