@@ -140,7 +140,13 @@ pub(super) async fn send(
                 }
                 written.extend(results(console, sent, &response.results)?);
             }
-            Err(error) if count > 1 && error.reason() == Some(TOO_LARGE) => most = count / 2,
+            Err(error)
+                if count > 1
+                    && error.reason() == Some(TOO_LARGE)
+                    && !error.to_string().contains(ONE_OBJECT) =>
+            {
+                most = count / 2
+            }
             Err(error) => {
                 if !written.is_empty() {
                     console.note(&format!(
@@ -157,6 +163,9 @@ pub(super) async fn send(
         }
     }
 }
+
+/// In the refusal of one object that is too large. Smaller transactions would only apply a part.
+const ONE_OBJECT: &str = "too large: the object has";
 
 /// The reason with which a server refuses a transaction of too many objects or bytes (413).
 const TOO_LARGE: &str = "RequestEntityTooLarge";
