@@ -2517,3 +2517,39 @@
   after:
   - {DELETE: '/apis/certificates.k8s.io/v1/certificatesigningrequests/{ns}-csr'}
   - {DELETE: '/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/{ns}-nodes'}
+- scene: a node may register and update itself and read no other Node
+  steps:
+  - POST: /api/v1/nodes
+    body:
+      apiVersion: v1
+      kind: Node
+      metadata: {name: 'n-{ns}'}
+      spec: {unschedulable: true}
+    as: system:node:n-{ns}/system:nodes
+    keep: [metadata.name]
+    code: 201
+    answer: {metadata.name: 'n-{ns}'}
+  - GET: /api/v1/nodes/n-{ns}
+    as: system:node:n-{ns}/system:nodes
+    keep: [metadata.name]
+    code: 200
+    answer: {metadata.name: 'n-{ns}'}
+  - PATCH: /api/v1/nodes/n-{ns}/status
+    body:
+      status:
+        nodeInfo: {kubeletVersion: v1.36.2}
+    as: system:node:n-{ns}/system:nodes
+    keep: [status.nodeInfo.kubeletVersion]
+    code: 200
+    answer: {status.nodeInfo.kubeletVersion: v1.36.2}
+  - GET: /api/v1/nodes?fieldSelector=metadata.name=n-{ns}
+    as: system:node:n-{ns}/system:nodes
+    keep: [items.*.metadata.name]
+    code: 200
+    answer:
+      items.*.metadata.name: ['n-{ns}']
+  - {GET: '/api/v1/nodes/m-{ns}', as: 'system:node:n-{ns}/system:nodes', code: 403, reason: Forbidden}
+  - {GET: /api/v1/nodes, as: 'system:node:n-{ns}/system:nodes', code: 403, reason: Forbidden}
+  - {DELETE: '/api/v1/nodes/n-{ns}', as: 'system:node:n-{ns}/system:nodes', code: 403, reason: Forbidden}
+  after:
+  - {DELETE: '/api/v1/nodes/n-{ns}'}

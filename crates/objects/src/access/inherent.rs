@@ -61,7 +61,7 @@ fn node_may(view: &View, node: &str, request: &Request<'_>) -> bool {
     let own = name == node || (verb == "create" && name.is_empty());
     matches!(request.subresource, "" | "status")
         && match (request.group, request.resource) {
-            ("", "nodes") => reads || (own && matches!(verb, "create" | "update" | "patch")),
+            ("", "nodes") => own && (reads || matches!(verb, "create" | "update" | "patch")),
             ("", "pods") if verb == "get" => view
                 .get(&Key::new("pods", namespace, name))
                 .is_some_and(|pod| pod.meta.node.as_deref() == Some(node)),
