@@ -1,0 +1,1 @@
+//! The table by which a node routes HTTP and TLS from outside.
