@@ -11,6 +11,7 @@ use crate::provisioner::Provisioner;
 use crate::report::Reporter;
 use crate::services::{Names, Services};
 use crate::session::{Dial, Session};
+use crate::topics::Topics;
 use crate::tunnel::Tunnels;
 use crate::volumes::local::LocalVolumes;
 use parking_lot::RwLock;
@@ -130,6 +131,7 @@ impl Agent {
         }
         let mut tasks = JoinSet::new();
         tasks.spawn(Arc::clone(&context.ledger).run());
+        tasks.spawn(Arc::clone(&context.topics).run());
         let (dataplane, world) = (Arc::clone(&context.dataplane), context.world.clone());
         tasks.spawn(tend(Arc::clone(&dataplane), Arc::clone(&context.nodes)));
         tasks.spawn(Arc::clone(&context.nodes).run(Arc::clone(&dataplane)));
@@ -182,6 +184,7 @@ impl Agent {
     }
 
     async fn end(mut self) {
+        self.context.topics.save();
         self.context.ledger.flush().await;
         self.tasks.shutdown().await;
     }
@@ -218,6 +221,7 @@ fn context(
         reporter: Arc::new(Reporter::new(config.node.clone(), config.world.clone())),
         services: Arc::new(Services::new(config.node.clone(), config.names.clone())),
         nodes: Arc::default(),
+        topics: Arc::new(Topics::new(Arc::clone(&ledger))),
         others: OtherNodes::default(),
         provisioner: Arc::new(Provisioner::new(LocalVolumes::new(&config.directory))),
         names: config.names,

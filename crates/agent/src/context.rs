@@ -8,6 +8,7 @@ use crate::provisioner::Provisioner;
 use crate::report::Reporter;
 use crate::services::{Names, Services};
 use crate::session::Connection;
+use crate::topics::Topics;
 use jiff::Timestamp;
 use parking_lot::RwLock;
 use pontoon_api::name::NodeName;
@@ -41,6 +42,7 @@ pub(crate) struct Context {
     pub(crate) reporter: Arc<Reporter>,
     pub(crate) services: Arc<Services>,
     pub(crate) nodes: Arc<Nodes>,
+    pub(crate) topics: Arc<Topics>,
     pub(crate) others: OtherNodes,
     pub(crate) provisioner: Arc<Provisioner>,
     pub(crate) names: Arc<dyn Names>,

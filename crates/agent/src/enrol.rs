@@ -379,6 +379,7 @@ async fn greeted(connection: Connection, node: &NodeName) -> Result<String, Enro
             routes: false,
             settles: false,
             tokens: true,
+            topics: Vec::new(),
         })),
     };
     // What is sent is followed by silence, not by the end: the server would take that for the session's.

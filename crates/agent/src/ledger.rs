@@ -204,6 +204,19 @@ impl Ledger {
         self.put(path, nodes, false);
     }
 
+    fn topic_path(&self, topic: &str) -> Option<PathBuf> {
+        Some(self.root.as_ref()?.join(format!("topic-{topic}.json")))
+    }
+
+    pub(crate) fn put_topic(&self, topic: &str, entries: &impl Serialize) {
+        self.put(self.topic_path(topic), entries, true);
+    }
+
+    /// What was last written of a topic. Blocks.
+    pub(crate) fn topic<T: DeserializeOwned>(&self, topic: &str) -> Result<Option<T>, LedgerError> {
+        self.topic_path(topic).map_or(Ok(None), |path| read(&path))
+    }
+
     /// Writes a service.
     pub fn put_service(&self, namespace: &str, name: &str, entry: &ServiceEntry) {
         self.put(self.service_path(namespace, name), entry, false);

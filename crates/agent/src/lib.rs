@@ -46,6 +46,7 @@ mod report;
 pub mod services;
 mod session;
 mod termination;
+mod topics;
 mod tunnel;
 mod usage;
 mod view;

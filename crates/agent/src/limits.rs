@@ -169,3 +169,6 @@ pub const USAGE_PERIOD: Duration = Duration::from_secs(10);
 
 /// Pods that are measured at once. A daemon may take a while for each.
 pub const USAGE_AT_ONCE_COUNT: usize = 16;
+
+/// The least time between two writes of a topic to the ledger. Each writes the whole topic.
+pub const TOPIC_SAVE_PAUSE: Duration = Duration::from_millis(500);

@@ -166,6 +166,7 @@ impl Session {
             routes: self.context.dataplane.routes_to_nodes(),
             settles: true,
             tokens: true,
+            topics: self.context.topics.names(),
         }
     }
 
@@ -185,6 +186,7 @@ impl Session {
         self.context.others.begin(welcome.awaits_nodes);
         self.keep_settings(welcome);
         self.pods.begin_session();
+        self.context.topics.begin_session();
         self.context.services.begin_session();
         self.context.reporter.resend();
         Ok(heartbeat)
@@ -249,6 +251,7 @@ impl Session {
             Some(down::Message::Volume(order)) => {
                 Arc::clone(&self.context.provisioner).take(order, up.clone());
             }
+            Some(down::Message::Facts(facts)) => self.context.topics.take(facts),
             // A second greeting says nothing new; DNS hosts are reserved.
             Some(down::Message::Welcome(_) | down::Message::DnsHost(_)) | None => {}
         }

@@ -324,3 +324,6 @@ pub const EXTENSION_CHECKS_AT_ONCE: usize = 32;
 
 /// Longest list of an extension's resources, in bytes. Adapters of metrics list thousands.
 pub const EXTENSION_DISCOVERY_BYTES: usize = 8 << 20;
+
+/// The entries of a topic go to an agent in messages of about this size, well below gRPC's limit.
+pub const FACTS_BYTES: usize = 512 * 1024;

@@ -24,6 +24,7 @@ mod session;
 mod settled;
 mod signs;
 mod streams;
+mod topics;
 mod tunnels;
 mod usage;
 mod volumes;

@@ -32,6 +32,7 @@ pub async fn connect(server: &Arc<ApiServer>, name: &str) {
         routes: false,
         settles: false,
         tokens: false,
+        topics: Vec::new(),
     };
     let hello = wire::Up {
         message: Some(Up::Hello(hello)),

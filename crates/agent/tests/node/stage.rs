@@ -16,7 +16,7 @@ use pontoon_network::fake::FakeDataplane;
 use pontoon_runtime::fake::FakeRuntime;
 use pontoon_wire::node::v1::nodes_server::{Nodes, NodesServer};
 use pontoon_wire::node::v1::{
-    AccountToken, AccountTokenRequest, Assign, Down, Hello, OpenTunnel, PodReport, StatusAck,
+    AccountToken, AccountTokenRequest, Assign, Down, Hello, Note, OpenTunnel, PodReport, StatusAck,
     Synced, TunnelFrame, Unassign, Up, Welcome, down, open_tunnel, tunnel_frame, up,
 };
 use pontoon_world::manual::SeededEntropy;
@@ -97,6 +97,10 @@ impl Nodes for FakeNodes {
         Ok(Response::new(ReceiverStream::new(receiver)))
     }
 
+    async fn tell(&self, _: Request<Note>) -> Result<Response<Note>, Status> {
+        Err(Status::unimplemented("no topics"))
+    }
+
     async fn account_token(
         &self,
         request: Request<AccountTokenRequest>,
@@ -149,6 +153,10 @@ impl Nodes for OtherNodes {
         _: Request<Streaming<TunnelFrame>>,
     ) -> Result<Response<Self::TunnelStream>, Status> {
         Err(Status::not_found("nobody waits for this tunnel"))
+    }
+
+    async fn tell(&self, _: Request<Note>) -> Result<Response<Note>, Status> {
+        Err(Status::unimplemented("no topics"))
     }
 
     async fn account_token(

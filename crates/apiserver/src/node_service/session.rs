@@ -1,6 +1,7 @@
 //! One agent's session, from Hello to its end.
 
 use super::feed::{NodeFeed, Wishes};
+use super::topics::Topics;
 use super::{Handle, Inner, NodeService, down};
 use crate::accounts::OfPod;
 use crate::limits::{HEARTBEAT, SESSION_MESSAGES, TUNNEL_OPEN, VOLUME_ORDER_PERIOD};
@@ -26,6 +27,7 @@ struct Told {
     conditions: Bytes,
     wishes: Wishes,
     settles: bool,
+    topics: Topics,
 }
 
 /// What it has said last.
@@ -95,6 +97,7 @@ impl Nodes for NodeService {
                 tokens: hello.tokens,
             },
             settles: hello.settles,
+            topics: Topics::new(&node, hello.topics),
         };
         let agent = self.inner.clone().run(node, up, sender, agent);
         tokio::spawn(agent);
@@ -113,6 +116,13 @@ impl Nodes for NodeService {
             .accept_tunnel(node, says_how, request.into_inner())
             .await?;
         Ok(Response::new(stream))
+    }
+
+    async fn tell(&self, request: Request<wire::Note>) -> Result<Response<wire::Note>, Status> {
+        let node = node_of(&request)?;
+        let mut note = request.into_inner();
+        note.body = self.inner.take_note(&node, &note).await?;
+        Ok(Response::new(note))
     }
 
     async fn account_token(
@@ -174,7 +184,7 @@ impl Inner {
         tracing::info!(node, "the node's agent is connected");
         let why = tokio::select! {
             why = self.receive(&node, up, &sender, &mut said) => why,
-            why = self.follow(&node, &sender, told.wishes) => why,
+            why = self.follow(&node, &sender, told.wishes, told.topics) => why,
             () = ended.cancelled() => Status::aborted("a newer session of this node began"),
             () = self.stopping.cancelled() => Status::unavailable("the server is stopping"),
             () = self.is_cut_off() => Status::unavailable("this server does not reach the cluster's leader"),
@@ -260,7 +270,13 @@ impl Inner {
     }
 
     /// Sends what concerns the node: the present, then changes as they are applied here.
-    async fn follow(&self, node: &str, sender: &Sender, wishes: Wishes) -> Status {
+    async fn follow(
+        &self,
+        node: &str,
+        sender: &Sender,
+        wishes: Wishes,
+        mut topics: Topics,
+    ) -> Status {
         let view = match self.verbs.replica.read().await {
             Ok(view) => view,
             Err(error) => return Status::unavailable(error.to_string()),
@@ -270,7 +286,8 @@ impl Inner {
             Err(error) => return Status::unavailable(error.to_string()),
         };
         let mut feed = NodeFeed::new(node, wishes);
-        let mut messages = feed.present(&view);
+        let mut messages = topics.present(&view);
+        messages.extend(feed.present(&view));
         drop(view);
         let mut repeat = tokio::time::interval(VOLUME_ORDER_PERIOD);
         loop {
@@ -293,6 +310,7 @@ impl Inner {
                 Err(error) => return Status::out_of_range(error.to_string()),
             };
             let view = self.verbs.replica.view();
+            messages.extend(topics.changes(&view, &sets));
             for set in sets {
                 messages.extend(feed.changes(&view, &set));
             }

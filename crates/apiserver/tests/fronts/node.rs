@@ -48,6 +48,7 @@ fn hello(name: &str) -> wire::Up {
         routes: true,
         settles: true,
         tokens: false,
+        topics: Vec::new(),
     };
     wire::Up {
         message: Some(Up::Hello(hello)),
