@@ -51,6 +51,7 @@ for number in 1 2; do
   token="$("$pontoon" cluster token create --role agent 2>>"$data/token.log")"
   PONTOON_TOKEN="$token" nsenter --net="$network" "$pontoon" agent --server https://192.168.77.100:6443 \
     --node-name "$node" --runtime process --data-dir "$data/$node" --container-logs "$data/$node-logs" \
+    --kubelet-dir "$data/$node-kubelet" \
     >"$data/$node.log" 2>&1 &
   await "$node joins" "$pontoon" wait --for=condition=Ready "node/$node" --timeout=5s
 done

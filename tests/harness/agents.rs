@@ -81,6 +81,7 @@ impl AgentProcess {
             .args(more)
             .env_remove("PONTOON_TOKEN")
             .env("PONTOON_CONTAINER_LOGS", self.container_logs())
+            .env("PONTOON_KUBELET_DIR", self.kubelet_dir())
             .env(
                 "RUST_LOG",
                 std::env::var("PONTOON_TEST_LOG").unwrap_or_else(|_| "info".into()),
@@ -132,6 +133,12 @@ impl AgentProcess {
     #[must_use]
     pub fn container_logs(&self) -> PathBuf {
         self.directory.join("log")
+    }
+
+    /// What it has in the place of /var/lib/kubelet.
+    #[must_use]
+    pub fn kubelet_dir(&self) -> PathBuf {
+        self.directory.join("kubelet")
     }
 
     fn log_path(&self) -> PathBuf {

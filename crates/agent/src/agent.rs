@@ -5,6 +5,7 @@ use crate::ledger::{Contents, Ledger, LedgerError};
 use crate::limits::PODS_DEFAULT_COUNT;
 use crate::node::{Capacity, Reserve};
 use crate::nodes::Nodes;
+use crate::options::Options;
 use crate::other_nodes::OtherNodes;
 use crate::pods::Pods;
 use crate::provisioner::Provisioner;
@@ -114,6 +115,18 @@ impl Agent {
         config: Config,
         log_root: Option<PathBuf>,
     ) -> Result<Self, StartError> {
+        let options = Options {
+            log_root,
+            ..Options::default()
+        };
+        Self::start_with(config, options).await
+    }
+
+    /// As [`Agent::start`], with further settings.
+    ///
+    /// # Errors
+    /// See [`StartError`].
+    pub async fn start_with(config: Config, options: Options) -> Result<Self, StartError> {
         let (labels, dial) = (config.labels.clone(), Arc::clone(&config.dial));
         let (ledger, contents) = match config.memory {
             Memory::None => (Ledger::blank(), Contents::default()),
@@ -123,7 +136,7 @@ impl Agent {
                 opened.await.expect("opening the ledger does not panic")?
             }
         };
-        let context = Arc::new(context(config, ledger, log_root)?);
+        let context = Arc::new(context(config, ledger, options)?);
         *context.settings.write() = contents.settings;
         context.services.restore(&contents.services);
         if !contents.nodes.is_empty() {
@@ -201,11 +214,7 @@ async fn tend(dataplane: Arc<dyn Dataplane>, nodes: Arc<Nodes>) {
     }
 }
 
-fn context(
-    config: Config,
-    ledger: Arc<Ledger>,
-    log_root: Option<PathBuf>,
-) -> Result<Context, StartError> {
+fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Context, StartError> {
     let first = config.runtimes.first().ok_or(StartError::NoRuntime)?;
     let default_handler = first.handler().to_owned();
     let mut runtimes: BTreeMap<String, Arc<dyn Runtime>> = BTreeMap::new();
@@ -228,7 +237,7 @@ fn context(
         node: config.node,
         world: config.world,
         directory: config.directory,
-        log_root,
+        options,
         runtimes,
         default_handler,
         dataplane: config.dataplane,

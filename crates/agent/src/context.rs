@@ -3,6 +3,7 @@
 use crate::ledger::{Ledger, Settings};
 use crate::node::Capacity;
 use crate::nodes::Nodes;
+use crate::options::Options;
 use crate::other_nodes::OtherNodes;
 use crate::provisioner::Provisioner;
 use crate::report::Reporter;
@@ -33,8 +34,7 @@ pub(crate) struct Context {
     pub(crate) node: NodeName,
     pub(crate) world: World,
     pub(crate) directory: PathBuf,
-    /// Where log collectors look, if logs are kept there.
-    pub(crate) log_root: Option<PathBuf>,
+    pub(crate) options: Options,
     pub(crate) runtimes: BTreeMap<String, Arc<dyn Runtime>>,
     pub(crate) default_handler: String,
     pub(crate) dataplane: Arc<dyn Dataplane>,

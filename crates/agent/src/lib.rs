@@ -34,6 +34,7 @@ mod logs;
 pub mod metrics;
 pub mod node;
 mod nodes;
+mod options;
 mod other_nodes;
 mod pod;
 mod pods;
@@ -54,5 +55,6 @@ pub mod volumes;
 
 pub use agent::{Agent, Config, Memory, StartError};
 pub use node::Reserve;
+pub use options::Options;
 pub use services::{Names, NoNames};
 pub use session::{Connection, Dial};

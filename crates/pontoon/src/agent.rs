@@ -273,7 +273,7 @@ async fn start(
         pod_cidr: pod_cidr.clone(),
         address,
         shared: IpAddr::V4(address.unwrap_or(Ipv4Addr::LOCALHOST)),
-        log_root: options.log_root.clone(),
+        agent: options.agent.clone(),
     };
     match &options.runtime {
         RuntimeChoice::Hollow => hollow(directory, &ground(None), world, member)

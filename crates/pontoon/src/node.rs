@@ -65,8 +65,8 @@ pub(crate) struct Ground {
     pub(crate) address: Option<Ipv4Addr>,
     /// Where pods are when they share the machine's network.
     pub(crate) shared: IpAddr,
-    /// Where log collectors look. Without it, logs are in the data directory.
-    pub(crate) log_root: Option<PathBuf>,
+    /// What is passed on to the agent.
+    pub(crate) agent: pontoon_agent::Options,
 }
 
 impl Ground {
@@ -80,7 +80,7 @@ impl Ground {
             pod_cidr: format!("{}/24", in_range(&config.pod_cidr, 0)?),
             address: None,
             shared: config.listen.ip(),
-            log_root: None,
+            agent: pontoon_agent::Options::default(),
         })
     }
 
@@ -317,7 +317,7 @@ impl Node {
             // The names know it at each moment.
             resolv_conf: String::new(),
         };
-        let agent = Agent::start_with_logs(config, ground.log_root.clone())
+        let agent = Agent::start_with(config, ground.agent.clone())
             .await
             .context("the agent cannot be started")?;
         Ok(Self {

@@ -81,7 +81,7 @@ impl Driver {
         if !self.view.runtime.uses_files() {
             return Ok(());
         }
-        if let Some(root) = &self.context.log_root
+        if let Some(root) = &self.context.options.log_root
             && let Err(error) = published_logs::make(root, &self.view.logs).await
         {
             let message = format!("logs cannot be kept below {}: {error}", root.display());

@@ -42,8 +42,8 @@ pub(crate) struct Options {
     pub(crate) nodes: u32,
     /// Where metrics and health are told, if anywhere.
     pub(crate) metrics_listen: Option<SocketAddr>,
-    /// Where log collectors look. Without it, logs are in the data directory.
-    pub(crate) log_root: Option<PathBuf>,
+    /// What is passed on to the agent.
+    pub(crate) agent: pontoon_agent::Options,
 }
 
 /// The flags.
@@ -112,6 +112,12 @@ pub(crate) fn arguments() -> Vec<Arg> {
             "Keep the logs of containers in DIR/pods and DIR/containers [default for root: /var/log]",
         )
         .env("PONTOON_CONTAINER_LOGS"),
+        flag(
+            "kubelet-dir",
+            "DIR",
+            "Where device plugins and CSI drivers look for kubelet [default for root: /var/lib/kubelet]",
+        )
+        .env("PONTOON_KUBELET_DIR"),
     ]
 }
 
@@ -129,10 +135,6 @@ impl Options {
             nodes == 1 || runtime == RuntimeChoice::Hollow,
             "--nodes {nodes}: only hollow nodes can be several in one process: add --runtime hollow"
         );
-        let usual = nix::unistd::geteuid()
-            .is_root()
-            .then(|| "/var/log".to_owned());
-        let log_root = text("container-logs").or(usual).map(std::path::absolute);
         Ok(Self {
             servers: servers
                 .map(|server| server.trim().to_owned())
@@ -142,9 +144,7 @@ impl Options {
             token_file: text("token-file").map(PathBuf::from),
             runtime,
             nodes,
-            log_root: log_root
-                .transpose()
-                .context("--container-logs needs a directory")?,
+            agent: agent(matches)?,
             metrics_listen: matches.get_one("metrics-listen").copied(),
         })
     }
@@ -166,6 +166,19 @@ impl Options {
             .map(str::to_owned)
             .collect())
     }
+}
+
+fn agent(matches: &ArgMatches) -> anyhow::Result<pontoon_agent::Options> {
+    let directory = |flag: &str, for_root: &str| {
+        let given = matches.get_one::<String>(flag).map(String::as_str);
+        let usual = nix::unistd::geteuid().is_root().then_some(for_root);
+        let path = given.or(usual).map(std::path::absolute).transpose();
+        path.with_context(|| format!("--{flag} needs a directory"))
+    };
+    let mut options = pontoon_agent::Options::default();
+    options.log_root = directory("container-logs", "/var/log")?;
+    options.kubelet_dir = directory("kubelet-dir", "/var/lib/kubelet")?;
+    Ok(options)
 }
 
 fn runtimes(matches: &ArgMatches) -> anyhow::Result<RuntimeChoice> {

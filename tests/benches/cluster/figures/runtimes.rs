@@ -99,6 +99,8 @@ fn join(server: &Server, engines: &Engines, place: &Path) -> Result<Agent> {
         .args(engines.flags("process,containerd,docker"))
         .arg("--data-dir")
         .arg(place.join("agent"))
+        .arg("--kubelet-dir")
+        .arg(place.join("kubelet"))
         .arg("--container-logs")
         .arg(place.join("logs"))
         .stdout(Stdio::null())

@@ -1,0 +1,14 @@
+//! Settings that an agent can do without. The defaults touch nothing outside its own directory.
+
+use std::path::PathBuf;
+
+/// Start with `Options::default()` and set what differs.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Options {
+    /// With an absolute path such as /var/log, the logs of containers are in `pods/` and
+    /// `containers/` below it.
+    pub log_root: Option<PathBuf>,
+    /// Where plugins look for kubelet, such as /var/lib/kubelet. Without it the node has no plugins.
+    pub kubelet_dir: Option<PathBuf>,
+}
