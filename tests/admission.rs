@@ -176,3 +176,44 @@ fn a_level_warns_of_pods_and_templates_that_it_would_refuse() {
     .unwrap();
     let _ = run("label pod early still=editable").ok();
 }
+
+#[test]
+fn what_a_runtime_cannot_do_is_named_before_a_pod_is_placed() {
+    let servers = pontoon_tests::Servers::of(1);
+    let path = servers.directory().join("deployment.yaml");
+    let profile = "securityContext: {seccompProfile: {type: Localhost, localhostProfile: a.json}}";
+    for (runtime, image, more, field) in [
+        ("docker", "host", "", Some("image: host")),
+        (
+            "process",
+            "web:1",
+            profile,
+            Some("a seccompProfile of type Localhost"),
+        ),
+        (
+            "process",
+            "host",
+            profile,
+            Some("seccompProfile with image: host"),
+        ),
+        ("containerd", "web:1", profile, None),
+        ("process", "host", "", None),
+    ] {
+        eventually("the class exists", || {
+            let found = servers.pontoon(1, ["get", "runtimeclass", runtime]);
+            (found.code == 0).then_some(()).ok_or(found.stderr)
+        });
+        let manifest = DEPLOYMENT.replace("host", image);
+        std::fs::write(
+            &path,
+            format!("{manifest}      runtimeClassName: {runtime}\n      {more}\n"),
+        )
+        .unwrap();
+        let applied = servers.pontoon(1, ["apply", "-f", path.to_str().unwrap()]);
+        let named = applied
+            .stderr
+            .split_once("cannot honour ")
+            .and_then(|(_, rest)| rest.split(';').next());
+        assert_eq!((applied.code, named), (0, field), "{applied:?}");
+    }
+}

@@ -113,6 +113,7 @@ fn pure_crates_reach_no_clock_file_socket_or_runtime() {
         "expression",
         "state",
         "custom",
+        "policy",
         "objects",
         "scheduler",
         "controllers",

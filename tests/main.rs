@@ -24,6 +24,7 @@ mod kubectl;
 mod layers;
 mod metrics;
 mod network;
+mod network_policies;
 mod nodes;
 mod plan;
 mod pod_access;

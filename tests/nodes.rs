@@ -69,8 +69,8 @@ fn asked(servers: &Servers, from: &str, url: &str) -> Result<String, String> {
 /// A server and three nodes, each on a machine of its own.
 pub(crate) struct Machines {
     pub(crate) servers: Servers,
-    networks: Vec<NetworkNamespace>,
-    agents: Vec<AgentProcess>,
+    pub(crate) networks: Vec<NetworkNamespace>,
+    pub(crate) agents: Vec<AgentProcess>,
 }
 
 pub(crate) const NAMES: [&str; 3] = ["one", "two", "three"];

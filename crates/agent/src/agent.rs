@@ -8,6 +8,7 @@ use crate::nodes::Nodes;
 use crate::options::Options;
 use crate::other_nodes::OtherNodes;
 use crate::pods::Pods;
+use crate::policies::Policies;
 use crate::provisioner::Provisioner;
 use crate::report::Reporter;
 use crate::services::{Names, Services};
@@ -146,6 +147,9 @@ impl Agent {
         tasks.spawn(Arc::clone(&context.ledger).run());
         tasks.spawn(Arc::clone(&context.topics).run());
         let (dataplane, world) = (Arc::clone(&context.dataplane), context.world.clone());
+        if let Some(policies) = &context.policies {
+            tasks.spawn(Arc::clone(policies).run(Arc::clone(&dataplane)));
+        }
         tasks.spawn(tend(Arc::clone(&dataplane), Arc::clone(&context.nodes)));
         tasks.spawn(Arc::clone(&context.nodes).run(Arc::clone(&dataplane)));
         tasks.spawn(Arc::clone(&context.services).run(dataplane, world));
@@ -225,12 +229,17 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
         }
     }
     let pods = config.pods.unwrap_or(PODS_DEFAULT_COUNT);
+    let topics = Arc::new(Topics::new(Arc::clone(&ledger)));
     Ok(Context {
         capacity: Capacity::measure(&config.directory, pods, config.reserve),
         reporter: Arc::new(Reporter::new(config.node.clone(), config.world.clone())),
         services: Arc::new(Services::new(config.node.clone(), config.names.clone())),
         nodes: Arc::default(),
-        topics: Arc::new(Topics::new(Arc::clone(&ledger))),
+        policies: config
+            .dataplane
+            .enforces_policies()
+            .then(|| Policies::follow(&topics)),
+        topics,
         others: OtherNodes::default(),
         provisioner: Arc::new(Provisioner::new(LocalVolumes::new(&config.directory))),
         names: config.names,

@@ -5,6 +5,7 @@ use crate::node::Capacity;
 use crate::nodes::Nodes;
 use crate::options::Options;
 use crate::other_nodes::OtherNodes;
+use crate::policies::Policies;
 use crate::provisioner::Provisioner;
 use crate::report::Reporter;
 use crate::services::{Names, Services};
@@ -38,6 +39,8 @@ pub(crate) struct Context {
     pub(crate) runtimes: BTreeMap<String, Arc<dyn Runtime>>,
     pub(crate) default_handler: String,
     pub(crate) dataplane: Arc<dyn Dataplane>,
+    /// `None` where the data plane cannot enforce them.
+    pub(crate) policies: Option<Arc<Policies>>,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) reporter: Arc<Reporter>,
     pub(crate) services: Arc<Services>,

@@ -38,6 +38,7 @@ mod options;
 mod other_nodes;
 mod pod;
 mod pods;
+mod policies;
 mod privileges;
 mod probes;
 mod provisioner;

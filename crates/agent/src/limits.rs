@@ -107,6 +107,13 @@ pub const PIDS_FREE_PERCENT: u64 = 10;
 /// How many changes of services are gathered into one change of rules: what is waiting when the last one is done.
 pub const SERVICES_PER_CHANGE_COUNT: usize = 1_024;
 
+/// How long a new pod waits for its network policies. Then an event says why, and it tries again.
+pub const POLICY_WAIT: Duration = Duration::from_secs(15);
+
+/// How long a pod's address stays unused after the cluster has forgotten the pod. A node with a
+/// session takes the address out of its network policies in well under a second.
+pub const ADDRESS_REST: Duration = Duration::from_secs(10);
+
 /// First wait after a change of rules that failed; it doubles up to [`RULES_RETRY_MAX`].
 pub const RULES_RETRY_FIRST: Duration = Duration::from_millis(100);
 

@@ -251,7 +251,7 @@ impl Session {
             Some(down::Message::Volume(order)) => {
                 Arc::clone(&self.context.provisioner).take(order, up.clone());
             }
-            Some(down::Message::Facts(facts)) => self.context.topics.take(facts),
+            Some(down::Message::Facts(facts)) => self.context.take_facts(facts).await,
             // A second greeting says nothing new; DNS hosts are reserved.
             Some(down::Message::Welcome(_) | down::Message::DnsHost(_)) | None => {}
         }

@@ -15,6 +15,7 @@ mod feed;
 mod liveness;
 mod node;
 mod others;
+mod policies;
 mod ranges;
 mod references;
 mod relay;

@@ -11,6 +11,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use ipnet::Ipv4Net;
 use pontoon_api::name::PodUid;
+use pontoon_policy::Fact;
 use serde::{Deserialize, Serialize};
 
 /// A transport protocol that a service or a host port may carry.
@@ -174,6 +175,26 @@ pub struct ServiceDelta {
     pub remove: Vec<ServiceKey>,
 }
 
+/// A change of the facts about network policies. A fact that changed is in both lists.
+#[derive(Debug, Clone, Default)]
+pub struct PolicyDelta {
+    /// Facts of earlier changes that no longer hold.
+    pub gone: Vec<Fact>,
+    /// Facts that hold from now on.
+    pub new: Vec<Fact>,
+    /// The facts come from the disk. Rules that an earlier process left may be newer, and stay.
+    pub restored: bool,
+}
+
+/// Which network policies are in force after a [`PolicyDelta`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Enforced {
+    /// Those of all changes so far.
+    These,
+    /// Those of an earlier process.
+    Earlier,
+}
+
 /// What a data plane gives to pods, in words for `describe`, logs and `pontoon dev`'s greeting.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Description {
@@ -285,6 +306,20 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
     /// When the pod has no link of its own, or the kernel cannot limit it.
     async fn limit(&self, _uid: &PodUid, _bandwidth: Bandwidth) -> Result<(), DataplaneError> {
         let detail = "pods of this node have no link of their own".to_owned();
+        Err(DataplaneError::Config { detail })
+    }
+
+    /// Whether [`Dataplane::enforce`] works.
+    fn enforces_policies(&self) -> bool {
+        false
+    }
+
+    /// Changes the rules of network policies in one transaction.
+    ///
+    /// # Errors
+    /// The rules are then as before. The change is remembered, and the next call tries it again.
+    async fn enforce(&self, _delta: PolicyDelta) -> Result<Enforced, DataplaneError> {
+        let detail = "this node cannot enforce network policies".to_owned();
         Err(DataplaneError::Config { detail })
     }
 

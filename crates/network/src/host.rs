@@ -118,6 +118,7 @@ impl Dataplane for HostDataplane {
                     self.address
                 ),
                 "Service addresses cannot be reached; a service's endpoints can.".to_owned(),
+                "Network policies are not enforced.".to_owned(),
             ],
         }
     }

@@ -12,6 +12,7 @@
 //! The process must stay in one network and one mount namespace: the socket, the programs it runs and the files it mounts all
 //! belong to those of the thread that called [`LinuxDataplane::start`].
 
+mod filter;
 mod mtu;
 mod names;
 pub(crate) mod netlink;
@@ -34,6 +35,7 @@ use async_trait::async_trait;
 use parking_lot::Mutex;
 use pontoon_api::name::PodUid;
 
+use self::filter::Filter;
 use self::names::{Names, TABLE_PREFIX};
 use self::netlink::Netlink;
 use self::openings::Openings;
@@ -48,6 +50,7 @@ use crate::dataplane::{
     Attached, Bandwidth, Dataplane, DataplaneError, Description, PodAttachment, RemoteNode,
     ServiceDelta, ServiceKey, ServiceRule, check_limits, within,
 };
+use crate::dataplane::{Enforced, PolicyDelta};
 use crate::ledger::{Lease, Ledger};
 use crate::limits::{ETHERNET_MTU_BYTES, NODES_COUNT, PORTS_PER_OBJECT_COUNT, SERVICES_COUNT};
 use crate::metrics;
@@ -87,6 +90,7 @@ pub struct LinuxDataplane {
     turns: Turns,
     layout: Layout,
     table: tokio::sync::Mutex<Table>,
+    filter: tokio::sync::Mutex<Filter>,
     conntrack: Conntrack,
     nft: Nft,
     openings: Openings,
@@ -151,6 +155,7 @@ impl LinuxDataplane {
             .collect();
         let table = tokio::sync::Mutex::new(Table::new(layout.clone(), nft.clone()));
         let plane = Self {
+            filter: Filter::new(config.clone(), names.clone(), nft.clone()).into(),
             config,
             names,
             layout,
@@ -574,6 +579,21 @@ impl Dataplane for LinuxDataplane {
             .map_err(|error| failed("limit a pod's link", error.into()))?
     }
 
+    fn enforces_policies(&self) -> bool {
+        true
+    }
+
+    async fn enforce(&self, delta: PolicyDelta) -> Result<Enforced, DataplaneError> {
+        let mut filter = self.filter.lock().await;
+        let attached = self
+            .ledger
+            .lock()
+            .iter()
+            .map(|(uid, _)| uid.to_owned())
+            .collect();
+        filter.change(delta, attached).await
+    }
+
     async fn detach(&self, uid: &PodUid) -> Result<(), DataplaneError> {
         let turn = self.turns.of(uid.as_str()).await;
         self.release(uid.as_str(), turn).await
@@ -661,6 +681,9 @@ impl Dataplane for LinuxDataplane {
     }
 
     async fn tend(&self) {
+        if let Err(error) = self.filter.lock().await.tend().await {
+            tracing::error!(%error, "the rules of network policies could not be checked");
+        }
         self.open_others().await;
         if let Err(error) = self.try_plain_routes().await {
             tracing::warn!(%error, "the plain way to other nodes could not be tried");
@@ -683,6 +706,7 @@ impl Dataplane for LinuxDataplane {
         for file in self.own_namespaces()? {
             plumbing::unname(&file)?;
         }
+        self.filter.lock().await.delete().await?;
         let _ = std::fs::remove_dir(self.names.netns_dir());
         self.node
             .lock()

@@ -14,5 +14,7 @@ mod nodes;
 mod openings;
 #[path = "linux/pods.rs"]
 mod pods;
+#[path = "linux/policies.rs"]
+mod policies;
 #[path = "linux/services.rs"]
 mod services;

@@ -18,8 +18,10 @@ mod classes;
 mod configured;
 mod lifecycle;
 mod limit_ranges;
+mod network_policies;
 mod pod_security;
 mod pods;
+mod runtimes;
 
 use crate::limits::{WARNING_BYTES, WARNINGS};
 use crate::{Answer, Origin, Question, Request, Stop, Target, User};
@@ -65,6 +67,9 @@ const VALIDATIONS: &[Validation] = &[
     // Growth that a storage class does not allow.
     claims::validate,
     pod_security::validate,
+    // These only warn.
+    network_policies::validate,
+    runtimes::validate,
 ];
 
 /// What the cluster's users have set up: policies and webhooks.

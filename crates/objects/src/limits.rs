@@ -22,6 +22,9 @@ pub const WARNING_BYTES: usize = 1024;
 /// Pods that are checked when a namespace gets a stricter level, as in Kubernetes.
 pub const PODS_CHECKED_ON_LABELLING: usize = 3000;
 
+/// Network policies of a namespace that are searched for a rule that allows DNS, before a warning.
+pub const POLICIES_CHECKED_FOR_DNS: usize = 200;
+
 /// Containers or volumes that one violation of Pod Security names. More would not be read.
 pub const OFFENDERS_NAMED: usize = 10;
 

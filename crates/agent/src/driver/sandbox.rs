@@ -39,6 +39,9 @@ impl Driver {
         }
         let (place, logs) = tokio::join!(self.attach(&pod), self.make_logs());
         let place = place?;
+        if let Some(policies) = self.context.policies.as_ref().filter(|_| !place.host) {
+            policies.protect(&self.view.pod.uid, &place.ips).await?;
+        }
         self.limit_bandwidth(&pod).await?;
         logs.map_err(|error| format!("{}: {error}", self.view.logs.display()))?;
         let spec = self.sandbox_spec(&pod, attempt, &place);

@@ -1,5 +1,7 @@
 //! `why`: in words, why an object waits, fails or sits where it does.
 
+mod connection;
+
 use super::describe::related;
 use crate::{
     console::Console,
@@ -27,6 +29,9 @@ pub struct WhyArgs {
     /// POD or TYPE/NAME such as deploy/web, svc/web, node/one.
     #[arg(value_name = "POD | TYPE/NAME | TYPE NAME", required = true, num_args = 1..)]
     pub targets: Vec<String>,
+    /// A connection to explain instead.
+    #[command(flatten)]
+    pub connection: connection::ConnectionArgs,
 }
 
 impl WhyArgs {
@@ -46,6 +51,10 @@ impl WhyArgs {
         };
         for (index, (resource, name)) in named.into_iter().enumerate() {
             let found = session.get(&resource, &name).await?;
+            if let Some(answer) = Box::pin(self.connection.explain(session, &found)).await? {
+                console.print(&answer)?;
+                continue;
+            }
             let facts = facts(session, found).await?;
             if index > 0 {
                 console.line("")?;
@@ -53,6 +62,9 @@ impl WhyArgs {
             console.print(&explain(&facts, session.now()))?;
             if let Some(refused) = refused(session, &facts).await {
                 console.line(&refused)?;
+            }
+            if let Some(isolation) = Box::pin(connection::isolation(session, &facts)).await {
+                console.print(&isolation)?;
             }
         }
         Ok(exit::OK)

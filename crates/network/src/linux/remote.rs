@@ -27,7 +27,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 /// The port that IANA gave to VXLAN.
-const VXLAN_PORT: u16 = 4789;
+pub(super) const VXLAN_PORT: u16 = 4789;
 
 /// What VXLAN adds to a packet: Ethernet, IPv4, UDP and its own header.
 const VXLAN_BYTES: u32 = 50;
@@ -345,6 +345,6 @@ fn enter(node: &RemoteNode, tunnel: u32) -> [Request; 2] {
 }
 
 /// The number of a cluster's VXLAN network: the same on its every node, and another for another pod network.
-fn number(cluster: Ipv4Net) -> u32 {
+pub(super) fn number(cluster: Ipv4Net) -> u32 {
     cluster.network().to_bits() >> 8
 }

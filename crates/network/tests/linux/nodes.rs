@@ -17,18 +17,18 @@ use tokio::runtime::Runtime;
 type Work = Box<dyn FnOnce(&Runtime, &LinuxDataplane) + Send>;
 
 /// A node whose work is done in its own thread.
-struct Node {
+pub struct Node {
     number: u8,
     work: mpsc::Sender<Work>,
 }
 
-fn ip(words: &str) {
+pub fn ip(words: &str) {
     output_of("ip", &words.split(' ').collect::<Vec<_>>());
 }
 
 impl Node {
     /// Makes a node at 192.168.77.`number` with the pods 10.244.`number`.0/24, on the bridge of the calling thread's namespace.
-    fn start(number: u8, state_dir: &Path) -> Self {
+    pub fn start(number: u8, state_dir: &Path) -> Self {
         let (ready, is_ready) = mpsc::channel();
         let (linked, is_linked) = mpsc::channel::<()>();
         let (work, todo) = mpsc::channel::<Work>();
@@ -65,7 +65,7 @@ impl Node {
         Self { number, work }
     }
 
-    fn on<T: Send + 'static>(
+    pub fn on<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Runtime, &LinuxDataplane) -> T + Send + 'static,
     ) -> T {
@@ -77,11 +77,11 @@ impl Node {
         answered.recv().unwrap()
     }
 
-    fn pod(&self, name: &'static str) -> Attached {
+    pub fn pod(&self, name: &'static str) -> Attached {
         self.on(move |runtime, plane| runtime.block_on(attach(plane, name)))
     }
 
-    fn connect(&self, others: &[u8]) {
+    pub fn connect(&self, others: &[u8]) {
         let remote = |number: &u8| RemoteNode {
             name: format!("node{number}"),
             address: Ipv4Addr::new(192, 168, 77, *number),
@@ -92,16 +92,16 @@ impl Node {
             .unwrap();
     }
 
-    fn tend(&self) {
+    pub fn tend(&self) {
         self.on(|runtime, plane| runtime.block_on(plane.tend()));
     }
 
-    fn run(&self, program: &'static str, words: &'static str) -> String {
+    pub fn run(&self, program: &'static str, words: &'static str) -> String {
         self.on(move |_, _| output_of(program, &words.split(' ').collect::<Vec<_>>()))
     }
 
     /// The interface by which a packet to an address leaves the node.
-    fn way_to(&self, address: &'static str) -> String {
+    pub fn way_to(&self, address: &'static str) -> String {
         let route = self.on(move |_, _| output_of("ip", &["-o", "route", "get", address]));
         let words: Vec<&str> = route.split_whitespace().collect();
         let at = words.iter().position(|word| *word == "dev").unwrap();

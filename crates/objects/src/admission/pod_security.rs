@@ -73,7 +73,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
 }
 
 /// The pod or the template that a write brings.
-fn pod_in<'a>(review: &Review<'_>, object: &'a Value) -> Option<&'a Value> {
+pub(super) fn pod_in<'a>(review: &Review<'_>, object: &'a Value) -> Option<&'a Value> {
     let kind = review.target.descriptor();
     let pointer = match (kind.group, kind.plural, review.target.subresource.as_str()) {
         // A pod from before the label can still lose its finalizers, and change its labels.

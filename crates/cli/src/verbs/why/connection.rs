@@ -1,0 +1,347 @@
+//! `why --to` and `--from`: which network policies allow or stop a connection.
+
+use crate::{
+    error::CliError,
+    fields, pods,
+    session::{Found, Session},
+    why::Facts,
+};
+use pontoon_client::Selection;
+use pontoon_policy::{
+    Connection, Direction, End, Endpoint, GATEWAY_LABEL, Labels, Policy, Protocol,
+    SYSTEM_NAMESPACE, Verdict, dns_advice, judge,
+};
+use serde::Deserialize as _;
+use serde_json::Value;
+use std::fmt::Write as _;
+use std::net::Ipv4Addr;
+
+/// The name server's address is this far behind that of the service `kubernetes`.
+const DNS_AFTER_API: u32 = 9;
+
+/// The other end of a connection.
+#[derive(Debug, Default, clap::Args)]
+pub struct ConnectionArgs {
+    /// Name the network policies that allow or stop connections to this peer: POD, TYPE/NAME, NAMESPACE/TYPE/NAME or an IP address.
+    #[arg(long, value_name = "PEER", group = "peer")]
+    to: Option<String>,
+    /// The same for connections from this peer. `gateway` is the built-in HTTP gateway.
+    #[arg(long, value_name = "PEER", group = "peer")]
+    from: Option<String>,
+    /// The port of the connection, such as 80 or 53/udp. Without it, all ports that the destination declares.
+    #[arg(long, requires = "peer", value_parser = port)]
+    port: Option<(Protocol, u16)>,
+}
+
+/// A pod or another end, and how it is called.
+struct Party {
+    title: String,
+    end: End,
+    /// The address of the pod's node.
+    node: Option<Ipv4Addr>,
+}
+
+#[derive(Default)]
+struct Side {
+    /// One for each set of labels.
+    parties: Vec<Party>,
+    policies: Vec<Policy>,
+    service: Option<Value>,
+}
+
+fn port(text: &str) -> Result<(Protocol, u16), &'static str> {
+    let (number, protocol) = text.split_once('/').unwrap_or((text, "tcp"));
+    let number = number.parse().ok().filter(|number| *number > 0);
+    Protocol::parse(protocol)
+        .zip(number)
+        .ok_or("give a number from 1 to 65535, and optionally /tcp, /udp or /sctp")
+}
+
+impl ConnectionArgs {
+    /// The answer, if a connection is asked about.
+    pub(super) async fn explain(
+        &self,
+        session: &Session,
+        found: &Found,
+    ) -> Result<Option<String>, CliError> {
+        let Some(peer) = self.to.as_ref().or(self.from.as_ref()) else {
+            return Ok(None);
+        };
+        let (own, peer) = (
+            Side::of(session, found).await?,
+            Side::named(session, peer).await?,
+        );
+        let (source, destination) = if self.to.is_some() {
+            (own, peer)
+        } else {
+            (peer, own)
+        };
+        let mut text = String::new();
+        for to in &destination.parties {
+            for port in destination.ports(to, self.port) {
+                for from in &source.parties {
+                    text += &tell((from, &source.policies), (to, &destination.policies), port);
+                }
+            }
+        }
+        if text.is_empty() {
+            return Err(CliError::usage(match destination.service {
+                Some(_) => "the service has no such port, or its pods lack the target port",
+                None => "the destination declares no port: name one with --port",
+            }));
+        }
+        Ok(Some(text))
+    }
+}
+
+impl Side {
+    async fn named(session: &Session, text: &str) -> Result<Self, CliError> {
+        let alone = |title: &str, end| Self {
+            parties: vec![Party {
+                title: title.to_owned(),
+                end,
+                node: None,
+            }],
+            ..Self::default()
+        };
+        if text == "gateway" {
+            let system = labels_of(session, SYSTEM_NAMESPACE).await?;
+            return Ok(alone(
+                "the gateway",
+                End::Pod(Endpoint::gateway(None), system),
+            ));
+        }
+        if let Ok(address) = text.parse() {
+            let selection = Selection {
+                fields: format!("status.podIP={text}"),
+                ..Selection::default()
+            };
+            let holders =
+                unless_forbidden(session.list(&session.builtin("pods"), "", &selection).await)?.0;
+            return match holders.iter().find(|pod| endpoint(&pod.value).is_some()) {
+                Some(pod) => Self::of(session, pod).await,
+                None => Ok(alone(text, End::Address(address))),
+            };
+        }
+        let qualified = text.split_once('/').filter(|(_, rest)| rest.contains('/'));
+        let (namespace, object) = qualified.unwrap_or((&session.namespace, text));
+        let (resource, name) = pods::parse(session, object).await?;
+        Self::of(session, &session.get_in(&resource, namespace, &name).await?).await
+    }
+
+    async fn of(session: &Session, found: &Found) -> Result<Self, CliError> {
+        let (namespace, kind) = (
+            fields::namespace(&found.value),
+            fields::built_in_kind(&found.value),
+        );
+        let mut members = Vec::new();
+        if kind == "Pod" {
+            members.push(found.value.clone());
+        } else if let Ok(selector) = pods::selector(&found.resource, &found.value) {
+            let selection = Selection {
+                labels: selector.to_string(),
+                ..Selection::default()
+            };
+            let (listed, _) = session
+                .list(&session.builtin("pods"), namespace, &selection)
+                .await?;
+            members.extend(listed.into_iter().map(|pod| pod.value));
+        }
+        members.retain(|pod| !matches!(fields::text(pod, "/status/phase"), "Succeeded" | "Failed"));
+        members.dedup_by_key(|pod| pod["metadata"]["labels"].clone());
+        if members.is_empty() {
+            return Err(CliError::usage(format!(
+                "{} {} has no pod that runs",
+                found.resource.kind,
+                fields::name(&found.value)
+            )));
+        }
+        let labels = labels_of(session, namespace).await?;
+        let party = |pod: &Value| {
+            let node = fields::text(pod, "/status/hostIP").parse().ok();
+            let end = match endpoint(pod) {
+                Some(endpoint) => End::Pod(endpoint, labels.clone()),
+                None => End::Address(node.unwrap_or(Ipv4Addr::UNSPECIFIED)),
+            };
+            Party {
+                title: format!("pod {namespace}/{}", fields::name(pod)),
+                end,
+                node,
+            }
+        };
+        Ok(Self {
+            parties: members.iter().map(party).collect(),
+            policies: policies(session, namespace).await?,
+            service: (kind == "Service").then(|| found.value.clone()),
+        })
+    }
+
+    /// The ports of a party that are meant. A service's port stands for its target port.
+    fn ports(&self, party: &Party, asked: Option<(Protocol, u16)>) -> Vec<(Protocol, u16)> {
+        let pod = party.end.pod();
+        let Some(service) = &self.service else {
+            return asked.map_or_else(
+                || pod.into_iter().flat_map(Endpoint::ports).collect(),
+                |asked| vec![asked],
+            );
+        };
+        let target = |port: &Value| {
+            let protocol = Protocol::parse(fields::text(port, "/protocol"))?;
+            let number = match &port["targetPort"] {
+                Value::String(name) => pod?.port(protocol, name)?,
+                number => u16::deserialize(number).ok()?,
+            };
+            asked
+                .is_none_or(|asked| asked.0 == protocol && port["port"] == asked.1)
+                .then_some((protocol, number))
+        };
+        fields::list(service, "/spec/ports")
+            .iter()
+            .filter_map(target)
+            .collect()
+    }
+}
+
+fn tell(
+    source: (&Party, &[Policy]),
+    destination: (&Party, &[Policy]),
+    (protocol, port): (Protocol, u16),
+) -> String {
+    let (from, to) = (source.0, destination.0);
+    let connection = Connection {
+        from: &from.end,
+        to: &to.end,
+        protocol,
+        port,
+    };
+    let (mut outcome, mut reasons) = ("allowed", String::new());
+    if matches!(from.end, End::Address(address) if to.node == Some(address)) {
+        reasons += "  - A node always reaches its own pods.\n";
+    } else {
+        for ((party, policies), direction) in [
+            (source, Direction::Egress),
+            (destination, Direction::Ingress),
+        ] {
+            let reason = match judge(policies, connection, direction) {
+                Verdict::Open => "no policy limits it".to_owned(),
+                Verdict::Allowed(policy) => format!("NetworkPolicy {} allows it", policy.name),
+                Verdict::Stopped(policies) => {
+                    outcome = "stopped";
+                    format!(
+                        "isolated by {}, and no rule there matches",
+                        names(&policies)
+                    )
+                }
+            };
+            let _ = writeln!(reasons, "  - {direction:?} of {}: {reason}.", party.title);
+        }
+    }
+    if outcome == "stopped" && from.end.pod() == Some(&Endpoint::gateway(None)) {
+        let (key, value) = GATEWAY_LABEL;
+        let _ = writeln!(
+            reasons,
+            "Next: allow ingress from pods with {key}={value} in namespace {SYSTEM_NAMESPACE}"
+        );
+    }
+    format!(
+        "A connection from {} to {} on port {port}/{} is {outcome}.\n{reasons}",
+        from.title,
+        to.title,
+        protocol.name()
+    )
+}
+
+/// What policies do to a pod, or to the first pod of an object. Nothing for a user who may not read them.
+pub(super) async fn isolation(session: &Session, facts: &Facts) -> Option<String> {
+    let object = match fields::built_in_kind(&facts.object) {
+        "Pod" => &facts.object,
+        "Node" => return None,
+        _ => facts.related.pods.first()?,
+    };
+    let (pod, name) = (endpoint(object)?, fields::name(object));
+    let policies = policies(session, &pod.namespace).await.ok()?;
+    let mut text = String::new();
+    for (direction, flag) in [(Direction::Ingress, "--from"), (Direction::Egress, "--to")] {
+        let isolating: Vec<&Policy> = policies
+            .iter()
+            .filter(|policy| policy.isolates(&pod, direction))
+            .collect();
+        if isolating.is_empty() {
+            continue;
+        }
+        let _ = writeln!(
+            text,
+            "{direction:?} of pod {name} is limited by {}. Check a connection with {flag} PEER.",
+            names(&isolating)
+        );
+        if direction == Direction::Egress {
+            let server = name_server(session).await.ok()?;
+            if !isolating.iter().any(|policy| policy.allows_dns(&server)) {
+                let _ = writeln!(text, "So it cannot look up names: {}.", dns_advice());
+            }
+        }
+    }
+    Some(text)
+}
+
+async fn name_server(session: &Session) -> Result<End, CliError> {
+    let api = unless_forbidden(
+        session
+            .find_in(&session.builtin("services"), "default", "kubernetes")
+            .await,
+    )?;
+    let api = api.and_then(|api| {
+        fields::text(&api.value, "/spec/clusterIP")
+            .parse::<Ipv4Addr>()
+            .ok()
+    });
+    let address = api.map(|api| Ipv4Addr::from_bits(api.to_bits().saturating_add(DNS_AFTER_API)));
+    Ok(End::Pod(
+        Endpoint::name_server(address),
+        labels_of(session, SYSTEM_NAMESPACE).await?,
+    ))
+}
+
+fn names(policies: &[&Policy]) -> String {
+    let names: Vec<&str> = policies.iter().map(|policy| policy.name.as_str()).collect();
+    format!("NetworkPolicy {}", names.join(" and "))
+}
+
+fn endpoint(pod: &Value) -> Option<Endpoint> {
+    Endpoint::of_pod(pod.to_string().as_bytes())
+}
+
+async fn policies(session: &Session, namespace: &str) -> Result<Vec<Policy>, CliError> {
+    let (found, _) = session
+        .list(
+            &session.builtin("networkpolicies"),
+            namespace,
+            &Selection::default(),
+        )
+        .await?;
+    Ok(found
+        .iter()
+        .filter_map(|policy| Policy::read(policy.value.to_string().as_bytes()))
+        .collect())
+}
+
+/// For a user who may not read the namespace, only the label that every namespace has.
+async fn labels_of(session: &Session, namespace: &str) -> Result<Labels, CliError> {
+    let found = unless_forbidden(
+        session
+            .find_in(&session.builtin("namespaces"), "", namespace)
+            .await,
+    )?;
+    let labels =
+        found.and_then(|found| Labels::deserialize(&found.value["metadata"]["labels"]).ok());
+    Ok(labels.unwrap_or_else(|| {
+        Labels::from([("kubernetes.io/metadata.name".into(), namespace.into())])
+    }))
+}
+
+fn unless_forbidden<T: Default>(answer: Result<T, CliError>) -> Result<T, CliError> {
+    match answer {
+        Err(CliError::Server(error)) if error.reason() == Some("Forbidden") => Ok(T::default()),
+        answer => answer,
+    }
+}

@@ -1,0 +1,79 @@
+//! Warns of fields that the built-in runtime of a pod cannot honour, before the pod is placed.
+//!
+//! The runtime of a pod without a RuntimeClass depends on its node, which then reports the same.
+
+use super::pod_security::pod_in;
+use crate::json::items;
+use crate::{Review, Stop};
+use pontoon_state::Key;
+use serde_json::Value;
+
+pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    if let Some(pod) = object.and_then(|object| pod_in(review, object))
+        && let Some(name) = pod["spec"]["runtimeClassName"].as_str()
+        && let Some(class) = review.find(&Key::new("runtimeclasses.node.k8s.io", "", name))
+        && let Some(runtime) = class["handler"].as_str()
+    {
+        let spec = &pod["spec"];
+        let lists = ["initContainers", "containers", "ephemeralContainers"];
+        for container in lists.iter().flat_map(|list| items(&spec[list])) {
+            for (field, outcome) in unheeded(runtime, spec, container) {
+                review.warn(format!(
+                    "container {}: the {runtime} runtime cannot honour {field}; {outcome}",
+                    container["name"]
+                ));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Each field with what happens instead.
+fn unheeded(
+    runtime: &str,
+    spec: &Value,
+    container: &Value,
+) -> impl Iterator<Item = (&'static str, &'static str)> {
+    let (is_process, is_host) = (runtime == "process", container["image"] == "host");
+    let seccomp = [container, spec]
+        .into_iter()
+        .find_map(|owner| owner["securityContext"]["seccompProfile"]["type"].as_str());
+    [
+        (
+            is_host && matches!(runtime, "containerd" | "docker"),
+            "image: host",
+            "the container does not start. Use runtimeClassName: process",
+        ),
+        (
+            is_process && !is_host && seccomp == Some("Localhost"),
+            "a seccompProfile of type Localhost",
+            "it has no effect. Use type: RuntimeDefault, or another runtime",
+        ),
+        (
+            is_process && is_host && seccomp.is_some_and(|kind| kind != "Unconfined"),
+            "seccompProfile with image: host",
+            "it has no effect",
+        ),
+        (
+            is_process && has_read_only_device(spec, container),
+            "readOnly in the mount of a device",
+            "the container can write to the device",
+        ),
+    ]
+    .into_iter()
+    .filter_map(|(applies, field, outcome)| applies.then_some((field, outcome)))
+}
+
+fn has_read_only_device(spec: &Value, container: &Value) -> bool {
+    let is_device = |volume: &&Value| {
+        matches!(
+            volume["hostPath"]["type"].as_str(),
+            Some("CharDevice" | "BlockDevice")
+        )
+    };
+    let mut devices = items(&spec["volumes"]).filter(is_device);
+    devices.any(|device| {
+        items(&container["volumeMounts"])
+            .any(|mount| mount["name"] == device["name"] && mount["readOnly"] == true)
+    })
+}

@@ -1,0 +1,168 @@
+//! Network policies on three machines, as a user meets them.
+
+use crate::nodes::Machines;
+use pontoon_tests::{Servers, eventually};
+
+const CLOSED: &str = "
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: closed}
+spec: {podSelector: {}, policyTypes: [Ingress, Egress]}
+";
+
+const OPENINGS: &str = "
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: clients}
+spec:
+  podSelector: {matchExpressions: [{key: app, operator: In, values: [friend, stranger]}]}
+  egress:
+  - to: [{podSelector: {}}]
+  - to:
+    - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: kube-system}}
+      podSelector: {matchLabels: {k8s-app: kube-dns}}
+    ports: [{port: 53, protocol: UDP}]
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: web}
+spec:
+  podSelector: {matchLabels: {app: web}}
+  ingress: [{from: [{podSelector: {matchLabels: {app: friend}}}], ports: [{port: http}]}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec: {selector: {app: web}, ports: [{port: 80, targetPort: http}]}
+";
+
+/// curl's exit code when nothing answers in time.
+const TIMED_OUT: i32 = 28;
+
+/// A web server. At its start it tries the API server's port, and logs curl's exit code.
+fn pod(name: &str, node: &str) -> String {
+    format!(
+        "
+apiVersion: v1
+kind: Pod
+metadata: {{name: {name}, labels: {{app: {name}}}}}
+spec:
+  nodeName: {node}
+  terminationGracePeriodSeconds: 0
+  containers:
+  - name: main
+    image: host
+    command: [sh, -c, 'curl -s -m 1 192.168.77.100:6443; echo $?; exec busybox httpd -f -p 8080 -h /proc/self/fdinfo']
+    ports: [{{name: http, containerPort: 8080}}]
+    readinessProbe: {{tcpSocket: {{port: http}}, periodSeconds: 1}}
+---"
+    )
+}
+
+fn pontoon(servers: &Servers, words: &str) -> String {
+    servers.pontoon(1, words.split(' ')).ok()
+}
+
+#[track_caller]
+fn says(servers: &Servers, words: &str, expected: &str) {
+    let said = pontoon(servers, words);
+    assert!(said.contains(expected), "{said}");
+}
+
+fn warnings(servers: &Servers, manifest: &str) -> String {
+    let path = servers.directory().join("warned.yaml");
+    std::fs::write(&path, manifest).unwrap();
+    let answer = servers.kubectl(
+        1,
+        [
+            "create",
+            "--validate=false",
+            "--dry-run=server",
+            "-f",
+            path.to_str().unwrap(),
+        ],
+    );
+    assert_eq!(answer.code, 0, "{answer:?}");
+    answer.stderr
+}
+
+fn curl_ends_with(servers: &Servers, from: &str, code: i32) {
+    eventually(&format!("curl of {from} ends with {code}"), || {
+        let answer = servers.pontoon(1, ["exec", from, "--", "curl", "-sS", "-m", "1", "web"]);
+        (answer.code == code).then_some(()).ok_or(answer.stderr)
+    });
+}
+
+#[test]
+fn policies_hold_from_a_pods_first_packet_and_without_servers_and_are_explained() {
+    let mut machines = Machines::start();
+    let servers = &machines.servers;
+    assert!(warnings(servers, CLOSED).contains("cannot look up names"));
+    assert!(!warnings(servers, OPENINGS).contains("cannot look up names"));
+    machines.apply(
+        &[
+            &pod("web", "one"),
+            &pod("friend", "two"),
+            &pod("stranger", "three"),
+            CLOSED,
+        ]
+        .concat(),
+    );
+    for name in ["web", "friend", "stranger"] {
+        pontoon(
+            servers,
+            &format!("wait --for=condition=Ready pod/{name} --timeout=90s"),
+        );
+        assert_eq!(
+            pontoon(servers, &format!("logs {name}")),
+            format!("{TIMED_OUT}\n")
+        );
+    }
+    says(servers, "why friend", "cannot look up names");
+
+    machines.apply(OPENINGS);
+    curl_ends_with(servers, "friend", 0);
+    curl_ends_with(servers, "stranger", TIMED_OUT);
+    assert!(!pontoon(servers, "why friend").contains("cannot look up names"));
+    says(
+        servers,
+        "why svc/web --from default/pod/friend --port 80",
+        "8080/tcp is allowed",
+    );
+    says(servers, "why web --from gateway", "name=pontoon-gateway");
+    assert_eq!(
+        pontoon(servers, "why stranger --to svc/web"),
+        "A connection from pod default/stranger to pod default/web on port 8080/tcp is stopped.
+  - Egress of pod default/stranger: NetworkPolicy clients allows it.
+  - Ingress of pod default/web: isolated by NetworkPolicy closed and web, and no rule there matches.
+"
+    );
+    pontoon(servers, "label pod stranger app=friend --overwrite");
+    curl_ends_with(servers, "stranger", 0);
+    a_new_agent_needs_no_server(&mut machines);
+}
+
+/// As after a restart of the machine, the kernel has no rules.
+fn a_new_agent_needs_no_server(machines: &mut Machines) {
+    let web = pontoon(&machines.servers, "get pod web -o=jsonpath={.status.podIP}");
+    machines.servers.kill(1);
+    machines.agents[0].kill();
+    let (own, other) = (&machines.networks[0], &machines.networks[1]);
+    let another_node_gets = |code| {
+        eventually(&format!("curl of another node ends with {code}"), || {
+            let curl = other
+                .command("curl")
+                .args(["-m", "1", &format!("{}:8080", web.trim())])
+                .output()
+                .unwrap();
+            (curl.status.code() == Some(code))
+                .then_some(())
+                .ok_or(format!("{curl:?}"))
+        });
+    };
+    another_node_gets(TIMED_OUT);
+    own.run("nft", "flush ruleset inet");
+    another_node_gets(0);
+    machines.agents[0].launch_on(own, &[]);
+    another_node_gets(TIMED_OUT);
+}
