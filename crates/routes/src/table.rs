@@ -134,6 +134,26 @@ pub enum Filter {
     DenySources(Vec<String>),
     /// Answers with this status.
     Respond(u16),
+    /// Answers preflight requests, and lets pages of other origins read answers.
+    Cors(Cors),
+}
+
+/// What pages of other origins may do. In each list, `*` allows all.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Cors {
+    /// Such as `https://example.com` or `https://*.example.com`.
+    pub origins: Vec<String>,
+    /// The methods of requests.
+    pub methods: Vec<String>,
+    /// The headers of requests.
+    pub headers: Vec<String>,
+    /// The headers of answers that the page may read.
+    pub expose: Vec<String>,
+    /// Whether requests may have cookies.
+    pub credentials: bool,
+    /// How long a browser keeps the answer to a preflight request.
+    pub max_age_seconds: u64,
 }
 
 /// Changes of headers.
@@ -232,4 +252,29 @@ pub struct Options {
     pub body_bytes: Option<u64>,
     /// Whether requests are logged.
     pub access_log: Option<bool>,
+    /// Keeps a client with one pod.
+    pub sticky: Option<Sticky>,
+}
+
+/// A cookie that names the pod of a client.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Sticky {
+    /// The name of the cookie.
+    pub cookie: String,
+    /// `None` lasts as long as the browser's session.
+    pub max_age_seconds: Option<u64>,
+}
+
+impl Site {
+    /// The target of each backend. A target can come several times.
+    pub fn targets(&self) -> impl Iterator<Item = &Target> {
+        let passed = match &self.tls {
+            Tls::Pass(backends) => backends.as_slice(),
+            Tls::None | Tls::Terminate(_) => &[],
+        };
+        let rules = self.hosts.values().flatten();
+        let backends = rules.flat_map(|rule| &rule.backends).chain(passed);
+        backends.filter_map(|backend| backend.target.as_ref())
+    }
 }
