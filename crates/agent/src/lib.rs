@@ -21,6 +21,7 @@
 
 pub mod agent;
 mod bandwidth;
+mod clock;
 mod container;
 mod context;
 mod driver;

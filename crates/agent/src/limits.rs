@@ -2,6 +2,11 @@
 
 use std::time::Duration;
 
+/// How often the clock is compared with a server's, and from which difference on it counts as wrong.
+/// NTP keeps clocks far closer.
+pub(crate) const CLOCK_PERIOD: Duration = Duration::from_secs(60);
+pub(crate) const CLOCK_SKEW_SECONDS: i64 = 5;
+
 /// Pods a node offers to run unless configured: kubelet's `maxPods`.
 pub const PODS_DEFAULT_COUNT: usize = 110;
 

@@ -149,6 +149,9 @@ impl Session {
         // A task of its own, so that a slow runtime delays no heartbeat. It ends with the session.
         let mut measuring = tokio::task::JoinSet::new();
         measuring.spawn(crate::usage::report(Arc::clone(&self.pods), up.clone()));
+        if self.context.default_runtime().uses_files() {
+            measuring.spawn(crate::clock::compare(Arc::clone(&self.context)));
+        }
         let sending = self.send(up, heartbeat, conditions);
         tokio::select! {
             error = reading => Err(error),

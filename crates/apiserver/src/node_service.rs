@@ -10,6 +10,7 @@
 //! - liveness is soft state: heartbeats are not written, and reach the leader from whichever server has the session;
 //! - any server reaches any connected node.
 
+mod clock;
 mod events;
 mod feed;
 mod liveness;
@@ -26,6 +27,7 @@ mod settled;
 mod signs;
 mod streams;
 mod topics;
+mod trust;
 mod tunnels;
 mod usage;
 mod volumes;

@@ -47,9 +47,7 @@ impl Inner {
         if event["count"].is_null() {
             event["count"] = json!(1);
         }
-        if event["source"]["host"].is_null() {
-            event["source"]["host"] = json!(node);
-        }
+        event["source"] = json!({"component": text(&event["source"]["component"]), "host": node});
         let target = core_target("events", &namespace, &name);
         fit_type(&target, &mut event)?;
         let writer = self.verbs.writer();

@@ -9,7 +9,7 @@ use crate::verbs::encoded;
 use pontoon_api::claim;
 use pontoon_state::{Key, Precondition, Transaction, View, Write};
 use serde_json::json;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Bits of a node's range: 254 pods, more than Kubernetes' 110.
@@ -22,6 +22,14 @@ pub(super) struct PodRanges {
     count: u32,
     /// Where to look first: behind the range that was given last, as Kubernetes does. It is a hint that saves looking at all of them.
     next: AtomicU32,
+}
+
+pub(super) fn claim_key(range: &str) -> Key {
+    Key::new(
+        claim::RESOURCE,
+        "",
+        &format!("pod-cidr.{}", range.replace('/', "-")),
+    )
 }
 
 impl PodRanges {
@@ -48,6 +56,15 @@ impl PodRanges {
         )
     }
 
+    /// The range that an address is in, if it is in the pods' network.
+    pub(super) fn containing(&self, address: &str) -> Option<String> {
+        let IpAddr::V4(address) = address.parse::<IpAddr>().ok()?.to_canonical() else {
+            return None;
+        };
+        let index = u32::from(address).checked_sub(self.first)? >> (32 - NODE_PREFIX);
+        (index < self.count).then(|| self.range(index))
+    }
+
     /// A range's index, if it is one of ours.
     fn index(&self, range: &str) -> Option<u32> {
         let address: Ipv4Addr = range.split('/').next()?.parse().ok()?;
@@ -70,11 +87,7 @@ impl PodRanges {
         let in_turn = (0..self.count).map(|turn| (next + turn) % self.count);
         for index in self.index(wanted).into_iter().chain(in_turn) {
             let range = self.range(index);
-            let key = Key::new(
-                claim::RESOURCE,
-                "",
-                &format!("pod-cidr.{}", range.replace('/', "-")),
-            );
+            let key = claim_key(&range);
             let guard = match view.get(&key) {
                 None => Precondition::Absent(key.clone()),
                 Some(held) => {

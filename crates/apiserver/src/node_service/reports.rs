@@ -1,6 +1,8 @@
 //! What agents say of their pods: each report one conditional status update, many of them in one transaction.
 
 use super::node::merge_conditions;
+use super::ranges::PodRanges;
+use super::trust::Addresses;
 use super::{Inner, core_target};
 use crate::error::VerbError;
 use crate::limits::REPORTS_PER_TRANSACTION;
@@ -46,7 +48,7 @@ impl Inner {
         let writer = self.verbs.writer();
         let written = writer.write(self.own_request(), Start::Newest, |draft| {
             for report in reports {
-                if let Err(error) = plan(draft, node, report) {
+                if let Err(error) = plan(draft, &self.ranges, node, report) {
                     tracing::warn!(node, pod = report.name, namespace = report.namespace, %error, "a pod report is dropped");
                 }
             }
@@ -62,7 +64,12 @@ fn subject<'a>(view: &'a View, node: &str, report: &PodReport) -> Option<&'a Obj
     (*pod.meta.uid == *report.uid && pod.meta.node.as_deref() == Some(node)).then_some(pod.as_ref())
 }
 
-fn plan(draft: &mut Draft<'_>, node: &str, report: &PodReport) -> Result<(), VerbError> {
+fn plan(
+    draft: &mut Draft<'_>,
+    ranges: &PodRanges,
+    node: &str,
+    report: &PodReport,
+) -> Result<(), VerbError> {
     let Some(pod) = subject(draft.view, node, report) else {
         return Ok(());
     };
@@ -72,7 +79,12 @@ fn plan(draft: &mut Draft<'_>, node: &str, report: &PodReport) -> Result<(), Ver
         return Ok(());
     }
     let target = core_target("pods", &report.namespace, &report.name).part("status");
-    let object = reported(&target, &current.value, report)?;
+    let addresses = Addresses {
+        ranges,
+        view: draft.view,
+        node,
+    };
+    let object = reported(&target, &current.value, report, &addresses)?;
     if object != current.value {
         draft.amend(&target, &current, object)?;
     }
@@ -80,7 +92,12 @@ fn plan(draft: &mut Draft<'_>, node: &str, report: &PodReport) -> Result<(), Ver
 }
 
 /// The pod with the status it is reported to have.
-fn reported(target: &Target, stored: &Value, report: &PodReport) -> Result<Value, VerbError> {
+fn reported(
+    target: &Target,
+    stored: &Value,
+    report: &PodReport,
+    addresses: &Addresses<'_>,
+) -> Result<Value, VerbError> {
     let mut object = stored.clone();
     if !report.status.is_empty() {
         let mut status: Value = serde_json::from_slice(&report.status)
@@ -88,6 +105,7 @@ fn reported(target: &Target, stored: &Value, report: &PodReport) -> Result<Value
         if !status.is_object() {
             return Err(VerbError::BadRequest("a status must be an object".into()));
         }
+        addresses.restrict(&mut status, &stored["status"]);
         for member in OTHERS {
             if status.get(member).is_none_or(Value::is_null)
                 && let Some(value) = stored["status"].get(member)

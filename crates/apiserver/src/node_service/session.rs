@@ -256,7 +256,12 @@ impl Inner {
                         .map_err(|_| Status::cancelled("the agent went"))?;
                 }
             }
-            Some(Up::Events(batch)) => self.write_events(node, &batch.events).await,
+            Some(Up::Events(mut batch)) => {
+                batch.events.retain(|event| {
+                    super::trust::may_tell(&self.verbs.replica.view(), node, event)
+                });
+                self.write_events(node, &batch.events).await;
+            }
             Some(Up::Volume(report)) => self.write_volume(node, &report).await?,
             Some(Up::Usage(json)) => self.take_usage(node, json),
             Some(Up::Settled(settled)) => {

@@ -34,6 +34,7 @@ impl Inner {
     /// Answers a note. A node may speak only of itself and its own pods.
     pub(super) async fn take_note(&self, node: &str, note: &wire::Note) -> Result<Bytes, Status> {
         match note.topic.as_str() {
+            "clock" => self.compare_clocks(node, &note.body).await,
             other => Err(Status::unimplemented(format!(
                 "this server has no topic {other:?}"
             ))),

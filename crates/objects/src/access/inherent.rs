@@ -75,8 +75,28 @@ fn node_may(view: &View, node: &str, request: &Request<'_>) -> bool {
         }
 }
 
-/// The step of admission: a node creates only the Node and the Lease of its own name.
-pub(crate) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
+/// The step of admission: a node creates only the Node and the Lease of its own name. It does not
+/// choose its pod range, to which all nodes route, and does not lift its taints or its cordon.
+pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    if let Some(node) = object
+        && review.target.is("", "nodes")
+        && node_of(review.user).is_some()
+    {
+        let fixed: &[&str] = match review.old {
+            None => &["podCIDR", "podCIDRs"],
+            Some(_) => &["podCIDR", "podCIDRs", "taints", "unschedulable"],
+        };
+        let old = review.old.unwrap_or(&Value::Null);
+        if let Some(field) = fixed
+            .iter()
+            .find(|field| node["spec"][field] != old["spec"][field])
+        {
+            return Err(review
+                .target
+                .forbidden(format!("a node may not set its own spec.{field}"))
+                .into());
+        }
+    }
     let concerns = review.creates("", "nodes") || review.creates(COORDINATION, "leases");
     if !concerns || review.request.origin != Origin::Client || node_of(review.user).is_none() {
         return Ok(());
