@@ -1,1 +1,38 @@
-//! Certificates from an ACME authority.
+//! Certificates from an ACME authority (RFC 8555) for the Ingresses and Gateways that ask for them.
+//!
+//! [`run`] works on the leading server and sees the cluster through the port [`Store`]. Nodes answer
+//! the challenges on ports 80 and 443; this crate only publishes them.
+//!
+//! Invariants:
+//! - requests go only to the host of a directory that the operator has named;
+//! - an attempt is stored before it begins, so a change of leader does not shorten a back-off;
+//! - a Secret without the label [`MANAGED`] is never written.
+
+mod account;
+mod authority;
+mod certificate;
+mod dns;
+mod driver;
+mod failure;
+mod limits;
+mod order;
+mod progress;
+mod proof;
+mod secret;
+mod store;
+mod transport;
+mod wishes;
+
+pub use authority::{Authority, Settings, SettingsError};
+pub use driver::run;
+pub use store::{Store, StoreError};
+pub use wishes::may_ask;
+
+/// The namespace of authorities, accounts, orders and challenges.
+pub const NAMESPACE: &str = "kube-system";
+/// As an annotation, it names the authority to ask. As a label, it marks the Secret of an authority.
+pub const AUTHORITY: &str = "acme.pontoon/authority";
+/// The label of a TLS Secret that this crate may write.
+pub const MANAGED: &str = "acme.pontoon/managed";
+/// The annotation with the state of an object's certificates, one sentence on each line.
+pub const STATUS: &str = "acme.pontoon/status";
