@@ -1,5 +1,7 @@
 //! How large, how many, how deep. Each says why that number.
 
+use std::time::Duration;
+
 /// Of everything that one command reads of manifests, in bytes: ten thousand large objects, and little for any machine.
 pub const MANIFEST_BYTES: usize = 64 << 20;
 
@@ -28,4 +30,28 @@ pub const FORWARD_CONNECTIONS: usize = 256;
 pub const TYPO_DISTANCE: usize = 2;
 
 /// Pause between two looks at how servers are getting on with a new key.
-pub const KEYS_PAUSE: std::time::Duration = std::time::Duration::from_millis(500);
+pub const KEYS_PAUSE: Duration = Duration::from_millis(500);
+
+/// How long `cluster check` waits for a server.
+pub const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// From this difference on a clock counts as wrong. NTP keeps clocks far closer.
+pub const CLOCK_SKEW_SECONDS: i64 = 5;
+
+/// Room for the log, a snapshot and some images.
+pub const DISK_FREE_BYTES: u64 = 2 << 30;
+
+/// How many syncs are timed: enough for a median.
+pub const SYNC_PROBES: usize = 21;
+
+/// An SSD syncs several times faster.
+pub const SYNC_SLOW: Duration = Duration::from_millis(10);
+
+/// How long a unit may take to join. A server copies the whole state first.
+pub const SETUP_TIMEOUT: Duration = Duration::from_secs(600);
+
+/// Between two looks at a unit. One that has failed is inactive for two seconds.
+pub const SETUP_PAUSE: Duration = Duration::from_millis(200);
+
+/// Between two attempts to evict a pod that a disruption budget holds.
+pub const EVICTION_PAUSE: Duration = Duration::from_secs(1);

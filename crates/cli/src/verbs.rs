@@ -156,6 +156,15 @@ pub(crate) async fn dispatch(
             let session = Session::open(&globals, surroundings);
             args.run(session, surroundings.version, console).await
         }
+        UserCommand::Cluster(cluster::Cluster::Init(args)) => {
+            Box::pin(args.run(surroundings, console)).await
+        }
+        UserCommand::Cluster(cluster::Cluster::Join(args)) => {
+            Box::pin(args.run(surroundings, console)).await
+        }
+        UserCommand::Cluster(cluster::Cluster::Check(args)) => {
+            Box::pin(args.run(Session::open(&globals, surroundings), surroundings, console)).await
+        }
         // A file is all there is to look at.
         UserCommand::Cluster(cluster::Cluster::Backup(args)) if args.verify.is_some() => {
             args.check(console)

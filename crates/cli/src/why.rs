@@ -88,6 +88,11 @@ pub fn explain(facts: &Facts, now: Timestamp) -> String {
         _ => conditions(object),
     };
     let story = owners(story, &facts.owners);
+    let certificates = object["metadata"]["annotations"][pontoon_acme::STATUS].as_str();
+    let story = certificates
+        .unwrap_or_default()
+        .lines()
+        .fold(story, Story::because);
     let story = warnings(story, &facts.related.events, now);
     let place = match fields::namespace(object) {
         "" => String::new(),
@@ -171,6 +176,7 @@ fn node(node: &Value, now: Timestamp) -> Story {
         "DiskPressure",
         "PIDPressure",
         "NetworkUnavailable",
+        "ClockSkew",
     ] {
         if let Some(condition) = fields::condition(node, kind)
             && fields::text(condition, "/status") == "True"

@@ -1,9 +1,12 @@
 //! `cluster`: the servers themselves: how they are doing, who they are, who may join.
 
+mod acme;
 mod backup;
 mod certificates;
+mod check;
 mod keys;
 mod members;
+mod setup;
 mod token;
 
 use crate::{console::Console, error::CliError, exit, session::Session};
@@ -12,6 +15,14 @@ use members::Shown;
 /// What there is to do with the cluster itself.
 #[derive(Debug, clap::Subcommand)]
 pub enum Cluster {
+    /// Make this machine the first server and node of a cluster, with the package's systemd units.
+    Init(setup::InitArgs),
+    /// Add this machine to a cluster, with the package's systemd units.
+    Join(setup::JoinArgs),
+    /// Say what is wrong with the cluster, or with this machine: time, ports, kernel, disk, firewall.
+    Check(check::CheckArgs),
+    /// Name an ACME authority, from which Ingresses and Gateways get certificates.
+    Acme(Box<acme::AcmeArgs>),
     /// Show the state of the control plane.
     Status(OutputArgs),
     /// List the servers.
@@ -84,6 +95,10 @@ impl Cluster {
     ) -> Result<u8, CliError> {
         let client = &session.client;
         match self {
+            Self::Init(_) | Self::Join(_) | Self::Check(_) => {
+                return Err(CliError::usage("this verb needs no session"));
+            }
+            Self::Acme(args) => return args.run(session, console).await,
             Self::Status(args) => {
                 let status = client.status().await?;
                 let shown = Shown::of(&status);

@@ -9,11 +9,12 @@ use crate::{
     error::CliError,
     exit, fields,
     globals::duration,
+    limits::EVICTION_PAUSE,
     progress::Progress,
     session::{Found, Session},
     watching::{self, Watched},
 };
-use pontoon_client::{Selection, target::subresource};
+use pontoon_client::{ClientError, Selection, target::subresource};
 use serde_json::{Value, json};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -61,9 +62,13 @@ impl DrainArgs {
     ) -> Result<u8, CliError> {
         let dry_run = self.nodes.dry_run.dry_run;
         let end = (self.timeout > Duration::ZERO).then(|| Instant::now() + self.timeout);
+        // All at first, so that no pod moves to a node that is drained next.
+        let mut names = Vec::new();
         for node in self.nodes.find(session).await? {
-            let name = fields::name(&node.value).to_owned();
+            names.push(fields::name(&node.value).to_owned());
             cordon::set(session, console, node, true, dry_run).await?;
+        }
+        for name in names {
             let pods = self.pods(session, &name).await?;
             if dry_run == DryRun::None {
                 self.evict(session, console, &pods, end).await?;
@@ -130,6 +135,43 @@ impl DrainArgs {
         }
     }
 
+    /// Gives the reason if a disruption budget holds the pod.
+    async fn try_evict(&self, session: &Session, pod: &Found) -> Result<Option<String>, CliError> {
+        let (namespace, name) = (fields::namespace(&pod.value), fields::name(&pod.value));
+        let target = subresource(pod.resource.target(namespace, name), "eviction");
+        let mut eviction = json!({
+            "apiVersion": "policy/v1",
+            "kind": "Eviction",
+            "metadata": {"namespace": namespace, "name": name},
+            "deleteOptions": {"preconditions": {"uid": pod.value["metadata"]["uid"]}},
+        });
+        if self.grace_period >= 0 {
+            eviction["deleteOptions"]["gracePeriodSeconds"] = self.grace_period.into();
+        }
+        let body = eviction.to_string().into();
+        match session
+            .client
+            .create(target, body, session.write_options(false))
+            .await
+        {
+            Err(ClientError::Status(status)) if status.code == Some(429) => {
+                let cause = status
+                    .details
+                    .and_then(|details| details.causes?.pop()?.message);
+                Ok(Some(cause.or(status.message).unwrap_or_default()))
+            }
+            // A successor with the same name may run on another node.
+            Err(error) if error.is_conflict() => {
+                let now = session.find_in(&pod.resource, namespace, name).await?;
+                let same =
+                    now.filter(|now| now.value["metadata"]["uid"] == pod.value["metadata"]["uid"]);
+                Ok(same.map(|_| error.to_string()))
+            }
+            Err(error) if !error.is_not_found() => Err(error.into()),
+            _ => Ok(None),
+        }
+    }
+
     async fn evict(
         &self,
         session: &Session,
@@ -137,24 +179,36 @@ impl DrainArgs {
         pods: &[Found],
         end: Option<Instant>,
     ) -> Result<(), CliError> {
-        for pod in pods {
-            let (namespace, name) = (fields::namespace(&pod.value), fields::name(&pod.value));
-            console.note(&format!("evicting pod {namespace}/{name}"));
-            let target = subresource(pod.resource.target(namespace, name), "eviction");
-            let mut eviction = json!({
-                "apiVersion": "policy/v1",
-                "kind": "Eviction",
-                "metadata": {"namespace": namespace, "name": name},
-            });
-            if self.grace_period >= 0 {
-                eviction["deleteOptions"] = json!({"gracePeriodSeconds": self.grace_period});
+        let mut waiting: Vec<(&Found, String)> =
+            pods.iter().map(|pod| (pod, String::new())).collect();
+        loop {
+            for (pod, told) in std::mem::take(&mut waiting) {
+                let name = format!(
+                    "{}/{}",
+                    fields::namespace(&pod.value),
+                    fields::name(&pod.value)
+                );
+                if told.is_empty() {
+                    console.note(&format!("evicting pod {name}"));
+                }
+                if let Some(why) = self.try_evict(session, pod).await? {
+                    let why = format!("pod {name} must wait: {why}");
+                    if why != told {
+                        console.note(&why);
+                    }
+                    waiting.push((pod, why));
+                }
             }
-            let body = eviction.to_string().into();
-            let options = session.write_options(false);
-            match session.client.create(target, body, options).await {
-                Err(error) if !error.is_not_found() => return Err(error.into()),
-                _ => {}
+            let Some((_, why)) = waiting.first() else {
+                break;
+            };
+            if end.is_some_and(|end| Instant::now() >= end) {
+                return Err(CliError::hinted(
+                    format!("timed out: {why}"),
+                    "the node stays cordoned; `pontoon get pdb -A` shows the budgets",
+                ));
             }
+            tokio::time::sleep(EVICTION_PAUSE).await;
         }
         let progress = Progress::new(console.terminal(), "waiting".to_owned());
         for pod in pods {

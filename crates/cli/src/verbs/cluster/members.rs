@@ -38,7 +38,7 @@ impl<'a> Shown<'a> {
     }
 
     /// In a word, as the leader sees it.
-    fn state(&self, member: &Member) -> &'static str {
+    pub fn state(&self, member: &Member) -> &'static str {
         match member.heard_ms {
             _ if self.leader == 0 => "unknown",
             Some(_) if !member.voter && member.replaces != 0 => "repairing",

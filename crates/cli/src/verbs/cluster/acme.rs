@@ -1,0 +1,113 @@
+//! `cluster acme`: names an authority from which Ingresses and Gateways get certificates.
+
+use crate::{console::Console, error::CliError, exit, fields, files, session::Session};
+use pontoon_acme::{AUTHORITY, NAMESPACE, Settings};
+use std::path::PathBuf;
+
+/// Arguments of `cluster acme`.
+#[derive(Debug, clap::Args)]
+pub struct AcmeArgs {
+    /// The name by which objects ask this authority.
+    #[arg(default_value = "default")]
+    name: String,
+    /// letsencrypt, letsencrypt-staging, or the URL of a directory. You agree to its terms of service.
+    #[arg(long, value_name = "URL")]
+    directory: String,
+    /// Where the authority reaches you.
+    #[arg(long, value_name = "ADDRESS")]
+    email: Option<String>,
+    /// The roots of the directory's own certificate in PEM [default: the system's].
+    #[arg(long, value_name = "FILE")]
+    ca_file: Option<PathBuf>,
+    /// Of http-01, tls-alpn-01 and dns-01, tried in turn [default: dns-01 with --dns-server, else the other two].
+    #[arg(long, value_name = "LIST")]
+    challenges: Option<String>,
+    /// Order only for these domains and the names below them.
+    #[arg(long, value_name = "LIST")]
+    domains: Option<String>,
+    /// Order only for objects of these namespaces.
+    #[arg(long, value_name = "LIST")]
+    namespaces: Option<String>,
+    /// The key id for external account binding.
+    #[arg(long, value_name = "ID")]
+    eab_id: Option<String>,
+    /// Its key in base64url.
+    #[arg(long, value_name = "FILE")]
+    eab_key_file: Option<PathBuf>,
+    /// The name server that takes updates (RFC 2136), for dns-01.
+    #[arg(long, value_name = "HOST[:PORT]")]
+    dns_server: Option<String>,
+    /// How long its secondaries need to copy a record [default: 60].
+    #[arg(long, value_name = "N")]
+    dns_wait_seconds: Option<String>,
+    /// The name of the key that signs updates.
+    #[arg(long, value_name = "NAME")]
+    tsig_name: Option<String>,
+    /// Its algorithm [default: hmac-sha256].
+    #[arg(long, value_name = "NAME")]
+    tsig_algorithm: Option<String>,
+    /// Its secret in base64.
+    #[arg(long, value_name = "FILE")]
+    tsig_key_file: Option<PathBuf>,
+}
+
+impl AcmeArgs {
+    pub(crate) async fn run(
+        self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<u8, CliError> {
+        let name = self.name.clone();
+        let settings = self.settings()?;
+        settings
+            .check()
+            .map_err(|error| CliError::usage(error.to_string()))?;
+        let (secret, secrets) = (settings.to_secret(&name), session.builtin("secrets"));
+        let (body, options) = (secret.to_string().into(), session.write_options(false));
+        let stored = fields::name(&secret);
+        match session.find_in(&secrets, NAMESPACE, stored).await? {
+            Some(_) => {
+                session
+                    .client
+                    .update(secrets.target(NAMESPACE, stored), body, options)
+                    .await?
+            }
+            None => {
+                session
+                    .client
+                    .create(secrets.target(NAMESPACE, ""), body, options)
+                    .await?
+            }
+        };
+        console.line(&format!("secret/{stored} configured in {NAMESPACE}"))?;
+        console.note(&format!(
+            "An Ingress or a Gateway asks with the annotation `{AUTHORITY}: {name}`."
+        ));
+        Ok(exit::OK)
+    }
+
+    fn settings(self) -> Result<Settings, CliError> {
+        let read = |path: PathBuf| -> Result<String, CliError> {
+            Ok(files::text(&path.to_string_lossy(), &files::bytes(&path)?)?.into_owned())
+        };
+        let all = [
+            ("directory", Some(self.directory)),
+            ("email", self.email),
+            ("ca", self.ca_file.map(read).transpose()?),
+            ("challenges", self.challenges),
+            ("domains", self.domains),
+            ("namespaces", self.namespaces),
+            ("eab-id", self.eab_id),
+            ("eab-key", self.eab_key_file.map(read).transpose()?),
+            ("dns-server", self.dns_server),
+            ("dns-wait-seconds", self.dns_wait_seconds),
+            ("tsig-name", self.tsig_name),
+            ("tsig-algorithm", self.tsig_algorithm),
+            ("tsig-key", self.tsig_key_file.map(read).transpose()?),
+        ];
+        let given = all
+            .into_iter()
+            .filter_map(|(key, value)| Some((key.to_owned(), value?)));
+        Ok(Settings(given.collect()))
+    }
+}

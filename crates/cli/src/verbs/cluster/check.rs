@@ -1,0 +1,105 @@
+//! `cluster check`: what is wrong with this machine or with a cluster, and what to do about it.
+
+mod firewall;
+mod machine;
+mod members;
+mod server;
+
+pub(super) use machine::Machine;
+
+use crate::{console::Console, error::CliError, exit, globals::Surroundings, session::Session};
+use std::path::PathBuf;
+
+/// Arguments of `cluster check`.
+#[derive(Debug, clap::Args)]
+pub struct CheckArgs {
+    /// Check this machine, not the cluster. That is the default without a kubeconfig.
+    #[arg(long)]
+    machine: bool,
+    /// Check this machine, its way to this server and both clocks.
+    #[arg(long, value_name = "URL", value_parser = server_url)]
+    server: Option<reqwest::Url>,
+    /// What the machine is for [default: both].
+    #[arg(long, value_parser = ["server", "agent"])]
+    role: Option<String>,
+    /// The directory whose disk is checked.
+    #[arg(long, value_name = "DIR", default_value = "/var/lib/pontoon")]
+    data_dir: PathBuf,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Verdict {
+    Ok,
+    Warning,
+    Problem,
+}
+
+/// Verdicts, each with its subject and its words.
+#[derive(Debug, Default)]
+pub(super) struct Findings(Vec<(Verdict, &'static str, String)>);
+
+impl CheckArgs {
+    pub(crate) async fn run(
+        self,
+        session: Result<Session, CliError>,
+        surroundings: &Surroundings,
+        console: &mut Console,
+    ) -> Result<u8, CliError> {
+        let has_no_cluster = matches!(session, Err(CliError::NoKubeconfig { .. }));
+        let findings =
+            if self.machine || self.server.is_some() || self.role.is_some() || has_no_cluster {
+                let machine = Machine {
+                    is_server: self.role.as_deref() != Some("agent"),
+                    is_node: self.role.as_deref() != Some("server"),
+                    data_dir: self.data_dir,
+                    server: self.server,
+                };
+                machine.check(surroundings.now).await
+            } else {
+                members::check(&session?, surroundings.now).await?
+            };
+        findings.print(console)
+    }
+}
+
+/// Reads `https://HOST:PORT`.
+pub(super) fn server_url(text: &str) -> Result<reqwest::Url, String> {
+    let url = reqwest::Url::parse(text)
+        .ok()
+        .filter(|url| url.scheme() == "https");
+    url.ok_or_else(|| "use https://HOST:PORT, such as https://10.0.0.1:6443".to_owned())
+}
+
+impl Findings {
+    /// Gives the exit code: an error for problems, not for warnings.
+    pub(super) fn print(&self, console: &mut Console) -> Result<u8, CliError> {
+        let mut code = exit::OK;
+        for (verdict, subject, words) in &self.0 {
+            let label = match verdict {
+                Verdict::Ok => "ok",
+                Verdict::Warning => "warning",
+                Verdict::Problem => {
+                    code = exit::ERROR;
+                    "PROBLEM"
+                }
+            };
+            console.line(&format!("{label:8} {subject:9} {words}"))?;
+        }
+        Ok(code)
+    }
+
+    /// Says that a subject is well, unless something was found.
+    fn otherwise(&mut self, subject: &'static str, words: impl Into<String>) {
+        if self.0.iter().all(|(_, other, _)| *other != subject) {
+            self.0.push((Verdict::Ok, subject, words.into()));
+        }
+    }
+
+    fn warning(&mut self, subject: &'static str, words: impl Into<String>) {
+        self.0.push((Verdict::Warning, subject, words.into()));
+    }
+
+    fn problem(&mut self, subject: &'static str, words: impl Into<String>) {
+        self.0.push((Verdict::Problem, subject, words.into()));
+    }
+}

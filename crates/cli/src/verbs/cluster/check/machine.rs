@@ -1,0 +1,222 @@
+//! This machine: clock, ports, kernel, disk and firewall. Nothing on it is changed.
+
+use super::{Findings, firewall, server};
+use crate::limits::{DISK_FREE_BYTES, SYNC_PROBES, SYNC_SLOW};
+use jiff::Timestamp;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+/// A machine and what it is for.
+pub(crate) struct Machine {
+    pub(crate) is_server: bool,
+    pub(crate) is_node: bool,
+    pub(crate) data_dir: PathBuf,
+    /// A server of the cluster to join.
+    pub(crate) server: Option<reqwest::Url>,
+}
+
+/// A port: its protocol, its number and its use.
+pub(super) type Port = (&'static str, u16, &'static str);
+
+const SERVER_PORTS: [Port; 2] = [("tcp", 6443, "the API"), ("tcp", 6444, "other servers")];
+const NODE_PORTS: [Port; 3] = [
+    ("tcp", 80, "HTTP from outside"),
+    ("tcp", 443, "HTTPS from outside"),
+    ("udp", 4789, "pods of nodes on other links"),
+];
+
+/// Options of the kernel, and what a node lacks without them.
+const KERNEL_OPTIONS: [(&str, &str); 6] = [
+    ("NET_NS", "pods have no network"),
+    ("VETH", "pods have no network"),
+    ("NF_TABLES", "services do not work"),
+    ("NFT_NAT", "services do not work"),
+    ("VXLAN", "pods reach only nodes on the same link"),
+    ("OVERLAY_FS", "images cannot be mounted"),
+];
+
+/// `TMPFS_MAGIC` of statfs(2).
+const TMPFS: rustix::fs::FsWord = 0x0102_1994;
+
+impl Machine {
+    pub(in crate::verbs::cluster) async fn check(&self, now: fn() -> Timestamp) -> Findings {
+        let mut findings = Findings::default();
+        let is_kept = output(
+            "timedatectl",
+            &["show", "--property=NTPSynchronized", "--value"],
+        );
+        if is_kept.is_none_or(|answer| answer.trim() != "yes") {
+            findings.warning(
+                "time",
+                "No service is known to keep the clock right. Run `timedatectl set-ntp true`.",
+            );
+        }
+        if let Some(url) = &self.server {
+            if server::check(url, now, &mut findings).await && self.is_server {
+                server::check_peer_port(url, &mut findings).await;
+            }
+            findings.otherwise("servers", format!("{url} is reached and ready."));
+        }
+        findings.otherwise("time", "The clock is synchronised.");
+        let of_server = SERVER_PORTS.into_iter().filter(|_| self.is_server);
+        let needed: Vec<Port> = of_server
+            .chain(NODE_PORTS.into_iter().filter(|_| self.is_node))
+            .collect();
+        ports(&needed, &mut findings);
+        firewall::check(&needed, &mut findings);
+        if self.is_node {
+            kernel(&mut findings);
+        }
+        // The directory may not exist yet.
+        let directory = self
+            .data_dir
+            .ancestors()
+            .find(|path| path.exists())
+            .unwrap_or(Path::new("."));
+        if let Err(error) = disk(directory, &mut findings) {
+            findings.problem(
+                "disk",
+                format!("{} cannot be written: {error}.", directory.display()),
+            );
+        }
+        findings
+    }
+}
+
+/// What a program prints, if it is installed and succeeds.
+pub(super) fn output(program: &str, arguments: &[&str]) -> Option<String> {
+    let run = |path: PathBuf| std::process::Command::new(path).args(arguments).output();
+    let done = run(program.into())
+        .or_else(|_| run(Path::new("/usr/sbin").join(program)))
+        .ok()?;
+    done.status
+        .success()
+        .then(|| String::from_utf8_lossy(&done.stdout).into_owned())
+}
+
+fn read(path: &str) -> Option<String> {
+    std::fs::read_to_string(path).ok()
+}
+
+fn ports(needed: &[Port], findings: &mut Findings) {
+    let Some(sockets) = output(
+        "ss",
+        &[
+            "--no-header",
+            "--listening",
+            "--tcp",
+            "--numeric",
+            "--processes",
+        ],
+    ) else {
+        return findings.warning("ports", "They are not checked: install iproute2.");
+    };
+    for port @ (_, number, purpose) in needed.iter().filter(|port| port.0 == "tcp") {
+        let listening = sockets
+            .lines()
+            .filter(|line| line.contains(&format!(":{number} ")));
+        let mut programs = listening.map(|line| {
+            line.split('"')
+                .nth(1)
+                .unwrap_or("a program of another user")
+        });
+        if let Some(program) = programs.find(|program| !program.contains("pontoon")) {
+            let words =
+                format!("Port {number} is needed for {purpose}, but {program} listens there.");
+            if SERVER_PORTS.contains(port) {
+                findings.problem("ports", words);
+            } else {
+                findings.warning("ports", words);
+            }
+        }
+    }
+    findings.otherwise("ports", "No other program has a port that Pontoon needs.");
+}
+
+fn kernel(findings: &mut Findings) {
+    let release = read("/proc/sys/kernel/osrelease").unwrap_or_default();
+    let release = release.trim();
+    match read(&format!("/boot/config-{release}")).or_else(|| output("zcat", &["/proc/config.gz"]))
+    {
+        Some(options) => kernel_options(&options, findings),
+        None => findings.warning(
+            "kernel",
+            format!("Its options are not checked: /boot/config-{release} is missing."),
+        ),
+    }
+    let unified = read("/sys/fs/cgroup/cgroup.controllers").unwrap_or_default();
+    for controller in ["cpu", "memory", "pids"] {
+        if !unified.split_whitespace().any(|name| name == controller)
+            && !Path::new("/sys/fs/cgroup").join(controller).exists()
+        {
+            findings.warning(
+                "kernel",
+                format!(
+                    "The cgroup controller {controller} is off, so such limits of pods do not hold."
+                ),
+            );
+        }
+    }
+    if output("nft", &["--version"]).is_none() {
+        findings.problem(
+            "kernel",
+            "Services need the program nft. Run `apt-get install nftables`.",
+        );
+    }
+    findings.otherwise(
+        "kernel",
+        format!("Linux {release} has namespaces, nftables, VXLAN, overlayfs and cgroups."),
+    );
+}
+
+fn kernel_options(options: &str, findings: &mut Findings) {
+    for (option, lack) in KERNEL_OPTIONS {
+        if !options.contains(&format!("CONFIG_{option}=")) {
+            findings.warning(
+                "kernel",
+                format!("It is built without CONFIG_{option}, so {lack}."),
+            );
+        }
+    }
+}
+
+fn disk(directory: &Path, findings: &mut Findings) -> std::io::Result<()> {
+    let (name, space) = (directory.display(), rustix::fs::statvfs(directory)?);
+    let free = space.f_bavail.saturating_mul(space.f_frsize);
+    if free < DISK_FREE_BYTES {
+        findings.warning("disk", format!("{name} has only {} MiB free.", free >> 20));
+    }
+    if rustix::fs::statfs(directory)?.f_type == TMPFS {
+        findings.warning(
+            "disk",
+            format!("{name} is in memory. A reboot loses its data."),
+        );
+    }
+    let sync = sync_time(directory)?;
+    if sync > SYNC_SLOW {
+        findings.warning("disk", format!("A sync in {name} takes {sync:.1?}, and every write of a server waits for one. Use an SSD."));
+    }
+    findings.otherwise(
+        "disk",
+        format!(
+            "{name} has {} GiB free, and a sync takes {sync:.1?}.",
+            free >> 30
+        ),
+    );
+    Ok(())
+}
+
+/// The median time to append a block durably, as the log does.
+fn sync_time(directory: &Path) -> std::io::Result<Duration> {
+    let mut file = tempfile::tempfile_in(directory)?;
+    let mut times = [Duration::ZERO; SYNC_PROBES];
+    for time in &mut times {
+        let began = Instant::now();
+        file.write_all(&[1; 4096])?;
+        file.sync_data()?;
+        *time = began.elapsed();
+    }
+    times.sort();
+    Ok(times[SYNC_PROBES / 2])
+}

@@ -1,0 +1,100 @@
+//! One server as this machine sees it: whether it is reached and ready, and its clock.
+
+use super::Findings;
+use crate::limits::{CHECK_TIMEOUT, CLOCK_SKEW_SECONDS};
+use jiff::Timestamp;
+use reqwest::{Client, Response, Url, header, redirect};
+
+/// Gives whether the server answered.
+pub(super) async fn check(url: &Url, now: fn() -> Timestamp, findings: &mut Findings) -> bool {
+    let name = url.origin().ascii_serialization();
+    let before = now().as_second();
+    let mut answer = match ask(&name).await {
+        Ok(answer) => answer,
+        Err(error) => {
+            let why = if error.is_timeout() {
+                "Nothing answers: the machine is down, or a firewall drops the packets".to_owned()
+            } else {
+                let causes =
+                    std::iter::successors(Some(&error as &dyn std::error::Error), |&error| {
+                        error.source()
+                    });
+                causes.last().map(ToString::to_string).unwrap_or_default()
+            };
+            findings.problem(
+                "servers",
+                format!("{name} is not reached from here. {why}."),
+            );
+            return false;
+        }
+    };
+    if let Some(theirs) = date(&answer) {
+        // The server read its clock between the two readings here.
+        let ahead = theirs.max(before).min(now().as_second()) - theirs;
+        if ahead.abs() >= CLOCK_SKEW_SECONDS {
+            let (seconds, way) = (ahead.abs(), if ahead > 0 { "ahead of" } else { "behind" });
+            findings.problem("time", format!(
+                "This machine's clock is {seconds} s {way} that of {name}. Certificates and tokens have dates: run `timedatectl set-ntp true` on both."
+            ));
+        }
+    }
+    if !answer.status().is_success() {
+        let body = answer.chunk().await.ok().flatten().unwrap_or_default();
+        let body = String::from_utf8_lossy(&body);
+        let failed: Vec<_> = body
+            .lines()
+            .filter_map(|line| line.strip_prefix("[-]"))
+            .collect();
+        findings.problem(
+            "servers",
+            format!(
+                "{name} is not ready ({}). {}",
+                answer.status(),
+                failed.join("; ").escape_debug()
+            ),
+        );
+    }
+    true
+}
+
+/// Servers need the port after the API's too, unless they were told another.
+pub(super) async fn check_peer_port(url: &Url, findings: &mut Findings) {
+    let port = url
+        .port_or_known_default()
+        .unwrap_or_default()
+        .saturating_add(1);
+    let address = format!("{}:{port}", url.host_str().unwrap_or_default());
+    let connecting = tokio::net::TcpStream::connect(&address);
+    if !matches!(
+        tokio::time::timeout(CHECK_TIMEOUT, connecting).await,
+        Ok(Ok(_))
+    ) {
+        findings.warning(
+            "servers",
+            format!("{address} is not reached from here. Open TCP port {port} between servers."),
+        );
+    }
+}
+
+/// The certificate is not verified, because a wrong clock would fail that. No credential is sent.
+async fn ask(server: &str) -> reqwest::Result<Response> {
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let client = Client::builder()
+        .tls_danger_accept_invalid_certs(true)
+        .no_proxy();
+    let client = client
+        .redirect(redirect::Policy::none())
+        .timeout(CHECK_TIMEOUT)
+        .build()?;
+    client.get(format!("{server}/readyz?verbose")).send().await
+}
+
+fn date(answer: &Response) -> Option<i64> {
+    let text = answer.headers().get(header::DATE)?.to_str().ok()?;
+    Some(
+        jiff::fmt::rfc2822::parse(text)
+            .ok()?
+            .timestamp()
+            .as_second(),
+    )
+}

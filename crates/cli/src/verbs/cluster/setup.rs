@@ -1,0 +1,241 @@
+//! `cluster init` and `cluster join`: check this machine, write the settings of the package's
+//! systemd units, start them and wait. Both can be run again after a failure.
+
+use super::check::{Machine, server_url};
+use crate::globals::{Globals, Surroundings};
+use crate::limits::{SETUP_PAUSE, SETUP_TIMEOUT};
+use crate::{console::Console, error::CliError, exit, session::Session};
+use pontoon_client::messages::{self, CreateTokenRequest};
+use pontoon_identity::{JoinToken, Role};
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+/// Arguments of `cluster init`.
+#[derive(Debug, clap::Args)]
+pub struct InitArgs {
+    /// Run only a server here, and no pods.
+    #[arg(long)]
+    no_node: bool,
+    /// Do not run `pontoon cluster check` first.
+    #[arg(long)]
+    skip_checks: bool,
+    /// Where the units have etc/ and var/.
+    #[arg(long, value_name = "DIR", default_value = "/", hide = true)]
+    root: PathBuf,
+}
+
+/// Arguments of `cluster join`.
+#[derive(Debug, clap::Args)]
+pub struct JoinArgs {
+    /// A server of the cluster, as https://HOST:PORT.
+    #[arg(value_parser = server_url)]
+    url: reqwest::Url,
+    /// From `pontoon cluster token create`. With a server's token the machine is a server and a node.
+    #[arg(env = "PONTOON_TOKEN", hide_env_values = true)]
+    token: String,
+    #[command(flatten)]
+    machine: InitArgs,
+}
+
+/// A unit of the package.
+struct Unit {
+    name: &'static str,
+    settings: &'static str,
+    /// How the lines with the server and with the token begin.
+    keys: [&'static str; 2],
+    /// It appears when the unit is part of a cluster.
+    proof: &'static str,
+}
+
+const SERVER: Unit = Unit {
+    name: "pontoon-server",
+    settings: "etc/pontoon/server.yaml",
+    keys: ["join: ", "token: "],
+    proof: "var/lib/pontoon/admin.kubeconfig",
+};
+
+const AGENT: Unit = Unit {
+    name: "pontoon-agent",
+    settings: "etc/pontoon/agent.env",
+    keys: ["PONTOON_SERVER=", "PONTOON_TOKEN="],
+    proof: "var/lib/pontoon-agent/enrolment.json",
+};
+
+impl JoinArgs {
+    pub(crate) async fn run(
+        self,
+        surroundings: &Surroundings,
+        console: &mut Console,
+    ) -> Result<u8, CliError> {
+        let token =
+            JoinToken::parse(&self.token).map_err(|error| CliError::usage(error.to_string()))?;
+        let (machine, url) = (self.machine, self.url.origin().ascii_serialization());
+        if token.role == Role::Agent && machine.no_node {
+            return Err(CliError::usage(
+                "--no-node needs a server's token, and this one is for an agent",
+            ));
+        }
+        machine
+            .check(token.role, Some(self.url), surroundings, console)
+            .await?;
+        let unit = if token.role == Role::Server {
+            SERVER
+        } else {
+            AGENT
+        };
+        unit.configure(&machine.root, [&url, &token.reveal()])?;
+        unit.start(&machine.root, console).await?;
+        if token.role == Role::Server {
+            machine.add_node(surroundings, console).await?;
+        }
+        Ok(exit::OK)
+    }
+}
+
+impl InitArgs {
+    pub(crate) async fn run(
+        self,
+        surroundings: &Surroundings,
+        console: &mut Console,
+    ) -> Result<u8, CliError> {
+        self.check(Role::Server, None, surroundings, console)
+            .await?;
+        SERVER.start(&self.root, console).await?;
+        let url = self.add_node(surroundings, console).await?;
+        console.line(&format!(
+            "\nTo use the cluster:\n  export KUBECONFIG={}\nTo add a machine:\n  \
+             here:  pontoon cluster token create --role server    (or agent, for only a node)\n  \
+             there: pontoon cluster join {url} TOKEN",
+            self.root.join(SERVER.proof).display()
+        ))?;
+        Ok(exit::OK)
+    }
+
+    async fn check(
+        &self,
+        role: Role,
+        server: Option<reqwest::Url>,
+        surroundings: &Surroundings,
+        console: &mut Console,
+    ) -> Result<(), CliError> {
+        AGENT.read(&self.root)?;
+        let machine = Machine {
+            is_server: role == Role::Server,
+            is_node: !self.no_node,
+            data_dir: self.root.join("var/lib/pontoon"),
+            server,
+        };
+        if self.skip_checks || machine.check(surroundings.now).await.print(console)? == exit::OK {
+            return Ok(());
+        }
+        Err(CliError::hinted(
+            "this machine has problems, and nothing was changed",
+            "mend them, or add --skip-checks",
+        ))
+    }
+
+    /// Starts a node beside this machine's server. Gives the server's URL.
+    async fn add_node(
+        &self,
+        surroundings: &Surroundings,
+        console: &mut Console,
+    ) -> Result<String, CliError> {
+        let globals = Globals {
+            kubeconfig: Some(self.root.join(SERVER.proof)),
+            context: None,
+            namespace: None,
+            request_timeout: None,
+        };
+        let client = Session::open(&globals, surroundings)?.client;
+        let status = client.status().await?;
+        let own = status
+            .members
+            .into_iter()
+            .find(|member| member.id == status.answered_by);
+        let url = own.map(|member| member.api).unwrap_or_default();
+        if self.no_node {
+            return Ok(url);
+        }
+        if !self.root.join(AGENT.proof).exists() {
+            let wanted = CreateTokenRequest {
+                role: messages::Role::Agent.into(),
+                ..CreateTokenRequest::default()
+            };
+            AGENT.configure(
+                &self.root,
+                [&url, &client.create_token(wanted).await?.token],
+            )?;
+        }
+        AGENT.start(&self.root, console).await?;
+        Ok(url)
+    }
+}
+
+impl Unit {
+    fn read(&self, root: &Path) -> Result<String, CliError> {
+        let path = root.join(self.settings);
+        std::fs::read_to_string(&path).map_err(|error| {
+            CliError::hinted(
+                format!("{}: {error}", path.display()),
+                "install Pontoon's package, and run this as root",
+            )
+        })
+    }
+
+    /// Sets server and token. Other lines stay, and so do the file's owner and mode.
+    fn configure(&self, root: &Path, [url, token]: [&str; 2]) -> Result<(), CliError> {
+        let (old, proof) = (self.read(root)?, root.join(self.proof));
+        if proof.exists() && !old.contains(token) {
+            return Err(CliError::usage(format!(
+                "this machine is part of a cluster already: {} exists",
+                proof.display()
+            )));
+        }
+        let kept: Vec<_> = old
+            .lines()
+            .filter(|line| !self.keys.iter().any(|key| line.starts_with(key)))
+            .collect();
+        let [url_key, token_key] = self.keys;
+        let (path, text) = (
+            root.join(self.settings),
+            format!("{}\n{url_key}{url}\n{token_key}{token}\n", kept.join("\n")),
+        );
+        std::fs::write(&path, text).map_err(|error| CliError::File { path, error })
+    }
+
+    async fn start(&self, root: &Path, console: &mut Console) -> Result<(), CliError> {
+        let name = self.name;
+        let failed = |what: &str| {
+            CliError::hinted(
+                format!("{name} {what}"),
+                format!("`journalctl -u {name} -n 20` says why"),
+            )
+        };
+        if !self.systemctl(&["enable", "--now"])? {
+            return Err(failed("cannot be started"));
+        }
+        let began = Instant::now();
+        while !root.join(self.proof).exists() {
+            tokio::time::sleep(SETUP_PAUSE).await;
+            if !self.systemctl(&["is-active"])? || began.elapsed() > SETUP_TIMEOUT {
+                // The next run starts it with the settings of that run.
+                self.systemctl(&["stop"])?;
+                return Err(failed("has not joined"));
+            }
+        }
+        Ok(console.line(&format!("{name} runs."))?)
+    }
+
+    fn systemctl(&self, verb: &[&str]) -> Result<bool, CliError> {
+        let status = std::process::Command::new("systemctl")
+            .args(verb)
+            .args(["--quiet", self.name])
+            .status();
+        Ok(status
+            .map_err(|error| CliError::File {
+                path: "systemctl".into(),
+                error,
+            })?
+            .success())
+    }
+}
