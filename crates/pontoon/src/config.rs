@@ -97,6 +97,8 @@ pub struct Config {
     pub access: access::Access,
     /// Whether a server whose log or state is damaged has itself replaced.
     pub repair: bool,
+    /// Whether the cluster may write forms of data that the version before cannot read.
+    pub new_formats: bool,
     /// The node's name.
     pub node_name: String,
     /// The domain of services' names.
@@ -206,10 +208,10 @@ impl Config {
             "json" => pontoon_telemetry::log::Format::Json,
             _ => return Err(wrong("log-format", "is not auto, human or json")),
         };
-        let repair = match text("repair").as_str() {
-            "auto" => true,
-            "off" => false,
-            _ => return Err(wrong("repair", "is neither auto nor off")),
+        let is_auto = |name: &'static str| match text(name).as_str() {
+            "auto" => Ok(true),
+            "off" => Ok(false),
+            _ => Err(wrong(name, "is neither auto nor off")),
         };
         for name in ["service-cidr", "pod-cidr"] {
             if ipv4_network(&text(name)).is_none() {
@@ -247,7 +249,8 @@ impl Config {
             history: Duration::from_secs(history_seconds),
             wrapping: wrapping(given, wrong)?,
             access: access::Access::read(given, wrong)?,
-            repair,
+            repair: is_auto("repair")?,
+            new_formats: is_auto("new-formats")?,
             node_name,
             cluster_domain: text("cluster-domain"),
             service_cidr: text("service-cidr"),

@@ -1,5 +1,6 @@
 //! The one place where services are joined.
 
+mod acme;
 mod planner;
 #[cfg(test)]
 mod rotation;
@@ -23,7 +24,7 @@ use pontoon_controllers::autoscaler::Autoscaler;
 use pontoon_controllers::{Liveness, catalog};
 use pontoon_identity::{Authorities, ServerNames, tls};
 use pontoon_reconcile::Reconciler;
-use pontoon_state::level::LEVEL;
+use pontoon_state::level::{self, LEVEL};
 use pontoon_state::records::{Member, Record as _, Replacement, Wish};
 use pontoon_state::replica::MemberStatus;
 use pontoon_state::{Membership as _, Replica, View};
@@ -132,6 +133,7 @@ impl Process {
 pub(crate) struct ControlPlane {
     data_dir: PathBuf,
     place: ServerRecord,
+    new_formats: bool,
     /// Where it is reached, if it may have other servers beside it.
     addresses: Option<Addresses>,
     peer_tls: Option<TlsParts>,
@@ -231,6 +233,13 @@ impl ControlPlane {
         tasks.spawn(certificates.clone().keep(stop.clone()));
         tasks.spawn(api.nodes().clone().tell_leader());
         tasks.spawn(api.nodes().clone().share_usage());
+        let writer = pontoon_objects::Writer::new(replica.clone(), api.verbs().webhooks());
+        tasks.spawn(acme::run(
+            replica.clone(),
+            writer,
+            world.clone(),
+            stop.clone(),
+        ));
         let root = authorities.cluster.certificate_pem();
         let mut controllers = catalog::of_cluster(root.to_owned());
         controllers.extend(catalog::of_access(api.clone(), root.to_owned()));
@@ -242,6 +251,7 @@ impl ControlPlane {
         Ok(Self {
             data_dir,
             place,
+            new_formats: config.new_formats,
             addresses: reached.addresses,
             peer_tls,
             consensus,
@@ -344,9 +354,15 @@ impl ControlPlane {
             Some(Addresses { peer, api }) => (peer.clone(), api.clone()),
             None => (String::new(), self.address().to_string()),
         };
+        // One member of a low level holds the whole cluster there.
+        let level = if self.new_formats {
+            LEVEL
+        } else {
+            LEVEL.min(level::of(&self.consensus.view()))
+        };
         self.api
             .registrar()
-            .register(&peer, &api, VERSION, LEVEL)
+            .register(&peer, &api, VERSION, level)
             .await
             .context("this server cannot be entered among the cluster's members")?;
         pontoon_apiserver::bootstrap(&self.api)

@@ -16,7 +16,7 @@ pub(super) struct Setting {
 }
 
 /// Settings that `server` has and `dev` has not.
-const SERVER_SETTINGS: [&str; 8] = [
+const SERVER_SETTINGS: &[&str] = &[
     "peer-listen",
     "advertise",
     "peer-advertise",
@@ -24,6 +24,7 @@ const SERVER_SETTINGS: [&str; 8] = [
     "token",
     "snapshot-entries",
     "history-seconds",
+    "new-formats",
     "repair",
 ];
 
@@ -163,6 +164,12 @@ pub(super) const SETTINGS: &[Setting] = &[
         value: "FILE",
         default: "",
         help: "Where each request is recorded as a line of JSON",
+    },
+    Setting {
+        name: "new-formats",
+        value: "auto|off",
+        default: "auto",
+        help: "auto uses new forms of stored data when all servers are upgraded; off on one server keeps the way back to the old version open",
     },
     Setting {
         name: "repair",

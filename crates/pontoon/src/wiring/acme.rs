@@ -1,0 +1,174 @@
+//! Joins the driver of ACME certificates to the store, for each term in which this server leads.
+
+use pontoon_acme::{NAMESPACE, Store, StoreError, may_ask};
+use pontoon_api::{Part, Term};
+use pontoon_objects::{Catalogue, Draft, Origin, Request, Start, Stop, Target, User, Writer};
+use pontoon_state::feed::Watch;
+use pontoon_state::{Change, Key, Replica};
+use pontoon_world::World;
+use serde_json::Value;
+use std::net::IpAddr;
+use std::sync::Arc;
+use tokio::sync::Mutex;
+use tokio_util::sync::CancellationToken;
+
+const ASKERS: [&str; 2] = [
+    "ingresses.networking.k8s.io",
+    "gateways.gateway.networking.k8s.io",
+];
+const SECRETS: &str = "secrets";
+const CERT_MANAGER: &str = "certificates.cert-manager.io";
+
+struct Leading {
+    replica: Arc<dyn Replica>,
+    writer: Writer,
+    world: World,
+    term: Term,
+    watch: Mutex<Option<Watch>>,
+}
+
+pub(super) async fn run(
+    replica: Arc<dyn Replica>,
+    writer: Writer,
+    world: World,
+    stop: CancellationToken,
+) {
+    loop {
+        let leadership = replica.leadership();
+        let store = Leading {
+            replica: replica.clone(),
+            writer: writer.clone(),
+            world: world.clone(),
+            term: leadership.term,
+            watch: Mutex::new(None),
+        };
+        tokio::select! {
+            () = stop.cancelled() => return,
+            _ = replica.leadership_changed(leadership) => {}
+            () = pontoon_acme::run(Box::new(store), world.clone()), if leadership.ready => {}
+        }
+    }
+}
+
+impl Leading {
+    /// Does a fenced write, if the store has the version that `object` names.
+    async fn write(
+        &self,
+        object: &Value,
+        step: impl Fn(&mut Draft<'_>, &Target) -> Result<(), Stop> + Send + Sync,
+    ) -> Result<(), StoreError> {
+        let text = |pointer: &str| {
+            object
+                .pointer(pointer)
+                .and_then(Value::as_str)
+                .unwrap_or_default()
+        };
+        let kind = Catalogue::of(&self.replica.view()).by_kind(text("/apiVersion"), text("/kind"));
+        let kind = kind.ok_or_else(|| StoreError("the kind is not served".into()))?;
+        let target = Target::new(kind, text("/metadata/namespace"), text("/metadata/name"));
+        let mut request = Request::new(User::controller("acme"), Origin::Controller, &self.world);
+        request.fence = Some(self.term);
+        request.manager = "pontoon-acme".into();
+        let written = self.writer.write(request, Start::Local, |draft| {
+            let stored = draft
+                .view
+                .get(&target.key())
+                .map(|stored| stored.revision.to_string());
+            if stored.unwrap_or_default() != text("/metadata/resourceVersion") {
+                return Err(target.conflict("somebody else has changed it").into());
+            }
+            step(draft, &target)
+        });
+        written
+            .await
+            .map(drop)
+            .map_err(|error| StoreError(error.to_string()))
+    }
+}
+
+fn matters(change: &Change) -> bool {
+    let key = &change.object().key;
+    if &*key.resource != SECRETS && !ASKERS.contains(&&*key.resource) {
+        return &*key.name == CERT_MANAGER;
+    }
+    // The labels of our Secrets pass the same test. Any Secret that goes may free a name.
+    change.after.is_none()
+        || change
+            .before
+            .iter()
+            .chain(&change.after)
+            .any(|object| may_ask(&object.json))
+}
+
+#[tonic::async_trait]
+impl Store for Leading {
+    fn askers(&self) -> Vec<Value> {
+        let view = self.replica.view();
+        let all = ASKERS.iter().flat_map(|resource| view.list(resource, None));
+        let asking = all.filter(|object| !object.meta.deleting && may_ask(&object.json));
+        asking.filter_map(|object| object.value().ok()).collect()
+    }
+
+    fn secret(&self, namespace: &str, name: &str) -> Option<Value> {
+        self.replica
+            .view()
+            .get(&Key::new(SECRETS, namespace, name))?
+            .value()
+            .ok()
+    }
+
+    fn labelled(&self, label: &str) -> Vec<Value> {
+        let view = self.replica.view();
+        let secrets = view.labelled(SECRETS, Some(NAMESPACE), label, "true");
+        secrets.filter_map(|secret| secret.value().ok()).collect()
+    }
+
+    fn has_cert_manager(&self) -> bool {
+        Catalogue::of(&self.replica.view())
+            .definition(CERT_MANAGER)
+            .is_some()
+    }
+
+    fn nodes(&self, count: usize) -> Vec<IpAddr> {
+        let view = self.replica.view();
+        let addresses = view.list("nodes", None).filter_map(|node| {
+            node.value().ok()?["status"]["addresses"][0]["address"]
+                .as_str()?
+                .parse()
+                .ok()
+        });
+        addresses.take(count).collect()
+    }
+
+    async fn put(&self, object: Value) -> Result<(), StoreError> {
+        let step = |draft: &mut Draft<'_>, target: &Target| {
+            if draft.view.get(&target.key()).is_none() {
+                return draft.create(target, object.clone()).map(drop);
+            }
+            let current = draft.current(target)?;
+            draft
+                .update(target, &current, object.clone(), Part::Main)
+                .map(drop)
+        };
+        self.write(&object, step).await
+    }
+
+    async fn remove(&self, object: Value) -> Result<(), StoreError> {
+        let step = |draft: &mut Draft<'_>, target: &Target| {
+            let current = draft.current(target)?;
+            draft.remove(current.object);
+            Ok(())
+        };
+        self.write(&object, step).await
+    }
+
+    async fn changed(&self) {
+        let mut watch = self.watch.lock().await;
+        while let Some(open) = watch.as_mut()
+            && let Ok(sets) = open.next().await
+            && !sets.iter().any(|set| set.changes.iter().any(matters))
+        {}
+        // The caller reads the newest view next, so the changes up to it need not be read.
+        *watch = self.replica.watch(self.replica.view().revision()).ok();
+    }
+}
