@@ -1,1 +1,48 @@
 //! The data plane of Ingress and Gateway API.
+//!
+//! A [`Gateway`] serves a table of `pontoon_routes`. It knows no objects of Kubernetes. On a node it
+//! runs in a process of its own, which the agent controls through a [`Supervisor`].
+//!
+//! Invariants:
+//! - a request sees one table from its start to its end, and no change closes a busy connection;
+//! - a pod gets the path that the rules matched, in a message that was framed here;
+//! - a request that may have reached a pod is sent again only if its method is idempotent;
+//! - a connection and its connections to pods stay on one thread.
+
+mod access_log;
+mod answer;
+mod client;
+mod cors;
+mod exchange;
+mod filter;
+mod forward;
+mod gateway;
+mod headers;
+mod hosts;
+mod limits;
+mod linger;
+pub mod metrics;
+mod path;
+mod pod;
+mod ports;
+mod process;
+mod refusal;
+mod request;
+mod rule;
+mod service;
+mod settings;
+mod table;
+mod tls;
+mod upload;
+
+pub use gateway::{Change, Gateway};
+pub use process::{Supervisor, process_main};
+pub use settings::Settings;
+
+/// A connection with or without TLS.
+trait Stream: tokio::io::AsyncRead + tokio::io::AsyncWrite + Send + Unpin {}
+
+impl<T: tokio::io::AsyncRead + tokio::io::AsyncWrite + Send + Unpin> Stream for T {}
+
+#[cfg(test)]
+mod tests;

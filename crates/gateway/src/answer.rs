@@ -1,0 +1,151 @@
+//! The body of an answer, and the time limits of a request.
+
+use crate::exchange::Exchange;
+use crate::pod::Lease;
+use crate::refusal::Refusal;
+use crate::upload::Upload;
+use bytes::Bytes;
+use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE};
+use hyper::body::{Body, Frame, Incoming, SizeHint};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+use tokio::time::{Instant, Sleep, sleep_until};
+
+type Next = Poll<Option<Result<Frame<Bytes>, Refusal>>>;
+
+pub(crate) struct Answer {
+    pub(crate) content: Content,
+    pub(crate) exchange: Box<Exchange>,
+}
+
+pub(crate) enum Content {
+    Own(Bytes),
+    Pod(Box<Download>),
+}
+
+/// The body that a pod sends.
+pub(crate) struct Download {
+    pub(crate) body: Incoming,
+    pub(crate) lease: Option<Lease>,
+    pub(crate) upload: Upload,
+    pub(crate) deadline: Deadline,
+}
+
+/// Ends a try at a fixed time, or when no byte has moved in either direction for a while.
+pub(crate) struct Deadline {
+    end: Instant,
+    idle: Duration,
+    /// Since when the pod is waited for.
+    since: Option<Instant>,
+    timer: Pin<Box<Sleep>>,
+}
+
+impl Deadline {
+    pub(crate) fn new(now: Instant, end: Instant, idle: Duration) -> Self {
+        Self {
+            end,
+            idle,
+            since: Some(now),
+            timer: Box::pin(sleep_until(end.min(now + idle))),
+        }
+    }
+
+    /// The pod has sent something. The timer is moved only when it fires.
+    pub(crate) fn moved(&mut self) {
+        self.since = None;
+    }
+
+    pub(crate) fn poll(&mut self, cx: &mut Context<'_>, upload: &Upload) -> Poll<Refusal> {
+        let since = *self.since.get_or_insert_with(Instant::now);
+        loop {
+            ready!(self.timer.as_mut().poll(cx));
+            let moved = upload.moved().map_or(since, |moved| moved.max(since));
+            let due = self.end.min(moved + self.idle);
+            if due <= self.timer.deadline() {
+                return Poll::Ready(if upload.waits_for_client() {
+                    Refusal::SLOW_CLIENT
+                } else {
+                    Refusal::SLOW_POD
+                });
+            }
+            self.timer.as_mut().reset(due);
+        }
+    }
+}
+
+impl Content {
+    pub(crate) fn empty(status: StatusCode) -> Response<Self> {
+        let mut answer = Response::new(Self::Own(Bytes::new()));
+        *answer.status_mut() = status;
+        answer
+    }
+
+    pub(crate) fn text(status: StatusCode, text: String) -> Response<Self> {
+        let mut answer = Self::empty(status).map(|_| Self::Own(text.into()));
+        answer.headers_mut().insert(
+            CONTENT_TYPE,
+            HeaderValue::from_static("text/plain; charset=utf-8"),
+        );
+        answer
+    }
+}
+
+impl Download {
+    pub(crate) fn release(&mut self) {
+        if let Some(lease) = self.lease.take() {
+            lease.release();
+        }
+    }
+
+    fn poll(&mut self, cx: &mut Context<'_>) -> Next {
+        let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) else {
+            return self
+                .deadline
+                .poll(cx, &self.upload)
+                .map(|late| Some(Err(late)));
+        };
+        let frame = frame.transpose().map_err(|_| Refusal::BROKEN)?;
+        self.deadline.moved();
+        if frame.as_ref().is_none_or(Frame::is_trailers) || self.body.is_end_stream() {
+            self.release();
+        }
+        Poll::Ready(frame.map(Ok))
+    }
+}
+
+impl Body for Answer {
+    type Data = Bytes;
+    type Error = Refusal;
+
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Next {
+        let next = match &mut self.content {
+            Content::Own(text) if text.is_empty() => Poll::Ready(None),
+            Content::Own(text) => Poll::Ready(Some(Ok(Frame::data(std::mem::take(text))))),
+            Content::Pod(download) => download.poll(cx),
+        };
+        self.exchange.wait_for_pod(next.is_pending());
+        match &next {
+            Poll::Ready(Some(Ok(frame))) => {
+                self.exchange.bytes += frame.data_ref().map_or(0, Bytes::len)
+            }
+            Poll::Ready(Some(Err(refusal))) => self.exchange.refusal = Some(*refusal),
+            Poll::Ready(None) | Poll::Pending => {}
+        }
+        next
+    }
+
+    fn is_end_stream(&self) -> bool {
+        match &self.content {
+            Content::Own(text) => text.is_empty(),
+            Content::Pod(download) => download.body.is_end_stream(),
+        }
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        match &self.content {
+            Content::Own(text) => SizeHint::with_exact(text.len() as u64),
+            Content::Pod(download) => download.body.size_hint(),
+        }
+    }
+}

@@ -1,0 +1,190 @@
+//! Filters: what a rule changes in a request and in its answer.
+
+use crate::answer::Content;
+use crate::exchange::Exchange;
+use crate::refusal::Refusal;
+use crate::rule::Rule;
+use crate::settings::{contains, range};
+use crate::{cors, headers, path};
+use http::header::{CONTENT_LENGTH, HOST, LOCATION};
+use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, request::Parts};
+use ipnet::IpNet;
+use pontoon_routes::{self as routes, Cors, PathChange, Redirect};
+
+pub(crate) enum Filter {
+    RequestHeaders(Edits),
+    ResponseHeaders(Edits),
+    Redirect(StatusCode, Redirect),
+    RewriteHost(HeaderValue),
+    RewritePath(PathChange),
+    Allow(Vec<IpNet>),
+    Deny(Vec<IpNet>),
+    Respond(StatusCode),
+    Cors(Cors),
+    /// It may have been meant to keep somebody out, so nothing passes.
+    Invalid,
+}
+
+pub(crate) struct Edits {
+    set: Vec<(HeaderName, HeaderValue)>,
+    add: Vec<(HeaderName, HeaderValue)>,
+    remove: Vec<HeaderName>,
+}
+
+impl Filter {
+    pub(crate) fn new(filter: routes::Filter) -> Result<Self, String> {
+        let ranges = |texts: Vec<String>| {
+            texts
+                .iter()
+                .map(|text| range(text))
+                .collect::<Result<_, _>>()
+        };
+        let status = |code| {
+            let status = StatusCode::from_u16(code)
+                .ok()
+                .filter(|status| !status.is_informational());
+            status.ok_or_else(|| format!("{code} is not the status of an answer"))
+        };
+        Ok(match filter {
+            routes::Filter::RequestHeaders(edits) => Self::RequestHeaders(Edits::new(&edits)?),
+            routes::Filter::ResponseHeaders(edits) => Self::ResponseHeaders(Edits::new(&edits)?),
+            routes::Filter::Redirect(to) => Self::Redirect(status(to.status)?, to),
+            routes::Filter::RewriteHost(host) => Self::RewriteHost(value("Host", &host)?),
+            routes::Filter::RewritePath(change) => Self::RewritePath(change),
+            routes::Filter::AllowSources(texts) => Self::Allow(ranges(texts)?),
+            routes::Filter::DenySources(texts) => Self::Deny(ranges(texts)?),
+            routes::Filter::Respond(code) => Self::Respond(status(code)?),
+            routes::Filter::Cors(cors) => Self::Cors(cors),
+        })
+    }
+
+    /// Changes a request, or answers it.
+    pub(crate) fn on_request(
+        &self,
+        rule: &Rule,
+        head: &mut Parts,
+        exchange: &Exchange,
+    ) -> Result<Option<Response<Content>>, Refusal> {
+        match self {
+            Self::RequestHeaders(edits) => edits.apply(&mut head.headers),
+            Self::RewriteHost(host) => drop(head.headers.insert(HOST, host.clone())),
+            Self::RewritePath(change) => {
+                head.uri = path::replace(&head.uri, rule.rewrite(change, head.uri.path())?)?;
+            }
+            Self::Allow(ranges) if !contains(ranges, exchange.source) => {
+                return Err(Refusal::SOURCE);
+            }
+            Self::Deny(ranges) if contains(ranges, exchange.source) => return Err(Refusal::SOURCE),
+            Self::Redirect(_, to)
+                if is_done_by_proxy(to, exchange) && !rule.backends.is_empty() => {}
+            Self::Redirect(status, to) => {
+                let location = location(to, rule, head, exchange)?.parse();
+                let mut answer = Content::empty(*status);
+                answer
+                    .headers_mut()
+                    .insert(LOCATION, location.map_err(|_| Refusal::BAD_ROUTE)?);
+                return Ok(Some(answer));
+            }
+            Self::Respond(status) => return Ok(Some(Content::empty(*status))),
+            Self::Cors(_) if cors::is_preflight(head) => {
+                return Ok(Some(Content::empty(StatusCode::NO_CONTENT)));
+            }
+            Self::Invalid => return Err(Refusal::BAD_ROUTE),
+            Self::Allow(_) | Self::Deny(_) | Self::Cors(_) | Self::ResponseHeaders(_) => {}
+        }
+        Ok(None)
+    }
+
+    pub(crate) fn on_answer(&self, head: &Parts, answer: &mut HeaderMap) {
+        match self {
+            Self::ResponseHeaders(edits) => edits.apply(answer),
+            Self::Cors(allowed) => cors::allow(allowed, head, answer),
+            _ => {}
+        }
+    }
+}
+
+/// A redirect to HTTPS would never end behind a proxy that takes TLS off.
+fn is_done_by_proxy(to: &Redirect, exchange: &Exchange) -> bool {
+    exchange.secure
+        && exchange.client.server_name.is_none()
+        && to.scheme.as_deref() == Some("https")
+        && matches!((&to.url, &to.host, &to.path), (None, None, None))
+}
+
+fn location(
+    to: &Redirect,
+    rule: &Rule,
+    head: &Parts,
+    exchange: &Exchange,
+) -> Result<String, Refusal> {
+    if let Some(url) = &to.url {
+        return Ok(url.clone());
+    }
+    let (host, dialled) = headers::host_and_port(&exchange.host).ok_or(Refusal::BAD_HOST)?;
+    let host = to.host.as_deref().unwrap_or(&host);
+    let direct = exchange.secure == exchange.client.server_name.is_some();
+    let dialled = dialled.or(direct.then_some(exchange.client.door.port));
+    let (scheme, port) = match &to.scheme {
+        Some(scheme) => (scheme.as_str(), to.port),
+        None if exchange.secure => ("https", to.port.or(dialled)),
+        None => ("http", to.port.or(dialled)),
+    };
+    let target = match &to.path {
+        Some(change) => path::replace(&head.uri, rule.rewrite(change, head.uri.path())?)?,
+        None => head.uri.clone(),
+    };
+    Ok(match (scheme, port) {
+        (_, None) | ("http", Some(80)) | ("https", Some(443)) => {
+            format!("{scheme}://{host}{target}")
+        }
+        (_, Some(port)) => format!("{scheme}://{host}:{port}{target}"),
+    })
+}
+
+impl Edits {
+    fn new(edits: &routes::Headers) -> Result<Self, String> {
+        let pairs = |pairs: &[(String, String)]| {
+            let mut checked = Vec::new();
+            for (key, text) in pairs {
+                let name = name(key)?;
+                // Only the gateway says where a message ends.
+                if name != CONTENT_LENGTH && !headers::is_hop_by_hop(&name) {
+                    checked.push((name, value(key, text)?));
+                }
+            }
+            Ok::<_, String>(checked)
+        };
+        Ok(Self {
+            set: pairs(&edits.set)?,
+            add: pairs(&edits.add)?,
+            remove: edits
+                .remove
+                .iter()
+                .map(|key| name(key))
+                .collect::<Result<_, _>>()?,
+        })
+    }
+
+    fn apply(&self, headers: &mut HeaderMap) {
+        for (name, value) in &self.set {
+            headers.insert(name, value.clone());
+        }
+        for (name, value) in &self.add {
+            headers.append(name, value.clone());
+        }
+        for name in &self.remove {
+            headers.remove(name);
+        }
+    }
+}
+
+fn name(text: &str) -> Result<HeaderName, String> {
+    text.parse()
+        .map_err(|_| format!("{text:?} is not the name of a header"))
+}
+
+fn value(name: &str, text: &str) -> Result<HeaderValue, String> {
+    text.parse()
+        .map_err(|_| format!("the value of the header {name} has a control character"))
+}

@@ -1,0 +1,240 @@
+//! The gateway as a whole, and how its table changes.
+
+use crate::access_log::AccessLog;
+use crate::limits::CONNECTIONS_COUNT;
+use crate::metrics::{Counts, Tally};
+use crate::ports::{Placement, Ports, Sockets, address_of};
+use crate::rule::Compiler;
+use crate::settings::{Settings, range};
+use crate::table::{Entry, Table};
+use crate::tls;
+use arc_swap::ArcSwap;
+use ipnet::IpNet;
+use nix::sys::resource::{Resource, getrlimit};
+use parking_lot::Mutex;
+use pontoon_routes::{self as routes, Target};
+use rustls::{ClientConfig, RootCertStore};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
+use tokio::runtime::Handle;
+use tokio::sync::Semaphore;
+
+/// A change of the table and of endpoints.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Change {
+    /// Whether the entries that are not named go.
+    pub all: bool,
+    /// Entries by key. `None` removes one.
+    pub entries: Vec<(String, Option<routes::Entry>)>,
+    /// All endpoints of these targets. A change of entries forgets the targets that no site names.
+    pub endpoints: Vec<(Target, Vec<SocketAddr>)>,
+}
+
+/// Serves a table. When it is dropped, it stops accepting and its connections drain.
+pub struct Gateway {
+    shared: Arc<Shared>,
+    state: Mutex<State>,
+}
+
+/// What all connections use.
+pub(crate) struct Shared {
+    pub(crate) table: ArcSwap<Table>,
+    pub(crate) workers: Vec<Handle>,
+    pub(crate) tls: tls::Configs,
+    pub(crate) trusted_proxies: Vec<IpNet>,
+    pub(crate) log: Option<AccessLog>,
+    pub(crate) logs_all: bool,
+    /// One for each connection that may still come.
+    pub(crate) places: Arc<Semaphore>,
+    pub(crate) capacity: usize,
+    /// Those under way.
+    pub(crate) requests: AtomicUsize,
+    pub(crate) retries: AtomicU64,
+    pub(crate) unrouted: Counts,
+}
+
+struct State {
+    entries: BTreeMap<String, Entry>,
+    /// By the key of their entry.
+    problems: BTreeMap<String, Vec<String>>,
+    compiler: Compiler,
+    ports: Ports,
+}
+
+impl Shared {
+    pub(crate) fn new(
+        settings: &Settings,
+        workers: Vec<Handle>,
+        to_pods: &ClientConfig,
+        log: Option<AccessLog>,
+    ) -> io::Result<Self> {
+        // A client needs a descriptor, its pod another, and some are in pools.
+        let (files, _) = getrlimit(Resource::RLIMIT_NOFILE)?;
+        let capacity = (files / 3).min(CONNECTIONS_COUNT as u64) as usize;
+        let trusted = settings.trusted_proxies.iter().map(|text| range(text));
+        Ok(Self {
+            table: ArcSwap::default(),
+            workers,
+            tls: tls::Configs::new(to_pods)?,
+            trusted_proxies: trusted
+                .collect::<Result<_, _>>()
+                .map_err(io::Error::other)?,
+            log,
+            logs_all: settings.access_log,
+            places: Arc::new(Semaphore::new(capacity)),
+            capacity,
+            requests: AtomicUsize::new(0),
+            retries: AtomicU64::new(0),
+            unrouted: Counts::default(),
+        })
+    }
+
+    /// Whether idle connections have to make room.
+    pub(crate) fn is_crowded(&self) -> bool {
+        self.places.available_permits() < self.capacity / 4
+    }
+}
+
+impl Gateway {
+    /// A gateway for tests, on the current runtime. Each port of the table gets a free port of
+    /// 127.0.0.1. It trusts no pod that speaks TLS.
+    ///
+    /// # Panics
+    /// Outside a runtime of tokio, and if the system gives no random numbers.
+    #[must_use]
+    pub fn on_loopback() -> Self {
+        let to_pods = trusting(RootCertStore::empty());
+        let shared = Shared::new(
+            &Settings::default(),
+            vec![Handle::current()],
+            &to_pods,
+            None,
+        );
+        Self::new(
+            shared.expect("a key can be made"),
+            Ports::new(Placement::Loopback, Sockets::new()),
+        )
+    }
+
+    pub(crate) fn new(shared: Shared, ports: Ports) -> Self {
+        let state = State {
+            entries: BTreeMap::new(),
+            problems: BTreeMap::new(),
+            compiler: Compiler::default(),
+            ports,
+        };
+        Self {
+            shared: Arc::new(shared),
+            state: Mutex::new(state),
+        }
+    }
+
+    /// Puts a change in force, and tries again to open ports. Returns all that is wrong with the
+    /// table, a sentence each.
+    pub fn apply(&self, change: Change) -> Vec<String> {
+        let mut state = self.state.lock();
+        for (target, addresses) in change.endpoints {
+            state
+                .compiler
+                .services
+                .entry(target)
+                .or_default()
+                .set(&addresses);
+        }
+        if change.all {
+            let named: BTreeSet<&String> = change.entries.iter().map(|(key, _)| key).collect();
+            state.entries.retain(|key, _| named.contains(key));
+            state.problems.clear();
+        }
+        if change.all || !change.entries.is_empty() {
+            for (key, entry) in change.entries {
+                state.put(key, entry);
+            }
+            self.shared
+                .table
+                .store(Arc::new(Table::new(&state.entries)));
+            state.forget_unused();
+        }
+        let mut problems = state
+            .ports
+            .set(&self.shared.table.load().ports(), &self.shared);
+        problems.extend(state.problems.values().flatten().cloned());
+        problems
+    }
+
+    /// Where a port of the table is served.
+    #[must_use]
+    pub fn address(&self, port: u16) -> Option<SocketAddr> {
+        address_of(self.state.lock().ports.sockets.get(&port)?)
+    }
+
+    pub(crate) fn with_ports<T>(&self, work: impl FnOnce(&mut Ports) -> T) -> T {
+        work(&mut self.state.lock().ports)
+    }
+
+    pub(crate) fn connections(&self) -> usize {
+        self.shared.capacity - self.shared.places.available_permits()
+    }
+
+    pub(crate) fn take_tally(&self) -> Tally {
+        let mut routes = Vec::from_iter(
+            self.shared
+                .unrouted
+                .take()
+                .map(|taken| ("none".to_owned(), taken)),
+        );
+        self.state.lock().compiler.counts.retain(|route, counts| {
+            let used = Arc::strong_count(counts) > 1;
+            routes.extend(counts.take().map(|taken| (route.clone(), taken)));
+            used
+        });
+        Tally {
+            routes,
+            retries: self.shared.retries.swap(0, Relaxed),
+            lines_dropped: self.shared.log.as_ref().map_or(0, AccessLog::take_dropped),
+            connections: self.connections(),
+        }
+    }
+}
+
+impl State {
+    /// An entry that cannot be used leaves the one before it in force.
+    fn put(&mut self, key: String, entry: Option<routes::Entry>) {
+        match entry.map(|entry| Entry::new(entry, &mut self.compiler)) {
+            None => drop(self.entries.remove(&key)),
+            Some(Ok(entry)) => drop(self.entries.insert(key.clone(), entry)),
+            Some(Err(why)) => self
+                .compiler
+                .problems
+                .push(format!("{key} is not used: {why}")),
+        }
+        match std::mem::take(&mut self.compiler.problems) {
+            none if none.is_empty() => self.problems.remove(&key),
+            problems => self.problems.insert(key, problems),
+        };
+    }
+
+    fn forget_unused(&mut self) {
+        let mut used = BTreeSet::<&Target>::new();
+        for entry in self.entries.values() {
+            if let Entry::Site(site) = entry {
+                used.extend(site.targets.iter());
+            }
+        }
+        self.compiler
+            .services
+            .retain(|target, _| used.contains(&target));
+    }
+}
+
+pub(crate) fn trusting(roots: RootCertStore) -> ClientConfig {
+    ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("ring has every version")
+        .with_root_certificates(roots)
+        .with_no_client_auth()
+}

@@ -1,0 +1,87 @@
+//! Every limit of the gateway. docs/gateway.md repeats those that users meet.
+
+use std::time::Duration;
+
+/// Connections of clients. More wait in the kernel's queue.
+pub(crate) const CONNECTIONS_COUNT: usize = 32_768;
+/// Requests under way. More get 503: HTTP/2 would allow a hundred for each connection.
+pub(crate) const REQUESTS_COUNT: usize = 32_768;
+/// The kernel's queue of one port: its default maximum.
+pub(crate) const BACKLOG_COUNT: i32 = 4096;
+/// Ports. One message to a successor carries at most 253 sockets.
+pub(crate) const PORTS_COUNT: usize = 200;
+/// Threads. Each has its own connections to every pod.
+pub(crate) const WORKERS_COUNT: usize = 16;
+
+/// The head of a message, a ClientHello, and what is buffered of a body in one direction.
+pub(crate) const BUFFER_BYTES: usize = 64 * 1024;
+/// Headers of a request. It is hyper's limit for HTTP/1.
+pub(crate) const HEADERS_COUNT: usize = 100;
+/// Streams of one HTTP/2 connection: the least that RFC 9113 recommends.
+pub(crate) const STREAMS_COUNT: u32 = 100;
+/// What a pod may send ahead on one stream of HTTP/2.
+pub(crate) const STREAM_WINDOW_BYTES: u32 = 256 * 1024;
+/// Requests that a client may cancel in one [`WATCH_PERIOD`]: all of its streams, twice.
+pub(crate) const CANCELS_COUNT: u32 = 2 * STREAMS_COUNT;
+/// Gateways that a request may pass before it counts as a loop.
+pub(crate) const HOPS_COUNT: u16 = 10;
+/// A compiled regular expression.
+pub(crate) const REGEX_BYTES: usize = 1024 * 1024;
+
+/// How often a connection checks its limits.
+pub(crate) const WATCH_PERIOD: Duration = Duration::from_secs(2);
+/// For the TLS handshake, and again for the head of the first request.
+pub(crate) const GREETING_TIMEOUT: Duration = Duration::from_secs(10);
+/// A client that neither asks nor reads. It is longer than the 60 s of common load balancers.
+pub(crate) const CLIENT_IDLE_TIMEOUT: Duration = Duration::from_secs(75);
+/// The same while the gateway is nearly full or drains.
+pub(crate) const CLIENT_IDLE_SHORT_TIMEOUT: Duration = Duration::from_secs(4);
+/// The pause after a failed accept. Most likely no file descriptor is free.
+pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
+/// To connect to the last pod that is left.
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// To connect to a pod while others are left.
+pub(crate) const CONNECT_SHORT_TIMEOUT: Duration = Duration::from_secs(1);
+/// A request in which no byte moves. It is nginx's default.
+pub(crate) const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+/// A pod whose kernel acknowledges nothing for this long is on a dead node.
+pub(crate) const DEAD_POD_TIMEOUT: Duration = Duration::from_secs(5);
+/// The same for a peer that may stop reading for a while, which the kernel treats alike.
+pub(crate) const DEAD_PEER_TIMEOUT: Duration = Duration::from_secs(120);
+/// Between two attempts to connect to a pod that is left out.
+pub(crate) const PROBE_PERIOD: Duration = Duration::from_secs(1);
+/// Tries of one request, those that reached no pod included.
+pub(crate) const TRIES_COUNT: usize = 16;
+/// Tries that may have reached a pod. A request that crashes pods must not crash them all.
+pub(crate) const SENDS_COUNT: usize = 3;
+/// Parts of a body that are kept for another try. Each can hold a whole buffer in memory.
+pub(crate) const REPLAY_FRAMES_COUNT: usize = 16;
+
+/// Unused connections of one thread to one pod. More are closed.
+pub(crate) const POOL_COUNT: usize = 256;
+/// An unused connection to a pod is closed after one to two of these.
+pub(crate) const POOL_PERIOD: Duration = Duration::from_secs(15);
+/// A request that cannot be repeated takes no connection that was unused for longer: the pod might
+/// close it at that moment. The shortest common keep-alive is Gunicorn's 2 s.
+pub(crate) const POOL_FRESH_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Lines that wait for the disk. More are dropped and counted.
+pub(crate) const LOG_QUEUE_COUNT: usize = 8192;
+/// A text of a client in one line.
+pub(crate) const LOG_TEXT_BYTES: usize = 1024;
+/// The access log. One full file is kept beside it.
+pub(crate) const LOG_FILE_BYTES: u64 = 32 * 1024 * 1024;
+/// Lines gather for this long, so that a request wakes no thread.
+pub(crate) const LOG_PAUSE: Duration = Duration::from_millis(20);
+
+/// One message between agent and gateway: 50,000 certificates.
+pub(crate) const MESSAGE_BYTES: usize = 512 * 1024 * 1024;
+/// For the gateway's answer to the agent.
+pub(crate) const CONTROL_TIMEOUT: Duration = Duration::from_secs(30);
+/// How often a gateway without an agent checks whether it is still wanted.
+pub(crate) const ORPHAN_PERIOD_MILLIS: u16 = 500;
+/// How long a replaced gateway keeps its last connections.
+pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(3600);
+/// How long a closed connection drops what its client still sends. It is nginx's default.
+pub(crate) const LINGER_TIMEOUT: Duration = Duration::from_secs(5);

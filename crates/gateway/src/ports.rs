@@ -1,0 +1,206 @@
+//! The listening sockets. A port is open exactly while the table names it.
+
+use crate::client;
+use crate::gateway::Shared;
+use crate::limits::{ACCEPT_PAUSE, BACKLOG_COUNT, DEAD_PEER_TIMEOUT, PORTS_COUNT};
+use socket2::{Domain, Socket, TcpKeepalive, Type};
+use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
+use std::io;
+use std::net::{Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+use tokio::net::TcpListener;
+use tokio::task::JoinHandle;
+
+/// Sockets by the port of the table.
+pub(crate) type Sockets = BTreeMap<u16, Socket>;
+
+pub(crate) enum Placement {
+    /// Each port is itself on all addresses, except these.
+    Node(BTreeMap<u16, SocketAddr>),
+    /// Each port is a free one of 127.0.0.1.
+    Loopback,
+}
+
+pub(crate) struct Ports {
+    pub(crate) sockets: Sockets,
+    placement: Placement,
+    open: BTreeMap<u16, Accepting>,
+}
+
+/// What a connection knows of its port.
+pub(crate) struct Door {
+    /// The port of the table.
+    pub(crate) port: u16,
+    closed: AtomicBool,
+}
+
+struct Accepting(Arc<Door>, JoinHandle<()>);
+
+impl Drop for Accepting {
+    fn drop(&mut self) {
+        self.0.closed.store(true, Relaxed);
+        self.1.abort();
+    }
+}
+
+impl Door {
+    pub(crate) fn is_closed(&self) -> bool {
+        self.closed.load(Relaxed)
+    }
+}
+
+impl Ports {
+    /// `sockets` come from a predecessor, or from another network namespace.
+    pub(crate) fn new(placement: Placement, sockets: Sockets) -> Self {
+        Self {
+            sockets,
+            placement,
+            open: BTreeMap::new(),
+        }
+    }
+
+    /// Opens these ports and closes the others. Returns why some are not open.
+    pub(crate) fn set(&mut self, wanted: &BTreeSet<u16>, shared: &Arc<Shared>) -> Vec<String> {
+        self.open.retain(|port, _| wanted.contains(port));
+        self.sockets.retain(|port, socket| {
+            wanted.contains(port) || {
+                // This stops listening in every process that has the socket. It fails if none did.
+                let _ = socket.shutdown(Shutdown::Read);
+                // A socket of another namespace could not be made again.
+                self.placement.moved(*port).is_some()
+            }
+        });
+        let mut problems = Vec::new();
+        for &port in wanted {
+            if !self.open.contains_key(&port)
+                && let Err(error) = self.listen(port, shared)
+            {
+                problems.push(self.placement.explain(port, &error));
+            }
+        }
+        problems
+    }
+
+    /// Stops accepting. The sockets go on listening for a successor that has them.
+    pub(crate) fn leave(&mut self) {
+        self.open.clear();
+        self.sockets.clear();
+    }
+
+    fn listen(&mut self, port: u16, shared: &Arc<Shared>) -> io::Result<()> {
+        let fixed = match self.placement {
+            Placement::Loopback => Some((Ipv4Addr::LOCALHOST, 0).into()),
+            Placement::Node(_) => self.placement.moved(port),
+        };
+        let full = self.sockets.len() >= PORTS_COUNT;
+        let socket = match self.sockets.entry(port) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(_) if full => {
+                return Err(io::Error::other(format!(
+                    "a node serves at most {PORTS_COUNT} ports"
+                )));
+            }
+            Entry::Vacant(place) => place.insert(unbound(fixed)?),
+        };
+        // An unbound socket has the unspecified address of its family.
+        if let Some(own) = address_of(socket).filter(|own| own.port() == 0) {
+            socket.bind(&fixed.unwrap_or((own.ip(), port).into()).into())?;
+        }
+        // Accepted connections inherit this.
+        tune(socket, DEAD_PEER_TIMEOUT)?;
+        socket.listen(BACKLOG_COUNT)?;
+        let _runtime = shared.workers[0].enter();
+        let listener = TcpListener::from_std(socket.try_clone()?.into())?;
+        let door = Arc::new(Door {
+            port,
+            closed: AtomicBool::new(false),
+        });
+        let task = tokio::spawn(accept(listener, Arc::clone(shared), Arc::clone(&door)));
+        self.open.insert(port, Accepting(door, task));
+        Ok(())
+    }
+}
+
+impl Placement {
+    fn moved(&self, port: u16) -> Option<SocketAddr> {
+        match self {
+            Self::Node(moved) => moved.get(&port).copied(),
+            Self::Loopback => None,
+        }
+    }
+
+    fn explain(&self, port: u16, error: &io::Error) -> String {
+        let real = self.moved(port).map_or(port, |moved| moved.port());
+        let why = match error.kind() {
+            io::ErrorKind::AddrInUse => format!(
+                "another program listens on it (`ss -ltnp sport = {real}` names it). End that program"
+            ),
+            io::ErrorKind::PermissionDenied => "only root may listen on it. Run as root".to_owned(),
+            _ => return format!("port {real} cannot be opened: {error}"),
+        };
+        format!(
+            "port {real} cannot be opened: {why}, or move the port with --gateway-ports {port}=PORT"
+        )
+    }
+}
+
+/// A socket for an address. Without one it is for all addresses, those of IPv6 too if possible.
+pub(crate) fn unbound(address: Option<SocketAddr>) -> io::Result<Socket> {
+    let new = |address: SocketAddr| {
+        let socket = Socket::new(
+            Domain::for_address(address),
+            Type::STREAM.nonblocking(),
+            None,
+        )?;
+        socket.set_reuse_address(true)?;
+        if address.is_ipv6() {
+            socket.set_only_v6(false)?;
+        }
+        io::Result::Ok(socket)
+    };
+    match address {
+        Some(address) => new(address),
+        None => new((Ipv6Addr::UNSPECIFIED, 0).into())
+            .or_else(|_| new((Ipv4Addr::UNSPECIFIED, 0).into())),
+    }
+}
+
+pub(crate) fn address_of(socket: &Socket) -> Option<SocketAddr> {
+    socket.local_addr().ok()?.as_socket()
+}
+
+/// Makes a connection send at once, and break when its peer's kernel is silent for `dead`.
+pub(crate) fn tune(socket: &Socket, dead: Duration) -> io::Result<()> {
+    socket.set_tcp_nodelay(true)?;
+    socket.set_tcp_keepalive(
+        &TcpKeepalive::new()
+            .with_time(dead / 2)
+            .with_interval(dead / 5),
+    )?;
+    socket.set_tcp_user_timeout(Some(dead))
+}
+
+async fn accept(listener: TcpListener, shared: Arc<Shared>, door: Arc<Door>) {
+    for (worker, runtime) in shared.workers.iter().enumerate().cycle() {
+        let Ok(stream) = listener
+            .accept()
+            .await
+            .and_then(|(stream, _)| stream.into_std())
+        else {
+            tokio::time::sleep(ACCEPT_PAUSE).await;
+            continue;
+        };
+        // This task may be aborted where it waits, and must not wait for a place that is free.
+        let place = tokio::task::unconstrained(Arc::clone(&shared.places).acquire_owned());
+        let Ok(place) = place.await else { return };
+        runtime.spawn(client::serve(
+            stream,
+            Arc::clone(&shared),
+            Arc::clone(&door),
+            worker,
+            place,
+        ));
+    }
+}

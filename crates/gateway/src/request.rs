@@ -1,0 +1,119 @@
+//! The way of one request: checks, the rule, its filters, a backend.
+
+use crate::answer::{Answer, Content};
+use crate::client::Client;
+use crate::exchange::Exchange;
+use crate::forward::Forward;
+use crate::refusal::Refusal;
+use crate::rule::{Backend, Rule};
+use crate::upload::Upload;
+use crate::{headers, path};
+use http::header::{CONNECTION, HOST};
+use http::{HeaderValue, Method, Request, Response, StatusCode, Version, request::Parts};
+use hyper::body::Incoming;
+use std::borrow::Cow;
+use std::convert::Infallible;
+use std::sync::Arc;
+
+enum Found {
+    Rule(Arc<Rule>),
+    /// The answer to an ACME challenge.
+    Proof(String),
+}
+
+pub(crate) async fn serve(
+    client: Arc<Client>,
+    request: Request<Incoming>,
+) -> Result<Response<Answer>, Infallible> {
+    let (mut head, body) = request.into_parts();
+    let mut exchange = Exchange::begin(client, &head);
+    let mut answer = match find(&mut head, &mut exchange) {
+        Err(refusal) => refuse(refusal, &mut exchange),
+        Ok(Found::Proof(proof)) => Content::text(StatusCode::OK, proof),
+        Ok(Found::Rule(rule)) => {
+            exchange.rule = Some(Arc::clone(&rule));
+            let mut backend = None;
+            let answer = follow(&rule, &mut backend, &mut head, body, &mut exchange).await;
+            let mut answer = answer.unwrap_or_else(|refusal| refuse(refusal, &mut exchange));
+            let own = backend.into_iter().flat_map(|backend| &backend.filters);
+            for filter in rule.filters.iter().chain(own) {
+                filter.on_answer(&head, answer.headers_mut());
+            }
+            answer
+        }
+    };
+    exchange.status = answer.status().as_u16();
+    exchange.wait_for_pod(false);
+    // Only an answer can close a connection of HTTP/1 without a race against the next request.
+    if exchange.client.door.is_closed() && head.version < Version::HTTP_2 {
+        answer
+            .headers_mut()
+            .entry(CONNECTION)
+            .or_insert(HeaderValue::from_static("close"));
+    }
+    if let (&Method::HEAD, Content::Own(text)) = (&head.method, answer.body_mut()) {
+        text.clear();
+    }
+    Ok(answer.map(|content| Answer { content, exchange }))
+}
+
+fn refuse(refusal: Refusal, exchange: &mut Exchange) -> Response<Content> {
+    exchange.refusal = Some(refusal);
+    Content::text(refusal.0, format!("{}: {refusal}\n", refusal.0))
+}
+
+/// Checks and normalises a request, and looks it up.
+fn find(head: &mut Parts, exchange: &mut Exchange) -> Result<Found, Refusal> {
+    if !exchange.admitted {
+        return Err(Refusal::FULL);
+    }
+    if head.method == Method::CONNECT {
+        return Err(Refusal::CONNECT);
+    }
+    exchange.host = headers::authority(head).ok_or(Refusal::BAD_HOST)?;
+    let path = path::normalise(head.uri.path())?;
+    if matches!(path, Cow::Owned(_)) || head.uri.authority().is_some() {
+        head.uri = path::replace(&head.uri, path.into_owned())?;
+    }
+    headers::clean(head)?;
+    head.headers.insert(HOST, exchange.host.clone());
+    headers::forwarded(&mut head.headers, exchange)?;
+    let (host, _) = headers::host_and_port(&exchange.host).ok_or(Refusal::BAD_HOST)?;
+    let table = exchange.client.shared.table.load();
+    match table.proof(&host, head.uri.path()) {
+        Some(proof) => Ok(Found::Proof(proof.to_owned())),
+        None => table.rule(&exchange.client, &host, head).map(Found::Rule),
+    }
+}
+
+async fn follow<'a>(
+    rule: &'a Rule,
+    chosen: &mut Option<&'a Backend>,
+    head: &mut Parts,
+    body: Incoming,
+    exchange: &mut Exchange,
+) -> Result<Response<Content>, Refusal> {
+    let sticky = rule.options.sticky.as_ref();
+    let cookie = sticky.and_then(|sticky| headers::cookie(&head.headers, &sticky.cookie));
+    let (backend, named) = cookie
+        .and_then(|cookie| rule.backends.named(cookie))
+        .unzip();
+    *chosen = backend.or_else(|| rule.backends.choose());
+    let own = chosen.iter().flat_map(|backend| &backend.filters);
+    for filter in rule.filters.iter().chain(own) {
+        if let Some(answer) = filter.on_request(rule, head, exchange)? {
+            return Ok(answer);
+        }
+    }
+    let backend = chosen.ok_or(Refusal::NO_BACKEND)?;
+    let forward = Forward {
+        exchange,
+        head,
+        options: &rule.options,
+        service: backend.service.as_ref().ok_or(Refusal::NO_BACKEND)?,
+        protocol: backend.protocol,
+        upload: Upload::new(body, rule.options.body_bytes)?,
+        named,
+    };
+    forward.run().await
+}

@@ -1,0 +1,270 @@
+//! Rules in the form that requests use: expressions compiled, services and counters looked up.
+
+use crate::filter::Filter;
+use crate::limits::REGEX_BYTES;
+use crate::metrics::Counts;
+use crate::pod::Pod;
+use crate::refusal::Refusal;
+use crate::service::Service;
+use crate::{headers, path};
+use http::request::Parts;
+use percent_encoding::percent_decode_str;
+use pontoon_routes::{self as routes, Options, PathChange, Protocol, Target};
+use regex::{Regex, RegexBuilder};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+pub(crate) struct Rule {
+    pub(crate) source: String,
+    pub(crate) counts: Arc<Counts>,
+    pub(crate) filters: Vec<Filter>,
+    pub(crate) backends: Backends,
+    pub(crate) options: Options,
+    one_label: bool,
+    path: Option<Text>,
+    method: Option<String>,
+    headers: Vec<(String, Text)>,
+    query: Vec<(String, Text)>,
+    cookies: Vec<(String, Text)>,
+}
+
+enum Text {
+    Exact(String),
+    /// Without a last slash.
+    Segments(String),
+    Prefix(String),
+    Regex(Regex),
+}
+
+/// The backends that have a weight.
+pub(crate) struct Backends {
+    all: Vec<Backend>,
+    turn: AtomicU64,
+}
+
+pub(crate) struct Backend {
+    pub(crate) service: Option<Arc<Service>>,
+    pub(crate) protocol: Protocol,
+    pub(crate) filters: Vec<Filter>,
+    weight: u64,
+}
+
+/// Makes rules, and keeps what outlives them.
+#[derive(Default)]
+pub(crate) struct Compiler {
+    pub(crate) services: BTreeMap<Target, Arc<Service>>,
+    pub(crate) counts: BTreeMap<String, Arc<Counts>>,
+    pub(crate) problems: Vec<String>,
+}
+
+impl Compiler {
+    pub(crate) fn rule(&mut self, rule: routes::Rule) -> Option<Arc<Rule>> {
+        let source = rule.source.clone();
+        self.try_rule(rule)
+            .map_err(|why| {
+                self.problems
+                    .push(format!("{source}: a rule is left out: {why}"))
+            })
+            .ok()
+    }
+
+    fn try_rule(&mut self, rule: routes::Rule) -> Result<Arc<Rule>, regex::Error> {
+        let named = |list: Vec<(String, routes::Text)>| {
+            let list = list
+                .into_iter()
+                .map(|(name, text)| Ok((name, Text::new(text)?)));
+            list.collect::<Result<_, regex::Error>>()
+        };
+        let matches = rule.matches;
+        Ok(Arc::new(Rule {
+            one_label: matches.one_label,
+            path: matches.path.map(Text::of_path).transpose()?,
+            method: matches.method,
+            headers: named(matches.headers)?,
+            query: named(matches.query)?,
+            cookies: named(matches.cookies)?,
+            counts: Arc::clone(self.counts.entry(rule.source.clone()).or_default()),
+            filters: self.filters(&rule.source, rule.filters),
+            backends: self.backends(&rule.source, rule.backends),
+            options: rule.options,
+            source: rule.source,
+        }))
+    }
+
+    pub(crate) fn backends(&mut self, source: &str, backends: Vec<routes::Backend>) -> Backends {
+        let weighty = backends.into_iter().filter(|backend| backend.weight > 0);
+        let all = weighty.map(|backend| Backend {
+            service: backend
+                .target
+                .map(|target| Arc::clone(self.services.entry(target).or_default())),
+            protocol: backend.protocol,
+            filters: self.filters(source, backend.filters),
+            weight: backend.weight.into(),
+        });
+        Backends {
+            all: all.collect(),
+            turn: AtomicU64::new(0),
+        }
+    }
+
+    fn filters(&mut self, source: &str, filters: Vec<routes::Filter>) -> Vec<Filter> {
+        let mut invalid = |why| {
+            self.problems
+                .push(format!("{source}: a rule answers 500: {why}"));
+            Filter::Invalid
+        };
+        filters
+            .into_iter()
+            .map(|filter| Filter::new(filter).unwrap_or_else(&mut invalid))
+            .collect()
+    }
+}
+
+impl Rule {
+    /// `labels` is how many labels the `*` of the host stands for.
+    pub(crate) fn matches(&self, head: &Parts, labels: usize) -> bool {
+        let header = |(name, text): &(String, Text)| {
+            let mut values = head.headers.get_all(name).iter();
+            values.any(|value| text.matches(&String::from_utf8_lossy(value.as_bytes())))
+        };
+        let cookie = |(name, text): &(String, Text)| {
+            headers::cookie(&head.headers, name)
+                .is_some_and(|value| text.matches(&String::from_utf8_lossy(value)))
+        };
+        let parameter = |(name, text): &(String, Text)| {
+            let decoded = |text| percent_decode_str(text).decode_utf8_lossy();
+            let pairs = head.uri.query().unwrap_or_default().split('&');
+            let mut pairs = pairs.map(|pair| pair.split_once('=').unwrap_or((pair, "")));
+            let first = pairs.find(|(key, _)| decoded(key) == *name);
+            first.is_some_and(|(_, value)| text.matches(&decoded(value)))
+        };
+        (labels <= 1 || !self.one_label)
+            && self
+                .path
+                .as_ref()
+                .is_none_or(|path| path.matches(head.uri.path()))
+            && self
+                .method
+                .as_ref()
+                .is_none_or(|method| method == head.method.as_str())
+            && self.headers.iter().all(header)
+            && self.query.iter().all(parameter)
+            && self.cookies.iter().all(cookie)
+    }
+
+    pub(crate) fn rewrite(&self, change: &PathChange, old: &str) -> Result<String, Refusal> {
+        let mut new = match change {
+            PathChange::Full(new) => new.clone(),
+            PathChange::Prefix(new) => match self.after_prefix(old) {
+                "" => new.trim_end_matches('/').to_owned(),
+                rest if rest.starts_with('/') => [new.trim_end_matches('/'), rest].concat(),
+                rest => [new, rest].concat(),
+            },
+            PathChange::Captures(template) => self.expand(template, old),
+        };
+        if !new.starts_with('/') {
+            new.insert(0, '/');
+        }
+        // `/files../secret` must not become `/public/../secret`.
+        if path::climbs(&new) {
+            return Err(Refusal::BAD_PATH);
+        }
+        Ok(new)
+    }
+
+    fn after_prefix<'a>(&self, path: &'a str) -> &'a str {
+        match &self.path {
+            Some(Text::Exact(prefix) | Text::Segments(prefix) | Text::Prefix(prefix)) => {
+                path.strip_prefix(prefix.as_str()).unwrap_or(path)
+            }
+            Some(Text::Regex(_)) | None => path,
+        }
+    }
+
+    /// As in nginx, `$1a` is the first group and a letter. For `regex` it would be a name.
+    fn expand(&self, template: &str, path: &str) -> String {
+        let groups = match &self.path {
+            Some(Text::Regex(regex)) => regex.captures(path),
+            _ => None,
+        };
+        let mut parts = template.split('$');
+        let mut new = parts.next().unwrap_or_default().to_owned();
+        for part in parts {
+            if let Some(digit @ b'1'..=b'9') = part.bytes().next() {
+                let group = groups
+                    .as_ref()
+                    .and_then(|all| all.get((digit - b'0').into()));
+                new.extend([group.map_or("", |group| group.as_str()), &part[1..]]);
+            } else {
+                new.extend(["$", part]);
+            }
+        }
+        new
+    }
+}
+
+impl Text {
+    fn new(text: routes::Text) -> Result<Self, regex::Error> {
+        Ok(match text {
+            routes::Text::Exact(text) => Self::Exact(text),
+            routes::Text::Segments(text) => Self::Segments(text.trim_end_matches('/').to_owned()),
+            routes::Text::Prefix(text) => Self::Prefix(text),
+            routes::Text::Regex(text) => {
+                Self::Regex(RegexBuilder::new(&text).size_limit(REGEX_BYTES).build()?)
+            }
+        })
+    }
+
+    /// Spells escapes as they are in the paths of requests.
+    fn of_path(text: routes::Text) -> Result<Self, regex::Error> {
+        let mut text = Self::new(text)?;
+        if let Self::Exact(path) | Self::Segments(path) | Self::Prefix(path) = &mut text
+            && let Some(normal) = path::decode_unreserved(path)
+        {
+            *path = normal;
+        }
+        Ok(text)
+    }
+
+    fn matches(&self, text: &str) -> bool {
+        match self {
+            Self::Exact(wanted) => text == wanted,
+            Self::Segments(prefix) if prefix.is_empty() => true,
+            Self::Segments(prefix) => text
+                .strip_prefix(prefix.as_str())
+                .is_some_and(|rest| rest.is_empty() || rest.starts_with('/')),
+            Self::Prefix(prefix) => text.starts_with(prefix.as_str()),
+            Self::Regex(regex) => regex.is_match(text),
+        }
+    }
+}
+
+impl Backends {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.all.is_empty()
+    }
+
+    /// Chooses by weight. Steps of the golden ratio keep the shares right over few requests too.
+    pub(crate) fn choose(&self) -> Option<&Backend> {
+        if let [only] = self.all.as_slice() {
+            return Some(only);
+        }
+        let total: u64 = self.all.iter().map(|backend| backend.weight).sum();
+        let fraction = self.turn.fetch_add(0x9e37_79b9_7f4a_7c15, Relaxed);
+        let point = ((u128::from(fraction) * u128::from(total)) >> 64) as u64;
+        let mut end = 0;
+        self.all.iter().find(|backend| {
+            end += backend.weight;
+            point < end
+        })
+    }
+
+    /// The pod that a sticky cookie names, while it serves.
+    pub(crate) fn named(&self, cookie: &[u8]) -> Option<(&Backend, Arc<Pod>)> {
+        let id = u64::from_str_radix(str::from_utf8(cookie).ok()?, 16).ok()?;
+        self.all
+            .iter()
+            .find_map(|backend| Some((backend, backend.service.as_ref()?.named(id)?)))
+    }
+}

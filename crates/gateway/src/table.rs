@@ -1,0 +1,190 @@
+//! The table as connections and requests look things up in it. It never changes; it is replaced.
+
+use crate::client::Client;
+use crate::hosts::Hosts;
+use crate::refusal::Refusal;
+use crate::rule::{Backends, Compiler, Rule};
+use crate::tls;
+use http::request::Parts;
+use pontoon_routes::{self as routes, Challenge, Target};
+use rustls::sign::CertifiedKey;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::sync::Arc;
+
+#[derive(Default)]
+pub(crate) struct Table {
+    places: BTreeMap<(u16, Option<IpAddr>), Place>,
+    certificates: BTreeMap<String, Arc<CertifiedKey>>,
+    challenges: Vec<(Challenge, Arc<CertifiedKey>)>,
+}
+
+/// The sites of one port and address.
+#[derive(Default)]
+struct Place {
+    plain: Option<Hosts<Arc<Site>>>,
+    secure: Option<Hosts<Arc<Site>>>,
+}
+
+pub(crate) enum Entry {
+    Site(Arc<Site>),
+    Certificate(Arc<CertifiedKey>),
+    Challenge(Challenge, Arc<CertifiedKey>),
+}
+
+pub(crate) struct Site {
+    pub(crate) tls: Tls,
+    pub(crate) targets: BTreeSet<Target>,
+    place: (u16, Option<IpAddr>),
+    host: String,
+    rules: Hosts<Vec<Arc<Rule>>>,
+}
+
+pub(crate) enum Tls {
+    None,
+    Terminate(Vec<String>),
+    Pass(Backends),
+}
+
+impl Entry {
+    pub(crate) fn new(entry: routes::Entry, compiler: &mut Compiler) -> Result<Self, String> {
+        Ok(match entry {
+            routes::Entry::Site(site) => Self::Site(Arc::new(Site::new(site, compiler))),
+            routes::Entry::Certificate(certificate) => Self::Certificate(tls::read(&certificate)?),
+            routes::Entry::Challenge(challenge) => {
+                let certificate =
+                    tls::self_signed(&challenge.host, Some(&challenge.key_authorization))?;
+                Self::Challenge(challenge, certificate)
+            }
+        })
+    }
+}
+
+impl Site {
+    fn new(site: routes::Site, compiler: &mut Compiler) -> Self {
+        let targets = site.targets().cloned().collect();
+        let mut rules = Hosts::default();
+        for (pattern, list) in site.hosts {
+            rules.insert(
+                &pattern,
+                list.into_iter()
+                    .filter_map(|rule| compiler.rule(rule))
+                    .collect(),
+            );
+        }
+        let tls = match site.tls {
+            routes::Tls::None => Tls::None,
+            routes::Tls::Terminate(keys) => Tls::Terminate(keys),
+            routes::Tls::Pass(backends) => Tls::Pass(compiler.backends(&site.host, backends)),
+        };
+        Self {
+            tls,
+            targets,
+            place: (site.port, site.address),
+            host: site.host,
+            rules,
+        }
+    }
+}
+
+impl Table {
+    pub(crate) fn new(entries: &BTreeMap<String, Entry>) -> Self {
+        let mut table = Self::default();
+        for (key, entry) in entries {
+            match entry {
+                Entry::Site(site) => {
+                    let place = table.places.entry(site.place).or_default();
+                    let sites = match site.tls {
+                        Tls::None => &mut place.plain,
+                        Tls::Terminate(_) | Tls::Pass(_) => &mut place.secure,
+                    };
+                    sites
+                        .get_or_insert_default()
+                        .insert(&site.host, Arc::clone(site));
+                }
+                Entry::Certificate(certificate) => {
+                    table
+                        .certificates
+                        .insert(key.clone(), Arc::clone(certificate));
+                }
+                Entry::Challenge(challenge, certificate) => {
+                    table
+                        .challenges
+                        .push((challenge.clone(), Arc::clone(certificate)));
+                }
+            }
+        }
+        table
+    }
+
+    pub(crate) fn ports(&self) -> BTreeSet<u16> {
+        let of_challenges = self.challenges.iter().flat_map(|_| [80, 443]);
+        self.places
+            .keys()
+            .map(|(port, _)| *port)
+            .chain(of_challenges)
+            .collect()
+    }
+
+    fn place(&self, client: &Client) -> Option<&Place> {
+        let at = |address| self.places.get(&(client.door.port, address));
+        at(Some(client.dialled)).or_else(|| at(None))
+    }
+
+    /// The sites with TLS where a client has connected.
+    pub(crate) fn secure_sites(&self, client: &Client) -> Option<&Hosts<Arc<Site>>> {
+        self.place(client)?.secure.as_ref()
+    }
+
+    pub(crate) fn rule(
+        &self,
+        client: &Client,
+        host: &str,
+        head: &Parts,
+    ) -> Result<Arc<Rule>, Refusal> {
+        let place = self.place(client).ok_or(Refusal::NO_ROUTE)?;
+        let sites = match client.server_name {
+            None => place.plain.as_ref().ok_or(Refusal::NEEDS_TLS),
+            Some(_) => place.secure.as_ref().ok_or(Refusal::NO_ROUTE),
+        }?;
+        let (site, _) = sites.matching(host).next().ok_or(Refusal::NO_ROUTE)?;
+        let greeted_another = client.server_name.as_deref().is_some_and(|name| {
+            !name.is_empty()
+                && name != host
+                && sites
+                    .matching(name)
+                    .next()
+                    .is_none_or(|(greeted, _)| !Arc::ptr_eq(greeted, site))
+        });
+        if greeted_another || matches!(site.tls, Tls::Pass(_)) {
+            return Err(Refusal::MISDIRECTED);
+        }
+        let mut lists = site.rules.matching(host);
+        let rule =
+            lists.find_map(|(rules, labels)| rules.iter().find(|rule| rule.matches(head, labels)));
+        rule.cloned().ok_or(Refusal::NO_ROUTE)
+    }
+
+    pub(crate) fn certificate(&self, key: &str) -> Option<&Arc<CertifiedKey>> {
+        self.certificates.get(key)
+    }
+
+    /// The answer to HTTP-01. Unknown tokens go to the rules, for pods that use ACME themselves.
+    pub(crate) fn proof(&self, host: &str, path: &str) -> Option<&str> {
+        let token = path.strip_prefix("/.well-known/acme-challenge/")?;
+        let found = self
+            .challenges
+            .iter()
+            .find(|(it, _)| it.token == token && it.host == host);
+        found.map(|(challenge, _)| challenge.key_authorization.as_str())
+    }
+
+    /// The answer to TLS-ALPN-01.
+    pub(crate) fn proving_certificate(&self, host: &str) -> Option<&Arc<CertifiedKey>> {
+        let found = self
+            .challenges
+            .iter()
+            .find(|(challenge, _)| challenge.host == host);
+        found.map(|(_, certificate)| certificate)
+    }
+}

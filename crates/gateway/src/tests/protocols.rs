@@ -1,0 +1,291 @@
+//! TLS, HTTP/2, trailers and upgrades.
+
+use super::*;
+use crate::tls;
+use pontoon_routes::{Certificate, Challenge, Protocol, Tls};
+use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject as _};
+use rustls::{ClientConfig, SupportedProtocolVersion, version};
+use tokio_rustls::{TlsAcceptor, TlsConnector, client::TlsStream};
+
+fn certificate(name: &str) -> Certificate {
+    let made = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
+    Certificate {
+        chain: made.cert.pem(),
+        key: made.signing_key.serialize_pem(),
+    }
+}
+
+fn roots(certificate: &Certificate) -> RootCertStore {
+    let mut roots = RootCertStore::empty();
+    roots
+        .add(CertificateDer::from_pem_slice(certificate.chain.as_bytes()).unwrap())
+        .unwrap();
+    roots
+}
+
+fn secure(host: &str, tls: Tls) -> Entry {
+    Entry::Site(Site {
+        port: 443,
+        host: host.into(),
+        tls,
+        ..site(vec![rule("/", vec![])])
+    })
+}
+
+async fn dial_as(
+    gateway: &Gateway,
+    name: &'static str,
+    trusted: &Certificate,
+    version: &'static SupportedProtocolVersion,
+    protocol: &str,
+) -> std::io::Result<TlsStream<TcpStream>> {
+    let mut config =
+        ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into())
+            .with_protocol_versions(&[version])
+            .unwrap()
+            .with_root_certificates(roots(trusted))
+            .with_no_client_auth();
+    config.alpn_protocols = vec![protocol.into()];
+    let name = ServerName::try_from(name).unwrap();
+    TlsConnector::from(Arc::new(config))
+        .connect(name, gateway.dial(443).await)
+        .await
+}
+
+async fn dial(
+    gateway: &Gateway,
+    name: &'static str,
+    trusted: &Certificate,
+) -> TlsStream<TcpStream> {
+    dial_as(gateway, name, trusted, &version::TLS13, "http/1.1")
+        .await
+        .unwrap()
+}
+
+async fn secure_echo(certificate: &Certificate) -> Pod {
+    let configs = tls::Configs::new(&trusting(RootCertStore::empty())).unwrap();
+    let acceptor = TlsAcceptor::from(configs.serving(Some(&tls::read(certificate).unwrap())));
+    pod(move |stream| {
+        let accepted = acceptor.accept(stream);
+        async { echo_on(Box::new(accepted.await.unwrap()), "secure").await }
+    })
+    .await
+}
+
+const GET: &str = "GET / HTTP/1.0\nHost: a.test\n\n";
+
+#[tokio::test]
+async fn the_server_name_chooses_a_certificate_or_a_pod_that_does_tls() {
+    let [a, b, passed] = ["a.test", "b.test", "passed.test"].map(certificate);
+    let gateway = serving(vec![rule("/", vec![])], &[echo("a").await.address]);
+    gateway.put("a", Entry::Certificate(a.clone()));
+    gateway.put("b", Entry::Certificate(b.clone()));
+    gateway.put(
+        "all",
+        secure("*.test", Tls::Terminate(vec!["a".into(), "b".into()])),
+    );
+    gateway.put(
+        "passed",
+        secure("passed.test", Tls::Pass(vec![backend("own", 1)])),
+    );
+    gateway.point("own", &[secure_echo(&passed).await.address]);
+    has(
+        &talk(dial(&gateway, "b.test", &b).await, GET).await,
+        "x-forwarded-proto: https",
+    );
+    has(
+        &talk(dial(&gateway, "passed.test", &passed).await, GET).await,
+        "<secure>",
+    );
+    has(
+        &talk(gateway.dial(443).await, GET).await,
+        "this port serves HTTPS",
+    );
+
+    let stream = dial_as(&gateway, "a.test", &a, &version::TLS12, "h2")
+        .await
+        .unwrap();
+    let request = Request::get("https://a.test/x")
+        .header("cookie", "a=1")
+        .header("cookie", "b=2");
+    let (answer, _) = http2(stream)
+        .await
+        .send_request(request.body(()).unwrap(), true)
+        .unwrap();
+    let body = answer
+        .await
+        .unwrap()
+        .into_body()
+        .data()
+        .await
+        .unwrap()
+        .unwrap();
+    has(
+        &format!("{body:?}"),
+        "GET /x HTTP/1.1 {cookie: a=1; b=2, host: a.test",
+    );
+
+    gateway.put("own", secure("a.test", Tls::Terminate(vec![])));
+    has(
+        &talk(dial(&gateway, "b.test", &b).await, GET).await,
+        "421 Misdirected",
+    );
+}
+
+#[tokio::test]
+async fn a_certificate_is_replaced_only_by_one_that_fits_its_key() {
+    let [old, new] = ["a.test"; 2].map(certificate);
+    let gateway = serving(vec![rule("/", vec![])], &[echo("a").await.address]);
+    gateway.put("all", secure("", Tls::Terminate(vec!["a".into()])));
+    gateway.put("a", Entry::Certificate(old.clone()));
+    let problems = gateway.put(
+        "a",
+        Entry::Certificate(Certificate {
+            key: old.key.clone(),
+            ..new.clone()
+        }),
+    );
+    assert_eq!(
+        problems,
+        ["a is not used: the certificate does not fit its key"]
+    );
+    let open = dial(&gateway, "a.test", &old).await;
+    assert!(gateway.put("a", Entry::Certificate(new.clone())).is_empty());
+    has(&talk(open, GET).await, "<a>");
+    has(
+        &talk(dial(&gateway, "a.test", &new).await, GET).await,
+        "<a>",
+    );
+}
+
+#[tokio::test]
+async fn a_challenge_is_answered_without_any_site() {
+    let gateway = Gateway::on_loopback();
+    let challenge = Challenge {
+        host: "a.test".into(),
+        token: "t".into(),
+        key_authorization: "t.key".into(),
+    };
+    gateway.put("challenge", Entry::Challenge(challenge));
+    assert!(
+        gateway
+            .get("/.well-known/acme-challenge/t")
+            .await
+            .ends_with("\r\n\r\nt.key")
+    );
+    has(
+        &gateway.get("/.well-known/acme-challenge/u").await,
+        "404 Not",
+    );
+    // Only an authority knows the extension with the proof.
+    let refused = dial_as(
+        &gateway,
+        "a.test",
+        &certificate("a.test"),
+        &version::TLS13,
+        "acme-tls/1",
+    )
+    .await;
+    has(&refused.unwrap_err().to_string(), "CriticalExtension");
+}
+
+#[tokio::test]
+async fn pods_are_asked_in_their_protocol() {
+    let own = certificate("127.0.0.1");
+    for (protocol, pod, wanted) in [
+        (
+            Protocol::Http2,
+            echo("a").await,
+            "POST http://a.test/x HTTP/2.0",
+        ),
+        (Protocol::Https, secure_echo(&own).await, "POST /x HTTP/1.1"),
+        (
+            Protocol::Https2,
+            secure_echo(&own).await,
+            "POST https://a.test/x HTTP/2.0",
+        ),
+    ] {
+        let mut rule = rule("/", vec![]);
+        rule.backends[0].protocol = protocol;
+        let gateway = serving_with(
+            shared(&Settings::default(), roots(&own)),
+            vec![rule],
+            &[pod.address],
+        );
+        let body = "0123456789".repeat(50_000);
+        let answer = gateway
+            .ask("POST /x", &format!("Content-Length: 500000\n\n{body}"))
+            .await;
+        has(&answer, wanted);
+        assert!(answer.ends_with(&format!("[{body}]")));
+    }
+}
+
+#[tokio::test]
+async fn a_grpc_stream_flows_both_ways_and_ends_with_trailers() {
+    let mirror = pod(|stream| async {
+        let service = service_fn(|request: Request<Incoming>| async {
+            assert_eq!(request.headers()["te"], "trailers");
+            hyper::Result::Ok(Response::new(request.into_body()))
+        });
+        let builder = hyper::server::conn::http2::Builder::new(TokioExecutor::new());
+        let _ = builder
+            .serve_connection(TokioIo::new(stream), service)
+            .await;
+    });
+    let mut rule = rule("/", vec![]);
+    rule.backends[0].protocol = Protocol::Http2;
+    let gateway = serving(vec![rule], &[mirror.await.address]);
+    let request = Request::post("http://a.test/Chat/Talk")
+        .header("te", "trailers")
+        .body(())
+        .unwrap();
+    let (answer, mut up) = http2(gateway.dial(80).await)
+        .await
+        .send_request(request, false)
+        .unwrap();
+    let mut down = answer.await.unwrap().into_body();
+    for word in ["one", "two"] {
+        up.send_data(word.into(), false).unwrap();
+        assert_eq!(down.data().await.unwrap().unwrap(), word);
+    }
+    let mut trailers = http::HeaderMap::new();
+    trailers.insert("grpc-status", 0.into());
+    up.send_trailers(trailers.clone()).unwrap();
+    assert_eq!(down.trailers().await.unwrap(), Some(trailers));
+}
+
+#[tokio::test]
+async fn a_websocket_outlives_its_route_and_other_switches_are_refused() {
+    let mirror = pod(|mut stream| async move {
+        hear(&mut stream, "\r\n\r\n").await;
+        say(
+            &mut stream,
+            "HTTP/1.1 101 OK\nConnection: upgrade\nUpgrade: websocket\n\nhello",
+        )
+        .await;
+        let (mut from, mut to) = stream.split();
+        let _ = tokio::io::copy(&mut from, &mut to).await;
+    });
+    let gateway = serving(vec![rule("/", vec![])], &[mirror.await.address]);
+    has(
+        &gateway
+            .ask("GET /", "Connection: upgrade\nUpgrade: h2c\n\n")
+            .await,
+        "502 Bad",
+    );
+    let mut stream = gateway.dial(80).await;
+    say(
+        &mut stream,
+        "GET / HTTP/1.1\nHost: a.test\nConnection: keep-alive, Upgrade\nUpgrade: websocket\n\n",
+    )
+    .await;
+    has(&hear(&mut stream, "hello").await, "upgrade: websocket");
+    gateway.apply(Change {
+        all: true,
+        ..Change::default()
+    });
+    say(&mut stream, "ping").await;
+    assert_eq!(hear(&mut stream, "ping").await, "ping");
+    until(async || gateway.connections() == 1).await;
+}

@@ -1,0 +1,186 @@
+//! Which rule a request finds, and what the rule does.
+
+use super::*;
+use crate::access_log::AccessLog;
+use pontoon_routes::{Cors, PathChange, Redirect, Sticky};
+
+#[tokio::test]
+async fn the_most_specific_host_with_a_matching_rule_answers() {
+    let status = |prefix, code| vec![rule(prefix, vec![Filter::Respond(code)])];
+    let mut site = site(status("/", 200));
+    let mut one_label = status("/", 202);
+    one_label[0].matches.one_label = true;
+    site.hosts.insert("x.a.test".into(), status("/x/", 201));
+    site.hosts.insert("*.a.test".into(), one_label);
+    site.hosts.insert("*.test".into(), status("/", 203));
+    let gateway = Gateway::on_loopback();
+    gateway.put("site", Entry::Site(site));
+    for (host, path, code) in [
+        ("X.a.test.:80", "/x", 201),
+        ("x.a.test", "/xy", 202),
+        ("y.x.a.test", "/x", 203),
+        ("[::1]", "/", 200),
+    ] {
+        let answer = talk(
+            gateway.dial(80).await,
+            &format!("GET {path} HTTP/1.0\nHost: {host}\n\n"),
+        )
+        .await;
+        has(&answer, &format!("HTTP/1.0 {code}"));
+    }
+}
+
+#[tokio::test]
+async fn a_site_with_an_address_has_only_that_address() {
+    let gateway = serving(vec![rule("/", vec![])], &[]);
+    for (address, wanted) in [([127, 0, 0, 2], "503 Service"), ([127, 0, 0, 1], "404 Not")] {
+        gateway.put(
+            "own",
+            Entry::Site(Site {
+                address: Some(address.into()),
+                ..site(vec![])
+            }),
+        );
+        has(&gateway.get("/").await, wanted);
+    }
+}
+
+#[tokio::test]
+async fn paths_are_rewritten_and_redirected_with_their_query() {
+    let rewrite = |change| vec![Filter::RewritePath(change)];
+    let mut captures = rule(
+        "",
+        rewrite(PathChange::Captures("/public/$1?from=$1a".into())),
+    );
+    captures.matches.path = Some(Text::Regex("^/files(.*)".into()));
+    let secure = Redirect {
+        status: 308,
+        scheme: Some("https".into()),
+        ..Redirect::default()
+    };
+    let rules = vec![
+        captures,
+        rule("/api", rewrite(PathChange::Prefix("/".into()))),
+        rule("/", vec![Filter::Redirect(secure)]),
+    ];
+    let gateway = serving(rules, &[echo("a").await.address]);
+    has(&gateway.get("/api").await, "GET / ");
+    has(&gateway.get("/api/x/?y=1").await, "GET /x/?y=1 ");
+    has(&gateway.get("/filesx?y").await, "GET /public/x?from=xa&y ");
+    has(&gateway.get("/files../secret").await, "400 Bad");
+    has(
+        &gateway.get("/else?y").await,
+        "location: https://a.test/else?y\r",
+    );
+}
+
+#[tokio::test]
+async fn weights_share_requests_and_a_cookie_keeps_a_client_with_its_pod() {
+    let mut canary = rule("/", vec![]);
+    canary.backends = vec![backend("web", 9), backend("never", 0), backend("canary", 1)];
+    canary.options.sticky = Some(Sticky {
+        cookie: "pod".into(),
+        max_age_seconds: None,
+    });
+    let stable = echo("stable").await;
+    let gateway = serving(vec![canary], &[stable.address]);
+    gateway.point("canary", &[echo("canary").await.address]);
+    let mut answers = Vec::new();
+    for _ in 0..100 {
+        answers.push(gateway.get("/").await);
+    }
+    answers.retain(|answer| !answer.contains("<stable>"));
+    assert!((9..=11).contains(&answers.len()), "{answers:?}");
+    assert!(
+        stable.connections.load(SeqCst) < 5,
+        "connections are used again"
+    );
+    let cookie = format!(
+        "Cookie: a=b; {:.20}\n\n",
+        answers[0].split_once("set-cookie: ").unwrap().1
+    );
+    for _ in 0..5 {
+        has(&gateway.ask("GET /", &cookie).await, "<canary>");
+    }
+    gateway.point("canary", &[echo("next").await.address]);
+    has(&gateway.ask("GET /", &cookie).await, "set-cookie: pod=");
+}
+
+#[tokio::test]
+async fn only_a_trusted_proxy_can_name_the_client() {
+    let pods = [echo("a").await.address];
+    let rules = vec![
+        rule(
+            "/office",
+            vec![Filter::AllowSources(vec!["192.0.2.0/24".into()])],
+        ),
+        rule("/", vec![]),
+    ];
+    let claims = "X-Forwarded-For: 198.51.100.1, 192.0.2.1\nX_Real_IP: 192.0.2.1\nX-Forwarded-Proto: https\nConnection: x-real-ip, host\n\n";
+    let gateway = serving(rules.clone(), &pods);
+    has(&gateway.ask("GET /office", claims).await, "403 Forbidden");
+    let answer = gateway.ask("GET /", claims).await;
+    has(&answer, "x-real-ip: 127.0.0.1");
+    lacks(&answer, "192.0.2.1");
+    lacks(&answer, "https");
+    let settings = Settings {
+        trusted_proxies: vec!["127.0.0.1".into()],
+        ..Settings::default()
+    };
+    let gateway = serving_with(shared(&settings, RootCertStore::empty()), rules, &pods);
+    let answer = gateway.ask("GET /office", claims).await;
+    has(&answer, "x-forwarded-for: 192.0.2.1");
+    has(&answer, "x-forwarded-proto: https");
+}
+
+#[tokio::test]
+async fn only_named_origins_may_read_answers() {
+    let cors = Cors {
+        origins: vec!["https://*.a.test".into()],
+        methods: vec!["*".into()],
+        ..Cors::default()
+    };
+    let gateway = serving(
+        vec![rule("/", vec![Filter::Cors(cors)])],
+        &[echo("a").await.address],
+    );
+    let preflight = gateway
+        .ask(
+            "OPTIONS /",
+            "Origin: https://x.a.test\nAccess-Control-Request-Method: PUT\n\n",
+        )
+        .await;
+    has(&preflight, "204 No");
+    has(&preflight, "allow-methods: PUT");
+    has(
+        &gateway.ask("GET /", "Origin: https://x.a.test\n\n").await,
+        "allow-origin: https://x.a.test",
+    );
+    lacks(
+        &gateway.ask("GET /", "Origin: https://xa.test\n\n").await,
+        "allow-origin",
+    );
+}
+
+#[tokio::test]
+async fn failures_and_the_requests_of_chosen_rules_are_logged() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("access.log");
+    let mut shared = shared(&Settings::default(), RootCertStore::empty());
+    shared.log = Some(AccessLog::start(path.clone()).unwrap());
+    let mut logged = rule("/logged", vec![]);
+    logged.options.access_log = Some(true);
+    let gateway = serving_with(
+        shared,
+        vec![logged, rule("/", vec![])],
+        &[echo("a").await.address],
+    );
+    gateway.get("/quiet").await;
+    gateway.get("/logged?secret").await;
+    gateway.point("web", &[]);
+    gateway.get("/failed").await;
+    let log = || std::fs::read_to_string(&path).unwrap_or_default();
+    until(async || log().contains("no ready pod")).await;
+    has(&log(), r#""host":"a.test","path":"/logged","status":200"#);
+    lacks(&log(), "quiet");
+}
