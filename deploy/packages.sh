@@ -12,7 +12,7 @@ packages=(
   redis-server                      # the guestbook's database
   openssl                           # certificates of webhooks, for tests
   faketime                          # wrong clocks, for tests
-  e2fsprogs mount                   # volumes with a size, for tests
+  e2fsprogs mount btrfs-progs       # volumes with a size, for tests
   docker-registry apache2-utils     # a registry with logins, for tests
   skopeo umoci busybox-static       # images, for tests
   user-mode-linux                   # a kernel with control groups v2, for tests

@@ -153,6 +153,7 @@ impl Agent {
         tasks.spawn(tend(Arc::clone(&dataplane), Arc::clone(&context.nodes)));
         tasks.spawn(Arc::clone(&context.nodes).run(Arc::clone(&dataplane)));
         tasks.spawn(Arc::clone(&context.services).run(dataplane, world));
+        crate::csi::start(&context, &mut tasks);
         let pods = Pods::begin(Arc::clone(&context)).await;
         pods.restore(contents.pods);
         for runtime in context.runtimes.values() {
@@ -242,6 +243,7 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
         topics,
         others: OtherNodes::default(),
         provisioner: Arc::new(Provisioner::new(LocalVolumes::new(&config.directory))),
+        csi: crate::csi::Csi::default(),
         names: config.names,
         node: config.node,
         world: config.world,

@@ -48,6 +48,7 @@ pub(crate) struct Context {
     pub(crate) topics: Arc<Topics>,
     pub(crate) others: OtherNodes,
     pub(crate) provisioner: Arc<Provisioner>,
+    pub(crate) csi: crate::csi::Csi,
     pub(crate) names: Arc<dyn Names>,
     /// The connection of the session, while there is one.
     pub(crate) line: watch::Sender<Option<Connection>>,

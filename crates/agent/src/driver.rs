@@ -42,6 +42,7 @@ pub(crate) struct Driver {
     pub(crate) view: Arc<PodView>,
     pub(crate) current: RwLock<Current>,
     pub(crate) sandbox: Mutex<Option<SandboxId>>,
+    pub(crate) csi: crate::csi::PodVolumes,
     volumes_turn: tokio::sync::Mutex<()>,
     /// Attempts whose `preStop` hook has begun: it runs once, however often a stop is asked for.
     hooked: Mutex<BTreeSet<(String, u32)>>,
@@ -68,6 +69,7 @@ impl Driver {
             view,
             current: RwLock::new(current),
             sandbox: Mutex::new(None),
+            csi: crate::csi::PodVolumes::default(),
             volumes_turn: tokio::sync::Mutex::new(()),
             hooked: Mutex::default(),
             image_users: Mutex::default(),
@@ -147,6 +149,9 @@ impl Driver {
             .is_none_or(|s| s.volumes.iter().flatten().count() == 0);
         if none || !self.view.runtime.uses_files() {
             return Input::VolumesReady;
+        }
+        if let Err(VolumeError { volume, message }) = self.mount_csi(&current).await {
+            return Input::VolumesFailed { volume, message };
         }
         let directory = self.volumes_directory();
         let tokens = match self.tokens(&current.pod, &directory).await {

@@ -24,6 +24,7 @@ mod bandwidth;
 mod clock;
 mod container;
 mod context;
+mod csi;
 mod driver;
 pub mod enrol;
 pub mod environment;

@@ -176,6 +176,18 @@ pub const VOLUME_ORDER_PATIENCE: Duration = Duration::from_secs(60);
 /// The smallest image of a volume: the journal of ext4 alone takes 4 MiB.
 pub const VOLUME_IMAGE_MIN_BYTES: u64 = 16 << 20;
 
+/// After about this long an event says what a CSI volume waits for. Attaching a disk takes seconds.
+pub const CSI_PATIENCE: Duration = Duration::from_secs(10);
+
+/// The first wait for a CSI driver or an attachment that is not there yet; it grows.
+pub const CSI_RETRY_FIRST: Duration = Duration::from_millis(100);
+
+/// How often drivers with `requiresRepublish` are called: kubelet's period for pods.
+pub const CSI_REFRESH_PERIOD: Duration = Duration::from_secs(60);
+
+/// Longest wait for a server's answer about CSI volumes. Other mounts of the node wait meanwhile.
+pub const CSI_NOTE_TIMEOUT: Duration = Duration::from_secs(15);
+
 /// How often usage is measured: more often than an autoscaler looks.
 pub const USAGE_PERIOD: Duration = Duration::from_secs(10);
 

@@ -15,7 +15,7 @@ use tokio::fs::File;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncSeekExt, BufReader};
 use tokio::sync::watch;
 
-mod changes;
+pub(crate) mod changes;
 
 use changes::Changes;
 

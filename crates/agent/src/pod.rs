@@ -138,6 +138,7 @@ impl PodTask {
     /// Runs until the pod is removed, or the agent lets go of it.
     pub(crate) async fn run(mut self) {
         self.driver.introduce();
+        self.look_after_csi();
         self.look_after_volumes();
         self.look_after_tokens();
         self.feed(Input::Tick);
@@ -178,6 +179,13 @@ impl PodTask {
             // The task may be over: then nobody needs to know.
             let _ = answers.send(Input::Evict { message }).await;
         });
+    }
+
+    fn look_after_csi(&mut self) {
+        if crate::csi::may_have(self.machine.pod()) && self.driver.view.runtime.uses_files() {
+            let driver = Arc::clone(&self.driver);
+            self.actions.spawn(async move { driver.keep_csi().await });
+        }
     }
 
     /// Renews the tokens in the pod's volumes.

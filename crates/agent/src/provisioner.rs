@@ -89,3 +89,37 @@ fn carry_out(volumes: &LocalVolumes, order: &VolumeOrder) -> io::Result<VolumeRe
     report.directory = volumes.directory(name)?.display().to_string();
     Ok(report)
 }
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_order_that_hangs_is_reported_and_still_finishes() {
+        let directory = tempfile::tempdir().unwrap();
+        let volumes = LocalVolumes::new(directory.path());
+        volumes.make("a", None).unwrap();
+        // A tool that hangs holds this lock.
+        let tool = std::fs::File::open(directory.path().join("volumes/a")).unwrap();
+        tool.lock().unwrap();
+        let (sender, mut reports) = mpsc::channel(8);
+        let order = VolumeOrder {
+            name: "a".to_owned(),
+            wish: Wish::Grow.into(),
+            ..VolumeOrder::default()
+        };
+        Arc::new(Provisioner::new(volumes)).take(order, sender.downgrade());
+        while reports.is_empty() {
+            tokio::time::advance(VOLUME_ORDER_PATIENCE).await;
+        }
+        drop(tool);
+        let mut errors = Vec::new();
+        while let Some(up::Message::Volume(report)) = reports.recv().await.unwrap().message
+            && !report.error.is_empty()
+        {
+            errors.push(report.error);
+        }
+        assert!(errors[0].contains("not done after 60s"), "{errors:?}");
+    }
+}

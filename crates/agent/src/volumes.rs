@@ -121,7 +121,7 @@ fn prepare_one(
     tokens: &Tokens,
     volume: &Volume,
 ) -> Result<Option<String>, Problem> {
-    if claims::is_claim(volume) {
+    if claims::is_linked(volume) {
         return Ok(None);
     }
     let path = path_of(directory, volume);
@@ -134,7 +134,7 @@ fn prepare_one(
     }
     let Some(payload) = payload(facts, tokens, volume)? else {
         return Err(Problem::Words(
-            "this node has no such kind of volume: it knows emptyDir, configMap, secret, downwardAPI, projected, hostPath and claims"
+            "this node has no such kind of volume: it knows emptyDir, configMap, secret, downwardAPI, projected, hostPath, csi and claims"
                 .to_owned(),
         ));
     };
@@ -443,7 +443,7 @@ pub fn mounts(
         .flat_map(|spec| spec.volumes.iter().flatten())
         .map(|volume| (volume.name.as_str(), volume))
         .collect();
-    let mut mounts = Vec::new();
+    let mut mounts = claims::devices(directory, pod, container)?;
     for mount in container.volume_mounts.iter().flatten() {
         let Some(volume) = volumes.get(mount.name.as_str()) else {
             let message = format!("volumeMount {} names no volume of the pod", mount.name);

@@ -5,12 +5,13 @@
 //! tunnels that the agent opens when its session says so.
 //!
 //! Invariants:
-//! - a session writes only to its own Node, and to the pods and local volumes on it;
+//! - a session writes only to its own Node and CSINode, and to the pods, claims and volumes on it;
 //! - a node has one session on a server: a newer one ends the older;
 //! - liveness is soft state: heartbeats are not written, and reach the leader from whichever server has the session;
 //! - any server reaches any connected node.
 
 mod clock;
+mod csi;
 mod events;
 mod feed;
 mod liveness;

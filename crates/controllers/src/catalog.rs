@@ -61,6 +61,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(MirrorController),
         Box::new(volumes::ClaimController),
         Box::new(volumes::VolumeController),
+        Box::new(volumes::AttachController),
         Box::new(volumes::EphemeralClaims),
         Box::new(volumes::LocalClass),
         Box::new(volumes::AttributesProtection),

@@ -2,6 +2,10 @@
 
 use std::time::Duration;
 
+/// How often a volume is looked at while a pod cannot get it. Its node or a volume with the same
+/// handle may be the reason, and their changes do not wake it.
+pub const ATTACHMENT_WAIT_PERIOD: Duration = Duration::from_secs(30);
+
 /// Pods placed in one scheduling round.
 pub const PODS_PER_ROUND: usize = 2_048;
 

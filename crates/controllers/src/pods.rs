@@ -109,7 +109,7 @@ fn is_left(view: &View, pod: &Object) -> bool {
     }
 }
 
-fn is_out_of_service(node: &Object) -> Result<bool, PlanError> {
+pub(crate) fn is_out_of_service(node: &Object) -> Result<bool, PlanError> {
     let taints = node.decode::<Node>()?.spec.and_then(|spec| spec.taints);
     Ok(taints
         .iter()

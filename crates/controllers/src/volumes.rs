@@ -6,6 +6,8 @@
 //! - a claim and its volume name each other from one transaction on;
 //! - data is deleted only after somebody deleted its claim or its volume.
 
+mod attachments;
+mod capacity;
 mod claims;
 mod classes;
 mod ephemeral;
@@ -13,8 +15,10 @@ mod needs;
 mod phases;
 pub(crate) mod placing;
 mod provision;
+mod slots;
 mod stock;
 
+pub use attachments::AttachController;
 pub use claims::ClaimController;
 pub use classes::{AttributesProtection, LocalClass};
 pub use ephemeral::EphemeralClaims;
@@ -30,6 +34,8 @@ use pontoon_state::{Key, Object, View};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::sync::Arc;
+
+const DRIVERS: &str = "csidrivers.storage.k8s.io";
 
 /// The annotation of a claim that has had its volume.
 const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
@@ -131,6 +137,18 @@ fn claim_keys(pod: &Pod) -> impl Iterator<Item = Key> {
 fn with_claims(pod: &Object) -> Option<Pod> {
     let may = mentions(pod, "\"claimName\"") || mentions(pod, "\"volumeClaimTemplate\"");
     may.then(|| pod.decode().ok()).flatten()
+}
+
+/// The pods on nodes whose text suggests that they have this claim.
+fn possible_users<'a>(
+    view: &'a View,
+    claim: &Key,
+) -> impl Iterator<Item = (&'a Arc<Object>, Pod)> + use<'a> {
+    let (name, quoted) = (claim.name.clone(), format!("\"{}\"", claim.name));
+    view.list("pods", Some(&claim.namespace))
+        .filter(|pod| pod.meta.node.is_some())
+        .filter(move |pod| name.starts_with(&*pod.key.name) || mentions(pod, &quoted))
+        .filter_map(|pod| Some((pod, with_claims(pod)?)))
 }
 
 fn keys_of(view: &View, resource: &str) -> Vec<Key> {

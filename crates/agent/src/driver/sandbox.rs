@@ -244,6 +244,7 @@ impl Driver {
         detached.map_err(|error| format!("network: {error}"))?;
         let directory = self.context.pod_directory(&self.view.pod.uid);
         remove_tree(&directory).await?;
+        self.unmount_csi().await?;
         if pontoon_api::volume::claims_of(&self.snapshot().pod).count() > 0 {
             let local = self.context.provisioner.volumes.clone();
             let released = tokio::task::spawn_blocking(move || local.release_unused()).await;

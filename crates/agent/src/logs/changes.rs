@@ -1,4 +1,4 @@
-//! Says when a log may have grown: inotify on its directory, which also sees rotation.
+//! Says when a directory has changed, by inotify. For a log that includes growth and rotation.
 
 use rustix::fs::inotify;
 use std::io;
@@ -7,7 +7,7 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use tokio::io::unix::AsyncFd;
 
-pub(super) struct Changes {
+pub(crate) struct Changes {
     watch: AsyncFd<OwnedFd>,
 }
 
@@ -16,11 +16,21 @@ impl Changes {
     pub(super) fn of(path: &Path) -> io::Result<Self> {
         let folder = path.parent().unwrap_or(path);
         std::fs::create_dir_all(folder)?;
+        Self::with(folder, inotify::WatchFlags::MODIFY)
+    }
+
+    /// Watches which files a directory has.
+    pub(crate) fn of_entries(folder: &Path) -> io::Result<Self> {
+        Self::with(
+            folder,
+            inotify::WatchFlags::DELETE | inotify::WatchFlags::MOVED_FROM,
+        )
+    }
+
+    fn with(folder: &Path, events: inotify::WatchFlags) -> io::Result<Self> {
         let flags = inotify::CreateFlags::NONBLOCK | inotify::CreateFlags::CLOEXEC;
         let watch = inotify::init(flags)?;
-        let events = inotify::WatchFlags::MODIFY
-            | inotify::WatchFlags::CREATE
-            | inotify::WatchFlags::MOVED_TO;
+        let events = events | inotify::WatchFlags::CREATE | inotify::WatchFlags::MOVED_TO;
         inotify::add_watch(&watch, folder, events)?;
         #[expect(
             deprecated,
@@ -31,7 +41,7 @@ impl Changes {
     }
 
     /// Returns when something changed since the last call.
-    pub(super) async fn next(&mut self) -> io::Result<()> {
+    pub(crate) async fn next(&mut self) -> io::Result<()> {
         let mut ready = self.watch.readable().await?;
         let mut buffer = [MaybeUninit::uninit(); 4096];
         let mut events = inotify::Reader::new(self.watch.get_ref(), &mut buffer);

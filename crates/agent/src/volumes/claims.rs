@@ -5,13 +5,15 @@
 
 use super::local::LocalVolumes;
 use super::ownership::{self, GroupMay};
-use super::{Problem, VolumeError, disk, fs_group, host_path};
-use crate::environment::Facts;
-use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Volume};
+use super::{Problem, VolumeError, disk, host_path};
+use crate::environment::{ConfigError, Facts};
+use crate::references::References;
+use k8s_openapi::api::core::v1::{Container, PersistentVolume, PersistentVolumeClaim, Pod, Volume};
 use pontoon_api::volume::{self, local};
+use pontoon_runtime::Mount;
 use std::fs;
 use std::io;
-use std::os::unix::fs::{MetadataExt, symlink};
+use std::os::unix::fs::{FileTypeExt, MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 
 /// Makes the volume of each claim ready, and links it in `directory`. Idempotent.
@@ -28,15 +30,63 @@ pub(crate) fn attach(
     })
 }
 
-pub(super) fn is_claim(source: &Volume) -> bool {
-    source.persistent_volume_claim.is_some() || source.ephemeral.is_some()
+/// Whether the volume is a link to data that lies elsewhere.
+pub(crate) fn is_linked(source: &Volume) -> bool {
+    source.persistent_volume_claim.is_some() || source.ephemeral.is_some() || source.csi.is_some()
 }
 
-pub(super) fn is_read_only(source: &Volume) -> bool {
+pub(crate) fn is_read_only(source: &Volume) -> bool {
     source
         .persistent_volume_claim
         .as_ref()
         .is_some_and(|claim| claim.read_only == Some(true))
+        || source
+            .csi
+            .as_ref()
+            .is_some_and(|inline| inline.read_only == Some(true))
+}
+
+/// The `volumeDevices` of a container.
+pub(super) fn devices(
+    directory: &Path,
+    pod: &Pod,
+    container: &Container,
+) -> Result<Vec<Mount>, ConfigError> {
+    let device_of = |name: &str| {
+        let path = fs::read_link(directory.join(name)).ok()?;
+        (path.starts_with("/dev") && path.metadata().ok()?.file_type().is_block_device())
+            .then_some(path)
+    };
+    let misplaced = |name: &str, mode: &str, list: &str| ConfigError {
+        message: format!("volume {name:?} has volumeMode {mode}: name it in {list}"),
+    };
+    let mut devices = Vec::new();
+    for (source, _) in volume::claims_of(pod) {
+        let name = &source.name;
+        if container
+            .volume_mounts
+            .iter()
+            .flatten()
+            .any(|it| it.name == *name)
+            && device_of(name).is_some()
+        {
+            return Err(misplaced(name, "Block", "volumeDevices"));
+        }
+        for device in container
+            .volume_devices
+            .iter()
+            .flatten()
+            .filter(|it| it.name == *name)
+        {
+            devices.push(Mount {
+                host_path: device_of(name)
+                    .ok_or_else(|| misplaced(name, "Filesystem", "volumeMounts"))?,
+                container_path: PathBuf::from(&device.device_path),
+                read_only: is_read_only(source),
+            });
+        }
+    }
+    Ok(devices)
 }
 
 /// Where the claims of all pods lead.
@@ -55,7 +105,8 @@ fn links_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
         .collect())
 }
 
-fn entries(directory: &Path) -> io::Result<Vec<PathBuf>> {
+/// What is in a directory, which need not exist.
+pub(crate) fn entries(directory: &Path) -> io::Result<Vec<PathBuf>> {
     match fs::read_dir(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
         listed => listed?.map(|entry| Ok(entry?.path())).collect(),
@@ -70,14 +121,20 @@ fn attach_one(
     claim: &str,
 ) -> Result<(), Problem> {
     let refused = |why: &str| Problem::Words(format!("persistentvolumeclaim {claim:?} {why}"));
-    let (found, volume) = bound(facts, source, claim).map_err(refused)?;
+    let (found, volume) = bound(facts.pod, facts.references, source, claim).map_err(refused)?;
     let name = volume.metadata.name.as_deref().unwrap_or("");
     let spec = volume.spec.clone().unwrap_or_default();
+    if spec
+        .csi
+        .as_ref()
+        .is_some_and(|it| it.driver != local::DRIVER)
+    {
+        // `csi` has mounted and linked it.
+        return Ok(());
+    }
     let link = directory.join(&source.name);
     if spec.volume_mode.as_deref() == Some("Block") {
-        return Err(refused(
-            "has volumeMode Block, which this node does not support",
-        ));
+        return Err(refused("has volumeMode Block, which needs a CSI driver"));
     }
     // It stays locked until the link is there.
     let home = local::is_local(volume)
@@ -90,7 +147,7 @@ fn attach_one(
         (.., Some(source)) => PathBuf::from(&source.path),
         _ => {
             return Err(refused(
-                "has a kind of volume that this node does not support: it knows local and hostPath",
+                "has a kind of volume that this node does not support: it knows csi, local and hostPath",
             ));
         }
     };
@@ -117,7 +174,7 @@ fn attach_one(
     }
     // Kubelet too leaves the owners of a hostPath alone, and those of a volume that is in use.
     if spec.host_path.is_none() && !is_shared && !is_read_only(source) {
-        give_to_group(&path, facts).map_err(disk(name))?;
+        give_to_group(&path, facts.pod).map_err(disk(name))?;
     }
     fs::create_dir_all(directory)
         .and_then(|()| symlink(&path, &link))
@@ -125,16 +182,17 @@ fn attach_one(
 }
 
 /// A claim and its volume, if each names the other.
-fn bound<'a>(
-    facts: &Facts<'a>,
+pub(crate) fn bound<'a>(
+    pod: &Pod,
+    references: &'a References,
     source: &Volume,
     claim: &str,
 ) -> Result<(&'a PersistentVolumeClaim, &'a PersistentVolume), &'static str> {
-    let claim = facts.references.claims.get(claim).ok_or("not found")?;
-    if source.ephemeral.is_some() && !volume::is_made_for(claim, facts.pod) {
+    let claim = references.claims.get(claim).ok_or("not found")?;
+    if source.ephemeral.is_some() && !volume::is_made_for(claim, pod) {
         return Err("was not made for this pod");
     }
-    let volume = volume::bound_volume(claim).and_then(|name| facts.references.volumes.get(name));
+    let volume = volume::bound_volume(claim).and_then(|name| references.volumes.get(name));
     let volume = volume.filter(|volume| {
         let named = volume
             .spec
@@ -145,17 +203,16 @@ fn bound<'a>(
     Ok((claim, volume.ok_or("is not bound")?))
 }
 
-fn give_to_group(path: &Path, facts: &Facts<'_>) -> io::Result<()> {
-    let Some(group) = fs_group(facts) else {
+/// Gives a volume to the pod's `fsGroup`, as its `fsGroupChangePolicy` says.
+pub(crate) fn give_to_group(path: &Path, pod: &Pod) -> io::Result<()> {
+    let security = pod
+        .spec
+        .as_ref()
+        .and_then(|spec| spec.security_context.as_ref());
+    let Some(group) = security.and_then(|it| u32::try_from(it.fs_group?).ok()) else {
         return Ok(());
     };
-    let spec = facts.pod.spec.as_ref();
-    let policy = spec.and_then(|spec| {
-        spec.security_context
-            .as_ref()?
-            .fs_group_change_policy
-            .as_deref()
-    });
+    let policy = security.and_then(|it| it.fs_group_change_policy.as_deref());
     let root = fs::metadata(path)?;
     let matches = root.gid() == group && GroupMay::Write.mode(root.mode(), true) == root.mode();
     if matches && policy == Some("OnRootMismatch") {

@@ -2,7 +2,8 @@
 //!
 //! `NAME/data` is a plain volume. A volume whose size is enforced has a file system in
 //! `NAME/image`, which is mounted at `NAME/mount` while pods use it. They get `NAME/mount/data`,
-//! because databases refuse a directory with `lost+found` in it.
+//! because databases refuse a directory with `lost+found` in it. On btrfs with quotas, `NAME/data`
+//! is a subvolume instead.
 //!
 //! Invariants:
 //! - a volume appears whole, by a rename, and is never formatted again;
@@ -10,6 +11,7 @@
 //! - only [`LocalVolumes::delete`] deletes one, and not while a pod links to it.
 
 mod image;
+mod subvolume;
 
 use super::claims::links;
 use image::Image;
@@ -18,6 +20,8 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
+use std::process::Command;
+use subvolume::Subvolume;
 
 /// The volumes of one agent. Every method blocks.
 #[derive(Debug, Clone)]
@@ -85,11 +89,14 @@ impl LocalVolumes {
             .mode(0o700)
             .create(&draft)?;
         let home = Home::lock(&draft, FlockOperation::LockExclusive)?;
-        let refusal = bytes
-            .map(|bytes| Image(&home).make(bytes))
-            .transpose()?
-            .flatten();
-        fs::create_dir(home.data())?;
+        let refusal = match bytes {
+            Some(bytes) if Subvolume(&home).is_possible() => {
+                Subvolume(&home).make(bytes).map(|()| None)?
+            }
+            Some(bytes) => Image(&home).make(bytes)?,
+            None => None,
+        };
+        fs::create_dir_all(home.data())?;
         fs::set_permissions(home.data(), fs::Permissions::from_mode(0o777))?;
         File::open(home.data())?.sync_all()?;
         Image(&home).unmount()?;
@@ -108,6 +115,9 @@ impl LocalVolumes {
     /// Makes a volume at least this large.
     pub(crate) fn grow(&self, name: &str, bytes: u64) -> io::Result<()> {
         let home = self.open(name)?;
+        if Subvolume(&home).exists() {
+            return Subvolume(&home).limit(bytes);
+        }
         if !Image(&home).exists() {
             return Ok(());
         }
@@ -180,7 +190,28 @@ impl Home {
 
     fn remove(self) -> io::Result<()> {
         Image(&self).unmount()?;
+        Subvolume(&self).lift_limit();
         fs::remove_dir_all(&self.path)
+    }
+
+    /// Runs a program in the volume's directory. It is never killed, and it holds the volume's lock
+    /// as its input, so that an agent that starts meanwhile waits for it.
+    fn run(&self, program: &str, arguments: &[&str]) -> io::Result<String> {
+        let output = Command::new(program)
+            .args(arguments)
+            .current_dir(&self.path)
+            .env("LC_ALL", "C")
+            .stdin(self.lock.try_clone()?)
+            .output()
+            .map_err(|error| io::Error::other(format!("{program} cannot be run: {error}")))?;
+        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().replace('\n', "; ");
+        if !output.status.success() {
+            return Err(io::Error::other(format!(
+                "{program} failed: {}",
+                text(&output.stderr)
+            )));
+        }
+        Ok(text(&output.stdout))
     }
 }
 

@@ -143,7 +143,7 @@ impl OfPod {
         Ok(account_of(&pod).to_owned())
     }
 
-    pub(super) fn wanted(&self) -> Wanted {
+    pub(crate) fn wanted(&self) -> Wanted {
         let text = |text: &str| Some(text.to_owned());
         Wanted {
             audiences: (!self.audience.is_empty()).then(|| vec![self.audience.clone()]),

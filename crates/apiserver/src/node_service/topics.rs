@@ -35,6 +35,7 @@ impl Inner {
     pub(super) async fn take_note(&self, node: &str, note: &wire::Note) -> Result<Bytes, Status> {
         match note.topic.as_str() {
             "clock" => self.compare_clocks(node, &note.body).await,
+            pontoon_csi::notes::TOPIC => Box::pin(self.take_csi_note(node, &note.body)).await,
             other => Err(Status::unimplemented(format!(
                 "this server has no topic {other:?}"
             ))),

@@ -3,7 +3,7 @@
 use super::stock::Stock;
 use super::{
     BIND_COMPLETED, BOUND_BY_CONTROLLER, Claim, Volume, annotate, claim_keys, hold, keys_of,
-    provision, with_claims,
+    possible_users, provision, with_claims,
 };
 use crate::controller::EventType::{Normal, Warning};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
@@ -255,16 +255,11 @@ fn release(view: &View, mut claim: Claim) -> Result<Plan, PlanError> {
 
 fn is_used(view: &View, claim: &Claim) -> bool {
     let key = &claim.base.key;
-    let quoted = format!("\"{}\"", key.name);
-    view.list("pods", Some(&key.namespace))
-        .filter(|pod| pod.meta.node.is_some())
-        .filter(|pod| key.name.starts_with(&*pod.key.name) || mentions(pod, &quoted))
-        .filter_map(|pod| with_claims(pod))
-        .any(|pod| {
-            // A pod that is deleted in the foreground waits for its ephemeral claims.
-            let has_ended = pod.metadata.deletion_grace_period_seconds == Some(0);
-            let is_own = !has_ended && volume::is_made_for(&claim.object, &pod);
-            volume::claims_of(&pod)
-                .any(|(it, name)| *name == *key.name && (it.ephemeral.is_none() || is_own))
-        })
+    possible_users(view, key).any(|(_, pod)| {
+        // A pod that is deleted in the foreground waits for its ephemeral claims.
+        let has_ended = pod.metadata.deletion_grace_period_seconds == Some(0);
+        let is_own = !has_ended && volume::is_made_for(&claim.object, &pod);
+        volume::claims_of(&pod)
+            .any(|(it, name)| *name == *key.name && (it.ephemeral.is_none() || is_own))
+    })
 }

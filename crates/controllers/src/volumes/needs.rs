@@ -2,7 +2,7 @@
 //! bound there.
 
 use super::stock::Stock;
-use super::{Claim, Volume, annotate, provision};
+use super::{Claim, Volume, annotate, capacity, provision};
 use crate::controller::{Intent, PlanError};
 use k8s_openapi::api::core::v1::{Node, Pod};
 use pontoon_api::Part;
@@ -23,7 +23,7 @@ pub(super) enum Stage {
     Open,
 }
 
-/// The claims of a pod, each with its need at the same index.
+/// The claims of a pod, each with its need at the same index. Further needs follow.
 #[derive(Debug, Default)]
 pub(super) struct Wanted {
     claims: Vec<(Claim, Stage)>,
@@ -46,19 +46,36 @@ impl Wanted {
             }
             claims.insert((volume::requested(&claim.object), name), claim);
         }
-        let mut wanted = Self::default();
+        let (mut wanted, mut room) = (Self::default(), Vec::new());
         for claim in claims.into_values() {
             let (stage, offers) = offers(view, &claim)?;
             let refusal = match stage {
                 Stage::Open => "node(s) didn't find available persistent volumes to bind",
                 _ => "node(s) didn't match PersistentVolume's node affinity",
             };
+            if stage == Stage::Open
+                && let Some(reach) = capacity::reach(view, &claim)
+            {
+                // A free volume needs no room.
+                let free = offers.iter().filter(|it| it.free_volume.is_some());
+                let reaches = free.map(|it| it.reach.clone()).chain([reach]);
+                room.push(Need {
+                    offers: reaches
+                        .map(|reach| Offer {
+                            free_volume: None,
+                            reach,
+                        })
+                        .collect(),
+                    refusal: "node(s) did not have enough free storage".to_owned(),
+                });
+            }
             wanted.needs.0.push(Need {
                 offers,
                 refusal: refusal.to_owned(),
             });
             wanted.claims.push((claim, stage));
         }
+        wanted.needs.0.extend(room);
         Ok(wanted)
     }
 

@@ -4,8 +4,10 @@
 //! node for the volumes, and holds the pod's room there. When all claims are bound, the pod is
 //! placed again, and its volumes lead it to that node.
 
+use super::capacity::CAPACITIES;
 use super::needs::{Stage, Wanted};
-use super::{Volume, claim_keys};
+use super::slots::{self, CSI_NODES};
+use super::{DRIVERS, Volume, claim_keys};
 use crate::controller::Intent;
 use crate::scheduling::Placement;
 use k8s_openapi::api::core::v1::Pod;
@@ -27,6 +29,10 @@ pub(crate) struct Claimants {
     contested: BTreeSet<Key>,
     /// First placements whose volumes are still to be reserved.
     chosen: BTreeMap<Key, NodeName>,
+    /// The nodes that have too many volumes for a waiting pod.
+    full: BTreeMap<Key, BTreeSet<String>>,
+    /// The view for the coming round, if nodes have drivers.
+    view: Option<View>,
 }
 
 #[derive(Debug)]
@@ -53,6 +59,9 @@ impl Claimants {
         self.claims.insert(key.clone(), claims);
         let held = self.waiting.remove(key).and_then(|known| known.held);
         if !is_pending(pod) {
+            if crate::pod::is_terminal(pod) {
+                self.reopen(crate::pod::node(pod).unwrap_or_default());
+            }
             self.wake_rivals(key);
             return false;
         }
@@ -66,10 +75,18 @@ impl Claimants {
     pub(crate) fn observe(&mut self, change: &Change) {
         let object = change.object();
         match &*object.key.resource {
-            "pods" if change.after.is_none() => self.remove_pod(&object.key),
+            "pods" if change.after.is_none() => {
+                if let Some(node) = &object.meta.node
+                    && self.claims.contains_key(&object.key)
+                {
+                    self.reopen(node);
+                }
+                self.remove_pod(&object.key);
+            }
+            CSI_NODES => self.reopen(&object.key.name),
             "pods" if object.meta.node.is_some() => drop(self.waiting.remove(&object.key)),
             CLAIMS => self.wake_users(&object.key),
-            CLASSES => self.wake_all(),
+            CLASSES | DRIVERS | CAPACITIES => self.wake_all(),
             VOLUMES => match Volume::of(object)
                 .ok()
                 .and_then(|volume| volume.claim_key())
@@ -79,6 +96,16 @@ impl Claimants {
             },
             _ => {}
         }
+    }
+
+    /// Lets the pods try a node again that had too many volumes for them.
+    fn reopen(&mut self, node: &str) {
+        self.full.retain(|pod, nodes| {
+            if nodes.remove(node) {
+                self.stale.insert(pod.clone());
+            }
+            !nodes.is_empty() && self.waiting.contains_key(pod)
+        });
     }
 
     fn remove_pod(&mut self, key: &Key) {
@@ -100,6 +127,7 @@ impl Claimants {
     }
 
     pub(crate) fn wake_all(&mut self) {
+        self.full.clear();
         self.stale.extend(self.waiting.keys().cloned());
     }
 
@@ -123,6 +151,8 @@ impl Claimants {
 
     /// Tells the queue what the pods need whose claims have changed.
     pub(crate) fn resolve(&mut self, view: &View, cluster: &mut Cluster, queue: &mut Queue) {
+        self.view =
+            (!self.waiting.is_empty() && view.count(CSI_NODES, None) > 0).then(|| view.clone());
         while let Some(key) = self.stale.pop_first() {
             let Some(mut waiting) = self.waiting.remove(&key) else {
                 continue;
@@ -136,6 +166,11 @@ impl Claimants {
                 ));
                 self.contested.insert(claim);
             }
+            waiting
+                .wanted
+                .needs
+                .0
+                .extend(self.full.get(&key).map(slots::elsewhere));
             queue.set_pod_with(&waiting.pod, waiting.wanted.needs.clone());
             if let Some(uid) = waiting
                 .held
@@ -166,6 +201,9 @@ impl Claimants {
         if self.waiting.is_empty() {
             return;
         }
+        if let Some(view) = self.view.take() {
+            self.keep_limits(&view, placements, cluster);
+        }
         // Of the pods that got one exclusive claim in this round, the first keeps it.
         placements.reverse();
         placements.retain(|Placement { key, uid, node, .. }| {
@@ -184,6 +222,43 @@ impl Claimants {
             false
         });
         placements.reverse();
+    }
+
+    /// Takes back the placements that give a node more volumes than its drivers allow.
+    fn keep_limits(&mut self, view: &View, placements: &mut Vec<Placement>, cluster: &Cluster) {
+        let fresh: BTreeSet<&Key> = placements.iter().map(|it| &it.key).collect();
+        let mut coming: BTreeMap<NodeName, Vec<Key>> = BTreeMap::new();
+        for key in self.waiting.keys().filter(|key| !fresh.contains(key)) {
+            if let Some(node) = cluster.node_of(&key.path()) {
+                coming.entry(node.clone()).or_default().push(key.clone());
+            }
+        }
+        placements.retain(|Placement { key, uid, node, .. }| {
+            let (Ok(node), Some(waiting), Some(wanted)) =
+                (node, self.waiting.get_mut(key), self.claims.get(key))
+            else {
+                return true;
+            };
+            let coming = coming.entry(node.clone()).or_default();
+            let bound = view.on_node(node.as_str()).map(|pod| &pod.key);
+            let pods = bound
+                .filter(|pod| cluster.node_of(&pod.path()).is_some())
+                .chain(&*coming);
+            let present = pods.filter_map(|pod| self.claims.get(pod)).flatten();
+            if waiting.wanted.stage() == Stage::Coming
+                || !slots::exceeded(view, node.as_str(), present, wanted)
+            {
+                coming.push(key.clone());
+                return true;
+            }
+            waiting.held = Some(uid.clone());
+            self.full
+                .entry(key.clone())
+                .or_default()
+                .insert(node.to_string());
+            self.stale.insert(key.clone());
+            false
+        });
     }
 
     pub(crate) fn reservation(&mut self, view: &View) -> Option<(Key, Vec<Intent>)> {

@@ -60,7 +60,7 @@ pub(super) fn only(node: &str) -> NodeSelectorTerm {
     }
 }
 
-fn among(key: &str, values: Vec<String>) -> NodeSelectorRequirement {
+pub(super) fn among(key: &str, values: Vec<String>) -> NodeSelectorRequirement {
     NodeSelectorRequirement {
         key: key.to_owned(),
         operator: "In".to_owned(),

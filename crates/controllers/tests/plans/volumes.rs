@@ -2,7 +2,7 @@
 
 use crate::world::{World, ago, object, told, written};
 use pontoon_controllers::scheduling::Scheduling;
-use pontoon_controllers::volumes::{ClaimController, VolumeController};
+use pontoon_controllers::volumes::{AttachController, ClaimController, VolumeController};
 use serde_json::{Value, json};
 
 const DATA: &str = "persistentvolumeclaims/default/data";
@@ -129,4 +129,129 @@ fn a_pod_with_two_open_claims_reserves_two_volumes_of_one_node_before_it_is_boun
         writes[2..],
         ["update persistentvolumes/c1", "update persistentvolumes/c2"]
     );
+}
+
+/// A claim and its volume of a CSI driver, both with this name, and a pod with the claim.
+fn disk(name: &str, handle: &str, mode: &str, node: Option<&str>) -> [Value; 3] {
+    let (mut claim, mut volume, mut pod) =
+        (claim(name), volume(name, "1Gi", ""), pod(name, &[name]));
+    claim["spec"]["volumeName"] = json!(name);
+    claim["status"]["phase"] = json!("Bound");
+    volume["spec"] = json!({
+        "accessModes": [mode], "csi": {"driver": "disks", "volumeHandle": handle},
+        "claimRef": {"namespace": "default", "name": name, "uid": name},
+    });
+    pod["spec"]["nodeName"] = json!(node);
+    [claim, volume, pod]
+}
+
+fn storage_object(kind: &str, name: &str, spec: Value) -> Value {
+    json!({"apiVersion": "storage.k8s.io/v1", "kind": kind, "metadata": {"name": name}, "spec": spec})
+}
+
+fn attachment_on_a() -> Value {
+    let world = with_nodes(disk("v", "h", "ReadWriteOnce", Some("a")));
+    written(&world.plan(&AttachController, "persistentvolumes//v"), 0).clone()
+}
+
+#[test]
+fn a_disk_for_one_node_is_not_attached_to_a_second_even_under_another_name() {
+    for (name, mode, attaches) in [
+        ("v", "ReadWriteOnce", false),
+        ("alias", "ReadWriteOnce", false),
+        ("v", "ReadWriteMany", true),
+    ] {
+        let world = with_nodes(
+            disk(name, "h", mode, Some("b"))
+                .into_iter()
+                .chain([attachment_on_a()]),
+        );
+        let plan = world.plan(&AttachController, &format!("persistentvolumes//{name}"));
+        assert_eq!(
+            (!plan.writes.is_empty(), plan.events.is_empty()),
+            (attaches, attaches),
+            "{name} {mode}"
+        );
+    }
+}
+
+#[test]
+fn a_disk_is_detached_when_its_node_has_unmounted_it_or_is_out_of_service() {
+    let name = attachment_on_a()["metadata"]["name"].take();
+    let key = format!(
+        "volumeattachments.storage.k8s.io//{}",
+        name.as_str().unwrap()
+    );
+    let unused = with_nodes([attachment_on_a()]);
+    assert_eq!(
+        unused.writes(&AttachController, &key)[1],
+        "if unchanged nodes/a"
+    );
+    let mounted = unused
+        .changed("nodes", |node| {
+            node["status"]["volumesInUse"] = json!(["kubernetes.io/csi/disks^h"])
+        })
+        .silent("a", 86_400);
+    assert!(mounted.writes(&AttachController, &key).is_empty());
+    let taint = json!({"key": "node.kubernetes.io/out-of-service", "effect": "NoExecute"});
+    let fenced = mounted.changed("nodes", |node| node["spec"]["taints"] = json!([taint]));
+    assert!(fenced.writes(&AttachController, &key)[0].starts_with("delete"));
+}
+
+#[test]
+fn a_node_gets_no_more_volumes_than_its_driver_allows() {
+    let limits = [("a", 0), ("b", 2), ("c", 1)].map(|(node, count)| {
+        let driver = json!({"name": "disks", "nodeID": node, "allocatable": {"count": count}});
+        storage_object("CSINode", node, json!({"drivers": [driver]}))
+    });
+    let disks = [("w", Some("c")), ("x", None), ("y", None), ("z", None)]
+        .map(|(name, node)| disk(name, name, "ReadWriteOnce", node));
+    let world = with_nodes(disks.into_iter().flatten().chain(limits));
+    let mut scheduling = Scheduling::new(&world.view, 1);
+    let results: Vec<String> = (0..4)
+        .flat_map(|_| round(&mut scheduling, &world))
+        .collect();
+    assert_eq!(results[..2], ["b", "b"]);
+    assert!(
+        results[2].contains("3 node(s) exceed max volume count"),
+        "{results:?}"
+    );
+    assert!(!scheduling.has_work());
+}
+
+#[test]
+fn a_new_volume_is_planned_where_its_driver_has_room() {
+    let mut class = storage_object("StorageClass", "disk", Value::Null);
+    class["provisioner"] = json!("disks");
+    class["volumeBindingMode"] = json!("WaitForFirstConsumer");
+    let driver = storage_object("CSIDriver", "disks", json!({"storageCapacity": true}));
+    for roomy in ["a", "b"] {
+        let capacities = ["a", "b"].map(|zone| {
+            let mut capacity = object("storage.k8s.io/v1", "CSIStorageCapacity", zone, json!({}));
+            capacity["storageClassName"] = json!("disk");
+            capacity["nodeTopology"] = json!({"matchLabels": {"zone": zone}});
+            capacity["capacity"] = json!(if zone == roomy { "1Gi" } else { "1Mi" });
+            capacity
+        });
+        let rest = [
+            class.clone(),
+            driver.clone(),
+            claim("x"),
+            pod("web", &["x"]),
+        ];
+        let world = with_nodes(capacities.into_iter().chain(rest)).changed("nodes", |node| {
+            node["metadata"]["labels"] = json!({"zone": node["metadata"]["name"]})
+        });
+        let mut scheduling = Scheduling::new(&world.view, 1);
+        round(&mut scheduling, &world);
+        let (_, writes) = scheduling.reservation(&world.view).unwrap();
+        let plan = pontoon_controllers::Plan {
+            writes,
+            ..Default::default()
+        };
+        assert_eq!(
+            written(&plan, 0)["metadata"]["annotations"]["volume.kubernetes.io/selected-node"],
+            roomy
+        );
+    }
 }

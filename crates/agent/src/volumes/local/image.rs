@@ -7,7 +7,6 @@ use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
-use std::process::Command;
 
 const FILE: &str = "image";
 const MOUNT_POINT: &str = "mount";
@@ -32,16 +31,21 @@ impl Image<'_> {
     pub(super) fn make(&self, bytes: u64) -> io::Result<Option<String>> {
         File::create_new(self.file())?.set_len(bytes.max(VOLUME_IMAGE_MIN_BYTES))?;
         // The layout for small file systems would not suit a volume that has grown.
-        let formatted = self.run("mkfs.ext4", &["-q", "-F", "-m", "0", "-T", "default", FILE]);
+        let formatted = self
+            .0
+            .run("mkfs.ext4", &["-q", "-F", "-m", "0", "-T", "default", FILE]);
         let Err(error) = formatted.and_then(|_| self.mount()) else {
             return Ok(None);
         };
+        let disk = rustix::fs::statvfs(&self.0.path)?;
         self.unmount()?;
         fs::remove_file(self.file())?;
         let why = error.to_string();
         // A full disk passes, and is no reason to give up the limit for ever.
-        if why.contains("No space left") {
-            Err(error)
+        if why.contains("No space left") || disk.f_bavail * disk.f_frsize < VOLUME_IMAGE_MIN_BYTES {
+            Err(io::Error::other(format!(
+                "No space left on the node's disk; {why}"
+            )))
         } else {
             Ok(Some(why))
         }
@@ -61,7 +65,7 @@ impl Image<'_> {
         if !self.is_mounted() {
             fs::create_dir_all(self.mount_point())?;
             let options = "--options=loop,discard,nodev";
-            self.run(
+            self.0.run(
                 "mount",
                 &[
                     "--types=ext4",
@@ -97,8 +101,8 @@ impl Image<'_> {
         }
         self.mount()?;
         let device = self.device()?;
-        self.run("losetup", &["--set-capacity", &device])?;
-        let grown = self.run("resize2fs", &[&device]);
+        self.0.run("losetup", &["--set-capacity", &device])?;
+        let grown = self.0.run("resize2fs", &[&device]);
         if !is_used {
             self.unmount()?;
         }
@@ -108,35 +112,15 @@ impl Image<'_> {
                 "it will grow when no pod uses it; {error}"
             )));
         }
-        self.run("e2fsck", &["-f", "-p", FILE])?;
-        self.run("resize2fs", &[FILE]).map(drop)
+        self.0.run("e2fsck", &["-f", "-p", FILE])?;
+        self.0.run("resize2fs", &[FILE]).map(drop)
     }
 
     /// The loop device that has the image, or nothing.
     fn device(&self) -> io::Result<String> {
-        self.run(
+        self.0.run(
             "losetup",
             &["--noheadings", "--output=NAME", "--associated", FILE],
         )
-    }
-
-    /// Runs a program in the volume's directory. It is never killed, and it holds the volume's lock
-    /// as its input, so that an agent that starts meanwhile waits for it.
-    fn run(&self, program: &str, arguments: &[&str]) -> io::Result<String> {
-        let output = Command::new(program)
-            .args(arguments)
-            .current_dir(&self.0.path)
-            .env("LC_ALL", "C")
-            .stdin(self.0.lock.try_clone()?)
-            .output()
-            .map_err(|error| io::Error::other(format!("{program} cannot be run: {error}")))?;
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().replace('\n', "; ");
-        if !output.status.success() {
-            return Err(io::Error::other(format!(
-                "{program} failed: {}",
-                text(&output.stderr)
-            )));
-        }
-        Ok(text(&output.stdout))
     }
 }

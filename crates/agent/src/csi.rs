@@ -1,0 +1,148 @@
+//! Volumes of CSI drivers: what kubelet does for them, at the paths where it does it.
+//!
+//! Invariants:
+//! - a volume is mounted only after a server has granted it, which keeps it attached;
+//! - a record is on the disk before the driver is called, and goes after the driver has unmounted;
+//! - a volume has one call at a time;
+//! - below the kubelet directory nothing is removed recursively. A pod's own directory has only a
+//!   link to the volume.
+
+mod mount;
+mod paths;
+mod pod;
+mod records;
+mod registry;
+mod source;
+mod unmount;
+
+pub(crate) use pod::PodVolumes;
+pub(crate) use source::may_have;
+
+use crate::context::Context;
+use crate::limits::{CSI_NOTE_TIMEOUT, CSI_PATIENCE};
+use crate::report::PodRef;
+use parking_lot::Mutex;
+use pontoon_csi::Plugin;
+use pontoon_csi::notes::{Note, PodVolume, TOPIC};
+use pontoon_lifecycle::{Event, EventType};
+use records::Records;
+use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
+use std::io::{self, Error};
+use std::pin::pin;
+use std::sync::{Arc, Weak};
+use tokio::sync::{Mutex as Turn, Notify, OnceCell, OwnedMutexGuard};
+use tokio::task::JoinSet;
+use tokio::time::timeout;
+use tonic::{Code, Status};
+
+/// The drivers of the node and their volumes.
+#[derive(Default)]
+pub(crate) struct Csi {
+    plugins: Mutex<BTreeMap<String, Arc<Plugin>>>,
+    records: OnceCell<Records>,
+    turns: Mutex<BTreeMap<String, Weak<Turn<()>>>>,
+    /// Held from asking for a grant until it is recorded, and during a report. So no report takes
+    /// a grant back.
+    telling: Turn<()>,
+    report_due: Notify,
+}
+
+/// Starts the node's tasks, if it can have drivers.
+pub(crate) fn start(context: &Arc<Context>, tasks: &mut JoinSet<()>) {
+    if let Some(root) = &context.options.kubelet_dir
+        && context.default_runtime().uses_files()
+    {
+        tasks.spawn(registry::run(Arc::clone(context), root.clone()));
+        tasks.spawn(unmount::sweep(Arc::clone(context)));
+    }
+}
+
+impl Csi {
+    fn plugin(&self, name: &str) -> io::Result<Arc<Plugin>> {
+        let found = self.plugins.lock().get(name).cloned();
+        found.ok_or_else(|| {
+            Error::other(format!(
+                "the CSI driver {name} is not registered on this node; check that its pod runs here"
+            ))
+        })
+    }
+
+    /// Waits until nobody else works on a volume.
+    async fn turn(&self, volume: String) -> OwnedMutexGuard<()> {
+        let turn = {
+            let mut turns = self.turns.lock();
+            turns.retain(|_, turn| turn.strong_count() > 0);
+            let turn = turns
+                .get(&volume)
+                .and_then(Weak::upgrade)
+                .unwrap_or_default();
+            turns.insert(volume, Arc::downgrade(&turn));
+            turn
+        };
+        turn.lock_owned().await
+    }
+}
+
+async fn tell<T: DeserializeOwned>(context: &Context, note: &Note) -> io::Result<T> {
+    let answer = timeout(CSI_NOTE_TIMEOUT, Box::pin(context.tell(TOPIC, note))).await;
+    let answer = answer.unwrap_or_else(|_| {
+        Err(Status::deadline_exceeded(
+            "the server did not answer in time",
+        ))
+    });
+    answer.map_err(|status| match status.code() {
+        Code::Unimplemented => Error::other("the server is too old for CSI drivers: upgrade it"),
+        _ => Error::other(pontoon_client::error::words(&status).to_string()),
+    })
+}
+
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    tokio::task::spawn_blocking(work).await?
+}
+
+fn warn(context: &Context, owner: &PodVolume, reason: &'static str, what: &str) {
+    let PodVolume {
+        namespace,
+        pod: name,
+        uid,
+        volume,
+    } = owner.clone();
+    let message = format!("volume {volume:?}: {what}");
+    tracing::warn!(pod = name, reason, message);
+    let event = Event {
+        kind: EventType::Warning,
+        reason,
+        message,
+        field_path: None,
+    };
+    context.reporter.event(
+        &PodRef {
+            namespace,
+            name,
+            uid,
+        },
+        &event,
+    );
+}
+
+/// Waits for a driver. If that takes long, an event of the pod says what it waits for.
+async fn patiently<T>(
+    context: &Context,
+    owner: &PodVolume,
+    (driver, call): (&str, &str),
+    work: impl Future<Output = T>,
+) -> T {
+    let mut work = pin!(work);
+    if let Ok(done) = timeout(CSI_PATIENCE, &mut work).await {
+        return done;
+    }
+    let what = format!(
+        "the CSI driver {driver} has not answered {call} for {CSI_PATIENCE:?}; see its log on node {}",
+        context.node
+    );
+    warn(context, owner, "VolumeDriverSlow", &what);
+    work.await
+}

@@ -1,0 +1,137 @@
+//! Finds drivers by their sockets in `plugins_registry`, and tells a server what the node has.
+
+use super::records::{Record, Records};
+use super::{blocking, paths, tell};
+use crate::context::Context;
+use crate::limits::{CSI_REFRESH_PERIOD, CSI_RETRY_FIRST};
+use crate::logs::changes::Changes;
+use futures::future::join_all;
+use pontoon_csi::notes::{Note, Pairs};
+use pontoon_csi::{Plugin, answer_registration};
+use std::collections::BTreeMap;
+use std::io;
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// A socket file. A driver that restarts makes another at the same path. Newer ones sort last.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Socket {
+    changed: (i64, i64),
+    path: PathBuf,
+}
+
+/// The driver of each socket, or why it has none.
+type Known = BTreeMap<Socket, Result<Arc<Plugin>, String>>;
+
+pub(super) async fn run(context: Arc<Context>, root: PathBuf) {
+    if let Err(error) = watch(&context, &root).await {
+        tracing::warn!(directory = %root.display(), %error, "CSI drivers cannot register on this node");
+    }
+}
+
+async fn watch(context: &Context, root: &Path) -> io::Result<()> {
+    let directory = root.join("plugins_registry");
+    // The manifests of drivers demand that these exist.
+    for path in [&directory, &root.join("plugins"), &root.join("pods")] {
+        paths::make(path)?;
+    }
+    let mut changes = Changes::of_entries(&directory)?;
+    let (mut known, mut line, mut pause) =
+        (Known::new(), context.line.subscribe(), CSI_RETRY_FIRST);
+    loop {
+        let is_settled = match look(context, &directory, &mut known).await {
+            Ok(()) => known.values().all(Result::is_ok),
+            Err(error) => {
+                tracing::debug!(%error, "the node's CSI drivers are not reported yet");
+                false
+            }
+        };
+        // With drivers the report is repeated, in case an older one has reached a server late.
+        let wait = if is_settled {
+            CSI_REFRESH_PERIOD
+        } else {
+            pause
+        };
+        pause = tokio::select! {
+            changed = changes.next() => changed.map(|()| CSI_RETRY_FIRST)?,
+            _ = line.changed() => CSI_RETRY_FIRST,
+            () = context.csi.report_due.notified() => CSI_RETRY_FIRST,
+            () = tokio::time::sleep(wait), if !is_settled || !known.is_empty() => (pause * 2).min(CSI_REFRESH_PERIOD),
+        };
+    }
+}
+
+async fn look(context: &Context, directory: &Path, known: &mut Known) -> io::Result<()> {
+    let directory = directory.to_owned();
+    let mut new = blocking(move || sockets(&directory)).await?;
+    known.retain(|socket, _| new.contains(socket));
+    new.retain(|socket| known.get(socket).is_none_or(Result::is_err));
+    let before = known.clone();
+    let greeted = join_all(new.iter().map(|socket| Plugin::greet(&socket.path))).await;
+    known.extend(
+        new.into_iter()
+            .zip(greeted.into_iter().map(|it| it.map(Arc::new))),
+    );
+    // Without a server the drivers are accepted for now, so that volumes can be unmounted.
+    let refusals = report(context, known).await;
+    for state in known.values_mut() {
+        if let (Ok(plugin), Ok(refusals)) = (&*state, &refusals)
+            && let Some(why) = refusals.get(&plugin.registration.name)
+        {
+            *state = Err(why.clone());
+        }
+    }
+    *context.csi.plugins.lock() = by_name(known);
+    for (socket, state) in &*known {
+        let refusal = state.as_ref().err();
+        if before
+            .get(socket)
+            .is_none_or(|before| before.as_ref().err() != refusal)
+        {
+            let path = socket.path.display();
+            match refusal {
+                None => tracing::info!(%path, "a CSI driver is registered"),
+                Some(why) => tracing::warn!(%path, why, "a CSI driver is not registered"),
+            }
+            // A registrar exits when it is refused. One that did not listen yet is only asked again.
+            if refusal.is_none_or(|why| !why.starts_with("GetInfo")) {
+                answer_registration(&socket.path, refusal.map(String::as_str)).await;
+            }
+        }
+    }
+    refusals.map(drop)
+}
+
+fn by_name(known: &Known) -> BTreeMap<String, Arc<Plugin>> {
+    known
+        .values()
+        .flatten()
+        .map(|it| (it.registration.name.clone(), Arc::clone(it)))
+        .collect()
+}
+
+async fn report(context: &Context, known: &Known) -> io::Result<Pairs> {
+    let _telling = context.csi.telling.lock().await;
+    let attached = Records::of(context).await?.select(|it| it.is_attached);
+    let note = Note::Report {
+        drivers: by_name(known)
+            .values()
+            .map(|it| it.registration.clone())
+            .collect(),
+        in_use: attached.iter().map(Record::volume).collect(),
+    };
+    tell(context, &note).await
+}
+
+fn sockets(directory: &Path) -> io::Result<Vec<Socket>> {
+    let found = std::fs::read_dir(directory)?.flatten().filter_map(|entry| {
+        let file = entry.metadata().ok()?;
+        let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
+        (file.file_type().is_socket() && !is_hidden).then(|| Socket {
+            changed: (file.ctime(), file.ctime_nsec()),
+            path: entry.path(),
+        })
+    });
+    Ok(found.collect())
+}

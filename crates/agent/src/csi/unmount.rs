@@ -1,0 +1,120 @@
+//! Undoes what the records say. It writes no file, so it also works on a full disk.
+
+use super::records::{Record, Records, Step};
+use super::{blocking, paths, patiently, source};
+use crate::context::Context;
+use crate::limits::CSI_PATIENCE;
+use futures::future::join_all;
+use std::collections::BTreeSet;
+use std::io::{self, Error};
+use std::sync::Arc;
+
+/// Unmounts the volumes of a pod whose directory is gone.
+pub(super) async fn pod(context: &Context, uid: &str) -> io::Result<()> {
+    let records = Records::of(context).await?;
+    let own = records.select(|it| it.owner.uid == uid);
+    for (done, record) in join_all(own.iter().map(|it| one(context, records, it)))
+        .await
+        .into_iter()
+        .zip(&own)
+    {
+        done.map_err(|error| Error::other(format!("volume {:?}: {error}", record.owner.volume)))?;
+    }
+    if let Some(root) = &context.options.kubelet_dir
+        && !own.is_empty()
+    {
+        for directory in source::pod_directory(root, uid).ancestors().take(3) {
+            // What a driver has put there stays.
+            let _ = tokio::fs::remove_dir(directory).await;
+        }
+    }
+    Ok(())
+}
+
+async fn one(context: &Context, records: &Records, seen: &Record) -> io::Result<()> {
+    let Record {
+        owner,
+        driver,
+        place,
+        ..
+    } = seen;
+    let _turn = context.csi.turn(seen.volume()).await;
+    let Some(mut record) = records.get(&place.target) else {
+        return Ok(());
+    };
+    if tokio::fs::try_exists(context.pod_directory(&owner.uid)).await? {
+        return Err(Error::other("the pod still has its directory"));
+    }
+    record.proof = None;
+    records.remember(&record);
+    let clear = |point: &std::path::Path| {
+        let point = point.to_owned();
+        blocking(move || paths::clear(&point))
+    };
+    // A call that has failed may have left a mount all the same.
+    if record.step == Step::Publish || clear(&place.target).await.is_err() {
+        let plugin = context.csi.plugin(driver)?;
+        patiently(
+            context,
+            owner,
+            (driver, "NodeUnpublishVolume"),
+            plugin.unpublish(place),
+        )
+        .await
+        .map_err(Error::other)?;
+        clear(&place.target).await?;
+    }
+    if let Some(staging) = &place.staging
+        && records
+            .sharing(&record)
+            .iter()
+            .all(|it| it.step < Step::Stage)
+        && (record.step >= Step::Stage || clear(staging).await.is_err())
+    {
+        let plugin = context.csi.plugin(driver)?;
+        patiently(
+            context,
+            owner,
+            (driver, "NodeUnstageVolume"),
+            plugin.unstage(place),
+        )
+        .await
+        .map_err(Error::other)?;
+        clear(staging).await?;
+    }
+    records.remove(&record).await?;
+    context.csi.report_due.notify_one();
+    Ok(())
+}
+
+/// Unmounts the volumes of pods that went while no agent ran. It ends with the last pod that an
+/// earlier agent has recorded.
+pub(super) async fn sweep(context: Arc<Context>) {
+    let records = match Records::of(&context).await {
+        Ok(records) => records,
+        Err(error) => {
+            return tracing::error!(%error, "CSI volumes are neither mounted nor released");
+        }
+    };
+    let mut pods: BTreeSet<String> = records
+        .select(|_| true)
+        .into_iter()
+        .map(|it| it.owner.uid)
+        .collect();
+    while !pods.is_empty() {
+        tokio::time::sleep(CSI_PATIENCE).await;
+        for uid in pods.clone() {
+            if matches!(
+                tokio::fs::try_exists(context.pod_directory(&uid)).await,
+                Ok(false)
+            ) {
+                match pod(&context, &uid).await {
+                    Ok(()) => drop(pods.remove(&uid)),
+                    Err(error) => {
+                        tracing::warn!(uid, %error, "a volume of a removed pod stays mounted")
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,56 @@
+//! A subvolume of btrfs with a quota, handled with the node's btrfs-progs.
+//!
+//! Quotas slow down snapshots on the whole file system, so the agent never turns them on.
+
+use super::Home;
+use std::io;
+use std::os::unix::fs::MetadataExt;
+
+const NAME: &str = "data";
+/// From `linux/magic.h`.
+const BTRFS_MAGIC: u32 = 0x9123_683e;
+/// The inode of the root of every subvolume.
+const ROOT_INODE: u64 = 256;
+
+/// The subvolume of a volume, which may have none.
+pub(super) struct Subvolume<'a>(pub(super) &'a Home);
+
+impl Subvolume<'_> {
+    fn is_on_btrfs(&self) -> bool {
+        rustix::fs::statfs(&self.0.path).is_ok_and(|it| it.f_type as u32 == BTRFS_MAGIC)
+    }
+
+    /// Whether the file system has quotas, and the agent may use them.
+    pub(super) fn is_possible(&self) -> bool {
+        self.is_on_btrfs() && self.0.run("btrfs", &["qgroup", "show", "-f", "."]).is_ok()
+    }
+
+    pub(super) fn exists(&self) -> bool {
+        self.is_on_btrfs()
+            && self
+                .0
+                .path
+                .join(NAME)
+                .metadata()
+                .is_ok_and(|it| it.ino() == ROOT_INODE)
+    }
+
+    pub(super) fn make(&self, bytes: u64) -> io::Result<()> {
+        self.0.run("btrfs", &["subvolume", "create", NAME])?;
+        self.limit(bytes)
+    }
+
+    pub(super) fn limit(&self, bytes: u64) -> io::Result<()> {
+        let bytes = bytes.max(crate::limits::VOLUME_IMAGE_MIN_BYTES).to_string();
+        self.0.run("btrfs", &["qgroup", "limit", &bytes, NAME])?;
+        Ok(rustix::fs::syncfs(&self.0.lock)?)
+    }
+
+    /// Deleting files needs room, so the limit goes first. The rest is removed like any directory.
+    pub(super) fn lift_limit(&self) {
+        if self.exists() {
+            // It fails where quotas were turned off.
+            let _ = self.0.run("btrfs", &["qgroup", "limit", "none", NAME]);
+        }
+    }
+}

@@ -1,0 +1,290 @@
+//! VolumeAttachments: a CSI volume is attached to the nodes of its pods. The driver's attacher
+//! does the work, and holds each object with a finalizer until the volume is detached.
+//!
+//! Invariants:
+//! - a volume for one node gets an attachment only when it has no other;
+//! - an attachment goes only when its node has unmounted the volume, is out of service, or is
+//!   deleted. Time is no reason: a silent node may still write.
+
+use super::{Claim, DRIVERS, Stored, Volume, claim_keys, possible_users, with_claims};
+use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
+use crate::glance::mentions;
+use crate::limits::ATTACHMENT_WAIT_PERIOD;
+use crate::pod;
+use crate::pods::is_out_of_service;
+use k8s_openapi::api::core::v1::{Node, Pod};
+use k8s_openapi::api::storage::v1::{CSIDriver, VolumeAttachment};
+use pontoon_api::deletion::Options;
+use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
+use pontoon_state::{Change, Key, Object, View};
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+const ATTACHMENTS: &str = "volumeattachments.storage.k8s.io";
+/// As an annotation, the volume's name in `volumesInUse`. As a label, the digest of that name.
+const VOLUME: &str = "pontoon/volume";
+/// The label with the digest of the node's name.
+const NODE: &str = "pontoon/node-digest";
+
+type Attachment = Stored<VolumeAttachment>;
+
+/// Attaches for the key of a volume, and detaches for the key of an attachment.
+#[derive(Debug, Clone, Copy)]
+pub struct AttachController;
+
+/// A volume that needs attaching, as its driver knows it.
+struct Disk {
+    driver: String,
+    handle: String,
+    is_shared: bool,
+}
+
+impl Controller for AttachController {
+    fn name(&self) -> &'static str {
+        "attachdetach-controller"
+    }
+
+    fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
+        let object = change.object();
+        match &*object.key.resource {
+            VOLUMES if may_attach(object) => wake(object.key.clone()),
+            CLAIMS => volume_of(view, &object.key).into_iter().for_each(wake),
+            DRIVERS => self.keys(view).into_iter().for_each(wake),
+            "nodes" => wake_node(view, &object.key.name, wake),
+            "pods" => {
+                if let Some(node) = &object.meta.node
+                    && let Some(pod) = with_claims(object)
+                {
+                    claim_keys(&pod)
+                        .filter_map(|claim| volume_of(view, &claim))
+                        .for_each(&mut *wake);
+                    if change.after.is_none() || has_ended(&pod) {
+                        wake_node(view, node, wake);
+                    }
+                }
+            }
+            ATTACHMENTS => {
+                wake(object.key.clone());
+                Attachment::of(object)
+                    .iter()
+                    .map(Attachment::volume_key)
+                    .for_each(wake);
+            }
+            _ => {}
+        }
+    }
+
+    fn keys(&self, view: &View) -> Vec<Key> {
+        let volumes = view.list(VOLUMES, None).filter(|it| may_attach(it));
+        volumes
+            .chain(view.list(ATTACHMENTS, None))
+            .map(|it| it.key.clone())
+            .collect()
+    }
+
+    fn plan(&self, view: &View, key: &Key, _: &Context<'_>) -> Result<Plan, PlanError> {
+        match view.get(key) {
+            Some(base) if &*key.resource == VOLUMES => attach(view, &Volume::of(base)?),
+            Some(base) if !base.meta.deleting => detach(view, &Attachment::of(base)?),
+            _ => Ok(Plan::default()),
+        }
+    }
+}
+
+fn attach(view: &View, volume: &Volume) -> Result<Plan, PlanError> {
+    let mut plan = Plan::default();
+    let Some(disk) = Disk::of(view, volume) else {
+        return Ok(plan);
+    };
+    let present = disk
+        .attachments(view)
+        .map(Attachment::of)
+        .collect::<Result<Vec<_>, _>>()?;
+    let mut nodes: BTreeSet<&str> = present.iter().map(Attachment::node).collect();
+    for (pod, node) in users(view, volume)? {
+        let own = present.iter().find(|it| it.node() == node);
+        let obstacle = match (own, nodes.first()) {
+            (Some(own), _) => own.trouble(),
+            _ if nodes.contains(node) => None,
+            (None, Some(other)) if !disk.is_shared => Some(format!(
+                "Multi-Attach error: node {other:?} has the volume: {}",
+                present.first().and_then(Attachment::trouble).as_deref().unwrap_or(
+                    "end its pods there; if that node is down, switch it off and give it the taint node.kubernetes.io/out-of-service"
+                )
+            )),
+            _ if in_service(view, node)?.is_none() => Some(format!("node {node:?} is out of service")),
+            _ => {
+                nodes.insert(node);
+                plan.writes.push(Intent::Create(disk.attachment(&volume.base.key.name, node)));
+                None
+            }
+        };
+        if let Some(why) = obstacle {
+            let message = format!("volume {:?}: {why}", volume.base.key.name);
+            plan.note(pod, EventType::Warning, "FailedAttachVolume", message);
+            plan.look_again(ATTACHMENT_WAIT_PERIOD);
+        }
+    }
+    Ok(plan.only_while(&volume.base))
+}
+
+fn detach(view: &View, attachment: &Attachment) -> Result<Plan, PlanError> {
+    let mut plan = Plan::default();
+    // Attachments of others have no such annotation.
+    let Some(name) = volume::annotation(&attachment.object.metadata, VOLUME) else {
+        return Ok(plan);
+    };
+    let status = in_service(view, attachment.node())?.and_then(|node| node.status);
+    let in_use = status
+        .and_then(|status| status.volumes_in_use)
+        .unwrap_or_default();
+    if in_use.iter().any(|it| it == name) {
+        return Ok(plan);
+    }
+    let pods = view
+        .on_node(attachment.node())
+        .filter_map(|pod| with_claims(pod));
+    let wanted = pods
+        .filter(|pod| !has_ended(pod))
+        .flat_map(|pod| Vec::from_iter(claim_keys(&pod)))
+        .filter_map(|claim| Volume::get(view, &volume_of(view, &claim)?).ok()?)
+        .filter_map(|volume| Disk::of(view, &volume))
+        .find(|disk| disk.unique_name() == name);
+    // Two PersistentVolumes with one handle may have raced. Then an unused attachment gives way.
+    if wanted.is_some_and(|disk| {
+        disk.is_shared
+            || disk
+                .attachments(view)
+                .filter(|it| !it.meta.deleting)
+                .count()
+                == 1
+    }) {
+        return Ok(plan);
+    }
+    plan.writes.push(Intent::Delete {
+        base: attachment.base.clone(),
+        options: Options::default(),
+    });
+    let node = view.get(&Key::new("nodes", "", attachment.node()));
+    plan.writes.extend(node.cloned().map(Intent::Unchanged));
+    Ok(plan)
+}
+
+/// The pods that want the volume, each with its node.
+fn users<'a>(
+    view: &'a View,
+    volume: &Volume,
+) -> Result<Vec<(&'a Arc<Object>, &'a str)>, PlanError> {
+    let claim = volume
+        .claim_key()
+        .map(|key| Claim::get(view, &key))
+        .transpose()?
+        .flatten();
+    let is_bound = |claim: &Claim| {
+        volume.is_for(claim) && claim.volume_key().as_ref() == Some(&volume.base.key)
+    };
+    let Some(claim) = claim.filter(is_bound) else {
+        return Ok(Vec::new());
+    };
+    let users = possible_users(view, &claim.base.key).filter(|(base, pod)| {
+        !base.meta.deleting && !has_ended(pod) && claim_keys(pod).any(|key| key == claim.base.key)
+    });
+    Ok(users
+        .filter_map(|(base, _)| Some((base, base.meta.node.as_deref()?)))
+        .collect())
+}
+
+fn has_ended(pod: &Pod) -> bool {
+    pod::is_terminal(pod) || pod.metadata.deletion_grace_period_seconds == Some(0)
+}
+
+fn in_service(view: &View, node: &str) -> Result<Option<Node>, PlanError> {
+    match view.get(&Key::new("nodes", "", node)) {
+        Some(node) if !is_out_of_service(node)? => Ok(Some(node.decode()?)),
+        _ => Ok(None),
+    }
+}
+
+fn may_attach(volume: &Object) -> bool {
+    !volume.meta.labels.contains_key(local::NODE) && mentions(volume, "\"volumeHandle\"")
+}
+
+fn volume_of(view: &View, claim: &Key) -> Option<Key> {
+    let key = Claim::get(view, claim).ok()??.volume_key()?;
+    may_attach(view.get(&key)?).then_some(key)
+}
+
+fn wake_node(view: &View, node: &str, wake: &mut dyn FnMut(Key)) {
+    view.labelled(ATTACHMENTS, None, NODE, &label(node))
+        .for_each(|it| wake(it.key.clone()));
+}
+
+/// A label value for a text of any length.
+fn label(text: &str) -> String {
+    format!("{:.32x}", Sha256::digest(text))
+}
+
+impl Disk {
+    fn of(view: &View, volume: &Volume) -> Option<Self> {
+        let spec = volume.object.spec.as_ref()?;
+        let source = spec.csi.as_ref().filter(|it| it.driver != local::DRIVER)?;
+        let driver = view.get(&Key::new(DRIVERS, "", &source.driver));
+        let required = driver.and_then(|it| it.decode::<CSIDriver>().ok()?.spec.attach_required);
+        required.unwrap_or(true).then(|| Self {
+            driver: source.driver.clone(),
+            handle: source.volume_handle.clone(),
+            is_shared: spec
+                .access_modes
+                .iter()
+                .flatten()
+                .any(|mode| mode.ends_with("Many")),
+        })
+    }
+
+    fn unique_name(&self) -> String {
+        format!("kubernetes.io/csi/{}^{}", self.driver, self.handle)
+    }
+
+    fn attachments<'a>(&self, view: &'a View) -> impl Iterator<Item = &'a Arc<Object>> + use<'a> {
+        view.labelled(ATTACHMENTS, None, VOLUME, &label(&self.unique_name()))
+    }
+
+    /// It has the name that Kubernetes gives it, because some drivers compute that name.
+    fn attachment(&self, volume: &str, node: &str) -> Value {
+        let digest = Sha256::digest(format!("{}{}{node}", self.handle, self.driver));
+        json!({
+            "apiVersion": "storage.k8s.io/v1",
+            "kind": "VolumeAttachment",
+            "metadata": {
+                "name": format!("csi-{digest:x}"),
+                "labels": {VOLUME: label(&self.unique_name()), NODE: label(node)},
+                "annotations": {VOLUME: self.unique_name()},
+            },
+            "spec": {"attacher": self.driver, "nodeName": node, "source": {"persistentVolumeName": volume}},
+        })
+    }
+}
+
+impl Attachment {
+    fn node(&self) -> &str {
+        &self.object.spec.node_name
+    }
+
+    fn volume_key(&self) -> Key {
+        let name = self.object.spec.source.persistent_volume_name.as_deref();
+        Key::new(VOLUMES, "", name.unwrap_or_default())
+    }
+
+    fn trouble(&self) -> Option<String> {
+        let status = self.object.status.clone().unwrap_or_default();
+        if !self.base.meta.deleting {
+            return status.attach_error?.message;
+        }
+        Some(match status.detach_error.and_then(|error| error.message) {
+            Some(error) => format!("it cannot be detached: {error}"),
+            None => format!("waiting for {} to detach it", self.object.spec.attacher),
+        })
+    }
+}
