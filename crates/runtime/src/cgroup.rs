@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 mod limits;
+mod resize;
 
 pub use limits::{quota_micros, shares};
 

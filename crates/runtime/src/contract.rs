@@ -14,6 +14,7 @@ pub mod device;
 pub mod exec;
 pub mod id;
 pub mod image;
+pub mod options;
 pub mod spec;
 pub mod status;
 
@@ -21,7 +22,8 @@ use capabilities::Capabilities;
 use exec::{ExecSession, ExecSpec};
 use id::{ContainerId, SandboxId};
 use image::{ImageRequest, ImageStatus, ImageUser, StoredImage};
-use spec::{ContainerSpec, PullPolicy, SandboxSpec};
+use options::StartOptions;
+use spec::{ContainerSpec, PullPolicy, ResourceLimits, SandboxSpec};
 use status::{
     ContainerStats, ContainerStatus, Inventory, RuntimeEvent, RuntimeVersion, SandboxStatus,
 };
@@ -34,6 +36,11 @@ use status::{
 pub trait Runtime: Send + Sync + 'static {
     /// The name a RuntimeClass uses in `handler`: `process`, `docker`, `containerd`.
     fn handler(&self) -> &str;
+
+    /// More handlers that this runtime serves: see [`StartOptions::handler`].
+    fn other_handlers(&self) -> Vec<String> {
+        Vec::new()
+    }
 
     /// What runs underneath, for the node's `containerRuntimeVersion`. Also serves as the health check.
     ///
@@ -148,6 +155,58 @@ pub trait Runtime: Send + Sync + 'static {
         sandbox: &SandboxId,
         spec: &ContainerSpec,
     ) -> Result<ContainerStatus, RuntimeError>;
+
+    /// As [`Runtime::start_container`]. Runtimes that start nothing ignore the options.
+    ///
+    /// # Errors
+    /// Also [`RuntimeError::NotRunning`] for the target.
+    async fn start_container_with(
+        &self,
+        sandbox: &SandboxId,
+        spec: &ContainerSpec,
+        _options: &StartOptions,
+    ) -> Result<ContainerStatus, RuntimeError> {
+        self.start_container(sandbox, spec).await
+    }
+
+    /// Changes the cpu and memory of a running container, as far as the runtime limits them.
+    ///
+    /// # Errors
+    /// [`RuntimeError::Unavailable`], also while it uses more memory than the new limit.
+    async fn resize_container(
+        &self,
+        _id: &ContainerId,
+        _limits: &ResourceLimits,
+    ) -> Result<(), RuntimeError> {
+        Ok(())
+    }
+
+    /// The same for the pod as a whole.
+    ///
+    /// # Errors
+    /// As [`Runtime::resize_container`].
+    async fn resize_sandbox(
+        &self,
+        _id: &SandboxId,
+        _limits: &ResourceLimits,
+    ) -> Result<(), RuntimeError> {
+        Ok(())
+    }
+
+    /// A directory with the files of an image that is on the node, to be read only. It stays as it
+    /// is until the sandbox is removed. `volume` is a DNS label. Calls for one sandbox must not
+    /// overlap.
+    ///
+    /// # Errors
+    /// [`RuntimeError::ImageNotFound`], [`RuntimeError::Unavailable`].
+    async fn image_volume(
+        &self,
+        _sandbox: &SandboxId,
+        _volume: &str,
+        _image: &str,
+    ) -> Result<PathBuf, RuntimeError> {
+        Err(self.keeps_no_images())
+    }
 
     /// Asks the program to end (TERM), waits up to `grace`, then kills everything in the container. Returns when
     /// nothing of it runs. A container that has exited is left as it is.

@@ -77,14 +77,18 @@ pub fn keep_namespace(
         let none: Option<&str> = None;
         Ok(mount(Some(&own), path, none, MsFlags::MS_BIND, none)?)
     };
-    // A thread of its own, so that nothing else runs in the namespace.
+    in_own_thread(work)
+}
+
+/// Runs work that changes its thread's namespaces or directory, so that nothing else runs there.
+pub(crate) fn in_own_thread(work: impl FnOnce() -> io::Result<()> + Send) -> io::Result<()> {
     std::thread::scope(|scope| {
         let made = scope.spawn(work).join();
-        made.unwrap_or_else(|_| Err(io::Error::other("the maker of namespaces has panicked")))
+        made.unwrap_or_else(|_| Err(io::Error::other("work in a namespace has panicked")))
     })
 }
 
-fn is_mounted(path: &Path) -> bool {
+pub(crate) fn is_mounted(path: &Path) -> bool {
     let device = |path: &Path| fs::metadata(path).ok().map(|found| found.dev());
     device(path).is_some_and(|own| Some(own) != path.parent().and_then(device))
 }

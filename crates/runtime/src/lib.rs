@@ -23,9 +23,11 @@ pub mod fake;
 pub mod ipc;
 pub mod limits;
 pub mod log;
+pub mod mounts;
 pub mod records;
 pub mod runc;
 pub mod signals;
+pub mod sysctls;
 
 pub use contract::Runtime;
 pub use contract::capabilities::{Capabilities, Capability, Support};
@@ -33,6 +35,7 @@ pub use contract::device::Device;
 pub use contract::exec::{ExecExit, ExecInput, ExecOutput, ExecSession, ExecSpec, TerminalSize};
 pub use contract::id::{ContainerId, SandboxId};
 pub use contract::image::{ImageRequest, ImageStatus, ImageUser, StoredImage};
+pub use contract::options::{Propagation, StartOptions};
 pub use contract::spec::{
     ContainerSpec, Mount, PodIdentity, Privileges, ProcessScope, PullPolicy, ResourceLimits, RunAs,
     SandboxSpec, Seccomp,

@@ -6,6 +6,7 @@
 //!                         stopped         its presence means that no container may start
 //!                         resolv.conf, hosts, hostname
 //!                         shm/, ipc, uts  mounts: what the containers share
+//!                         volumes/NAME/   image volumes
 //!                         pid, init.json  the pid namespace, where the containers share one
 //!                         containers/NAME-ATTEMPT/plan.json     what was asked
 //!                                                 logger.json   what the logger needs
@@ -68,6 +69,7 @@ directory! {
         uts = "uts";
         pid = "pid";
         init = "init.json";
+        volumes = "volumes";
         containers = "containers";
     }
 }

@@ -17,6 +17,7 @@
 //!   repeated or undone.
 
 mod daemon;
+mod handler;
 mod layout;
 pub mod library;
 pub mod limits;
@@ -26,5 +27,6 @@ mod rootfs;
 mod runtime;
 mod spec;
 
+pub use handler::Handler;
 pub use logger::log_main;
 pub use runtime::{ContainerdConfig, ContainerdRuntime, OpenError};

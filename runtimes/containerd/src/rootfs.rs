@@ -57,7 +57,7 @@ fn open_root(mounts: &[types::Mount], place: &Path) -> io::Result<OwnedFd> {
 }
 
 /// The layers of an overlay, the highest first. The container's own layer is still empty.
-fn lower_directories(mounts: &[types::Mount]) -> Option<Vec<&str>> {
+pub(crate) fn lower_directories(mounts: &[types::Mount]) -> Option<Vec<&str>> {
     let [overlay] = mounts else { return None };
     let option = overlay
         .options

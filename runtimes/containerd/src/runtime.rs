@@ -18,6 +18,7 @@ use pontoon_runtime::{
     ExecSession, ExecSpec, ImageRequest, ImageStatus, Inventory, PullPolicy, Runtime, RuntimeError,
     RuntimeEvent, RuntimeVersion, SandboxId, SandboxSpec, StoredImage,
 };
+use pontoon_runtime::{ResourceLimits, StartOptions};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::File;
@@ -40,8 +41,10 @@ mod orphans;
 mod sandbox;
 mod stop;
 mod streams;
+mod volumes;
 
 use crate::daemon::{CallError, Daemon, within};
+use crate::handler::Handler;
 use crate::layout::{self, StateDirectory};
 use crate::library::ContainerdLibrary;
 use crate::limits::{PULSE_WAIT, READY_WAIT, STEP_WAIT};
@@ -108,6 +111,7 @@ pub struct ContainerdRuntime {
 /// What the following task shares with the runtime. It holds it weakly, so that dropping the runtime
 /// lets go of the state directory; the containers run on.
 struct Inner {
+    handlers: Mutex<BTreeMap<String, Handler>>,
     config: ContainerdConfig,
     state: StateDirectory,
     daemon: Daemon,
@@ -159,12 +163,21 @@ impl ContainerdRuntime {
             state,
             config: config.clone(),
             table: Mutex::default(),
+            handlers: Mutex::default(),
             events,
             settled: watch::Sender::new(false),
         });
         sandbox::recover(&inner).map_err(failed)?;
         tokio::spawn(follow::follow(Arc::downgrade(&inner), inner.daemon.clone()));
         Ok(Self { inner, _lock: lock })
+    }
+
+    /// Serves these handlers too. Of two with one name the later counts.
+    #[must_use]
+    pub fn with_handlers(self, handlers: &[Handler]) -> Self {
+        let named = handlers.iter().map(|one| (one.name.clone(), one.clone()));
+        self.inner.handlers.lock().extend(named);
+        self
     }
 
     /// Where the images are.
@@ -274,6 +287,10 @@ impl Runtime for ContainerdRuntime {
         "containerd"
     }
 
+    fn other_handlers(&self) -> Vec<String> {
+        self.inner.handlers.lock().keys().cloned().collect()
+    }
+
     async fn version(&self) -> Result<RuntimeVersion, RuntimeError> {
         let mut client = self.inner.daemon.version_client();
         let answer = match self.inner.daemon.ready().await {
@@ -332,11 +349,52 @@ impl Runtime for ContainerdRuntime {
         sandbox: &SandboxId,
         spec: &ContainerSpec,
     ) -> Result<ContainerStatus, RuntimeError> {
+        self.start_container_with(sandbox, spec, &StartOptions::default())
+            .await
+    }
+
+    async fn start_container_with(
+        &self,
+        sandbox: &SandboxId,
+        spec: &ContainerSpec,
+        options: &StartOptions,
+    ) -> Result<ContainerStatus, RuntimeError> {
+        let options = options.clone();
         self.inner.known().await?;
         let (inner, sandbox, spec) = (self.inner.clone(), sandbox.clone(), spec.clone());
         // In a task of its own, so that a caller who gives up does not leave a start half-way.
-        let start = tokio::spawn(async move { launch::start(&inner, &sandbox, spec).await });
+        let start =
+            tokio::spawn(async move { launch::start(&inner, &sandbox, spec, options).await });
         start.await.map_err(|error| unavailable("start", error))?
+    }
+
+    async fn resize_container(
+        &self,
+        id: &ContainerId,
+        limits: &ResourceLimits,
+    ) -> Result<(), RuntimeError> {
+        let container = self.inner.container(id)?;
+        let (group, limits) = (self.inner.group_of(&container), limits.clone());
+        blocking(move || group.resize(&limits)).await?
+    }
+
+    async fn resize_sandbox(
+        &self,
+        id: &SandboxId,
+        limits: &ResourceLimits,
+    ) -> Result<(), RuntimeError> {
+        let (group, limits) = (self.inner.cgroups.group(id.as_str(), None), limits.clone());
+        blocking(move || group.resize(&limits)).await?
+    }
+
+    async fn image_volume(
+        &self,
+        sandbox: &SandboxId,
+        volume: &str,
+        image: &str,
+    ) -> Result<PathBuf, RuntimeError> {
+        self.inner.known().await?;
+        volumes::mount(&self.inner, sandbox, volume, image).await
     }
 
     async fn stop_container(

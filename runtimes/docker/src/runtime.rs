@@ -3,6 +3,7 @@
 //! ```text
 //! STATE/lock                               held by the one agent that owns the directory
 //! STATE/images/                            who may use private images
+//! STATE/volumes/SANDBOX/NAME/              image volumes
 //! STATE/sandboxes/SANDBOX/record.json      without it the directory is rubbish
 //!                         resolv.conf, hosts
 //!                         NAME_ATTEMPT/record.json, rooms/
@@ -25,6 +26,7 @@ use pontoon_runtime::{
     ExecSpec, ImageRequest, ImageStatus, Inventory, PullPolicy, Runtime, RuntimeError,
     RuntimeEvent, RuntimeVersion, SandboxId, SandboxSpec, StoredImage, records,
 };
+use pontoon_runtime::{ResourceLimits, StartOptions};
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::fs::File;
@@ -44,6 +46,7 @@ mod sandbox;
 mod sessions;
 mod state;
 mod stop;
+mod volumes;
 
 use crate::daemon::{CallError, Daemon};
 use crate::images;
@@ -259,11 +262,44 @@ impl Runtime for DockerRuntime {
         sandbox: &SandboxId,
         spec: &ContainerSpec,
     ) -> Result<ContainerStatus, RuntimeError> {
+        self.start_container_with(sandbox, spec, &StartOptions::default())
+            .await
+    }
+
+    async fn start_container_with(
+        &self,
+        sandbox: &SandboxId,
+        spec: &ContainerSpec,
+        options: &StartOptions,
+    ) -> Result<ContainerStatus, RuntimeError> {
+        let options = options.clone();
         let inner = self.known().await?.clone();
         let (sandbox, spec) = (sandbox.clone(), spec.clone());
         // In a task of its own, so that a caller who gives up does not leave a start half-way.
-        let start = tokio::spawn(async move { launch::start(&inner, &sandbox, &spec).await });
+        let start =
+            tokio::spawn(async move { launch::start(&inner, &sandbox, &spec, &options).await });
         start.await.map_err(|error| unavailable("start", error))?
+    }
+
+    async fn resize_container(
+        &self,
+        id: &ContainerId,
+        limits: &ResourceLimits,
+    ) -> Result<(), RuntimeError> {
+        self.known()
+            .await?
+            .container(id)?
+            .resize(&self.inner, limits)
+            .await
+    }
+
+    async fn image_volume(
+        &self,
+        sandbox: &SandboxId,
+        volume: &str,
+        image: &str,
+    ) -> Result<PathBuf, RuntimeError> {
+        volumes::copy(self.known().await?, sandbox, volume, image).await
     }
 
     async fn stop_container(

@@ -3,7 +3,7 @@
 use pontoon_runtime::cgroup::{quota_micros, shares};
 use pontoon_runtime::runc::account::Account;
 use pontoon_runtime::runc::volumes::Shown;
-use pontoon_runtime::{ContainerSpec, Device, ProcessScope, SandboxSpec};
+use pontoon_runtime::{ContainerSpec, Device, ProcessScope, SandboxSpec, StartOptions};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -24,6 +24,7 @@ pub(crate) struct Plan<'a> {
     /// The name of the pod's pause container.
     pub pause: &'a str,
     pub spec: &'a ContainerSpec,
+    pub options: &'a StartOptions,
     /// Docker's id of the image.
     pub image: &'a str,
     pub program: &'a [String],
@@ -93,8 +94,13 @@ pub(crate) fn container(plan: &Plan<'_>) -> Value {
 fn host(plan: &Plan<'_>) -> Value {
     let (limits, privileges) = (&plan.spec.limits, &plan.spec.privileges);
     let pause = format!("container:{}", plan.pause);
+    let target = plan
+        .options
+        .target
+        .as_ref()
+        .map(|id| format!("container:{id}"));
     let processes = match plan.pod.processes {
-        ProcessScope::Container => "",
+        ProcessScope::Container => target.as_deref().unwrap_or_default(),
         ProcessScope::Pod => &pause,
         ProcessScope::Node => "host",
     };
@@ -108,11 +114,11 @@ fn host(plan: &Plan<'_>) -> Value {
     let mounts: BTreeMap<_, _> = plan
         .volumes
         .iter()
-        .map(|shown| (&shown.volume.container_path, mount(shown)))
+        .map(|shown| (&shown.volume.container_path, mount(shown, plan.options)))
         .collect();
     json!({
         "NetworkMode": pause,
-        "IpcMode": pause,
+        "IpcMode": if plan.options.host_ipc { "host" } else { &pause },
         "PidMode": processes,
         "Init": false,
         "Mounts": mounts.values().collect::<Vec<_>>(),
@@ -137,15 +143,17 @@ fn host(plan: &Plan<'_>) -> Value {
     })
 }
 
-fn mount(shown: &Shown<'_>) -> Value {
+fn mount(shown: &Shown<'_>, options: &StartOptions) -> Value {
     let volume = shown.volume;
     let target = volume.container_path.to_string_lossy();
+    let propagation = options.propagation.get(&volume.container_path);
     match &shown.overlay {
         None => json!({
             "Type": "bind",
             "Source": volume.host_path.to_string_lossy(),
             "Target": target,
             "ReadOnly": volume.read_only,
+            "BindOptions": propagation.map(|way| json!({"Propagation": way.option()})),
         }),
         // An anonymous volume: Docker mounts it, and removes it with the container.
         Some(layers) => json!({

@@ -6,6 +6,7 @@
 //!                         stopped         its presence means that no container may start
 //!                         resolv.conf, hosts, hostname
 //!                         shm/, ipc       mounts: what its containers of images share
+//!                         volumes/NAME/   image volumes
 //!                         pids.json       the first process of a pid namespace that its containers share
 //!                         containers/NAME-ATTEMPT/plan.json     what was asked
 //!                                                 lock          held by the attempt's shim for life
@@ -25,6 +26,7 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use pontoon_runtime::ipc::Ipc;
+use pontoon_runtime::mounts::ImageVolume;
 use pontoon_runtime::{ContainerId, SandboxId};
 
 /// Whether a write must survive a power cut.
@@ -91,12 +93,19 @@ impl SandboxDirectory {
         hosts = "hosts";
         hostname = "hostname";
         pids = "pids.json";
+        volumes = "volumes";
         stage = "stage";
         containers = "containers";
     }
 
     pub(crate) fn ipc(&self) -> Ipc {
         Ipc::below(&self.0)
+    }
+
+    /// Unmounts all that is mounted in it. Blocks.
+    pub(crate) fn release(&self) {
+        self.ipc().release();
+        ImageVolume::release_all(&self.volumes());
     }
 
     pub(crate) fn container(&self, name: &str, attempt: u32) -> ContainerDirectory {

@@ -6,7 +6,7 @@
 use jiff::Timestamp;
 pub(crate) use pontoon_runtime::cgroup::CgroupPlan;
 use pontoon_runtime::ipc::Ipc;
-use pontoon_runtime::{ContainerSpec, Privileges, RunAs, RuntimeError};
+use pontoon_runtime::{ContainerSpec, Privileges, RunAs, RuntimeError, StartOptions};
 use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::PathBuf;
@@ -29,7 +29,7 @@ pub(crate) enum FirstProcess {
     Shim,
     /// The program, as images expect.
     Program,
-    /// The pod's own, which all its containers share.
+    /// That of another process's namespace: the pod's own, or that of a target container.
     Pod(ProcessIdentity),
 }
 
@@ -76,6 +76,8 @@ pub(crate) struct LaunchPlan {
     /// The pod's shared memory. Without it, a container of an image gets its own.
     #[serde(default)]
     pub ipc: Option<Ipc>,
+    #[serde(default)]
+    pub options: StartOptions,
     /// What could not be enforced, in words; part of the status.
     pub warnings: Vec<String>,
 }

@@ -15,6 +15,7 @@ use pontoon_runtime::{
     ExecSession, ExecSpec, ImageRequest, ImageStatus, Inventory, PullPolicy, Runtime, RuntimeError,
     RuntimeEvent, RuntimeVersion, SandboxId, SandboxSpec, SandboxState, StoredImage,
 };
+use pontoon_runtime::{ResourceLimits, StartOptions};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::fs::File;
@@ -40,7 +41,7 @@ mod stats;
 mod stop;
 mod watch;
 
-use crate::cgroup::Cgroups;
+use crate::cgroup::{Cgroups, Group};
 use crate::layout::{self, ContainerDirectory, StateDirectory};
 use crate::limits::{LOCK_ATTEMPTS, LOCK_PAUSE_MILLIS};
 use crate::plan::Isolation;
@@ -169,6 +170,7 @@ impl ProcessRuntime {
                 .unwrap_or_default(),
             source,
         })?;
+        let shelf = shelf.with_volumes_in(state.sandboxes());
         let (events, _) = broadcast::channel(EVENT_QUEUE_EVENTS);
         let inner = Arc::new(Inner {
             capabilities: probe::capabilities(&report, cgroups.as_ref(), shelf.refusal()),
@@ -261,6 +263,10 @@ async fn blocking<T: Send + 'static>(
         .map_err(|error| unavailable("file work", error))
 }
 
+async fn resize(group: Option<Group>, limits: ResourceLimits) -> Result<(), RuntimeError> {
+    blocking(move || group.map_or(Ok(()), |group| group.resize(&limits))).await?
+}
+
 #[async_trait]
 impl Runtime for ProcessRuntime {
     fn handler(&self) -> &str {
@@ -320,10 +326,62 @@ impl Runtime for ProcessRuntime {
         sandbox: &SandboxId,
         spec: &ContainerSpec,
     ) -> Result<ContainerStatus, RuntimeError> {
+        self.start_container_with(sandbox, spec, &StartOptions::default())
+            .await
+    }
+
+    async fn start_container_with(
+        &self,
+        sandbox: &SandboxId,
+        spec: &ContainerSpec,
+        options: &StartOptions,
+    ) -> Result<ContainerStatus, RuntimeError> {
+        let options = options.clone();
         let (inner, sandbox, spec) = (self.inner.clone(), sandbox.clone(), spec.clone());
         // In a task of its own, so that a caller who gives up does not leave a start half-way.
-        let start = tokio::spawn(async move { launch::start(&inner, &sandbox, spec).await });
+        let start =
+            tokio::spawn(async move { launch::start(&inner, &sandbox, spec, options).await });
         start.await.map_err(|error| unavailable("start", error))?
+    }
+
+    async fn resize_container(
+        &self,
+        id: &ContainerId,
+        limits: &ResourceLimits,
+    ) -> Result<(), RuntimeError> {
+        let container = self.inner.container(id)?;
+        resize(self.inner.group_of(&container), limits.clone()).await
+    }
+
+    async fn resize_sandbox(
+        &self,
+        id: &SandboxId,
+        limits: &ResourceLimits,
+    ) -> Result<(), RuntimeError> {
+        let cgroups = self.inner.cgroups.as_ref();
+        resize(
+            cgroups.map(|all| all.group(id.as_str(), None)),
+            limits.clone(),
+        )
+        .await
+    }
+
+    async fn image_volume(
+        &self,
+        sandbox: &SandboxId,
+        volume: &str,
+        image: &str,
+    ) -> Result<PathBuf, RuntimeError> {
+        let sandbox = self
+            .inner
+            .sandbox(sandbox)
+            .ok_or_else(|| RuntimeError::NotFound {
+                what: format!("sandbox {sandbox}"),
+            })?;
+        self.inner
+            .shelf
+            .volume(&sandbox.directory, volume, image)
+            .await
     }
 
     async fn stop_container(

@@ -19,7 +19,7 @@ pub fn shares(millis: u64) -> u64 {
 }
 
 /// Weight for shares: kubelet's CPUSharesToCPUWeight (KEP-2254).
-fn weight(shares: u64) -> u64 {
+pub(super) fn weight(shares: u64) -> u64 {
     1 + (shares - 2) * 9999 / 262_142
 }
 

@@ -279,6 +279,11 @@ async fn discard_rest(inner: &Inner, id: &str) -> Result<(), CallError> {
         .call(STEP_WAIT, containers.delete(request))
         .await;
     unless_absent(deleted)?;
+    remove_snapshot(inner, id).await
+}
+
+/// Absence is success.
+pub(super) async fn remove_snapshot(inner: &Inner, id: &str) -> Result<(), CallError> {
     let mut snapshots = inner.daemon.snapshots_client();
     let request = RemoveSnapshotRequest {
         snapshotter: inner.config.snapshotter.clone(),

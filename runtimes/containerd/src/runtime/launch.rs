@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use pontoon_images::Image;
 use pontoon_runtime::{
     ContainerSpec, ContainerState, ContainerStatus, Exit, ExitReason, RuntimeError, SandboxId,
+    StartOptions,
 };
 use std::sync::Arc;
 
@@ -36,6 +37,7 @@ pub(super) async fn start(
     inner: &Arc<Inner>,
     sandbox: &SandboxId,
     spec: ContainerSpec,
+    options: StartOptions,
 ) -> Result<ContainerStatus, RuntimeError> {
     let container = admit(inner, sandbox, &spec)?;
     let _gate = container.gate.lock().await;
@@ -55,7 +57,7 @@ pub(super) async fn start(
         return Ok(container.status());
     }
     let sandbox = ready(inner, sandbox)?;
-    match launch(inner, &sandbox, &container, spec).await {
+    match launch(inner, &sandbox, &container, spec, options).await {
         Ok(()) => Ok(container.status()),
         // Whether its program runs is found out by the next look.
         Err(error) if error.is_retryable() && container.directory.begun().exists() => Err(error),
@@ -72,7 +74,7 @@ pub(super) async fn start(
     }
 }
 
-fn ready(inner: &Inner, id: &SandboxId) -> Result<Arc<Sandbox>, RuntimeError> {
+pub(super) fn ready(inner: &Inner, id: &SandboxId) -> Result<Arc<Sandbox>, RuntimeError> {
     let found = inner.sandbox(id).filter(|sandbox| sandbox.is_ready());
     found.ok_or_else(|| RuntimeError::NotFound {
         what: format!("ready sandbox {id}"),
@@ -116,6 +118,7 @@ async fn launch(
     sandbox: &Arc<Sandbox>,
     container: &Arc<Container>,
     spec: ContainerSpec,
+    options: StartOptions,
 ) -> Result<(), RuntimeError> {
     let lost = |error: CallError| error.unavailable(&container.id);
     let image = inner.images.find(&spec.image).await?;
@@ -126,11 +129,15 @@ async fn launch(
     let own = container.clone();
     let noted = blocking(move || ending::note(&own)).await?;
     noted.map_err(|error| unavailable(&container.id, error))?;
-    let mounts = snapshot(inner, container, &image).await?;
+    let mounts = snapshot(inner, container.id.as_str(), &image).await?;
     let prepared = {
         let (inner, sandbox, container) = (inner.clone(), sandbox.clone(), container.clone());
         let (spec, mounts) = (spec.clone(), mounts.clone());
-        let work = move || prepare::prepare(&inner, &sandbox, &container, &spec, &image, &mounts);
+        let work = move || {
+            prepare::prepare(
+                &inner, &sandbox, &container, &spec, &options, &image, &mounts,
+            )
+        };
         blocking(work).await??
     };
     container.set_warnings(prepared.record.warnings.clone());
@@ -168,15 +175,15 @@ async fn launch(
     Ok(())
 }
 
-/// The container's own file system above its image.
-async fn snapshot(
+/// A file system above an image.
+pub(super) async fn snapshot(
     inner: &Inner,
-    container: &Container,
+    key: &str,
     image: &Image,
 ) -> Result<Vec<types::Mount>, RuntimeError> {
     let request = PrepareSnapshotRequest {
         snapshotter: inner.config.snapshotter.clone(),
-        key: container.id.to_string(),
+        key: key.to_owned(),
         parent: chain_id(&image.layers).unwrap_or_default(),
         // Nothing refers to it before the container is described.
         labels: [("containerd.io/gc.root".to_owned(), "pontoon".to_owned())].into(),
@@ -225,10 +232,7 @@ async fn describe(
             .map(|(name, value)| (name.to_owned(), value))
             .collect(),
         image: spec.image.clone(),
-        runtime: Some(containers::container::Runtime {
-            name: "io.containerd.runc.v2".to_owned(),
-            options: None,
-        }),
+        runtime: Some(crate::handler::runtime(prepared.handler.as_ref())),
         spec: Some(prost_types::Any {
             type_url: SPEC_TYPE.to_owned(),
             value: prepared.document.to_string().into_bytes(),

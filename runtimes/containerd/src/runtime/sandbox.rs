@@ -7,6 +7,7 @@ use nix::sched::{CloneFlags, unshare};
 use nix::sys::statfs::statfs;
 use parking_lot::Mutex;
 use pontoon_runtime::ipc::{Ipc, keep_namespace};
+use pontoon_runtime::mounts::ImageVolume;
 use pontoon_runtime::{
     ContainerState, ContainerStatus, ProcessScope, RuntimeError, SandboxId, SandboxSpec,
     SandboxState, SandboxStatus,
@@ -209,6 +210,7 @@ pub(super) fn remove(directory: &SandboxDirectory) -> io::Result<()> {
     if let Some(init) = init_of(directory) {
         init.end();
     }
+    ImageVolume::release_all(&directory.volumes());
     for path in [directory.shm(), directory.ipc(), directory.uts()] {
         // What is not mounted, or not there, needs no unmounting.
         let _ = umount2(&path, MntFlags::MNT_DETACH);

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::container::{Container, ContainerRecord};
-use super::{CallError, Inner, STEP_WAIT, blocking, ending, sandbox, unavailable};
+use super::{CallError, Inner, STEP_WAIT, blocking, ending, sandbox, unavailable, volumes};
 use crate::layout;
 use crate::limits::{KILL_WAIT, LOOK_PAUSE};
 use crate::proto::services::tasks::v1::KillRequest;
@@ -154,6 +154,7 @@ pub(super) async fn remove_sandbox(inner: &Arc<Inner>, id: &SandboxId) -> Result
     for container in inner.containers_of(id) {
         remove_container(inner, &container).await?;
     }
+    volumes::release(inner, &sandbox).await?;
     remove_group(inner.cgroups.group(id.as_str(), None)).await;
     inner.cgroups.remove_others(id.as_str());
     let removed = blocking(move || sandbox::remove(&sandbox.directory)).await?;

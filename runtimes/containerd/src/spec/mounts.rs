@@ -1,9 +1,10 @@
 //! What a container's file system consists of besides its image.
 
 use pontoon_runtime::runc::volumes::{self, Shown};
-use pontoon_runtime::{Mount, RuntimeError};
+use pontoon_runtime::{Mount, Propagation, RuntimeError};
 use serde_json::{Value, json};
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 /// What every container has.
 pub(crate) fn usual(shm: &Path, privileged: bool) -> Vec<Value> {
@@ -73,12 +74,27 @@ pub(crate) fn arrange(volumes: &[Mount], rooms: &Path) -> Result<Vec<Value>, Run
         .collect())
 }
 
+/// Writes the propagation of volumes into a specification. runc cuts off what the root does not have.
+pub(crate) fn propagate(document: &mut Value, asked: &BTreeMap<PathBuf, Propagation>) {
+    let Some(widest) = asked.values().max() else {
+        return;
+    };
+    document["linux"]["rootfsPropagation"] = json!(widest.option());
+    for mount in document["mounts"].as_array_mut().into_iter().flatten() {
+        let at = Path::new(mount["destination"].as_str().unwrap_or_default());
+        let Some(way) = asked.get(at) else { continue };
+        let options = mount["options"].as_array_mut().into_iter().flatten();
+        for option in options.filter(|option| **option == "rprivate") {
+            *option = json!(way.option());
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
     use std::fs;
-    use std::path::PathBuf;
 
     fn volume(host: &Path, at: &str, read_only: bool) -> Mount {
         Mount {

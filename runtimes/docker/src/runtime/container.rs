@@ -2,16 +2,17 @@
 
 use bollard::models::{self, ContainerStateStatusEnum as Status};
 use jiff::Timestamp;
-use pontoon_runtime::cgroup::{Cgroups, Group};
+use pontoon_runtime::cgroup::{Cgroups, Group, quota_micros, shares};
 use pontoon_runtime::{
-    ContainerId, ContainerState, ContainerStatus, Exit, ExitReason, RuntimeError, RuntimeEvent,
+    ContainerId, ContainerState, ContainerStatus, Exit, ExitReason, ResourceLimits, RuntimeError,
+    RuntimeEvent,
 };
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
 use tokio::sync::watch;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Inner, group_of, state};
+use super::{Inner, blocking, group_of, state};
 use crate::logs::Log;
 
 /// Docker tells a signal as this plus its number.
@@ -88,6 +89,27 @@ impl Container {
         let running = self.pid().zip(self.record().begun);
         let path = running.and_then(|(pid, id)| group_of(pid, &id));
         Ok(cgroups.group(&path.ok_or_else(|| self.not_running())?, None))
+    }
+
+    /// Docker writes the limits, so that systemd knows them where it keeps the control groups.
+    pub(super) async fn resize(
+        &self,
+        inner: &Inner,
+        limits: &ResourceLimits,
+    ) -> Result<(), RuntimeError> {
+        let (group, wanted) = (self.group(&inner.cgroups)?, limits.clone());
+        blocking(move || group.fits(&wanted)).await??;
+        let signed = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
+        let client = inner.daemon.ready().await?;
+        let body = models::ContainerUpdateBody {
+            memory: limits.memory_limit_bytes.map(signed),
+            memory_swap: limits.memory_limit_bytes.map(signed),
+            cpu_shares: limits.cpu_request_millis.map(shares).map(signed),
+            cpu_quota: limits.cpu_limit_millis.map(quota_micros).map(signed),
+            ..Default::default()
+        };
+        let updated = Box::pin(client.update_container(self.id.as_str(), body));
+        Ok(inner.daemon.call(updated).await?)
     }
 
     pub(super) fn not_running(&self) -> RuntimeError {

@@ -3,7 +3,7 @@
 use pontoon_runtime::runc::{refusal, volumes};
 use pontoon_runtime::{
     ContainerId, ContainerSpec, ContainerState, ContainerStatus, ExitReason, Mount, ProcessScope,
-    RuntimeError, SandboxId, Seccomp, records, signals,
+    RuntimeError, SandboxId, Seccomp, StartOptions, records, signals,
 };
 use std::path::Path;
 use std::sync::Arc;
@@ -18,6 +18,7 @@ pub(super) async fn start(
     inner: &Inner,
     sandbox: &SandboxId,
     spec: &ContainerSpec,
+    options: &StartOptions,
 ) -> Result<ContainerStatus, RuntimeError> {
     let sandbox = inner
         .sandbox(sandbox)
@@ -30,7 +31,7 @@ pub(super) async fn start(
     if !container.is_new() {
         return Ok(container.status());
     }
-    let launched = Box::pin(launch(inner, &sandbox, &container, spec)).await;
+    let launched = Box::pin(launch(inner, &sandbox, &container, spec, options)).await;
     let Err(error) = launched else {
         container.settle(inner, &mut gate).await?;
         return Ok(container.status());
@@ -100,6 +101,7 @@ async fn launch(
     sandbox: &Sandbox,
     container: &Container,
     spec: &ContainerSpec,
+    options: &StartOptions,
 ) -> Result<(), RuntimeError> {
     let (daemon, name) = (&inner.daemon, container.id.as_str());
     container.save(|record| record.begun = None).await?;
@@ -112,12 +114,18 @@ async fn launch(
     };
     let (oom_score_adj, warning) = oom_score(spec.oom_score_adj, daemon.facts()?.may_protect);
     let account = accounts::resolve(inner, name, &image.id, &image.config.user, spec).await?;
+    if let Some(target) = &options.target {
+        let target = inner.container(target)?;
+        target.pid().ok_or_else(|| target.not_running())?;
+    }
+    sandbox.tune(options).await?;
     let mounts = mounts(sandbox, spec);
     let body = spec::container(&Plan {
         instance: &inner.instance,
         pod: &sandbox.record.spec,
         pause: sandbox.record.id.as_str(),
         spec,
+        options,
         image: image.id.as_str(),
         program: &program,
         account,
@@ -150,6 +158,7 @@ async fn launch(
         .and_then(signals::number);
     let begun = container.save(|record| {
         record.begun = Some(made.id.clone());
+        record.is_first &= options.target.is_none();
         record.stop_signal = stop_signal.unwrap_or(signals::TERM);
         record.status.warnings = made.warnings.iter().cloned().chain(warning).collect();
     });

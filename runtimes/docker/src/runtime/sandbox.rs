@@ -3,14 +3,15 @@
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use pontoon_runtime::{
-    RuntimeError, RuntimeEvent, SandboxId, SandboxSpec, SandboxState, SandboxStatus, records,
+    RuntimeError, RuntimeEvent, SandboxId, SandboxSpec, SandboxState, SandboxStatus, StartOptions,
+    records, sysctls,
 };
 use serde::{Deserialize, Serialize};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{Inner, group_of, state, unavailable};
+use super::{Inner, blocking, group_of, state, unavailable};
 use crate::daemon::{CallError, Removal};
 use crate::{pause, spec};
 
@@ -77,6 +78,14 @@ impl Sandbox {
     pub(super) fn network(&self) -> Option<PathBuf> {
         self.record.spec.netns.as_ref()?;
         self.pid().map(network_of)
+    }
+
+    /// Sets kernel parameters in its namespaces.
+    pub(super) async fn tune(&self, options: &StartOptions) -> Result<(), RuntimeError> {
+        let (wanted, network) = (options.sysctls.clone(), self.network());
+        let pid = self.pid().filter(|_| !options.host_ipc);
+        let ipc = pid.map(|pid| PathBuf::from(format!("/proc/{pid}/ns/ipc")));
+        blocking(move || sysctls::apply(&wanted, network.as_deref(), ipc.as_deref())).await?
     }
 
     /// The pod's own files of /etc, by name.

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 
 use super::container::never_ran;
 use super::sandbox::Phase;
-use super::{Container, Inner, Sandbox, blocking, state, unavailable};
+use super::{Container, Inner, Sandbox, blocking, state, unavailable, volumes};
 use crate::daemon::{CallError, Removal};
 use crate::limits::KILL_WAIT;
 
@@ -112,6 +112,7 @@ pub(super) async fn remove_sandbox(inner: &Inner, sandbox: &Sandbox) -> Result<(
     for container in containers_of(inner, sandbox) {
         remove_container(inner, &container).await?;
     }
+    volumes::release(inner, &sandbox.record.id).await?;
     state::remove(&sandbox.directory).await?;
     inner.table.lock().sandboxes.remove(&sandbox.record.id);
     Ok(())

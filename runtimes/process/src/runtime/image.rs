@@ -2,18 +2,22 @@
 //! image store.
 
 use pontoon_images::{Digest, DirectoryLibrary, Image, ImageConfig, ImageSettings, Images, Layer};
+use pontoon_runtime::mounts::ImageVolume;
 use pontoon_runtime::signals;
 use pontoon_runtime::{ContainerSpec, ImageRequest, ImageStatus, ImageUser, RuntimeError};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::{ImageStore, unavailable};
-use crate::layout::{self, ContainerDirectory};
+use super::{ImageStore, blocking, unavailable};
+use crate::layout::{self, ContainerDirectory, Durability, SandboxDirectory};
 use crate::plan::{ImagePlan, LaunchPlan, OverlayReport, Scratch};
 
 /// The image that stands for the node's own file system.
 const HOST: &str = "host";
+
+/// The file in which an image volume names its image and layers.
+const HELD: &str = "image.json";
 
 /// What an image reference of a pod stands for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +60,8 @@ struct Open {
     images: Images<DirectoryLibrary>,
     library: Arc<DirectoryLibrary>,
     scratch: Scratch,
+    /// The directory of all sandboxes, whose volumes keep layers.
+    sandboxes: PathBuf,
 }
 
 impl Shelf {
@@ -82,7 +88,39 @@ impl Shelf {
             images: Images::new(library.clone(), settings),
             library,
             scratch,
+            sandboxes: PathBuf::new(),
         })))
+    }
+
+    pub(super) fn with_volumes_in(self, sandboxes: PathBuf) -> Self {
+        Self(self.0.map(|open| Open { sandboxes, ..open }))
+    }
+
+    /// Mounts an image for a sandbox, unless that has happened.
+    pub(super) async fn volume(
+        &self,
+        sandbox: &SandboxDirectory,
+        name: &str,
+        image: &str,
+    ) -> Result<PathBuf, RuntimeError> {
+        let failed = |error| unavailable(name, error);
+        let volume = ImageVolume::make(&sandbox.volumes(), name).map_err(failed)?;
+        let root = volume.root();
+        if volume.is_mounted() {
+            return Ok(root);
+        }
+        let open = self.for_pod(image)?;
+        let image = open.images.find(image).await?;
+        let mut layers = open.library.roots(&image);
+        layers.reverse();
+        let mounted = blocking(move || {
+            let held = (image.target.to_string(), &layers);
+            layout::write_record(&volume.directory.join(HELD), &held, Durability::Synced)?;
+            let is_root = crate::procfs::in_first_user_namespace();
+            volume.mount(&layers, if is_root { "" } else { ",userxattr" })
+        });
+        mounted.await?.map_err(failed)?;
+        Ok(root)
     }
 
     /// Why only `host` can be run; `None` where images can.
@@ -143,7 +181,20 @@ impl Shelf {
         for container in containers {
             let plan: Option<LaunchPlan> = layout::read_record(&container.plan())
                 .map_err(|error| unavailable(container.path().display(), error))?;
-            in_use.extend(plan.and_then(|plan| kept(&plan.image?)));
+            let image = plan.and_then(|plan| plan.image);
+            in_use.extend(image.and_then(|image| kept(&image.target, &image.layers)));
+        }
+        for sandbox in std::fs::read_dir(&open.sandboxes)
+            .into_iter()
+            .flatten()
+            .flatten()
+        {
+            for volume in ImageVolume::all(&SandboxDirectory::new(sandbox.path()).volumes()) {
+                let held: Option<(String, Vec<PathBuf>)> =
+                    layout::read_record(&volume.directory.join(HELD))
+                        .map_err(|error| unavailable(&volume.name, error))?;
+                in_use.extend(held.and_then(|(target, layers)| kept(&target, &layers)));
+            }
         }
         let collected = open.library.collect(&in_use).await;
         collected
@@ -174,8 +225,8 @@ impl Shelf {
 }
 
 /// The image of a container that exists, as far as a library has to know it to keep its files.
-fn kept(plan: &ImagePlan) -> Option<Image> {
-    let target: Digest = plan.target.parse().ok()?;
+fn kept(target: &str, layers: &[PathBuf]) -> Option<Image> {
+    let target: Digest = target.parse().ok()?;
     let layer = |directory: &PathBuf| {
         // A layer's directory has the digits of its digest for a name.
         let hex = directory.file_name()?.to_str()?;
@@ -192,7 +243,7 @@ fn kept(plan: &ImagePlan) -> Option<Image> {
         config_digest: target.clone(),
         target,
         config: ImageConfig::default(),
-        layers: plan.layers.iter().filter_map(layer).collect(),
+        layers: layers.iter().filter_map(layer).collect(),
     })
 }
 

@@ -2,7 +2,7 @@
 
 use pontoon_runtime::{
     ContainerSpec, ContainerState, ContainerStatus, ResourceLimits, RuntimeError, SandboxId,
-    SandboxSpec,
+    SandboxSpec, StartOptions, sysctls,
 };
 use std::fs::{self, File};
 use std::io;
@@ -24,6 +24,7 @@ pub(super) async fn start(
     inner: &Arc<Inner>,
     sandbox: &SandboxId,
     spec: ContainerSpec,
+    options: StartOptions,
 ) -> Result<ContainerStatus, RuntimeError> {
     image::judge(&spec.image)?;
     let container = admit(inner, sandbox, &spec)?;
@@ -45,7 +46,7 @@ pub(super) async fn start(
             what: format!("ready sandbox {sandbox}"),
         });
     };
-    let report = launch(inner, &sandbox, &container, spec).await?;
+    let report = launch(inner, &sandbox, &container, spec, options).await?;
     match report {
         Report::Started | Report::Exists => {
             recover::settle(inner, &container)
@@ -109,13 +110,27 @@ async fn launch(
     sandbox: &Arc<Sandbox>,
     container: &Arc<Container>,
     spec: ContainerSpec,
+    options: StartOptions,
 ) -> Result<Report, RuntimeError> {
     let mut spec = spec;
     let mut warnings = Vec::new();
     let image = inner.shelf.complete(&mut spec, &mut warnings).await?;
     warnings.extend(privileges::unheeded(&spec, image.is_some()));
+    if !options.sysctls.is_empty() {
+        let (sandbox, wanted) = (sandbox.clone(), options.sysctls.clone());
+        let has_ipc = image.is_some() && !options.host_ipc;
+        blocking(move || tune(&sandbox, &wanted, has_ipc)).await??;
+    }
     let asked = Asked {
-        pids: pids::of(inner, sandbox, image.is_some(), &mut warnings).await?,
+        pids: pids::of(
+            inner,
+            sandbox,
+            image.is_some(),
+            options.target.as_ref(),
+            &mut warnings,
+        )
+        .await?,
+        options,
         spec,
         image,
         warnings,
@@ -160,11 +175,20 @@ async fn launch(
     })
 }
 
+/// Sets kernel parameters. Blocks.
+fn tune(sandbox: &Sandbox, wanted: &[(String, String)], has_ipc: bool) -> Result<(), RuntimeError> {
+    let ipc = has_ipc.then(|| sandbox.ipc()).transpose();
+    let ipc = ipc.map_err(|error| unavailable("ipc namespace", error))?;
+    let ipc = ipc.as_ref().map(|ipc| &*ipc.namespace);
+    sysctls::apply(wanted, sandbox.record.spec.netns.as_deref(), ipc)
+}
+
 /// What a container needs, once its image is known.
 struct Asked {
     spec: ContainerSpec,
     image: Option<ImagePlan>,
     pids: Pids,
+    options: StartOptions,
     warnings: Vec<String>,
 }
 
@@ -179,6 +203,7 @@ fn prepare(
         spec,
         image,
         pids,
+        options,
         warnings: found,
     } = asked;
     let directory = &container.directory;
@@ -208,6 +233,8 @@ fn prepare(
         warnings.extend(unshown(&spec, pod));
     }
     let given = |contents: &Option<String>, path| contents.is_some().then_some(path);
+    let has_ipc = image.is_some() && !options.host_ipc;
+    let ipc = has_ipc.then(|| sandbox.ipc()).transpose()?;
     let plan = LaunchPlan {
         hostname: pod.hostname.clone(),
         netns: pod.netns.clone(),
@@ -218,7 +245,8 @@ fn prepare(
         cgroups,
         isolation,
         first_process: pids.first,
-        ipc: image.is_some().then(|| sandbox.ipc()).transpose()?,
+        ipc,
+        options,
         image,
         warnings,
         spec,

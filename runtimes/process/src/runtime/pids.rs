@@ -1,7 +1,7 @@
 //! Which processes a container sees, and the process that keeps the pid namespace of a whole pod.
 
 use nix::sys::signal::Signal;
-use pontoon_runtime::{ProcessScope, RuntimeError};
+use pontoon_runtime::{ContainerId, ProcessScope, RuntimeError};
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::process::Stdio;
@@ -12,7 +12,7 @@ use super::sandbox::Sandbox;
 use super::{Inner, blocking, unavailable, watch};
 use crate::layout::{self, SandboxDirectory};
 use crate::limits::{SHIM_KILL_SECONDS, SHIM_START_SECONDS};
-use crate::plan::{FirstProcess, ProcessIdentity};
+use crate::plan::{FirstProcess, ProcessIdentity, StartedRecord};
 use crate::{procfs, syscall};
 
 /// A container's place among the node's processes.
@@ -27,6 +27,7 @@ pub(super) async fn of(
     inner: &Inner,
     sandbox: &Arc<Sandbox>,
     is_image: bool,
+    target: Option<&ContainerId>,
     warnings: &mut Vec<String>,
 ) -> Result<Pids, RuntimeError> {
     let scope = sandbox.record.spec.processes;
@@ -40,15 +41,28 @@ pub(super) async fn of(
             first: FirstProcess::Shim,
         });
     }
-    let first = match scope {
-        ProcessScope::Pod => FirstProcess::Pod(first_of_pod(inner, sandbox).await?),
-        ProcessScope::Container if is_image => FirstProcess::Program,
-        ProcessScope::Container | ProcessScope::Node => FirstProcess::Shim,
+    let first = match (scope, target) {
+        (ProcessScope::Pod, _) => FirstProcess::Pod(first_of_pod(inner, sandbox).await?),
+        (ProcessScope::Container, Some(target)) => FirstProcess::Pod(program_of(inner, target)?),
+        (ProcessScope::Container, None) if is_image => FirstProcess::Program,
+        (ProcessScope::Container | ProcessScope::Node, _) => FirstProcess::Shim,
     };
     Ok(Pids {
         own_namespace: scope != ProcessScope::Node,
         first,
     })
+}
+
+fn program_of(inner: &Inner, id: &ContainerId) -> Result<ProcessIdentity, RuntimeError> {
+    let started = layout::read_record::<StartedRecord>(&inner.container(id)?.directory.started());
+    let program = started
+        .map_err(|error| unavailable(id, error))?
+        .map(|started| started.program);
+    program
+        .filter(|program| procfs::is_alive(program.pid, program.start))
+        .ok_or_else(|| RuntimeError::NotRunning {
+            what: format!("container {id}"),
+        })
 }
 
 /// The process that keeps the pod's namespace. It is started if it does not live.

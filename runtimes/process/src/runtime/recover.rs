@@ -50,7 +50,7 @@ pub(super) async fn recover(inner: &Arc<Inner>) -> io::Result<()> {
             None
         });
         let Some(record) = record else {
-            directory.ipc().release();
+            directory.release();
             fs::remove_dir_all(directory.path())?;
             continue;
         };

@@ -113,8 +113,8 @@ pub(super) async fn stop_sandbox(inner: &Arc<Inner>, id: &SandboxId) -> Result<(
             Err(error) => return Err(error),
         }
     }
-    let ipc = sandbox.directory.ipc();
-    blocking(move || ipc.release()).await?;
+    let mounted = sandbox.directory.clone();
+    blocking(move || mounted.release()).await?;
     pids::end(&sandbox).await
 }
 

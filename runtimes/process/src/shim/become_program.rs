@@ -40,6 +40,7 @@ pub(super) fn become_program(
     plan: &LaunchPlan,
     ends: ProgramEnds,
     shim: Pid,
+    shared: mounts::Shared,
 ) -> Result<Infallible, StartFailure> {
     nix::unistd::setsid().map_err(|e| StartFailure::preparation("session", e))?;
     usual_umask();
@@ -50,8 +51,9 @@ pub(super) fn become_program(
     }
     if plan.image.is_some() {
         // After the control groups are joined: they become the roots of what the program sees.
-        unshare(CloneFlags::CLONE_NEWIPC | CloneFlags::CLONE_NEWCGROUP)
-            .map_err(|e| StartFailure::preparation("ipc and cgroup namespaces", e))?;
+        let mut own = CloneFlags::CLONE_NEWCGROUP;
+        own.set(CloneFlags::CLONE_NEWIPC, !plan.options.host_ipc);
+        unshare(own).map_err(|e| StartFailure::preparation("ipc and cgroup namespaces", e))?;
     }
     if let Some(ipc) = &plan.ipc {
         enter("ipc", &ipc.namespace, CloneFlags::CLONE_NEWIPC)?;
@@ -67,7 +69,7 @@ pub(super) fn become_program(
         let terminal = terminal
             .transpose()
             .map_err(|e| StartFailure::preparation("terminal", e))?;
-        mounts::prepare(directory, plan, terminal.as_deref())?;
+        mounts::prepare(directory, plan, terminal.as_deref(), shared)?;
     }
     connect(&ends)?;
     let mut command = plan.spec.command.clone();

@@ -8,10 +8,12 @@
 //! turn every write below it into one that is lost, and hide mounts. For `/` the cover becomes the root.
 //!
 //! Invariant: nothing here changes a mount or a file outside the private namespace, except files
-//! inside volumes and in the attempt's own directory.
+//! inside volumes and in the attempt's own directory, and mounts inside bidirectional volumes.
 
 use nix::mount::{MsFlags, mount};
 use nix::sched::{CloneFlags, unshare};
+use pontoon_runtime::Propagation;
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::fs::{self, File};
 use std::io;
@@ -29,6 +31,22 @@ use crate::layout::ContainerDirectory;
 use crate::plan::{LaunchPlan, StartFailure};
 use crate::syscall::{self, Restriction};
 
+/// Copies of the volumes with bidirectional propagation, by their path in the container.
+pub(super) type Shared = BTreeMap<PathBuf, OwnedFd>;
+
+/// Copies them. Only a copy from before [`part`] is a peer of the node's mount.
+pub(super) fn shared(plan: &LaunchPlan) -> Result<Shared, StartFailure> {
+    let mut shared = Shared::new();
+    for volume in &plan.spec.mounts {
+        let at = &volume.container_path;
+        if plan.options.propagation.get(at) == Some(&Propagation::Bidirectional) {
+            let source = Source::open(&volume.host_path, at, volume.read_only)?;
+            shared.insert(at.clone(), source.tree);
+        }
+    }
+    Ok(shared)
+}
+
 /// Makes a mount namespace that follows the node's and changes nothing there.
 pub(super) fn part() -> Result<(), nix::Error> {
     unshare(CloneFlags::CLONE_NEWNS)?;
@@ -43,9 +61,10 @@ pub(super) fn prepare(
     directory: &ContainerDirectory,
     plan: &LaunchPlan,
     terminal: Option<&Path>,
+    shared: Shared,
 ) -> Result<(), StartFailure> {
     // Every source is copied before the first target hides anything.
-    let shown = sources(plan)?;
+    let shown = sources(plan, shared)?;
     match &plan.image {
         Some(image) => root::prepare(directory, plan, image, terminal, shown),
         None => prepare_host(directory, plan, shown),
@@ -75,7 +94,7 @@ fn prepare_host(
 }
 
 /// The files of the pod's network and its volumes.
-fn sources(plan: &LaunchPlan) -> Result<Vec<Source<'_>>, StartFailure> {
+fn sources(plan: &LaunchPlan, mut shared: Shared) -> Result<Vec<Source<'_>>, StartFailure> {
     let is_image = plan.image.is_some();
     // On the node it is not made where there is no such file.
     let hostname = plan.hostname_file.clone();
@@ -97,7 +116,10 @@ fn sources(plan: &LaunchPlan) -> Result<Vec<Source<'_>>, StartFailure> {
     // A program that may make device files must not reach the node's disks by them.
     let no_devices = is_image && !plan.spec.privileges.privileged;
     let volumes = plan.spec.mounts.iter().map(|volume| {
-        let source = Source::open(&volume.host_path, &volume.container_path, volume.read_only)?;
+        let mut source = Source::open(&volume.host_path, &volume.container_path, volume.read_only)?;
+        if let Some(tree) = shared.remove(&volume.container_path) {
+            source.tree = tree;
+        }
         if no_devices && pontoon_runtime::Device::of(volume).is_none() {
             syscall::restrict(source.tree.as_fd(), Restriction::NoDevices).map_err(|e| {
                 let what = format!("volume source {}", volume.host_path.display());

@@ -220,6 +220,14 @@ fn program(
     shim: Pid,
     sink: &OwnedFd,
 ) -> StartFailure {
+    let shared = match mounts::shared(plan) {
+        Ok(shared) => shared,
+        Err(failure) => {
+            // The shim reads a failure behind the birth.
+            tell(sink, &Birth { pid: 0, mounts: 0 }.to_bytes());
+            return failure;
+        }
+    };
     if plan.isolation.mount
         && let Err(errno) = mounts::part()
     {
@@ -229,7 +237,7 @@ fn program(
         Ok(birth) => tell(sink, &birth.to_bytes()),
         Err(error) => return StartFailure::preparation("/proc", error),
     }
-    match become_program::become_program(directory, plan, ends, shim) {
+    match become_program::become_program(directory, plan, ends, shim, shared) {
         Ok(never) => match never {},
         Err(failure) => failure,
     }

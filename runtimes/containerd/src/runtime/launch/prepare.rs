@@ -1,11 +1,12 @@
 //! The part of a start that happens in files: who the program runs as, what it sees, its limits.
 
 use pontoon_images::Image;
-use pontoon_runtime::signals;
 use pontoon_runtime::{ContainerSpec, Mount, ProcessScope, RuntimeError};
+use pontoon_runtime::{StartOptions, signals, sysctls};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
+use crate::handler::Handler;
 use crate::layout::{self, ContainerDirectory};
 use crate::logger::LoggerPlan;
 use crate::proto::types;
@@ -24,6 +25,7 @@ pub(super) struct Prepared {
     /// What runc is told.
     pub document: Value,
     pub program: String,
+    pub handler: Option<Handler>,
 }
 
 /// Does it.
@@ -35,14 +37,17 @@ pub(super) fn prepare(
     sandbox: &Sandbox,
     container: &Container,
     spec: &ContainerSpec,
+    options: &StartOptions,
     image: &Image,
     root: &[types::Mount],
 ) -> Result<Prepared, RuntimeError> {
     let directory = &container.directory;
     let failed = |error: std::io::Error| unavailable(directory.path().display(), error);
     layout::make_private_directory(directory.path()).map_err(failed)?;
+    let handler = handler(inner, options)?;
     let account = account(spec, image, root, directory.path())?;
-    let (document, mut warnings) = document(inner, sandbox, directory, spec, image, &account)?;
+    let (document, mut warnings) =
+        document(inner, sandbox, directory, spec, options, image, &account)?;
     let name = layout::group_of(&spec.name, spec.attempt);
     let group = inner
         .cgroups
@@ -50,6 +55,8 @@ pub(super) fn prepare(
     warnings.extend(group.1);
     warnings.extend(sandbox.record.warnings.iter().cloned());
     let pod = &sandbox.record.spec;
+    let ipc = ipc(sandbox, options);
+    sysctls::apply(&options.sysctls, pod.netns.as_deref(), ipc.as_deref())?;
     let record = ContainerRecord {
         name: spec.name.clone(),
         attempt: spec.attempt,
@@ -62,7 +69,7 @@ pub(super) fn prepare(
     };
     let logger = LoggerPlan {
         log_path: spec.log_path.clone(),
-        own_processes: pod.processes == ProcessScope::Container,
+        own_processes: pod.processes == ProcessScope::Container && options.target.is_none(),
         namespaces: sandbox::shared(&sandbox.directory, pod),
         until_told: record.is_interactive(),
     };
@@ -72,8 +79,37 @@ pub(super) fn prepare(
     Ok(Prepared {
         program: program.unwrap_or_default().to_owned(),
         record,
+        handler,
         document,
     })
+}
+
+fn handler(inner: &Inner, options: &StartOptions) -> Result<Option<Handler>, RuntimeError> {
+    let Some(name) = &options.handler else {
+        return Ok(None);
+    };
+    let found = inner.handlers.lock().get(name).cloned();
+    found.map(Some).ok_or_else(|| RuntimeError::NotFound {
+        what: format!("handler {name}"),
+    })
+}
+
+/// The container's ipc namespace, unless it has the node's.
+fn ipc(sandbox: &Sandbox, options: &StartOptions) -> Option<PathBuf> {
+    (!options.host_ipc).then(|| sandbox.directory.ipc())
+}
+
+/// The pid namespace of the container's target.
+fn target(inner: &Inner, options: &StartOptions) -> Result<Option<PathBuf>, RuntimeError> {
+    let Some(id) = &options.target else {
+        return Ok(None);
+    };
+    let target = inner.container(id)?;
+    if target.has_ended() {
+        let what = format!("container {id}");
+        return Err(RuntimeError::NotRunning { what });
+    }
+    Ok(Some(target.directory.pid()))
 }
 
 /// Who the program runs as.
@@ -101,6 +137,7 @@ fn document(
     sandbox: &Sandbox,
     directory: &ContainerDirectory,
     spec: &ContainerSpec,
+    options: &StartOptions,
     image: &Image,
     account: &Account,
 ) -> Result<(Value, Vec<String>), RuntimeError> {
@@ -108,10 +145,14 @@ fn document(
     let available = CapabilitySet::of_process(inner.daemon.peer());
     let capabilities = Capabilities::choose(&spec.privileges, available)?;
     let pod = &sandbox.record.spec;
-    let mut all = mounts::usual(&sandbox.directory.shm(), privileged);
+    let shm = match options.host_ipc {
+        true => PathBuf::from("/dev/shm"),
+        false => sandbox.directory.shm(),
+    };
+    let mut all = mounts::usual(&shm, privileged);
     let rooms = directory.path().join("rooms");
     all.extend(mounts::arrange(&all_mounts(sandbox, spec), &rooms)?);
-    spec::write(&spec::Plan {
+    let (mut document, warnings) = spec::write(&spec::Plan {
         spec,
         hostname: &pod.hostname,
         image: &image.config,
@@ -119,10 +160,12 @@ fn document(
         capabilities: &capabilities,
         namespaces: Namespaces {
             network: pod.netns.clone(),
-            ipc: Some(sandbox.directory.ipc()),
+            ipc: ipc(sandbox, options),
             uts: Some(sandbox.directory.uts()),
             pid: match pod.processes {
-                ProcessScope::Container => Some(directory.pid()),
+                ProcessScope::Container => {
+                    Some(target(inner, options)?.unwrap_or_else(|| directory.pid()))
+                }
                 ProcessScope::Pod => Some(sandbox.directory.pid()),
                 ProcessScope::Node => None,
             },
@@ -141,7 +184,9 @@ fn document(
         // As Docker does: only version 2 shows a container nothing but its own groups.
         own_cgroups: Path::new("/sys/fs/cgroup/cgroup.controllers").exists(),
         may_protect: available.has("SYS_RESOURCE"),
-    })
+    })?;
+    mounts::propagate(&mut document, &options.propagation);
+    Ok((document, warnings))
 }
 
 /// The pod's own files first, so that a volume at the same path covers them.

@@ -34,10 +34,15 @@ pub(super) fn cover(stage: &Path, base: &Path) -> io::Result<()> {
     }
     restore_terminals(stage)?;
     if base == Path::new("/") {
+        let old = File::open("/")?;
         std::env::set_current_dir(stage)?;
         // pivot_root(2): with both paths "." the old root ends on top of the new one and is let go
         // from there.
         nix::unistd::pivot_root(".", ".")?;
+        // Otherwise the node would lose its mounts below bidirectional volumes with the old root.
+        nix::unistd::fchdir(&old)?;
+        let flags = MsFlags::MS_REC | MsFlags::MS_SLAVE;
+        mount(None::<&str>, ".", None::<&str>, flags, None::<&str>)?;
         umount2(".", MntFlags::MNT_DETACH)?;
         std::env::set_current_dir("/")?;
     } else {

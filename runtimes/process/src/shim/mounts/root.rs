@@ -35,6 +35,7 @@ pub(super) fn prepare(
     let failed = |what: &'static str| move |e: io::Error| StartFailure::preparation(what, e);
     let privileged = plan.spec.privileges.privileged;
     let memory = plan.ipc.as_ref().map(|ipc| &*ipc.memory);
+    let memory = memory.or(plan.options.host_ipc.then_some(Path::new("/dev/shm")));
     let devices = Devices::open(privileged, terminal, memory).map_err(failed("/dev"))?;
     let kernel = Kernel::open(plan).map_err(failed("/proc and /sys"))?;
     let restrictions = restrictions(privileged);

@@ -1,0 +1,45 @@
+//! What few containers need at their start.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use super::id::ContainerId;
+
+/// Which way later mounts below a volume travel: `mountPropagation`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Propagation {
+    /// The container sees those of the node.
+    HostToContainer,
+    /// The node also sees those of the container.
+    Bidirectional,
+}
+
+/// Goes with a [`ContainerSpec`](crate::ContainerSpec). The default asks for nothing.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+#[non_exhaustive]
+pub struct StartOptions {
+    /// One of [`Runtime::other_handlers`](crate::Runtime::other_handlers).
+    pub handler: Option<String>,
+    /// A running container of the sandbox whose processes this one sees. It counts only with
+    /// [`ProcessScope::Container`](crate::ProcessScope::Container).
+    pub target: Option<ContainerId>,
+    /// Whether it has the node's ipc namespace and /dev/shm.
+    pub host_ipc: bool,
+    /// Names and values of kernel parameters, to be set in the sandbox's namespaces.
+    pub sysctls: Vec<(String, String)>,
+    /// By the path in the container. The caller has [shared](crate::mounts::share) the sources.
+    pub propagation: BTreeMap<PathBuf, Propagation>,
+}
+
+impl Propagation {
+    /// The word of mount(8), which runc and Docker take.
+    #[must_use]
+    pub fn option(self) -> &'static str {
+        match self {
+            Self::HostToContainer => "rslave",
+            Self::Bidirectional => "rshared",
+        }
+    }
+}
