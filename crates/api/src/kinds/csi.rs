@@ -105,10 +105,6 @@ impl Definition for Drivers {
         }
     }
 
-    fn warnings(_: &CSIDriver) -> Vec<String> {
-        vec!["CSIDriver: Pontoon does not call CSI drivers yet; pods with their volumes do not start".to_owned()]
-    }
-
     fn validate_update(new: &CSIDriver, old: &CSIDriver, _: Part, errors: &mut Errors) {
         let (new, old) = (&new.spec, &old.spec);
         // Kubernetes misspells this path.

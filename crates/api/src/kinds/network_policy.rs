@@ -101,10 +101,6 @@ impl Definition for NetworkPolicies {
         }
     }
 
-    fn warnings(_object: &NetworkPolicy) -> Vec<String> {
-        vec!["Pontoon does not enforce network policies yet; this one blocks no connection".into()]
-    }
-
     fn cells(object: &NetworkPolicy, now: Timestamp) -> Vec<Value> {
         let selector = object
             .spec

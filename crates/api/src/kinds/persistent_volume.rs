@@ -159,7 +159,7 @@ impl Definition for PersistentVolumes {
         }
         let sources = object.spec.iter().flat_map(sources);
         sources
-            .filter(|(name, _)| !matches!(*name, "hostPath" | "local"))
+            .filter(|(name, _)| !matches!(*name, "hostPath" | "local" | "csi"))
             .map(|(name, _)| {
                 format!("spec.{name}: Pontoon has no volumes of this kind yet; pods with one do not start")
             })

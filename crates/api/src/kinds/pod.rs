@@ -174,18 +174,6 @@ impl Definition for Pods {
         spec.map_or_else(Vec::new, |spec| warnings::of(spec, &Path::new("spec")))
     }
 
-    fn part_without_effect(part: Part) -> Option<&'static str> {
-        match part {
-            Part::Main | Part::Status => None,
-            Part::Resize => Some(
-                "Pontoon does not resize running containers yet; a container gets the new amounts when it starts the next time",
-            ),
-            Part::EphemeralContainers => {
-                Some("Pontoon does not start ephemeral containers yet; they are only stored")
-            }
-        }
-    }
-
     fn validate_update(new: &Pod, old: &Pod, part: Part, errors: &mut Errors) {
         let empty = PodSpec::default();
         let new_spec = new.spec.as_ref().unwrap_or(&empty);

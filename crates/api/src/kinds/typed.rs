@@ -75,11 +75,6 @@ pub(super) trait Definition: Sized + 'static {
         Vec::new()
     }
 
-    /// What a write of a part should be told if Pontoon stores it and does no more.
-    fn part_without_effect(_part: Part) -> Option<&'static str> {
-        None
-    }
-
     /// Finds what is asked of a new object beside that.
     fn validate_create(_object: &Self::Object, _errors: &mut Errors) {}
 
@@ -251,11 +246,7 @@ impl<D: Definition> Kind for Typed<D> {
         Self::forgive(&mut errors, || Self::mistakes(&old, part));
         metadata::validate_update(object.metadata(), old.metadata(), &mut errors);
         D::validate_update(&object, &old, part, &mut errors);
-        let mut admitted = Self::admit(&object, changed, errors)?;
-        if let Some(told) = D::part_without_effect(part).filter(|_| changed) {
-            admitted.warnings.push(told.to_owned());
-        }
-        Ok(admitted)
+        Self::admit(&object, changed, errors)
     }
 
     fn fields(&self, object: &Value) -> Vec<(&'static str, String)> {

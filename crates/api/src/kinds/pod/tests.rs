@@ -246,7 +246,7 @@ fn identity_is_carried_over_and_cannot_change() {
 fn fields_without_effect_are_named() {
     let admitted = pods()
         .create(body(
-            json!({"hostIPC": true, "hostPID": true, "volumes": [{"name": "v", "nfs": {"server": "s", "path": "/"}}],
+            json!({"setHostnameAsFQDN": true, "hostPID": true, "volumes": [{"name": "v", "nfs": {"server": "s", "path": "/"}}],
             "containers": [{"name": "c", "image": "a", "securityContext": {"privileged": true,
                 "appArmorProfile": {"type": "RuntimeDefault"}}}]}),
         ))
@@ -259,7 +259,7 @@ fn fields_without_effect_are_named() {
     assert_eq!(
         fields,
         [
-            "spec.hostIPC",
+            "spec.setHostnameAsFQDN",
             "spec.containers[0].securityContext.appArmorProfile",
             "spec.volumes[0].nfs"
         ]
