@@ -1,5 +1,6 @@
 //! The agent as a whole: what it is started with, and how it ends.
 
+use crate::admission::Admission;
 use crate::context::Context;
 use crate::ledger::{Contents, Ledger, LedgerError};
 use crate::limits::PODS_DEFAULT_COUNT;
@@ -188,6 +189,12 @@ impl Agent {
         crate::node::shortages(&self.context).await
     }
 
+    /// For a machine that shuts down: ends all pods within `grace`, critical ones last, and reports
+    /// them as failed. The node takes no more pods.
+    pub async fn end_pods(&self, grace: Duration) {
+        self.pods.shut_down(grace).await;
+    }
+
     /// Ends the agent and nothing else: everything on the node goes on, and the next agent finds it.
     pub async fn leave(self) {
         self.pods.let_go().await;
@@ -231,8 +238,10 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
     }
     let pods = config.pods.unwrap_or(PODS_DEFAULT_COUNT);
     let topics = Arc::new(Topics::new(Arc::clone(&ledger)));
+    let capacity = Capacity::measure(&config.directory, pods, config.reserve);
     Ok(Context {
-        capacity: Capacity::measure(&config.directory, pods, config.reserve),
+        capacity,
+        admission: Admission::new(&capacity, Vec::new()),
         reporter: Arc::new(Reporter::new(config.node.clone(), config.world.clone())),
         services: Arc::new(Services::new(config.node.clone(), config.names.clone())),
         nodes: Arc::default(),

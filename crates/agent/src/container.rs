@@ -25,9 +25,9 @@ pub(crate) fn hostname(pod: &Pod) -> String {
     cut.trim_end_matches(['-', '.']).to_owned()
 }
 
-/// When to fetch: the container's policy, or Kubernetes' default for its image.
-pub(crate) fn pull_policy(container: &Container) -> PullPolicy {
-    match container.image_pull_policy.as_deref() {
+/// When to fetch: the API has set the default.
+pub(crate) fn pull_policy(word: Option<&str>) -> PullPolicy {
+    match word {
         Some("Always") => PullPolicy::Always,
         Some("Never") => PullPolicy::Never,
         _ => PullPolicy::IfNotPresent,

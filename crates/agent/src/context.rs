@@ -1,5 +1,6 @@
 //! What every part of the agent shares.
 
+use crate::admission::Admission;
 use crate::ledger::{Ledger, Settings};
 use crate::node::Capacity;
 use crate::nodes::Nodes;
@@ -38,6 +39,7 @@ pub(crate) struct Context {
     pub(crate) options: Options,
     pub(crate) runtimes: BTreeMap<String, Arc<dyn Runtime>>,
     pub(crate) default_handler: String,
+    pub(crate) admission: Admission,
     pub(crate) dataplane: Arc<dyn Dataplane>,
     /// `None` where the data plane cannot enforce them.
     pub(crate) policies: Option<Arc<Policies>>,
@@ -73,6 +75,20 @@ impl Context {
     pub(crate) fn default_runtime(&self) -> Arc<dyn Runtime> {
         let runtime = self.runtimes.get(&self.default_handler);
         Arc::clone(runtime.expect("the default handler is one of the runtimes: checked at start"))
+    }
+
+    /// Every handler that a RuntimeClass can name, with its runtime.
+    pub(crate) fn handlers(&self) -> BTreeMap<String, Arc<dyn Runtime>> {
+        let mut all = self.runtimes.clone();
+        for runtime in self.runtimes.values() {
+            all.extend(
+                runtime
+                    .other_handlers()
+                    .into_iter()
+                    .map(|name| (name, Arc::clone(runtime))),
+            );
+        }
+        all
     }
 
     /// Where a pod's volumes and files are.

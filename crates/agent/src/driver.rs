@@ -11,21 +11,24 @@ use crate::published_logs;
 use crate::references::References;
 use crate::termination;
 use crate::view::{Attempt, Place, PodView};
-use crate::volumes::{self, VolumeError};
+use crate::volumes::{self, VolumeError, sub_paths};
 use k8s_openapi::api::core::v1::{Container, Pod, Service};
 use parking_lot::{Mutex, RwLock};
-use pontoon_lifecycle::{Action, Exit, Input, StartFailure};
+use pontoon_lifecycle::{Action, Exit, Input, StartFailure, ephemeral};
 use pontoon_network::dataplane::{HostPort, PodAttachment, Protocol};
 use pontoon_runtime::{
     Capability, ContainerId, ContainerState, ContainerStatus, ImageRequest, ImageUser, PullPolicy,
     RuntimeError, SandboxId,
 };
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+mod options;
+mod resize;
 mod sandbox;
 mod tokens;
 
@@ -48,6 +51,19 @@ pub(crate) struct Driver {
     hooked: Mutex<BTreeSet<(String, u32)>>,
     /// The user of each container's image, known once the image is there.
     image_users: Mutex<BTreeMap<String, ImageUser>>,
+}
+
+fn image_failed(container: String, policy: PullPolicy, error: &RuntimeError) -> Input {
+    let reason = match error {
+        RuntimeError::ImageNotFound { .. } if policy == PullPolicy::Never => "ErrImageNeverPull",
+        RuntimeError::InvalidImageName { .. } => "InvalidImageName",
+        _ => "ErrImagePull",
+    };
+    Input::ImageFailed {
+        container,
+        reason: reason.to_owned(),
+        message: error.to_string(),
+    }
 }
 
 /// What a runtime's exit is to a machine.
@@ -121,10 +137,14 @@ impl Driver {
         self.current.read().clone()
     }
 
-    pub(crate) fn container_spec<'p>(pod: &'p Pod, name: &str) -> Option<&'p Container> {
+    pub(crate) fn container_spec<'p>(pod: &'p Pod, name: &str) -> Option<Cow<'p, Container>> {
         let spec = pod.spec.as_ref()?;
         let init = spec.init_containers.iter().flatten();
-        init.chain(&spec.containers).find(|c| c.name == name)
+        let lasting = init.chain(&spec.containers).find(|c| c.name == name);
+        lasting.map(Cow::Borrowed).or_else(|| {
+            let added = ephemeral::of(pod).find(|c| c.name == name)?;
+            Some(Cow::Owned(ephemeral::as_container(added)))
+        })
     }
 
     /// Writes a warning event: something in the pod works in another way than its author asked for.
@@ -225,7 +245,10 @@ impl Driver {
             return Input::Tick;
         };
         let image = spec.image.clone().unwrap_or_default();
-        let policy = container::pull_policy(spec);
+        if let Some(failed) = self.pull_volumes(&pod, &spec).await {
+            return failed;
+        }
+        let policy = container::pull_policy(spec.image_pull_policy.as_deref());
         let request = ImageRequest {
             image,
             policy,
@@ -240,19 +263,7 @@ impl Driver {
                     image_id: status.id,
                 }
             }
-            Err(error) => {
-                let absent = matches!(error, RuntimeError::ImageNotFound { .. });
-                let reason = match error {
-                    _ if absent && policy == PullPolicy::Never => "ErrImageNeverPull",
-                    RuntimeError::InvalidImageName { .. } => "InvalidImageName",
-                    _ => "ErrImagePull",
-                };
-                Input::ImageFailed {
-                    container,
-                    reason: reason.to_owned(),
-                    message: error.to_string(),
-                }
-            }
+            Err(error) => image_failed(container, policy, &error),
         }
     }
 
@@ -283,7 +294,11 @@ impl Driver {
         let sandbox = sandbox.ok_or_else(|| refused("the sandbox is gone".to_owned()))?;
         let services = self.context.services.all();
         let pod_ips = self.view.place.read().ips.clone();
-        let wanted = spec;
+        let wanted = &*spec;
+        self.link_images(&sandbox, &current.pod, wanted)
+            .await
+            .map_err(refused)?;
+        let options = self.start_options(&current, wanted).map_err(refused)?;
         let spec = self.runtime_spec(&current, wanted, attempt, &pod_ips, &services);
         let mut spec = spec.map_err(|error| StartFailure::Config {
             message: error.message,
@@ -302,7 +317,19 @@ impl Driver {
                 self.warn("LogsNotPublished", message, Some(container));
             }
         }
-        match self.view.runtime.start_container(&sandbox, &spec).await {
+        let pins = sub_paths::Pins::of(&self.volumes_directory(), wanted, attempt);
+        let pinned = pins.hold(&mut spec.mounts);
+        pinned.map_err(|error| refused(format!("subPath: {error}")))?;
+        let started = self
+            .view
+            .runtime
+            .start_container_with(&sandbox, &spec, &options)
+            .await;
+        // A start that has not answered may still read them.
+        if !started.as_ref().is_err_and(RuntimeError::is_retryable) {
+            pins.release();
+        }
+        match started {
             Ok(status) => Ok(status),
             Err(error) => Err(self.start_failure(container, attempt, &error).await),
         }
@@ -502,12 +529,12 @@ impl Driver {
 
     async fn post_start(&self, container: &str) -> Result<(), String> {
         let pod = self.snapshot().pod;
-        let hook = Self::container_spec(&pod, container)
-            .and_then(|spec| spec.lifecycle.as_ref()?.post_start.as_ref());
+        let spec = Self::container_spec(&pod, container);
+        let spec = spec.as_deref();
+        let hook = spec.and_then(|spec| spec.lifecycle.as_ref()?.post_start.as_ref());
         match (hook, self.view.attempt(container)) {
             (Some(hook), Some(attempt)) => {
                 let ip = self.pod_ip();
-                let spec = Self::container_spec(&pod, container);
                 hooks::run(hook, &self.view.runtime, &attempt.id, ip, spec).await
             }
             _ => Ok(()),
@@ -522,6 +549,7 @@ impl Driver {
     async fn pre_stop(&self, container: &str, attempt: &Attempt, grace: Duration) -> Duration {
         let pod = self.snapshot().pod;
         let spec = Self::container_spec(&pod, container);
+        let spec = spec.as_deref().filter(|_| !grace.is_zero());
         let Some(hook) = spec.and_then(|spec| spec.lifecycle.as_ref()?.pre_stop.as_ref()) else {
             return grace;
         };
@@ -612,7 +640,7 @@ impl Driver {
         let target = probes::Target {
             runtime: &self.view.runtime,
             id: &attempt.id,
-            container: spec,
+            container: &spec,
             ip: self.pod_ip(),
         };
         probes::probe(&target, kind, timeout).await
@@ -632,7 +660,7 @@ pub(crate) fn explained(
         let directory = context.pod_directory(&view.pod.uid);
         let file = termination::file(&directory, container, attempt);
         let log = container::log_path(&view.logs, container, attempt);
-        let message = termination::message(&file, &log, spec, exit.exit_code);
+        let message = termination::message(&file, &log, &spec, exit.exit_code);
         exit.message = termination::fit(message, pod);
     }
     exit
@@ -669,7 +697,7 @@ fn is_host_network(pod: &Pod) -> bool {
     pod.spec.as_ref().and_then(|s| s.host_network) == Some(true)
 }
 
-async fn remove_tree(path: &Path) -> Result<(), String> {
+pub(crate) async fn remove_tree(path: &Path) -> Result<(), String> {
     let path = path.to_owned();
     let shown = path.display().to_string();
     match tokio::task::spawn_blocking(move || volumes::remove(&path)).await {

@@ -19,6 +19,7 @@
 //! - a local pod leaves the services of this node as soon as it is not ready or begins to end;
 //! - every queue has a limit; [`limits`] says what happens when it is full.
 
+mod admission;
 pub mod agent;
 mod bandwidth;
 mod clock;

@@ -7,6 +7,16 @@ use std::time::Duration;
 pub(crate) const CLOCK_PERIOD: Duration = Duration::from_secs(60);
 pub(crate) const CLOCK_SKEW_SECONDS: i64 = 5;
 
+/// How long a machine that shuts down waits beyond the grace for pods to give up their volumes, and
+/// then for a server to take their last statuses.
+pub const SHUTDOWN_SLACK: Duration = Duration::from_secs(5);
+
+/// How often it looks whether a server has them.
+pub const SHUTDOWN_LOOK_PERIOD: Duration = Duration::from_millis(50);
+
+/// The priority from which a pod ends last: that of `system-cluster-critical`.
+pub const SHUTDOWN_LAST_PRIORITY: i32 = 2_000_000_000;
+
 /// Pods a node offers to run unless configured: kubelet's `maxPods`.
 pub const PODS_DEFAULT_COUNT: usize = 110;
 

@@ -193,10 +193,13 @@ async fn status(context: &Context, conditions: Vec<NodeCondition>) -> NodeStatus
         .map(|ip| address("InternalIP", ip.to_string()))
         .collect();
     addresses.push(address("Hostname", context.node.as_str().to_owned()));
-    let handlers = context.runtimes.keys().map(|name| NodeRuntimeHandler {
-        name: Some(name.clone()),
-        features: None,
-    });
+    let handlers = context
+        .handlers()
+        .into_keys()
+        .map(|name| NodeRuntimeHandler {
+            name: Some(name),
+            features: None,
+        });
     NodeStatus {
         capacity: Some(capacity.list(capacity.cpu_millis, capacity.memory_bytes)),
         allocatable: Some(capacity.list(
@@ -264,6 +267,7 @@ pub(crate) async fn shortages(context: &Context) -> Vec<&'static str> {
 async fn health(context: &Context) -> Health {
     let runtime = context.default_runtime();
     let ready = match runtime.version().await {
+        _ if *context.admission.closed.borrow() => Err("node is shutting down".to_owned()),
         Ok(_) => Ok(()),
         Err(error) => Err(format!("container runtime {}: {error}", runtime.handler())),
     };

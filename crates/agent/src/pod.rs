@@ -11,6 +11,7 @@ use crate::view::PodView;
 use crate::volumes::{tokens, usage};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
+use pontoon_lifecycle::resize::{Sizes, sizes};
 use pontoon_lifecycle::{Action, Exit, Input, Machine, Phase};
 use pontoon_runtime::{ContainerState, ContainerStatus, SandboxId};
 use serde_json::value::RawValue;
@@ -20,6 +21,8 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 use tracing::Instrument as _;
+
+mod resize;
 
 /// What a pod's task is told.
 #[derive(Debug)]
@@ -39,6 +42,13 @@ pub(crate) enum Message {
     },
     /// The sandbox died.
     SandboxLost(SandboxId),
+    /// The machine shuts down.
+    ShutDown {
+        /// The most time that containers have.
+        grace: Duration,
+        /// Dropped when the pod is at rest.
+        done: oneshot::Sender<()>,
+    },
     /// Stop and remove everything at once, and report nothing: the node itself is going.
     Discard {
         /// How long containers have.
@@ -76,6 +86,9 @@ pub(crate) struct PodTask {
     /// Ends that were seen before the start they belong to was answered.
     early: BTreeMap<(String, u32), Exit>,
     assigned_at: Duration,
+    /// What the pod asks for while the node has no room for it.
+    wanted: Option<Sizes>,
+    shutdown: Option<oneshot::Sender<()>>,
     was_ready: bool,
     phase: Phase,
     over: bool,
@@ -96,6 +109,7 @@ fn tells(stored: &PodStatus, own: &PodStatus) -> bool {
         && stored.pod_ip == own.pod_ip
         && stored.container_statuses == own.container_statuses
         && stored.init_container_statuses == own.init_container_statuses
+        && stored.ephemeral_container_statuses == own.ephemeral_container_statuses
         && conditions(own)
             .iter()
             .all(|condition| stored_conditions.contains(condition))
@@ -127,6 +141,8 @@ impl PodTask {
             actions: JoinSet::new(),
             early: BTreeMap::new(),
             assigned_at: context.world.clock().monotonic(),
+            wanted: None,
+            shutdown: None,
             was_ready: false,
             phase: machine.phase(),
             over: false,
@@ -136,12 +152,13 @@ impl PodTask {
     }
 
     /// Runs until the pod is removed, or the agent lets go of it.
-    pub(crate) async fn run(mut self) {
+    pub(crate) async fn run(mut self, first: Input) {
         self.driver.introduce();
         self.look_after_csi();
         self.look_after_volumes();
         self.look_after_tokens();
-        self.feed(Input::Tick);
+        self.feed(first);
+        let mut freed = self.context.admission.freed.subscribe();
         while !self.over {
             let timer = self.machine.poll_timeout().map(|(at, _)| at);
             tokio::select! {
@@ -157,6 +174,7 @@ impl PodTask {
                 },
                 Some(input) = self.inputs.recv() => self.answer(input),
                 () = self.context.sleep_until(timer) => self.feed(Input::Tick),
+                Ok(()) = freed.changed(), if self.wanted.is_some() => self.resize_again(),
                 Some(joined) = self.actions.join_next() => {
                     if let Err(error) = joined
                         && error.is_panic()
@@ -211,6 +229,15 @@ impl PodTask {
                 self.feed(input);
             }
             Message::SandboxLost(id) => self.sandbox_lost(id),
+            Message::ShutDown { grace, done } => {
+                self.shutdown = Some(done);
+                let message = "Pod was terminated in response to imminent node shutdown.";
+                self.feed(Input::Fail {
+                    reason: "Terminated",
+                    message: message.to_owned(),
+                    grace,
+                });
+            }
             Message::Discard { .. } => {}
         }
     }
@@ -221,7 +248,8 @@ impl PodTask {
         Duration::from_secs(seconds.and_then(|s| u64::try_from(s).ok()).unwrap_or(30))
     }
 
-    fn assign(&mut self, assignment: Assignment) {
+    fn assign(&mut self, mut assignment: Assignment) {
+        self.allocate(&mut assignment.pod);
         let changed = {
             let mut current = self.driver.current.write();
             let changed = *current.references != *assignment.references;
@@ -235,6 +263,7 @@ impl PodTask {
             (
                 pod.metadata.labels.clone(),
                 pod.metadata.annotations.clone(),
+                sizes(pod),
             )
         };
         let shown = metadata(self.machine.pod()) != metadata(&assignment.pod);
@@ -247,6 +276,9 @@ impl PodTask {
         self.tell_again(assignment.pod.status.as_ref());
         self.save(&assignment.pod, None, durable);
         self.feed(Input::Updated(Box::new(assignment.pod)));
+        if self.wanted.is_none() {
+            self.feed(Input::ResizePending(None));
+        }
         if changed || shown {
             self.feed(Input::ReferencesChanged);
         }
@@ -361,6 +393,10 @@ impl PodTask {
         for action in actions {
             self.act(action);
         }
+        self.resize_if_due(now);
+        if self.machine.is_at_rest() {
+            self.shutdown = None;
+        }
     }
 
     /// Not a matter of reports: a pod that begins to end has nothing new to say of itself.
@@ -417,6 +453,9 @@ impl PodTask {
         if ready && !self.was_ready {
             let now = self.context.world.clock().monotonic();
             metrics::pod_started(now.saturating_sub(self.assigned_at));
+        }
+        if phase.is_terminal() {
+            self.context.admission.release(&pod.uid);
         }
         self.was_ready = ready;
         self.phase = phase;

@@ -17,7 +17,9 @@ use futures::StreamExt;
 use k8s_openapi::api::core::v1::Pod;
 use parking_lot::Mutex;
 use pontoon_api::name::PodUid;
-use pontoon_lifecycle::{Machine, NodeFacts, Recovered, RecoveredContainer, RecoveredState};
+use pontoon_lifecycle::{
+    Input, Machine, NodeFacts, Phase, Recovered, RecoveredContainer, RecoveredState,
+};
 use pontoon_runtime::{
     ContainerState, ContainerStatus, Inventory, Runtime, RuntimeEvent, SandboxState, SandboxStatus,
 };
@@ -28,6 +30,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
+
+mod shutdown;
 
 /// What one runtime has of one pod.
 #[derive(Debug, Default)]
@@ -41,6 +45,7 @@ struct Driven {
     messages: mpsc::Sender<Message>,
     view: Arc<PodView>,
     task: JoinHandle<()>,
+    priority: Option<i32>,
 }
 
 #[derive(Default)]
@@ -53,6 +58,9 @@ struct State {
     tombstone_order: VecDeque<String>,
     /// Pods the session has named since it began.
     named: BTreeSet<String>,
+    /// Until the session has named all pods: new ones that do not fit. A pod that was deleted
+    /// meanwhile may still take their room.
+    newcomers: Option<BTreeMap<String, Assignment>>,
 }
 
 /// The node's pods.
@@ -102,12 +110,15 @@ impl Pods {
                 .map(|raw| Bytes::copy_from_slice(raw.get().as_bytes()))
                 .collect();
             match References::parse(&objects) {
-                Ok(references) => self.drive(Assignment {
-                    pod: entry.pod,
-                    references: Arc::new(references),
-                    raw: entry.references,
-                    trace: String::new(),
-                }),
+                Ok(references) => self.drive(
+                    Assignment {
+                        pod: entry.pod,
+                        references: Arc::new(references),
+                        raw: entry.references,
+                        trace: String::new(),
+                    },
+                    Input::Tick,
+                ),
                 Err(error) => tracing::error!(%error, "a pod of the ledger cannot be restored"),
             }
         }
@@ -115,7 +126,9 @@ impl Pods {
 
     /// A session began; it will name every pod of this node.
     pub(crate) fn begin_session(&self) {
-        self.state.lock().named.clear();
+        let mut state = self.state.lock();
+        state.named.clear();
+        state.newcomers = Some(BTreeMap::new());
     }
 
     /// A pod is this node's, or changed.
@@ -145,8 +158,32 @@ impl Pods {
         match sender {
             // A task that has just ended leaves the message unread: the pod is removed, and its last report says so.
             Some(sender) => drop(sender.send(Message::Assign(Box::new(assignment))).await),
-            None => self.drive(assignment),
+            None => self.admit(uid, assignment),
         }
+    }
+
+    /// Drives a pod that a server has sent: to run it, or to report that the node refuses it.
+    fn admit(self: &Arc<Self>, uid: String, assignment: Assignment) {
+        let (pod, mut state) = (&assignment.pod, self.state.lock());
+        let is_new = !state.unclaimed.contains_key(&uid)
+            && pod.metadata.deletion_timestamp.is_none()
+            && pod
+                .status
+                .iter()
+                .all(|status| Phase::parse(status.phase.as_deref()) == Phase::Pending);
+        let is_judged = is_new && self.context.default_runtime().uses_files();
+        let refusal = is_judged
+            .then(|| self.context.admission.admit(pod).err())
+            .flatten();
+        if let Some(newcomers) = &mut state.newcomers {
+            newcomers.remove(&uid);
+            if refusal.is_some() {
+                newcomers.insert(uid, assignment);
+                return;
+            }
+        }
+        drop(state);
+        self.drive(assignment, refusal.map_or(Input::Tick, Input::Reject));
     }
 
     /// The server still has a pod that this node removed: its last report may have been lost.
@@ -160,6 +197,7 @@ impl Pods {
 
     /// A pod's object is gone.
     pub(crate) async fn unassign(&self, uid: &str) {
+        self.context.admission.release(uid);
         let sender = {
             let mut state = self.state.lock();
             state.named.remove(uid);
@@ -182,6 +220,9 @@ impl Pods {
                 .driven
                 .iter()
                 .filter(|(uid, _)| !state.named.contains(*uid));
+            unnamed
+                .clone()
+                .for_each(|(uid, _)| self.context.admission.release(uid));
             let senders: Vec<_> = unnamed.map(|(_, driven)| driven.messages.clone()).collect();
             let leftovers = std::mem::take(&mut state.unclaimed);
             let known: BTreeSet<String> = state.driven.keys().cloned().collect();
@@ -189,6 +230,10 @@ impl Pods {
         };
         for sender in senders {
             let _ = sender.send(Message::Unassign).await;
+        }
+        let newcomers = self.state.lock().newcomers.take();
+        for (uid, assignment) in newcomers.into_iter().flatten() {
+            self.admit(uid, assignment);
         }
         let pods = Arc::clone(self);
         tokio::spawn(async move { pods.sweep(leftovers, &known).await });
@@ -239,7 +284,9 @@ impl Pods {
                     // What stays is tried again at the next sync.
                     let _ = match folder {
                         "logs" => crate::published_logs::remove(&entry.path()).await,
-                        _ => tokio::fs::remove_dir_all(entry.path()).await,
+                        _ => driver::remove_tree(&entry.path())
+                            .await
+                            .map_err(std::io::Error::other),
                     };
                 }
             }
@@ -247,7 +294,7 @@ impl Pods {
     }
 
     /// Begins to drive a pod: with what its runtime has of it, or from nothing.
-    fn drive(self: &Arc<Self>, assignment: Assignment) {
+    fn drive(self: &Arc<Self>, assignment: Assignment, first: Input) {
         let pod_ref = pod_ref(&assignment.pod);
         let uid = pod_ref.uid.clone();
         let mut state = self.state.lock();
@@ -263,9 +310,16 @@ impl Pods {
         };
         let now = self.context.world.now();
         let machine = Machine::new(assignment.pod.clone(), node, recovered, now);
+        let is_taken = !matches!(first, Input::Reject(_));
+        if is_taken && !machine.phase().is_terminal() && runtime.uses_files() {
+            self.context.admission.keep(&assignment.pod);
+        }
         let (sender, messages) = mpsc::channel(POD_INPUTS_COUNT);
         let entry = PodEntry::new(assignment.pod.clone(), assignment.raw.clone());
-        self.context.ledger.put_pod(&uid, &entry, true);
+        // The next agent runs what it finds, so a refused pod is written only with its status.
+        if is_taken {
+            self.context.ledger.put_pod(&uid, &entry, true);
+        }
         let task = PodTask::new(
             Arc::clone(&self.context),
             Arc::clone(&view),
@@ -278,7 +332,7 @@ impl Pods {
         let handle = tokio::spawn({
             let uid = uid.clone();
             async move {
-                task.run().await;
+                task.run(first).await;
                 pods.ended(&uid);
             }
         });
@@ -286,6 +340,7 @@ impl Pods {
             messages: sender,
             view,
             task: handle,
+            priority: assignment.pod.spec.and_then(|spec| spec.priority),
         };
         state.driven.insert(uid, driven);
         metrics::pods(state.driven.len());
@@ -316,7 +371,7 @@ impl Pods {
         begun
             .or(named)
             .or(of_node.then(|| "process".to_owned()))
-            .and_then(|handler| self.context.runtimes.get(&handler).cloned())
+            .and_then(|handler| self.context.handlers().remove(&handler))
             .unwrap_or_else(|| self.context.default_runtime())
     }
 

@@ -11,7 +11,7 @@ use crate::limits::VOLUME_PAYLOAD_BYTES;
 use crate::references::References;
 use k8s_openapi::api::core::v1::{
     Container, DownwardAPIVolumeFile, EmptyDirVolumeSource, HostPathVolumeSource, KeyToPath, Pod,
-    ProjectedVolumeSource, Volume,
+    ProjectedVolumeSource, Volume, VolumeMount,
 };
 use pontoon_api::quantity::Quantity;
 use pontoon_runtime::Mount;
@@ -27,6 +27,7 @@ pub(crate) mod local;
 mod memory;
 mod nested;
 mod ownership;
+pub(crate) mod sub_paths;
 pub(crate) mod tokens;
 pub(crate) mod usage;
 
@@ -97,6 +98,7 @@ pub(crate) fn prepare(
 /// # Errors
 /// What the disk says; it may be repeated.
 pub fn remove(directory: &Path) -> io::Result<()> {
+    sub_paths::release_all(directory)?;
     memory::release(directory)?;
     match fs::remove_dir_all(directory) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -104,7 +106,7 @@ pub fn remove(directory: &Path) -> io::Result<()> {
     }
 }
 
-fn path_of(directory: &Path, volume: &Volume) -> PathBuf {
+pub(crate) fn path_of(directory: &Path, volume: &Volume) -> PathBuf {
     match &volume.host_path {
         Some(source) => PathBuf::from(&source.path),
         None => {
@@ -125,6 +127,10 @@ fn prepare_one(
         return Ok(None);
     }
     let path = path_of(directory, volume);
+    if volume.image.is_some() {
+        // It comes with the first container that mounts it.
+        return Ok(None);
+    }
     if let Some(source) = &volume.host_path {
         return host_path(source).map(|()| None);
     }
@@ -456,8 +462,10 @@ pub fn mounts(
             .map(|text| crate::environment::expand(text, variables));
         let sub_path = expanded.as_deref().or(mount.sub_path.as_deref());
         let host_path = match sub_path.filter(|path| !path.is_empty()) {
+            // An expression that is empty is pinned too, and that follows no link.
+            None if expanded.is_some() => root.canonicalize().unwrap_or(root),
             None => root,
-            Some(sub) => sub_path_of(&root, sub).map_err(|problem| ConfigError {
+            Some(sub) => sub_paths::resolve(&root, sub).map_err(|problem| ConfigError {
                 message: format!("failed to prepare subPath for volumeMount \"{}\" of container \"{}\": {problem}", mount.name, container.name),
             })?,
         };
@@ -466,7 +474,8 @@ pub fn mounts(
             container_path: PathBuf::from(&mount.mount_path),
             read_only: is_made(volume)
                 || claims::is_read_only(volume)
-                || mount.read_only == Some(true),
+                || mount.read_only == Some(true)
+                || volume.image.is_some(),
         });
     }
     sort(&mut mounts);
@@ -491,54 +500,19 @@ fn is_made(volume: &Volume) -> bool {
         || volume.projected.is_some()
 }
 
-/// The path of a part of a volume. Missing directories are made. Links in the volume cannot lead
-/// outside of it.
-fn sub_path_of(root: &Path, sub: &str) -> Result<PathBuf, Problem> {
-    let relative = Path::new(sub);
-    let normal = relative
-        .components()
-        .all(|part| matches!(part, Component::Normal(_) | Component::CurDir));
-    if !normal {
-        return Err(Problem::Words(format!(
-            "{sub:?} must stay inside the volume"
-        )));
-    }
-    let root = root
-        .canonicalize()
-        .map_err(disk(root.display().to_string()))?;
-    let path = root.join(relative);
-    if fs::symlink_metadata(&path).is_err() {
-        let parent = path
-            .ancestors()
-            .skip(1)
-            .find_map(|ancestor| ancestor.canonicalize().ok());
-        if parent.is_none_or(|parent| !parent.starts_with(&root)) {
-            return Err(Problem::Words(format!("{sub:?} leads outside the volume")));
-        }
-        make_sub_path(&root, relative).map_err(disk(path.display().to_string()))?;
-    }
-    let real = path
-        .canonicalize()
-        .map_err(disk(path.display().to_string()))?;
-    if !real.starts_with(&root) {
-        return Err(Problem::Words(format!("{sub:?} leads outside the volume")));
-    }
-    Ok(real)
-}
-
-/// Makes the missing directories of a sub-path. Each is as open as the volume itself, whoever the program runs as.
-fn make_sub_path(root: &Path, relative: &Path) -> io::Result<()> {
-    let mode = fs::metadata(root)?.permissions().mode() & 0o7777;
-    let mut path = root.to_owned();
-    for part in relative.components() {
-        path.push(part);
-        match fs::create_dir(&path) {
-            Ok(()) => fs::set_permissions(&path, fs::Permissions::from_mode(mode))?,
-            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(())
+/// The mounts of a container, each with its volume.
+pub(crate) fn mounted<'a>(
+    pod: &'a Pod,
+    container: &'a Container,
+) -> impl Iterator<Item = (&'a VolumeMount, &'a Volume)> {
+    container
+        .volume_mounts
+        .iter()
+        .flatten()
+        .filter_map(|mount| {
+            let mut volumes = pod.spec.as_ref()?.volumes.iter().flatten();
+            Some((mount, volumes.find(|volume| volume.name == mount.name)?))
+        })
 }
 
 #[cfg(test)]

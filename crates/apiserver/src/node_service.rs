@@ -18,6 +18,7 @@ mod liveness;
 mod node;
 mod others;
 mod policies;
+mod pod_conditions;
 mod ranges;
 mod references;
 mod relay;

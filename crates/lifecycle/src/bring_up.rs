@@ -11,13 +11,20 @@ impl Machine {
     /// Asks for everything that is missing and not under way. What does not depend on each other is asked for at once:
     /// sandbox, volumes and images come up side by side.
     pub(crate) fn bring_up(&mut self, now: Timestamp) {
-        if self.is_finished() {
+        let restarting = self.restart_all(now);
+        if !restarting && self.is_finished() {
             self.begin_end(Why::Finished, self.grace().max(GRACE_MIN), now);
             return;
         }
         self.provide(now);
         self.retry_stops(now);
-        self.run_containers(now);
+        if !restarting {
+            self.stop_resized(now);
+            self.run_containers(now);
+        }
+        for index in self.slots.len() - self.ephemeral.len()..self.slots.len() {
+            self.run_container(index, now);
+        }
         self.probe(now);
     }
 
@@ -67,6 +74,7 @@ impl Machine {
                 Role::Init => through = false,
                 Role::Sidecar => through = self.initialized || slot.is_started(),
                 Role::Main => self.initialized = true,
+                Role::Ephemeral => return,
             }
             self.run_container(index, now);
             if !through {
@@ -78,6 +86,7 @@ impl Machine {
     fn run_container(&mut self, index: usize, now: Timestamp) {
         match self.slots[index].run {
             Run::Idle => self.fetch(index, now),
+            Run::Fetched if self.resize.holds_starts() => {}
             Run::Fetched if self.has_sandbox() && self.volumes == Provision::Ready => {
                 self.start(index, now);
             }
@@ -108,6 +117,8 @@ impl Machine {
                 .spec_of(&name)
                 .is_some_and(|spec| slot.restarts(spec, self.policy, code));
             if !again && !restarts {
+                let slot = &mut self.slots[index];
+                (slot.waiting, slot.not_before) = (None, None);
                 return true;
             }
             if slot.ended_here && !slot.must_restart && self.backs_off(index, now) {
@@ -118,7 +129,7 @@ impl Machine {
         self.slots[index].not_before.is_some_and(|at| at > now)
     }
 
-    fn backs_off(&mut self, index: usize, now: Timestamp) -> bool {
+    pub(crate) fn backs_off(&mut self, index: usize, now: Timestamp) -> bool {
         let slot = &self.slots[index];
         let finished = slot.ended.as_ref().map(|ended| ended.exit.finished_at);
         let held = finished.and_then(|at| slot.backoff.held_until(at));
@@ -160,6 +171,8 @@ impl Machine {
     }
 
     fn start(&mut self, index: usize, now: Timestamp) {
+        let spec = self.spec_of(&self.slots[index].name);
+        self.slots[index].resources = spec.and_then(|spec| spec.resources.clone());
         let slot = &mut self.slots[index];
         let attempt = slot.next_attempt();
         slot.run = Run::Starting { attempt };

@@ -1,6 +1,7 @@
 //! The pod's conditions, with kubelet's reasons and messages.
 
 use crate::phase::Phase;
+use crate::resize::{IN_PROGRESS, PENDING, Resize};
 use crate::slot::{Role, Slot};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition};
@@ -15,6 +16,8 @@ const OWNED: [&str; 5] = [
     "PodScheduled",
 ];
 
+const RESTARTING: &str = "AllContainersRestarting";
+
 /// What the conditions are computed from.
 pub(crate) struct Facts<'a> {
     pub(crate) pod: &'a Pod,
@@ -22,6 +25,10 @@ pub(crate) struct Facts<'a> {
     pub(crate) phase: Phase,
     pub(crate) initialized: bool,
     pub(crate) has_sandbox: bool,
+    pub(crate) resize: Option<&'a Resize>,
+    pub(crate) restarts_all: bool,
+    /// Why the node ends the pod.
+    pub(crate) disruption: Option<&'a String>,
 }
 
 struct Verdict {
@@ -66,7 +73,7 @@ fn initialized(facts: &Facts<'_>) -> Verdict {
         .filter(|slot| match slot.role {
             Role::Init => !slot.done(),
             Role::Sidecar => !slot.is_started(),
-            Role::Main => false,
+            Role::Main | Role::Ephemeral => false,
         })
         .map(|slot| slot.name.as_str())
         .collect();
@@ -88,7 +95,7 @@ fn containers_ready(facts: &Facts<'_>) -> Verdict {
     let unready: Vec<&str> = facts
         .slots
         .iter()
-        .filter(|slot| slot.role != Role::Init && !slot.is_ready())
+        .filter(|slot| matches!(slot.role, Role::Main | Role::Sidecar) && !slot.is_ready())
         .map(|slot| slot.name.as_str())
         .collect();
     if unready.is_empty() {
@@ -142,6 +149,43 @@ fn ready(facts: &Facts<'_>, containers: &Verdict) -> Verdict {
     Verdict::no("ReadinessGatesNotReady", Some(unmet.join(", ")))
 }
 
+/// The conditions that a pod has only while they are true.
+fn passing(facts: &Facts<'_>) -> impl Iterator<Item = (&'static str, Verdict)> {
+    let yes = |reason, message: Option<&String>| Verdict {
+        status: true,
+        reason,
+        message: message.cloned(),
+    };
+    let pending = facts
+        .resize
+        .and_then(|resize| resize.pending.as_ref())
+        .map(|pending| {
+            let reason = ["Deferred", "Infeasible"]
+                .into_iter()
+                .find(|word| *word == pending.reason);
+            (PENDING, yes(reason, Some(&pending.message)))
+        });
+    let progress = facts
+        .resize
+        .filter(|resize| resize.is_in_progress())
+        .map(|resize| {
+            let failure = resize.failure.as_ref();
+            (IN_PROGRESS, yes(failure.map(|_| "Error"), failure))
+        });
+    let restarting = facts
+        .restarts_all
+        .then(|| (RESTARTING, yes(Some("RestartAllContainersStarted"), None)));
+    let disrupted = facts.disruption.map(|why| {
+        (
+            "DisruptionTarget",
+            yes(Some("TerminationByKubelet"), Some(why)),
+        )
+    });
+    [pending, progress, restarting, disrupted]
+        .into_iter()
+        .flatten()
+}
+
 /// Every condition of the pod. A transition time changes only with the condition's status.
 pub(crate) fn of(facts: &Facts<'_>, before: &[PodCondition], now: Timestamp) -> Vec<PodCondition> {
     let containers = containers_ready(facts);
@@ -154,16 +198,17 @@ pub(crate) fn of(facts: &Facts<'_>, before: &[PodCondition], now: Timestamp) -> 
     ];
     let generation = facts.pod.metadata.generation;
     let mut conditions: Vec<PodCondition> = OWNED
-        .iter()
+        .into_iter()
         .zip(verdicts)
+        .chain(passing(facts))
         .map(|(type_, verdict)| {
             let status = if verdict.status { "True" } else { "False" };
             let since = before
                 .iter()
-                .find(|old| old.type_ == *type_ && old.status == status)
+                .find(|old| old.type_ == type_ && old.status == status)
                 .and_then(|old| old.last_transition_time.clone());
             PodCondition {
-                type_: (*type_).to_owned(),
+                type_: type_.to_owned(),
                 status: status.to_owned(),
                 reason: verdict.reason.map(str::to_owned),
                 message: verdict.message,
@@ -178,10 +223,11 @@ pub(crate) fn of(facts: &Facts<'_>, before: &[PodCondition], now: Timestamp) -> 
         .status
         .iter()
         .flat_map(|s| s.conditions.iter().flatten());
-    conditions.extend(
-        theirs
-            .filter(|condition| !OWNED.contains(&condition.type_.as_str()))
-            .cloned(),
-    );
+    for condition in theirs {
+        let is_own = [PENDING, IN_PROGRESS, RESTARTING].contains(&condition.type_.as_str());
+        if !is_own && conditions.iter().all(|own| own.type_ != condition.type_) {
+            conditions.push(condition.clone());
+        }
+    }
     conditions
 }

@@ -1,5 +1,7 @@
 //! What a machine is told.
 
+use crate::fit::Refusal;
+use crate::resize::Pending;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use std::net::IpAddr;
@@ -22,6 +24,25 @@ pub enum Input {
     Evict {
         /// What it uses too much of.
         message: String,
+    },
+    /// The node ends the pod for a reason of its own. The pod fails with the condition
+    /// `DisruptionTarget`. One that ends already is only hastened.
+    Fail {
+        /// For example `Terminated`.
+        reason: &'static str,
+        /// A sentence.
+        message: String,
+        /// The most that its containers get of the pod's own grace.
+        grace: Duration,
+    },
+    /// The node does not run the pod. It comes before any other input.
+    Reject(Refusal),
+    /// Whether the pod asks for other amounts than those in [`Input::Updated`].
+    ResizePending(Option<Pending>),
+    /// Answers [`Machine::poll_resize`](crate::Machine::poll_resize).
+    Resized {
+        /// Why it failed, or nothing.
+        failure: Option<String>,
     },
     /// Answers `CreateSandbox`.
     SandboxCreated {

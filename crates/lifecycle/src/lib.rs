@@ -19,6 +19,8 @@
 pub mod action;
 mod bring_up;
 mod conditions;
+pub mod ephemeral;
+pub mod fit;
 pub mod input;
 pub mod invariant;
 pub mod limits;
@@ -26,7 +28,9 @@ pub mod machine;
 pub mod phase;
 mod probe;
 pub mod qos;
+pub mod resize;
 pub mod restart;
+mod restart_all;
 mod shutdown;
 mod slot;
 mod status;

@@ -48,3 +48,6 @@ pub const GRACE_MAX_SECONDS: i64 = 86_400;
 
 /// The longest message kept of a failure, in bytes: kubelet cuts termination messages at 4 KiB.
 pub const MESSAGE_BYTES: usize = 4096;
+
+/// How long to wait before a resize that failed is tried again. Memory may have been freed by then.
+pub const RESIZE_RETRY: Duration = Duration::from_secs(5);

@@ -12,6 +12,7 @@ use crate::limits::{
     UNAVAILABLE_RETRY_MAX, VOLUMES_RETRY_FIRST, VOLUMES_RETRY_MAX,
 };
 use crate::phase::{self, Phase};
+use crate::resize::Resize;
 use crate::restart::{Doubling, Policy, later};
 use crate::slot::{Role, Run, Slot};
 use jiff::Timestamp;
@@ -57,7 +58,7 @@ pub(crate) enum Why {
     Finished,
     /// It was active for longer than it may.
     Deadline,
-    /// It used more of the node than it may.
+    /// The node has refused or ended it.
     Evicted,
     /// It was deleted.
     Deleted,
@@ -86,8 +87,12 @@ pub struct Machine {
     pub(crate) pod: Pod,
     pub(crate) node: NodeFacts,
     pub(crate) policy: Policy,
-    /// Init containers in order, then regular ones.
+    /// Init containers in order, then regular ones, then ephemeral ones.
     pub(crate) slots: Vec<Slot>,
+    pub(crate) ephemeral: Vec<Container>,
+    pub(crate) resize: Resize,
+    /// The node has ended it, for `reason`.
+    pub(crate) disrupted: bool,
     pub(crate) initialized: bool,
     pub(crate) sandbox: Provision,
     pub(crate) sandbox_attempt: u32,
@@ -138,6 +143,9 @@ impl Machine {
         let mut machine = Self {
             policy: Policy::parse(spec.restart_policy.as_deref()),
             slots,
+            ephemeral: Vec::new(),
+            resize: Resize::default(),
+            disrupted: false,
             initialized: false,
             sandbox: Provision::Absent(now),
             sandbox_attempt: 0,
@@ -157,7 +165,9 @@ impl Machine {
             pod,
             node,
         };
+        machine.add_ephemeral();
         machine.recover(recovered, now);
+        machine.recover_resize(now);
         if machine.phase.is_terminal() {
             machine.begin_end(Why::Finished, GRACE_MIN, now);
         }
@@ -258,7 +268,9 @@ impl Machine {
     pub(crate) fn spec_of(&self, name: &str) -> Option<&Container> {
         let spec = self.pod.spec.as_ref()?;
         let init = spec.init_containers.iter().flatten();
-        init.chain(&spec.containers).find(|c| c.name == name)
+        init.chain(&spec.containers)
+            .chain(&self.ephemeral)
+            .find(|c| c.name == name)
     }
 
     pub(crate) fn slot(&mut self, name: &str) -> Option<&mut Slot> {
@@ -284,11 +296,8 @@ impl Machine {
         container: Option<&str>,
     ) {
         let field_path = container.map(|name| {
-            let init = self
-                .slots
-                .iter()
-                .any(|slot| slot.name == name && slot.role != Role::Main);
-            let list = if init { "initContainers" } else { "containers" };
+            let slot = self.slots.iter().find(|slot| slot.name == name);
+            let list = slot.map_or(Role::Main, |slot| slot.role).list();
             format!("spec.{list}{{{name}}}")
         });
         self.out.push(Action::Event(Event {
@@ -324,6 +333,7 @@ impl Machine {
             deadline.map(|at| (at, TimerReason::Deadline)),
             absent(self.sandbox).map(|at| (at, TimerReason::Sandbox)),
             absent(self.volumes).map(|at| (at, TimerReason::Volumes)),
+            self.resize_due().map(|at| (at, TimerReason::Sandbox)),
             teardown.map(|at| (at, TimerReason::Sandbox)),
         ];
         whole_pod.into_iter().flatten().chain(

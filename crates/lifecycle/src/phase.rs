@@ -74,7 +74,7 @@ fn count(slots: &[Slot]) -> Counts {
     let mut counts = Counts::default();
     for slot in slots {
         match (slot.role, stand(slot)) {
-            (Role::Init, Stand::Stopped(0)) => {}
+            (Role::Ephemeral, _) | (Role::Init, Stand::Stopped(0)) => {}
             (Role::Init, Stand::Stopped(_)) => counts.init_failed += 1,
             (Role::Init, _) => counts.init_pending += 1,
             (Role::Sidecar, Stand::Running) => {

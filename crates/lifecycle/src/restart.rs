@@ -112,9 +112,8 @@ impl Policy {
     }
 }
 
-/// Whether a regular container that ended with this code runs again: its own rules, then its own policy, then the
-/// pod's (KEP-5307).
-pub(crate) fn restarts(container: &Container, pod: Policy, exit_code: i32) -> bool {
+/// What the first rule for this exit code says.
+pub(crate) fn action(container: &Container, exit_code: i32) -> Option<&str> {
     for rule in container.restart_policy_rules.iter().flatten() {
         let Some(codes) = &rule.exit_codes else {
             continue;
@@ -128,9 +127,18 @@ pub(crate) fn restarts(container: &Container, pod: Policy, exit_code: i32) -> bo
             "NotIn" => !listed,
             _ => false,
         };
-        if matches && rule.action == "Restart" {
-            return true;
+        if matches {
+            return Some(&rule.action);
         }
+    }
+    None
+}
+
+/// Whether a regular container that ended with this code runs again: its own rules, then its own policy, then the
+/// pod's (KEP-5307).
+pub(crate) fn restarts(container: &Container, pod: Policy, exit_code: i32) -> bool {
+    if action(container, exit_code).is_some() {
+        return true;
     }
     match container.restart_policy.as_deref() {
         Some(own) => Policy::parse(Some(own)).restarts(exit_code),

@@ -1,6 +1,7 @@
 //! How a pod ends: regular containers together, then sidecars in reverse order, then what they stood on.
 
 use crate::action::{Action, EventType};
+use crate::fit::Refusal;
 use crate::limits::{GRACE_LATE, GRACE_MIN};
 use crate::machine::{End, Machine, Provision, Teardown, Why};
 use crate::restart::{later, since};
@@ -34,6 +35,33 @@ impl Machine {
         self.reason = Some(("Evicted".to_owned(), message.clone()));
         self.event(EventType::Warning, "Evicted", message, None);
         self.begin_end(Why::Evicted, GRACE_MIN, now);
+    }
+
+    pub(crate) fn fail(
+        &mut self,
+        reason: &'static str,
+        message: String,
+        grace: Duration,
+        now: Timestamp,
+    ) {
+        if self.end.is_none() {
+            self.disrupted = true;
+            self.reason = Some((reason.to_owned(), message.clone()));
+            self.event(EventType::Warning, reason, message, None);
+        }
+        self.begin_end(Why::Evicted, grace.min(self.grace()), now);
+    }
+
+    pub(crate) fn reject(&mut self, Refusal { reason, message }: Refusal, now: Timestamp) {
+        self.reason = Some((reason.to_owned(), format!("Pod was rejected: {message}")));
+        self.event(EventType::Warning, reason, message, None);
+        self.begin_end(Why::Evicted, GRACE_MIN, now);
+    }
+
+    /// Whether the pod has ended and given up its network and its volumes.
+    #[must_use]
+    pub fn is_at_rest(&self) -> bool {
+        matches!(self.teardown, Teardown::Stopped | Teardown::Removed)
     }
 
     /// Asks for the next stops, and notes when nothing is left to stop.

@@ -7,7 +7,7 @@ use crate::limits::{
 use crate::probe::Prober;
 use crate::restart::{Backoff, Doubling, Policy};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Container;
+use k8s_openapi::api::core::v1::{Container, ResourceRequirements};
 
 /// What a container is in its pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +18,23 @@ pub(crate) enum Role {
     Sidecar,
     /// A regular container.
     Main,
+    /// Added to a pod that runs.
+    Ephemeral,
+}
+
+impl Role {
+    /// The list of the pod's spec that has such containers.
+    pub(crate) fn list(self) -> &'static str {
+        match self {
+            Self::Init | Self::Sidecar => "initContainers",
+            Self::Main => "containers",
+            Self::Ephemeral => "ephemeralContainers",
+        }
+    }
+
+    pub(crate) fn is_init(self) -> bool {
+        matches!(self, Self::Init | Self::Sidecar)
+    }
 }
 
 /// An attempt that ended.
@@ -71,6 +88,8 @@ pub(crate) struct Slot {
     /// The image the newest attempt was started from, as the pod named it.
     pub(crate) image: String,
     pub(crate) image_id: String,
+    /// The amounts that the runtime was last given.
+    pub(crate) resources: Option<ResourceRequirements>,
     /// What was found for the attempt to come.
     pub(crate) next_image_id: Option<String>,
     /// How the newest attempt ended, unless it lives.
@@ -112,6 +131,7 @@ impl Slot {
             image: container.image.clone().unwrap_or_default(),
             image_id: String::new(),
             next_image_id: None,
+            resources: container.resources.clone(),
             ended: None,
             previous: None,
             ended_here: false,
@@ -174,6 +194,7 @@ impl Slot {
     pub(crate) fn is_ready(&self) -> bool {
         match self.role {
             Role::Init => self.succeeded(),
+            Role::Ephemeral => false,
             Role::Sidecar | Role::Main => self.is_started() && self.passed(ProbeKind::Readiness),
         }
     }
@@ -207,6 +228,7 @@ impl Slot {
         }
         match self.role {
             Role::Sidecar => true,
+            Role::Ephemeral => false,
             Role::Init => exit_code != 0 && crate::restart::restarts(spec, pod, exit_code),
             Role::Main => crate::restart::restarts(spec, pod, exit_code),
         }

@@ -82,26 +82,35 @@ fn container_status(slot: &Slot, before: &str, over: bool) -> ContainerStatus {
         restart_count: i32::try_from(slot.attempt.unwrap_or(0)).unwrap_or(i32::MAX),
         started: Some(started),
         state: Some(state),
+        resources: slot.attempt.and(slot.resources.clone()),
         last_state: last.map(terminated),
         ..ContainerStatus::default()
     }
 }
 
 impl Machine {
-    fn container_statuses(&self, init: bool) -> Option<Vec<ContainerStatus>> {
-        let any_init = self.slots.iter().any(|slot| slot.role != Role::Main);
-        let over = self.ended;
+    /// Of the containers that the spec lists together with those of this role.
+    fn container_statuses(&self, role: Role) -> Option<Vec<ContainerStatus>> {
+        let any_init = self.slots.iter().any(|slot| slot.role.is_init());
+        let before = if any_init && role != Role::Ephemeral {
+            "PodInitializing"
+        } else {
+            "ContainerCreating"
+        };
+        let allocated = |slot: &Slot| {
+            self.spec_of(&slot.name)?
+                .resources
+                .as_ref()?
+                .requests
+                .clone()
+        };
         let statuses: Vec<ContainerStatus> = self
             .slots
             .iter()
-            .filter(|slot| (slot.role != Role::Main) == init)
-            .map(|slot| {
-                let before = if any_init {
-                    "PodInitializing"
-                } else {
-                    "ContainerCreating"
-                };
-                container_status(slot, before, over)
+            .filter(|slot| slot.role.list() == role.list())
+            .map(|slot| ContainerStatus {
+                allocated_resources: allocated(slot),
+                ..container_status(slot, before, self.ended)
             })
             .collect();
         (!statuses.is_empty()).then_some(statuses)
@@ -115,6 +124,13 @@ impl Machine {
             phase: self.phase,
             initialized: self.initialized,
             has_sandbox: self.has_sandbox(),
+            resize: Some(&self.resize).filter(|_| self.end.is_none()),
+            restarts_all: self.end.is_none() && self.restart_trigger().is_some(),
+            disruption: self
+                .reason
+                .as_ref()
+                .filter(|_| self.disrupted)
+                .map(|(_, message)| message),
         };
         let ips: Vec<String> = self.ips.iter().map(ToString::to_string).collect();
         let host: Vec<String> = self.node.ips.iter().map(ToString::to_string).collect();
@@ -125,8 +141,9 @@ impl Machine {
             reason: reason.map(|(reason, _)| reason.clone()),
             message: reason.map(|(_, message)| message.clone()),
             conditions: Some(conditions::of(&facts, &self.conditions, whole(now))),
-            container_statuses: self.container_statuses(false),
-            init_container_statuses: self.container_statuses(true),
+            container_statuses: self.container_statuses(Role::Main),
+            init_container_statuses: self.container_statuses(Role::Init),
+            ephemeral_container_statuses: self.container_statuses(Role::Ephemeral),
             pod_ip: ips.first().cloned(),
             pod_ips: (!ips.is_empty()).then(|| ips.into_iter().map(|ip| PodIP { ip }).collect()),
             host_ip: host.first().cloned(),

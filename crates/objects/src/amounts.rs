@@ -38,7 +38,23 @@ pub(crate) fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
 
 /// The `requests` or `limits` of a pod without its overhead: the most that runs at one time.
 pub(crate) fn of_pod(pod: &Value, side: &str) -> Amounts {
-    let own = |part: &Value| read(&part["resources"][side]);
+    at_one_time(pod, |part| read(&part["resources"][side]))
+}
+
+/// The same, but a container that is being resized counts at least with what it still has.
+pub(crate) fn held_by_pod(pod: &Value, side: &str) -> Amounts {
+    at_one_time(pod, |part| {
+        let mut amounts = read(&part["resources"][side]);
+        let lists = ["containerStatuses", "initContainerStatuses"];
+        let mut all = lists.iter().flat_map(|list| items(&pod["status"][list]));
+        if let Some(said) = all.find(|said| said["name"] == part["name"]) {
+            raise(&mut amounts, read(&said["resources"][side]));
+        }
+        amounts
+    })
+}
+
+fn at_one_time(pod: &Value, own: impl Fn(&Value) -> Amounts) -> Amounts {
     let (mut running, mut starting) = (Amounts::new(), Amounts::new());
     for container in items(&pod["spec"]["initContainers"]) {
         let mut beside = own(container);

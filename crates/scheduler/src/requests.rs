@@ -3,9 +3,10 @@
 //! Source: `k8s.io/component-helpers/resource` (`PodRequests`) and kube-scheduler's
 //! `NonMissingContainerRequests` for what scoring assumes of containers that ask for nothing.
 
-use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, ResourceRequirements};
+use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, PodStatus, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use pontoon_api::quantity::Quantity as Exact;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 /// What scoring assumes of a container without a cpu request, in thousandths of a cpu.
@@ -85,6 +86,7 @@ impl Requests {
         let Some(spec) = &pod.spec else {
             return Self::default();
         };
+        let spec = &*held(spec, pod.status.as_ref());
         let own = spec.overhead.as_ref().map(|list| Amounts::read(Some(list)));
         let overhead = own.as_ref().or(overhead);
         let mut amounts = effective(spec, overhead, &|resources| {
@@ -107,6 +109,54 @@ impl Requests {
         self.scored_cpu = self.scored_cpu.saturating_add(overhead.get("cpu"));
         self.scored_memory = self.scored_memory.saturating_add(overhead.get("memory"));
     }
+}
+
+/// During a resize a container takes the most of what it asks for, was granted, and runs with.
+/// What the node can never grant does not count.
+fn held<'a>(spec: &'a PodSpec, status: Option<&PodStatus>) -> Cow<'a, PodSpec> {
+    let mut held = Cow::Borrowed(spec);
+    let Some(status) = status else { return held };
+    let is_infeasible =
+        status.conditions.iter().flatten().any(|one| {
+            one.type_ == "PodResizePending" && one.reason.as_deref() == Some("Infeasible")
+        });
+    let lists = [&status.init_container_statuses, &status.container_statuses];
+    for said in lists.into_iter().flatten().flatten() {
+        let Some(actual) = &said.resources else {
+            continue;
+        };
+        let mut all = spec
+            .init_containers
+            .iter()
+            .flatten()
+            .chain(&spec.containers);
+        let asked = all
+            .find(|one| one.name == said.name)
+            .and_then(|one| one.resources.as_ref()?.requests.as_ref());
+        let known = [actual.requests.as_ref(), said.allocated_resources.as_ref()];
+        if known == [asked; 2] {
+            continue;
+        }
+        let mut amounts: Vec<_> = known
+            .into_iter()
+            .chain([asked.filter(|_| !is_infeasible)])
+            .flatten()
+            .flat_map(BTreeMap::clone)
+            .collect();
+        // Of several with one name, the last stays.
+        amounts.sort_by_key(|(name, quantity)| amount(name, quantity));
+        let PodSpec {
+            init_containers,
+            containers,
+            ..
+        } = held.to_mut();
+        let mut all = init_containers.iter_mut().flatten().chain(containers);
+        if let Some(container) = all.find(|one| one.name == said.name) {
+            let requests = &mut container.resources.get_or_insert_default().requests;
+            requests.insert(BTreeMap::new()).extend(amounts);
+        }
+    }
+    held
 }
 
 /// The largest of what runs at one time: all containers and sidecars, or one init container

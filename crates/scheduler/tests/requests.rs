@@ -110,3 +110,20 @@ fn absurd_amounts_neither_overflow_nor_go_below_zero() {
     assert_eq!(sum.amounts.get("cpu"), i64::MAX);
     assert_eq!((sum.amounts.get("x"), sum.amounts.get("y")), (3, 0));
 }
+
+#[test]
+fn a_pod_keeps_its_room_until_its_resize_is_done() {
+    for (asked, reason, counted) in [
+        ("1", "", 2000),
+        ("3", "Deferred", 3000),
+        ("9", "Infeasible", 2000),
+    ] {
+        let containers = |cpu| json!([{"name": "a", "resources": {"requests": {"cpu": cpu}}}]);
+        let pod = json!({"spec": {"containers": containers(asked)}, "status": {
+            "containerStatuses": containers("2"),
+            "conditions": [{"type": "PodResizePending", "reason": reason}],
+        }});
+        let requests = Requests::of(&serde_json::from_value(pod).unwrap(), None);
+        assert_eq!(requests.amounts.get("cpu"), counted);
+    }
+}

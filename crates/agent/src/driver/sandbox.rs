@@ -98,6 +98,7 @@ impl Driver {
         let class = pod.spec.as_ref()?.runtime_class_name.as_ref()?;
         let references = self.snapshot().references;
         match references.handlers.get(class) {
+            Some(handler) if self.view.runtime.other_handlers().contains(handler) => None,
             None => Some(format!("RuntimeClass \"{class}\" not found")),
             Some(handler) if !self.context.runtimes.contains_key(handler) => {
                 Some(format!("no runtime for \"{handler}\" is configured"))

@@ -6,7 +6,7 @@ use rustix::fs::FsWord;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
 use std::fs;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// The kernel's magic number of tmpfs (`linux/magic.h`).
 const TMPFS_MAGIC: FsWord = 0x0102_1994;
@@ -46,30 +46,8 @@ fn is_tmpfs_of_its_own(path: &Path) -> io::Result<bool> {
 /// # Errors
 /// What the kernel says.
 pub(super) fn release(directory: &Path) -> io::Result<()> {
-    for mounted in mounts_below(directory)?.into_iter().rev() {
+    for mounted in pontoon_runtime::mounts::below(directory)?.into_iter().rev() {
         unmount(&mounted, UnmountFlags::DETACH)?;
     }
     Ok(())
-}
-
-fn mounts_below(directory: &Path) -> io::Result<Vec<PathBuf>> {
-    let Ok(directory) = directory.canonicalize() else {
-        return Ok(Vec::new());
-    };
-    let listed = fs::read_to_string("/proc/self/mountinfo")?;
-    // proc_pid_mountinfo(5): the fifth field is the mount point, with spaces and the like as octal numbers.
-    let points = listed.lines().filter_map(|line| line.split(' ').nth(4));
-    Ok(points
-        .map(unescaped)
-        .filter(|point| point.starts_with(&directory))
-        .collect())
-}
-
-fn unescaped(text: &str) -> PathBuf {
-    let plain = text
-        .replace("\\040", " ")
-        .replace("\\011", "\t")
-        .replace("\\012", "\n")
-        .replace("\\134", "\\");
-    PathBuf::from(plain)
 }

@@ -40,7 +40,7 @@ fn mounts(container: &Container) -> impl Iterator<Item = &VolumeMount> {
     container.volume_mounts.iter().flatten()
 }
 
-fn has_sub_path(mount: &VolumeMount) -> bool {
+pub(super) fn has_sub_path(mount: &VolumeMount) -> bool {
     let is_set = |text: &Option<String>| text.as_ref().is_some_and(|text| !text.is_empty());
     is_set(&mount.sub_path) || is_set(&mount.sub_path_expr)
 }

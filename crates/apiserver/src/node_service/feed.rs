@@ -1,6 +1,6 @@
 //! What goes down a session: first where the servers are and everything that concerns the node, then each change of it.
 
-use super::{down, references, routes, volumes};
+use super::{down, pod_conditions, references, routes, volumes};
 use bytes::Bytes;
 use pontoon_api::volume::{VOLUMES, local};
 use pontoon_api::{Revision, admission};
@@ -229,7 +229,7 @@ enum PodChange {
     Nothing,
 }
 
-/// Whether nothing but status changed, which the agent itself said. A replaced pod (another uid) is never that.
+/// Whether nothing but status changed, and no readiness gate in it. A replaced pod (another uid) is never that.
 fn only_status(change: &Change) -> bool {
     let (Some(before), Some(after)) = (&change.before, &change.after) else {
         return false;
@@ -239,13 +239,14 @@ fn only_status(change: &Change) -> bool {
     }
     let plain = |object: &Object| {
         let mut value = object.value().ok()?;
+        let gates = pod_conditions::gates(&value);
         let members = value.as_object_mut()?;
         members.remove("status");
         members
             .get_mut("metadata")
             .and_then(Value::as_object_mut)?
             .retain(|name, _| name != "resourceVersion" && name != "managedFields");
-        Some(value)
+        Some((value, gates))
     };
     match (plain(before), plain(after)) {
         (Some(before), Some(after)) => before == after,

@@ -1,8 +1,8 @@
 //! What agents say of their pods: each report one conditional status update, many of them in one transaction.
 
-use super::node::merge_conditions;
 use super::ranges::PodRanges;
 use super::trust::Addresses;
+use super::pod_conditions;
 use super::{Inner, core_target};
 use crate::error::VerbError;
 use crate::limits::REPORTS_PER_TRANSACTION;
@@ -114,7 +114,7 @@ fn reported(
             }
         }
         let mut conditions = stored["status"]["conditions"].clone();
-        merge_conditions(
+        pod_conditions::merge(
             &mut conditions,
             status["conditions"].as_array().map_or(&[], Vec::as_slice),
         );

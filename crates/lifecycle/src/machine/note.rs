@@ -5,6 +5,7 @@ use crate::action::{Action, EventType};
 use crate::input::{Exit, Input, ProbeKind, ProbeOutcome, StartFailure};
 use crate::limits::{CONFIG_RETRY, PULL_ERROR_SHOWN, STOP_RETRY};
 use crate::probe::Verdict;
+use crate::resize::sizes;
 use crate::restart::later;
 use crate::slot::{Run, Stopping};
 use jiff::Timestamp;
@@ -19,6 +20,14 @@ impl Machine {
             Input::ReferencesChanged => self.references_changed(now),
             Input::Delete { grace } => self.begin_end(Why::Deleted, grace, now),
             Input::Evict { message } => self.evict(message, now),
+            Input::Fail {
+                reason,
+                message,
+                grace,
+            } => self.fail(reason, message, grace, now),
+            Input::Reject(refusal) => self.reject(refusal, now),
+            Input::ResizePending(pending) => self.resize.pending = pending,
+            Input::Resized { failure } => self.resized(failure, now),
             Input::SandboxCreated { .. }
             | Input::SandboxFailed { .. }
             | Input::SandboxLost
@@ -117,7 +126,11 @@ impl Machine {
         if pod.metadata.uid != self.pod.metadata.uid {
             return;
         }
+        if sizes(&pod) != sizes(&self.pod) {
+            self.resize.begin(now);
+        }
         self.pod = pod;
+        self.add_ephemeral();
         self.note_deletion(now);
         self.stop_redefined(now);
     }
@@ -153,7 +166,7 @@ impl Machine {
         }
     }
 
-    fn stop_to_restart(&mut self, name: &str, grace: Duration, now: Timestamp) {
+    pub(crate) fn stop_to_restart(&mut self, name: &str, grace: Duration, now: Timestamp) {
         if let Some(slot) = self.slot(name) {
             slot.must_restart = true;
         }

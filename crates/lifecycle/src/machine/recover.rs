@@ -29,6 +29,9 @@ fn from_status(slot: &mut Slot, status: &ContainerStatus, now: Timestamp) {
     slot.attempt = Some(u32::try_from(status.restart_count).unwrap_or(0));
     slot.id.clone_from(&status.container_id);
     slot.image_id.clone_from(&status.image_id);
+    if status.resources.is_some() {
+        slot.resources.clone_from(&status.resources);
+    }
     let state = status.state.clone().unwrap_or_default();
     let last = status.last_state.clone().unwrap_or_default();
     let last = last.terminated.as_ref().map(|t| ended(t, now));
@@ -56,6 +59,9 @@ fn from_runtime(
     now: Timestamp,
 ) {
     let same = slot.attempt == Some(found.attempt);
+    if !same {
+        slot.resources.clone_from(&spec.resources);
+    }
     let known = if same { slot.ended.take() } else { None };
     match &found.state {
         RecoveredState::Starting => {
@@ -101,6 +107,7 @@ impl Machine {
         let init = status.init_container_statuses.iter().flatten();
         let statuses: Vec<&ContainerStatus> = init
             .chain(status.container_statuses.iter().flatten())
+            .chain(status.ephemeral_container_statuses.iter().flatten())
             .collect();
         let specs: Vec<Option<Container>> = self
             .slots
@@ -142,7 +149,7 @@ impl Machine {
             .conditions
             .iter()
             .any(|condition| condition.type_ == "Initialized" && condition.status == "True");
-        let no_init = self.slots.iter().all(|slot| slot.role == Role::Main);
+        let no_init = self.slots.iter().all(|slot| !slot.role.is_init());
         self.initialized = no_init
             || (usable && (mains_ran || self.slots.iter().any(|s| s.run != Run::Idle) && said))
             || (self.phase.is_terminal() && said);

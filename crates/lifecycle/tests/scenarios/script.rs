@@ -128,6 +128,14 @@ impl Stage {
             "delete" => Input::Delete {
                 grace: Duration::from_secs(words[1].parse().unwrap()),
             },
+            "shutdown" => Input::Fail {
+                reason: "Terminated",
+                message: "the machine shuts down".to_owned(),
+                grace: Duration::from_secs(words[1].parse().unwrap()),
+            },
+            "resized" => Input::Resized {
+                failure: (words[1] != "ok").then(|| text(1)),
+            },
             "evict" => Input::Evict { message: text(1) },
             "sandbox" if words[2] == "ok" => Input::SandboxCreated {
                 attempt: words[1].parse().unwrap(),
@@ -224,6 +232,9 @@ impl Stage {
         for action in actions {
             self.write(&action);
         }
+        if self.machine.as_mut().unwrap().poll_resize(now).is_some() {
+            self.out.push_str("Resize\n");
+        }
     }
 
     /// Lets time pass, stopping at every timer on the way. A timer that stays due would loop: that is a bug, and found.
@@ -294,7 +305,11 @@ fn report(status: &PodStatus) -> String {
         .unwrap();
     }
     let init = status.init_container_statuses.iter().flatten();
-    for container in init.chain(status.container_statuses.iter().flatten()) {
+    let ephemeral = status.ephemeral_container_statuses.iter().flatten();
+    for container in init
+        .chain(status.container_statuses.iter().flatten())
+        .chain(ephemeral)
+    {
         write!(line, " | {}", container_line(container)).unwrap();
     }
     line

@@ -67,7 +67,7 @@ pub(super) fn of(resource: &str, object: &Value) -> Amounts {
 
 fn pod(pod: &Value, usage: &mut Amounts) {
     let overhead = amounts::read(&pod["spec"]["overhead"]);
-    let mut requests = amounts::of_pod(pod, "requests");
+    let mut requests = amounts::held_by_pod(pod, "requests");
     amounts::add(&mut requests, &overhead);
     for (name, amount) in requests {
         usage.insert(format!("requests.{name}"), amount);
@@ -75,7 +75,7 @@ fn pod(pod: &Value, usage: &mut Amounts) {
             usage.insert(name, amount);
         }
     }
-    for (name, amount) in amounts::of_pod(pod, "limits") {
+    for (name, amount) in amounts::held_by_pod(pod, "limits") {
         if COMPUTE.contains(&name.as_str()) {
             let overhead = overhead.get(&name).unwrap_or(&Quantity::ZERO);
             usage.insert(format!("limits.{name}"), amount.plus(overhead));

@@ -1,0 +1,115 @@
+//! Which pods the node takes. It has the last word, because a pod can name its node itself.
+
+use crate::node::Capacity;
+use k8s_openapi::api::core::v1::{Pod, Sysctl};
+use parking_lot::Mutex;
+use pontoon_lifecycle::fit::{Refusal, Room};
+use pontoon_lifecycle::resize::Pending;
+use pontoon_runtime::sysctls;
+use tokio::sync::watch;
+
+/// Kernel parameters by which a pod cannot harm others: kubelet's list.
+const SAFE_SYSCTLS: [&str; 12] = [
+    "kernel.shm_rmid_forced",
+    "net.ipv4.ip_local_port_range",
+    "net.ipv4.ip_local_reserved_ports",
+    "net.ipv4.ip_unprivileged_port_start",
+    "net.ipv4.ping_group_range",
+    "net.ipv4.tcp_fin_timeout",
+    "net.ipv4.tcp_keepalive_intvl",
+    "net.ipv4.tcp_keepalive_probes",
+    "net.ipv4.tcp_keepalive_time",
+    "net.ipv4.tcp_rmem",
+    "net.ipv4.tcp_syncookies",
+    "net.ipv4.tcp_wmem",
+];
+
+pub(crate) struct Admission {
+    room: Mutex<Room>,
+    /// Dotted names, or their beginnings with `*`.
+    unsafe_sysctls: Vec<String>,
+    /// Changes when room may have become free.
+    pub(crate) freed: watch::Sender<()>,
+    /// True once the machine shuts down.
+    pub(crate) closed: watch::Sender<bool>,
+}
+
+impl Admission {
+    pub(crate) fn new(capacity: &Capacity, unsafe_sysctls: Vec<String>) -> Self {
+        let pods = i64::try_from(capacity.pods).unwrap_or(i64::MAX);
+        Self {
+            room: Mutex::new(Room::new(
+                pods,
+                capacity.allocatable_cpu_millis(),
+                capacity.allocatable_memory_bytes(),
+            )),
+            unsafe_sysctls,
+            freed: watch::Sender::new(()),
+            closed: watch::Sender::new(false),
+        }
+    }
+
+    /// Takes a new pod.
+    pub(crate) fn admit(&self, pod: &Pod) -> Result<(), Refusal> {
+        if *self.closed.borrow() {
+            return Err(Refusal {
+                reason: "NodeShutdown",
+                message: "the node is shutting down".to_owned(),
+            });
+        }
+        if let Some(Sysctl { name, .. }) = asked(pod).find(|sysctl| !self.allows(sysctl)) {
+            return Err(Refusal {
+                reason: "SysctlForbidden",
+                message: format!(
+                    "forbidden sysctl: {name:?} is not in the agent's --allowed-unsafe-sysctls"
+                ),
+            });
+        }
+        self.room.lock().admit(pod)
+    }
+
+    /// Counts a pod that an earlier agent took.
+    pub(crate) fn keep(&self, pod: &Pod) {
+        self.room.lock().take(pod);
+    }
+
+    pub(crate) fn resize(&self, pod: &Pod) -> Result<(), Pending> {
+        self.room.lock().resize(pod)?;
+        self.freed.send_replace(());
+        Ok(())
+    }
+
+    /// Must come before a server learns that the pod has ended: its successor may arrive at once.
+    pub(crate) fn release(&self, uid: &str) {
+        if self.room.lock().release(uid) {
+            self.freed.send_replace(());
+        }
+    }
+
+    /// The parameters that a pod gets. An earlier agent may have taken one that asks for more.
+    pub(crate) fn sysctls(&self, pod: &Pod) -> Vec<(String, String)> {
+        let allowed = asked(pod).filter(|sysctl| self.allows(sysctl));
+        allowed
+            .map(|sysctl| (sysctl.name.clone(), sysctl.value.clone()))
+            .collect()
+    }
+
+    fn allows(&self, sysctl: &Sysctl) -> bool {
+        let name = sysctls::dotted(&sysctl.name);
+        let mut patterns = self
+            .unsafe_sysctls
+            .iter()
+            .map(String::as_str)
+            .chain(SAFE_SYSCTLS);
+        patterns.any(|pattern| {
+            pattern
+                .strip_suffix('*')
+                .map_or(name == pattern, |start| name.starts_with(start))
+        })
+    }
+}
+
+fn asked(pod: &Pod) -> impl Iterator<Item = &Sysctl> {
+    let context = pod.spec.iter().flat_map(|spec| &spec.security_context);
+    context.flat_map(|context| context.sysctls.iter().flatten())
+}

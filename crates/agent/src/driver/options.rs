@@ -1,0 +1,132 @@
+//! What only some containers need at their start: a target, kernel parameters, propagation, and
+//! images as volumes.
+
+use super::{Current, Driver};
+use crate::{container, privileges, volumes};
+use k8s_openapi::api::core::v1::{Container, ImageVolumeSource, Pod};
+use pontoon_lifecycle::{Input, ephemeral};
+use pontoon_runtime::{
+    ContainerId, ImageRequest, ProcessScope, Propagation, SandboxId, StartOptions, mounts,
+};
+
+impl Driver {
+    pub(super) fn start_options(
+        &self,
+        current: &Current,
+        container: &Container,
+    ) -> Result<StartOptions, String> {
+        let (pod, mut options) = (&*current.pod, StartOptions::default());
+        let Some(spec) = pod.spec.as_ref().filter(|_| self.view.runtime.uses_files()) else {
+            return Ok(options);
+        };
+        options.handler = self.other_handler(current)?;
+        options.host_ipc = spec.host_ipc == Some(true);
+        options.sysctls = self.context.admission.sysctls(pod);
+        options.target = self.target(pod, &container.name)?;
+        for (mount, volume) in volumes::mounted(pod, container) {
+            let way = match mount.mount_propagation.as_deref() {
+                Some("HostToContainer") => Propagation::HostToContainer,
+                Some("Bidirectional") => Propagation::Bidirectional,
+                _ => continue,
+            };
+            let Err(error) = mounts::share(&volumes::path_of(&self.volumes_directory(), volume))
+            else {
+                options
+                    .propagation
+                    .insert(mount.mount_path.clone().into(), way);
+                continue;
+            };
+            let message = format!("mountPropagation of volume {}: {error}", volume.name);
+            // A storage driver whose mounts nobody sees would lose data. A reader only misses some.
+            if way == Propagation::Bidirectional {
+                return Err(message);
+            }
+            self.warn("MountsNotPropagated", message, Some(&container.name));
+        }
+        Ok(options)
+    }
+
+    /// A pod that asks for a stronger isolation must never fall back to the runtime's own.
+    fn other_handler(&self, current: &Current) -> Result<Option<String>, String> {
+        let (runtime, spec) = (&self.view.runtime, current.pod.spec.as_ref());
+        let Some(class) = spec.and_then(|spec| spec.runtime_class_name.as_ref()) else {
+            return Ok(None);
+        };
+        match current.references.handlers.get(class) {
+            Some(handler) => Ok((handler != runtime.handler()).then(|| handler.clone())),
+            None if runtime.other_handlers().is_empty() => Ok(None),
+            None => Err(format!("RuntimeClass {class:?} not found")),
+        }
+    }
+
+    fn target(&self, pod: &Pod, container: &str) -> Result<Option<ContainerId>, String> {
+        let own = ephemeral::of(pod).find(|one| one.name == container);
+        let name = own
+            .and_then(|own| own.target_container_name.as_deref())
+            .unwrap_or_default();
+        if name.is_empty() || privileges::scope(pod) != ProcessScope::Container {
+            return Ok(None);
+        }
+        match self.view.attempt(name) {
+            Some(attempt) if attempt.running => Ok(Some(attempt.id)),
+            _ => Err(format!("the target container {name} is not running")),
+        }
+    }
+
+    /// Fetches the images that a container mounts. Returns the first failure.
+    pub(super) async fn pull_volumes(&self, pod: &Pod, container: &Container) -> Option<Input> {
+        for (_, source) in images(pod, container) {
+            let request = ImageRequest {
+                image: source.reference.clone().unwrap_or_default(),
+                policy: container::pull_policy(source.pull_policy.as_deref()),
+                logins: self.snapshot().references.logins(pod),
+            };
+            if let Err(error) = self.view.runtime.pull_image(&request).await {
+                return Some(super::image_failed(
+                    container.name.clone(),
+                    request.policy,
+                    &error,
+                ));
+            }
+        }
+        None
+    }
+
+    /// Makes each image volume of a container a link to the runtime's directory with its files.
+    pub(super) async fn link_images(
+        &self,
+        sandbox: &SandboxId,
+        pod: &Pod,
+        container: &Container,
+    ) -> Result<(), String> {
+        let (runtime, directory) = (&self.view.runtime, self.volumes_directory());
+        if !runtime.uses_files() {
+            return Ok(());
+        }
+        for (name, source) in images(pod, container) {
+            let _turn = self.volumes_turn.lock().await;
+            let image = source.reference.as_deref().unwrap_or_default();
+            let root = runtime.image_volume(sandbox, name, image).await;
+            let root = root.map_err(|error| format!("volume {name}: {error}"))?;
+            let link = directory.join(name);
+            if tokio::fs::read_link(&link)
+                .await
+                .is_ok_and(|known| known == root)
+            {
+                continue;
+            }
+            // That of an earlier sandbox, if there was one.
+            let _ = tokio::fs::remove_file(&link).await;
+            let made = tokio::fs::create_dir_all(&directory).await;
+            made.and(tokio::fs::symlink(root, link).await)
+                .map_err(|error| format!("volume {name}: {error}"))?;
+        }
+        Ok(())
+    }
+}
+
+fn images<'a>(pod: &'a Pod, container: &'a Container) -> Vec<(&'a str, &'a ImageVolumeSource)> {
+    let all = volumes::mounted(pod, container);
+    all.filter_map(|(_, volume)| Some((&*volume.name, volume.image.as_ref()?)))
+        .collect()
+}

@@ -1,0 +1,49 @@
+//! Resize in place. Machine, driver and ledger see only amounts for which the node has room.
+
+use super::{Assignment, PodTask};
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Pod;
+use pontoon_lifecycle::Input;
+use pontoon_lifecycle::resize::{set_sizes, sizes};
+use std::sync::Arc;
+
+impl PodTask {
+    /// Asks for room for an updated pod. Without it, the pod gets back the amounts that it had.
+    pub(super) fn allocate(&mut self, pod: &mut Pod) {
+        let (wanted, held) = (sizes(pod), sizes(self.machine.pod()));
+        self.wanted = None;
+        if wanted != held
+            && let Err(pending) = self.context.admission.resize(pod)
+        {
+            self.wanted = Some(wanted);
+            set_sizes(pod, held);
+            self.feed(Input::ResizePending(Some(pending)));
+        }
+    }
+
+    /// Room may have become free.
+    pub(super) fn resize_again(&mut self) {
+        let mut pod = self.machine.pod().clone();
+        set_sizes(&mut pod, self.wanted.clone().unwrap_or_default());
+        if self.context.admission.resize(&pod).is_ok() {
+            self.assign(Assignment {
+                pod,
+                references: self.driver.snapshot().references,
+                raw: self.raw.clone(),
+                trace: self.trace.clone(),
+            });
+        }
+    }
+
+    pub(super) fn resize_if_due(&mut self, now: Timestamp) {
+        let Some(pod) = self.machine.poll_resize(now).cloned() else {
+            return;
+        };
+        let (driver, answers) = (Arc::clone(&self.driver), self.answers.clone());
+        self.actions.spawn(async move {
+            let failure = driver.resize(&pod).await.err();
+            // The task may be over: then nobody needs to know.
+            let _ = answers.send(Input::Resized { failure }).await;
+        });
+    }
+}

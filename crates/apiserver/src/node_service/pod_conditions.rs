@@ -1,0 +1,48 @@
+//! A pod's conditions have several writers. Its node changes only its own, and learns of those
+//! that readiness gates name.
+
+use super::node::merge_conditions;
+use serde_json::Value;
+
+const LASTING: [&str; 5] = [
+    "PodReadyToStartContainers",
+    "Initialized",
+    "Ready",
+    "ContainersReady",
+    "PodScheduled",
+];
+
+/// They go when a report does not have them.
+const PASSING: [&str; 3] = [
+    "PodResizePending",
+    "PodResizeInProgress",
+    "AllContainersRestarting",
+];
+
+/// Takes a node's conditions. Its report also has those of others, which may be outdated.
+pub(super) fn merge(stored: &mut Value, sent: &[Value]) {
+    let is_in =
+        |list: &[&str], condition: &Value| list.iter().any(|name| condition["type"] == *name);
+    if let Some(stored) = stored.as_array_mut() {
+        stored.retain(|condition| !is_in(&PASSING, condition));
+    }
+    let own = sent.iter().filter(|one| {
+        is_in(&LASTING, one)
+            || is_in(&PASSING, one)
+            || one["type"] == "DisruptionTarget" && one["reason"] == "TerminationByKubelet"
+    });
+    merge_conditions(stored, &own.cloned().collect::<Vec<_>>());
+}
+
+/// The status of each readiness gate.
+pub(super) fn gates(pod: &Value) -> Vec<Option<Value>> {
+    let gates = pod["spec"]["readinessGates"]
+        .as_array()
+        .into_iter()
+        .flatten();
+    let status = |gate: &Value| {
+        let mut all = pod["status"]["conditions"].as_array()?.iter();
+        Some(all.find(|one| one["type"] == gate["conditionType"])?["status"].clone())
+    };
+    gates.map(status).collect()
+}

@@ -1,0 +1,159 @@
+//! Resize in place (KEP-1287).
+//!
+//! The machine's pod has the *allocated* amounts: those for which the node has room. Each slot has
+//! the amounts with which its container runs. No container starts while limits are being written.
+
+use crate::action::EventType;
+use crate::limits::RESIZE_RETRY;
+use crate::machine::{Machine, cut};
+use crate::restart::later;
+use crate::slot::{Run, Slot};
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{Pod, ResourceRequirements};
+
+pub(crate) const PENDING: &str = "PodResizePending";
+pub(crate) const IN_PROGRESS: &str = "PodResizeInProgress";
+
+/// Why a node has not accepted the amounts that a pod asks for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Pending {
+    /// `Deferred` or `Infeasible`.
+    pub reason: String,
+    /// What there is too little of.
+    pub message: String,
+}
+
+/// The resources of init containers, then those of regular ones.
+pub type Sizes = Vec<Option<ResourceRequirements>>;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Resize {
+    pub(crate) pending: Option<Pending>,
+    /// Why the last attempt failed.
+    pub(crate) failure: Option<String>,
+    due: Option<Timestamp>,
+    writing: Option<Sizes>,
+}
+
+/// Those of a pod.
+#[must_use]
+pub fn sizes(pod: &Pod) -> Sizes {
+    let all = pod.spec.iter().flat_map(|spec| {
+        spec.init_containers
+            .iter()
+            .flatten()
+            .chain(&spec.containers)
+    });
+    all.map(|container| container.resources.clone()).collect()
+}
+
+/// The reverse of [`sizes`].
+pub fn set_sizes(pod: &mut Pod, sizes: Sizes) {
+    let Some(spec) = &mut pod.spec else { return };
+    let all = spec
+        .init_containers
+        .iter_mut()
+        .flatten()
+        .chain(&mut spec.containers);
+    for (container, size) in all.zip(sizes) {
+        container.resources = size;
+    }
+}
+
+impl Resize {
+    pub(crate) fn begin(&mut self, now: Timestamp) {
+        (self.due, self.failure) = (Some(now), None);
+    }
+
+    pub(crate) fn is_in_progress(&self) -> bool {
+        self.due.is_some() || self.writing.is_some()
+    }
+
+    /// One that fails again and again must not keep containers down.
+    pub(crate) fn holds_starts(&self) -> bool {
+        self.writing.is_some() || (self.due.is_some() && self.failure.is_none())
+    }
+}
+
+impl Machine {
+    /// Call it after each input. If it returns a pod, give that pod's limits to the sandbox and to
+    /// the containers that run, and answer with [`Input::Resized`](crate::Input::Resized).
+    pub fn poll_resize(&mut self, now: Timestamp) -> Option<&Pod> {
+        self.resize_due().filter(|at| *at <= now)?;
+        (self.resize.due, self.resize.writing) = (None, Some(sizes(&self.pod)));
+        Some(&self.pod)
+    }
+
+    pub(crate) fn resize_due(&self) -> Option<Timestamp> {
+        let moves =
+            |slot: &Slot| slot.stopping.is_some() || matches!(slot.run, Run::Starting { .. });
+        let is_free = self.end.is_none() && self.has_sandbox() && self.resize.writing.is_none();
+        self.resize
+            .due
+            .filter(|_| is_free && !self.slots.iter().any(moves))
+    }
+
+    pub(crate) fn resized(&mut self, failure: Option<String>, now: Timestamp) {
+        let Some(written) = self.resize.writing.take() else {
+            return;
+        };
+        self.resize.failure = failure.map(cut);
+        if let Some(message) = self.resize.failure.clone() {
+            self.resize.due.get_or_insert(later(now, RESIZE_RETRY));
+            self.event(EventType::Warning, "ResizeError", message, None);
+            return;
+        }
+        for (slot, size) in self.slots.iter_mut().zip(written) {
+            slot.resources = size;
+        }
+        self.event(
+            EventType::Normal,
+            "ResizeCompleted",
+            "Pod resize completed".to_owned(),
+            None,
+        );
+    }
+
+    /// Stops the containers whose `resizePolicy` asks for a restart.
+    pub(crate) fn stop_resized(&mut self, now: Timestamp) {
+        let names: Vec<String> = self
+            .slots
+            .iter()
+            .filter(|slot| self.restarts_for_size(slot))
+            .map(|slot| slot.name.clone())
+            .collect();
+        for name in names {
+            let message = format!("Container {name} resize requires restart");
+            self.event(EventType::Normal, "Killing", message, Some(&name));
+            self.stop_to_restart(&name, self.grace(), now);
+        }
+    }
+
+    fn restarts_for_size(&self, slot: &Slot) -> bool {
+        let runs = slot.running().is_some() && slot.stopping.is_none();
+        let Some(spec) = self.spec_of(&slot.name).filter(|_| runs) else {
+            return false;
+        };
+        spec.resize_policy.iter().flatten().any(|policy| {
+            let amounts = |size: &Option<ResourceRequirements>| {
+                let size = size.clone().unwrap_or_default();
+                [size.requests, size.limits].map(|list| list?.remove(&policy.resource_name))
+            };
+            policy.restart_policy == "RestartContainer"
+                && amounts(&spec.resources) != amounts(&slot.resources)
+        })
+    }
+
+    /// Continues what the last agent had begun.
+    pub(crate) fn recover_resize(&mut self, now: Timestamp) {
+        let said = |name| self.conditions.iter().find(|one| one.type_ == name);
+        self.resize.pending = said(PENDING).map(|said| Pending {
+            reason: said.reason.clone().unwrap_or_default(),
+            message: said.message.clone().unwrap_or_default(),
+        });
+        let mut both = self.slots.iter().zip(sizes(&self.pod));
+        if said(IN_PROGRESS).is_some() || both.any(|(slot, size)| slot.resources != size) {
+            self.resize.begin(now);
+        }
+    }
+}
