@@ -6,6 +6,9 @@ use std::path::PathBuf;
 #[derive(Debug, Clone, Default)]
 #[non_exhaustive]
 pub struct Options {
+    /// Kernel parameters that pods may set beside the safe ones: dotted names, or their beginnings
+    /// with `*`.
+    pub unsafe_sysctls: Vec<String>,
     /// With an absolute path such as /var/log, the logs of containers are in `pods/` and
     /// `containers/` below it.
     pub log_root: Option<PathBuf>,

@@ -29,10 +29,11 @@ impl Machine {
             .partition_point(|slot| slot.role != Role::Ephemeral);
         for index in 0..count {
             let slot = &mut self.slots[index];
+            let backs_off = index == trigger && slot.waits_for("CrashLoopBackOff");
             if slot.running().is_some() && slot.stopping.is_none() {
                 let name = slot.name.clone();
                 self.stop_to_restart(&name, Duration::ZERO, now);
-            } else if !slot.is_live() && !(index == trigger && slot.waits_for("CrashLoopBackOff")) {
+            } else if !slot.is_live() && !backs_off {
                 reset(slot);
             }
         }

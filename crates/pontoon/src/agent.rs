@@ -1,10 +1,11 @@
 //! `pontoon agent`: a node of a cluster whose servers are elsewhere.
 //!
 //! It joins once with a token, and needs none after that. Its pods outlive it: an agent that is ended, upgraded or killed touches
-//! none of them, unless they are hollow.
+//! none of them, unless they are hollow or the machine shuts down.
 
 mod address;
 mod options;
+mod power;
 
 use crate::config::Config;
 use crate::exposition::Exposition;
@@ -28,6 +29,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::net::TcpListener;
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -46,6 +48,7 @@ pub(crate) fn run(config: &Config, options: &Options) -> anyhow::Result<()> {
     let ended = runtime.block_on(async {
         let moved = CancellationToken::new();
         let requests = Requests::heed()?;
+        let mut power = signal(SignalKind::from_raw(nix::libc::SIGPWR))?;
         let mut tasks = JoinSet::new();
         let health = Health::with_ping();
         health.add(Probe::Ready, SESSION, || Err("the node is joining".into()));
@@ -69,14 +72,25 @@ pub(crate) fn run(config: &Config, options: &Options) -> anyhow::Result<()> {
         let running = tokio::select! {
             started = run => started?,
             () = requests.first() => return Ok(End::Asked),
+            _ = power.recv() => return Ok(End::Asked),
             () = moved.cancelled() => return Ok(End::Moved),
         };
         let end = tokio::select! {
             biased;
-            () = requests.first() => End::Asked,
+            _ = power.recv() => End::Shutdown,
+            () = requests.first() => match power::is_going_down().await {
+                true => End::Shutdown,
+                false => End::Asked,
+            },
             () = moved.cancelled() => End::Moved,
         };
         for node in running {
+            if let (End::Shutdown, Running::Real(node)) = (&end, &node)
+                && !options.shutdown_grace.is_zero()
+            {
+                tracing::info!("the machine shuts down, so its pods end");
+                node.end_pods(options.shutdown_grace).await;
+            }
             node.stop().await;
         }
         tasks.shutdown().await;
@@ -85,7 +99,7 @@ pub(crate) fn run(config: &Config, options: &Options) -> anyhow::Result<()> {
     drop(process);
     drop(lock);
     match ended? {
-        End::Asked => Ok(()),
+        End::Asked | End::Shutdown => Ok(()),
         End::Moved => Err(address::start_again()).context("the agent cannot start again"),
     }
 }
@@ -94,6 +108,8 @@ pub(crate) fn run(config: &Config, options: &Options) -> anyhow::Result<()> {
 enum End {
     /// A signal came.
     Asked,
+    /// The machine shuts down.
+    Shutdown,
     /// The machine has another address.
     Moved,
 }

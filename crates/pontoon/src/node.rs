@@ -343,6 +343,11 @@ impl Node {
         self.agent.synced()
     }
 
+    /// See [`Agent::end_pods`].
+    pub(crate) async fn end_pods(&self, grace: std::time::Duration) {
+        self.agent.end_pods(grace).await;
+    }
+
     /// Waits until that is so.
     pub(crate) async fn joined(&self) {
         // The sender lives as long as the agent: a closed channel is an agent that ended, and no reason to wait.

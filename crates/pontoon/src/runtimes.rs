@@ -2,7 +2,7 @@
 
 use crate::{CONTAINER_LOG, SHIM, myself};
 use anyhow::Context as _;
-use pontoon_containerd::{ContainerdConfig, ContainerdRuntime};
+use pontoon_containerd::{ContainerdConfig, ContainerdRuntime, Handler};
 use pontoon_docker::{DockerConfig, DockerRuntime};
 use pontoon_images::ImageSettings;
 use pontoon_process::{ImageStore, ProcessConfig, ProcessRuntime};
@@ -16,8 +16,8 @@ use std::sync::Arc;
 pub(crate) enum Engine {
     /// Processes of this machine.
     Process,
-    /// The containerd at this socket.
-    Containerd(PathBuf),
+    /// The containerd at this socket, with more handlers.
+    Containerd(PathBuf, Vec<Handler>),
     /// The Docker Engine at this socket.
     Docker(PathBuf),
 }
@@ -26,7 +26,7 @@ impl fmt::Display for Engine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Process => "process",
-            Self::Containerd(_) => "containerd",
+            Self::Containerd(..) => "containerd",
             Self::Docker(_) => "docker",
         })
     }
@@ -51,7 +51,9 @@ pub(crate) async fn open(
     for engine in engines {
         runtimes.push(match engine {
             Engine::Process => Arc::new(process(home).await?),
-            Engine::Containerd(socket) => Arc::new(containerd(socket, home).await?),
+            Engine::Containerd(socket, handlers) => {
+                Arc::new(containerd(socket, home).await?.with_handlers(handlers))
+            }
             Engine::Docker(socket) => Arc::new(docker(socket, home).await?),
         });
     }

@@ -4,9 +4,12 @@ use crate::runtimes::Engine;
 use anyhow::Context as _;
 use clap::{Arg, ArgMatches};
 use pontoon_api::text;
+use pontoon_containerd::Handler;
+use pontoon_runtime::sysctls;
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// What runs the node's pods.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,6 +41,8 @@ pub(crate) struct Options {
     token_file: Option<PathBuf>,
     /// What runs pods.
     pub(crate) runtime: RuntimeChoice,
+    /// How long pods have when the machine shuts down. With zero they are left alone.
+    pub(crate) shutdown_grace: Duration,
     /// How many nodes are played.
     pub(crate) nodes: u32,
     /// Where metrics and health are told, if anywhere.
@@ -89,9 +94,35 @@ pub(crate) fn arguments() -> Vec<Arg> {
         )
         .default_value("/run/containerd/containerd.sock")
         .env("PONTOON_CONTAINERD_SOCKET"),
+        flag(
+            "containerd-handler",
+            "NAME=SHIM|NAME=/PROGRAM",
+            "With --runtime containerd: one more handler for RuntimeClasses, with another shim or another program than runc",
+        )
+        .value_parser(str::parse::<Handler>)
+        .value_delimiter(',')
+        .action(clap::ArgAction::Append)
+        .env("PONTOON_CONTAINERD_HANDLERS"),
         flag("docker-socket", "PATH", "With --runtime docker: its socket")
             .default_value("/var/run/docker.sock")
             .env("PONTOON_DOCKER_SOCKET"),
+        flag(
+            "allowed-unsafe-sysctls",
+            "NAME[,PREFIX*]",
+            "Kernel parameters that pods may set beside the safe ones, such as net.core.somaxconn",
+        )
+        .value_parser(unsafe_sysctl)
+        .value_delimiter(',')
+        .env("PONTOON_ALLOWED_UNSAFE_SYSCTLS"),
+        flag(
+            "shutdown-grace",
+            "SECONDS",
+            "How long pods have to end when the machine shuts down; 0 leaves them alone",
+        )
+        // The systemd unit waits for 15 minutes.
+        .value_parser(clap::value_parser!(u64).range(..=840))
+        .default_value("30")
+        .env("PONTOON_SHUTDOWN_GRACE"),
         flag(
             "nodes",
             "N",
@@ -140,6 +171,7 @@ impl Options {
                 .map(|server| server.trim().to_owned())
                 .filter(|server| !server.is_empty())
                 .collect(),
+            shutdown_grace: Duration::from_secs(*matches.get_one("shutdown-grace").unwrap_or(&0)),
             token: text("token"),
             token_file: text("token-file").map(PathBuf::from),
             runtime,
@@ -176,6 +208,8 @@ fn agent(matches: &ArgMatches) -> anyhow::Result<pontoon_agent::Options> {
         path.with_context(|| format!("--{flag} needs a directory"))
     };
     let mut options = pontoon_agent::Options::default();
+    let allowed = matches.get_many::<String>("allowed-unsafe-sysctls");
+    options.unsafe_sysctls = allowed.into_iter().flatten().cloned().collect();
     options.log_root = directory("container-logs", "/var/log")?;
     options.kubelet_dir = directory("kubelet-dir", "/var/lib/kubelet")?;
     Ok(options)
@@ -184,6 +218,12 @@ fn agent(matches: &ArgMatches) -> anyhow::Result<pontoon_agent::Options> {
 fn runtimes(matches: &ArgMatches) -> anyhow::Result<RuntimeChoice> {
     let names = matches.get_many::<String>("runtime").into_iter().flatten();
     let names: Vec<&str> = names.map(String::as_str).collect();
+    let handlers = matches.get_many::<Handler>("containerd-handler");
+    let handlers: Vec<Handler> = handlers.into_iter().flatten().cloned().collect();
+    anyhow::ensure!(
+        handlers.is_empty() || names.contains(&"containerd"),
+        "--containerd-handler needs --runtime containerd"
+    );
     if names == ["hollow"] {
         return Ok(RuntimeChoice::Hollow);
     }
@@ -193,7 +233,10 @@ fn runtimes(matches: &ArgMatches) -> anyhow::Result<RuntimeChoice> {
             "process" => Engine::Process,
             "containerd" => {
                 let socket = matches.get_one::<String>("containerd-socket");
-                Engine::Containerd(socket.map(PathBuf::from).unwrap_or_default())
+                Engine::Containerd(
+                    socket.map(PathBuf::from).unwrap_or_default(),
+                    handlers.clone(),
+                )
             }
             "docker" => {
                 let socket = matches.get_one::<String>("docker-socket");
@@ -205,6 +248,13 @@ fn runtimes(matches: &ArgMatches) -> anyhow::Result<RuntimeChoice> {
         engines.push(engine);
     }
     Ok(RuntimeChoice::Real(engines))
+}
+
+fn unsafe_sysctl(pattern: &str) -> Result<String, &'static str> {
+    let hint = "pods have their own values only of net.*, kernel.shm*, kernel.msg*, kernel.sem and fs.mqueue.*";
+    Some(sysctls::dotted(pattern.trim()))
+        .filter(|name| sysctls::is_namespaced(name))
+        .ok_or(hint)
 }
 
 #[cfg(test)]
@@ -243,7 +293,7 @@ mod tests {
             "--containerd-socket",
             "/c",
         ];
-        let engines = vec![Engine::Containerd("/c".into()), Engine::Process];
+        let engines = vec![Engine::Containerd("/c".into(), Vec::new()), Engine::Process];
         assert_eq!(runtime(&both).unwrap(), RuntimeChoice::Real(engines));
         for wrong in ["process,hollow", "process,process"] {
             let error = runtime(&["--runtime", wrong]).unwrap_err().to_string();
