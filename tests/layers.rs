@@ -111,6 +111,7 @@ fn pure_crates_reach_no_clock_file_socket_or_runtime() {
     for name in [
         "api",
         "expression",
+        "routes",
         "state",
         "custom",
         "policy",

@@ -27,6 +27,7 @@ mod routes;
 mod session;
 mod settled;
 mod signs;
+mod sites;
 mod streams;
 mod topics;
 mod trust;

@@ -74,19 +74,27 @@ impl FileArgs {
             }
             files.push((source, values));
         }
-        let all = files.iter().flat_map(|(_, values)| values);
-        let defined: Vec<Resource> = all.flat_map(defined_by).collect();
-        let mut manifests = Vec::new();
-        for (source, values) in files {
-            for value in values {
-                manifests.push(place(session, &defined, &source, value).await?);
-            }
-        }
-        if manifests.is_empty() {
-            return Err(CliError::usage("the files hold no objects"));
-        }
-        Ok(manifests)
+        place_all(session, files).await
     }
+}
+
+/// The objects of files, by the names of the files, as manifests.
+pub(crate) async fn place_all(
+    session: &Session,
+    files: Vec<(String, Vec<Value>)>,
+) -> Result<Vec<Manifest>, CliError> {
+    let all = files.iter().flat_map(|(_, values)| values);
+    let defined: Vec<Resource> = all.flat_map(defined_by).collect();
+    let mut manifests = Vec::new();
+    for (source, values) in files {
+        for value in values {
+            manifests.push(place(session, &defined, &source, value).await?);
+        }
+    }
+    if manifests.is_empty() {
+        return Err(CliError::usage("the files hold no objects"));
+    }
+    Ok(manifests)
 }
 
 /// The documents of a text. A field given twice is a mistake: one of the two would be lost.

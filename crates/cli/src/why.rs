@@ -2,6 +2,7 @@
 
 mod batch;
 mod pod;
+pub(crate) mod routing;
 mod service;
 mod workload;
 
@@ -75,6 +76,7 @@ pub fn explain(facts: &Facts, now: Timestamp) -> String {
     let kind = fields::text(object, "/kind");
     let story = match fields::built_in_kind(object) {
         _ if object.pointer("/metadata/deletionTimestamp").is_some() => ending(object, now),
+        _ if routing::tells_of(object) => routing::story(object, &facts.related.slices),
         "Pod" => pod::story(object, facts, now),
         "Deployment" => workload::deployment(object, &facts.related, now),
         "StatefulSet" | "DaemonSet" => workload::set(object, &facts.related, now),

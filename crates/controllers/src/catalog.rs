@@ -11,6 +11,7 @@ use crate::disruption_budgets::DisruptionController;
 use crate::endpoints::{EndpointSliceController, EndpointsController, MirrorController};
 use crate::event_expiry::EventExpiry;
 use crate::finished_pods::FinishedPods;
+use crate::gateways::GatewayController;
 use crate::job::JobController;
 use crate::load_balancers::LoadBalancers;
 use crate::namespaces::NamespaceController;
@@ -73,6 +74,7 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(NodeHealthController),
         Box::new(PodCleanup),
         Box::new(PolicyStatus),
+        Box::new(GatewayController),
         Box::new(FinishedPods {
             kept: FinishedPods::KEPT,
         }),

@@ -41,6 +41,12 @@ pub const REVISION_STEM_BYTES: usize = 52;
 /// may have, with the largest object behind them.
 pub const PLAN_BYTES: usize = 2 << 20;
 
+/// Addresses in the status of a Gateway or an Ingress: the most that Gateway API allows.
+pub const GATEWAY_ADDRESSES: usize = 16;
+
+/// Statuses of Ingresses, Gateways and routes that one plan writes.
+pub const ROUTES_PER_PLAN: usize = 64;
+
 /// Owners of owners that are looked at to find those who wait for each other. Real ones are three deep.
 pub const OWNERS_FOLLOWED: usize = 64;
 

@@ -58,6 +58,7 @@ const CONFIGURED_MUTATIONS: &[Mutation] = &[configured::mutate];
 const VALIDATIONS: &[Validation] = &[
     limit_ranges::validate,
     classes::validate,
+    crate::routing::warn,
     // Namespaces that must stay.
     lifecycle::validate,
     // Rights that depend on what is written.

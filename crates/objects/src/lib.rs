@@ -23,6 +23,7 @@ pub mod limits;
 pub mod quota;
 mod request;
 pub mod respond;
+pub mod routing;
 pub mod scale;
 pub mod services;
 pub mod show;

@@ -3,9 +3,29 @@
 //! Servers compile Ingresses, Gateways and routes into [`Entry`] values, and send them to nodes as
 //! the topic [`TOPIC`]. The crate is pure. Fields that come later need `#[serde(default)]`.
 
+mod compile;
+mod gateway;
+mod ingress;
+mod limits;
+mod secrets;
+mod services;
+mod sites;
+mod status;
+mod store;
 mod table;
 
+pub use compile::{Compiled, Name, Report};
+pub use ingress::ingress_warnings;
+pub use status::Stated;
+pub use store::{Kind, Query, Store};
 pub use table::*;
 
 /// The topic of a node's session that carries the table.
 pub const TOPIC: &str = "routes";
+
+/// The controller that IngressClasses and GatewayClasses name.
+pub const CONTROLLER: &str = "gateway.pontoon/controller";
+
+/// If any node has this label with the value `true`, only such nodes serve. A LoadBalancer service
+/// with it holds an address for gateways.
+pub const GATEWAY_LABEL: &str = "pontoon/gateway";

@@ -25,6 +25,7 @@ pub(super) trait Topic: Send {
 
 fn open(name: &str, node: &str) -> Option<Box<dyn Topic>> {
     match name {
+        pontoon_routes::TOPIC => Some(Box::new(super::sites::Sites::new(node))),
         pontoon_policy::TOPIC => Some(Box::new(super::policies::Policies::new(node))),
         _ => None,
     }

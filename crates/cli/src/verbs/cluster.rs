@@ -4,6 +4,7 @@ mod acme;
 mod backup;
 mod certificates;
 mod check;
+mod gateway_api;
 mod keys;
 mod members;
 mod setup;
@@ -41,6 +42,8 @@ pub enum Cluster {
     Remove(RemoveArgs),
     /// Make another server the leader.
     Transfer(TransferArgs),
+    /// Add the kinds of Gateway API, and the GatewayClass pontoon.
+    EnableGatewayApi,
     /// Show the keys with which servers encrypt their data.
     Keys(OutputArgs),
     /// Encrypt the data of every server with a new key. Existing data is rewritten in the background.
@@ -131,6 +134,7 @@ impl Cluster {
                 client.remove(args.id, args.force).await?;
                 console.line(&format!("member/{} removed", args.id))?;
             }
+            Self::EnableGatewayApi => return gateway_api::enable(session, console).await,
             Self::Keys(args) => return keys::show(args.output.is_some(), session, console).await,
             Self::RotateKey(args) => return keys::rotate(&args, session, console).await,
             Self::RotateTokenKey { retire } => {

@@ -169,7 +169,14 @@ pub(super) async fn related(session: &Session, found: &Found) -> Result<Related,
             let on_it = format!("spec.nodeName={}", fields::name(object));
             related.pods = listed("pods", "", String::new(), on_it).await?;
         }
-        _ => {}
+        _ => {
+            for service in crate::why::routing::backends(object) {
+                let labels = format!("kubernetes.io/service-name={service}");
+                // A route may name what cannot be a service, and its reader may not see endpoints.
+                let slices = listed("endpointslices", namespace, labels, String::new()).await;
+                related.slices.extend(slices.unwrap_or_default());
+            }
+        }
     }
     Ok(related)
 }

@@ -52,7 +52,7 @@ pub(super) fn story(service: &Value, related: &Related, now: Timestamp) -> Story
     unnamed_ports(story, service, &related.pods)
 }
 
-fn endpoints(slices: &[Value], ready: bool) -> usize {
+pub(super) fn endpoints(slices: &[Value], ready: bool) -> usize {
     slices
         .iter()
         .flat_map(|slice| fields::list(slice, "/endpoints"))

@@ -1,0 +1,82 @@
+//! The topic `routes`: sites and certificates. A node that does not serve gets none, and so no keys.
+
+use super::topics::{Entries, Topic};
+use pontoon_objects::routing;
+use pontoon_routes::{Compiled, Kind};
+use pontoon_state::{Change, ChangeSet, Key, View};
+use std::sync::Arc;
+
+pub(super) struct Sites {
+    node: Key,
+    /// `None` while the node does not serve.
+    sent: Option<Arc<Compiled>>,
+}
+
+/// The table as JSON, for all sessions.
+struct Encoded {
+    compiled: Arc<Compiled>,
+    entries: Entries,
+}
+
+impl Sites {
+    pub(super) fn new(node: &str) -> Self {
+        Self {
+            node: Key::new("nodes", "", node),
+            sent: None,
+        }
+    }
+
+    fn is_touched(&self, change: &Change) -> bool {
+        if change.object().key.resource == self.node.resource {
+            let [before, after] = [&change.before, &change.after]
+                .map(|node| node.as_deref().is_some_and(routing::is_chosen));
+            return before != after;
+        }
+        self.sent
+            .as_ref()
+            .is_some_and(|sent| routing::touches(change, sent))
+    }
+}
+
+impl Topic for Sites {
+    fn present(&mut self, view: &View) -> Entries {
+        let serves = routing::all_serve(view)
+            || view
+                .get(&self.node)
+                .is_some_and(|node| routing::is_chosen(node));
+        let encoded = serves.then(|| view.derived(&Kind::ALL.map(Kind::resource), Encoded::of));
+        self.sent = encoded.as_ref().map(|encoded| encoded.compiled.clone());
+        encoded
+            .map(|encoded| encoded.entries.clone())
+            .unwrap_or_default()
+    }
+
+    fn changed(&mut self, view: &View, sets: &[Arc<ChangeSet>]) -> Option<Entries> {
+        let mut changes = sets.iter().flat_map(|set| &set.changes);
+        changes
+            .any(|change| self.is_touched(change))
+            .then(|| self.present(view))
+    }
+}
+
+impl Encoded {
+    /// It shares unchanged entries with `other`, so that sessions find the difference quickly.
+    fn of(view: &View, other: Option<&Self>) -> Self {
+        let compiled = routing::compiled(view);
+        let mut entries = other.map(|other| other.entries.clone()).unwrap_or_default();
+        let before = other.map(|other| &other.compiled.entries);
+        for (key, _) in before.into_iter().flatten() {
+            if !compiled.entries.contains_key(key) {
+                entries.remove(key);
+            }
+        }
+        for (key, entry) in &compiled.entries {
+            if before.and_then(|before| before.get(key)) != Some(entry) {
+                let json =
+                    serde_json::to_vec(entry).expect("the maps of an entry have text as keys");
+                entries.insert(key.clone(), json.into());
+            }
+        }
+        Self { compiled, entries }
+    }
+}

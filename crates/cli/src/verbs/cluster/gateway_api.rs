@@ -1,0 +1,34 @@
+//! `cluster enable-gateway-api`: the definitions of Gateway API, a class, and roles.
+
+use crate::verbs::{apply, written};
+use crate::{console::Console, error::CliError, exit, manifests, session::Session};
+
+const DEFINITIONS: &[u8] = include_bytes!("../../../data/gateway-api.yaml.gz");
+const CLASS: &str = include_str!("../../../data/gateway-class.yaml");
+const SOURCE: &str = "Gateway API";
+
+/// Creates what is missing. A definition that exists may be newer, and ours would drop fields.
+pub(super) async fn enable(session: &Session, console: &mut Console) -> Result<u8, CliError> {
+    let definitions = std::io::read_to_string(flate2::read::GzDecoder::new(DEFINITIONS))
+        .expect("the built-in file is gzip");
+    let values = manifests::parse(SOURCE, format!("{definitions}---\n{CLASS}").as_bytes())?;
+    let mut missing = Vec::new();
+    for manifest in manifests::place_all(session, vec![(SOURCE.to_owned(), values)]).await? {
+        match session
+            .find_in(&manifest.resource, "", manifest.name())
+            .await?
+        {
+            Some(_) => console.line(&format!(
+                "{} {} exists and stays as it is",
+                manifest.resource.kind,
+                manifest.name()
+            ))?,
+            None => missing.push(manifest),
+        }
+    }
+    if !missing.is_empty() {
+        let applied = apply::send(session, console, &missing, session.write_options(false)).await?;
+        written::report(console, None, &applied, written::DryRun::None)?;
+    }
+    Ok(exit::OK)
+}

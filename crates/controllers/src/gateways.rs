@@ -1,0 +1,264 @@
+//! The statuses of Ingresses, Gateways and routes, and the services that hold addresses of Gateways.
+//!
+//! Any of these objects can change the status of any other. So the key of statuses is a whole
+//! namespace. The service of a Gateway has the Gateway as its key, because a quota may refuse it.
+
+use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
+use crate::limits::{GATEWAY_ADDRESSES, PLAN_BYTES, ROUTES_PER_PLAN};
+use pontoon_api::Part;
+use pontoon_api::deletion::Options;
+use pontoon_objects::json::{items, meta_text, timestamp};
+use pontoon_objects::routing;
+use pontoon_routes::{GATEWAY_LABEL, Kind, Name, Stated};
+use pontoon_state::{Change, Key, Object, View};
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+const NODES: &str = "nodes";
+const GATEWAYS: &str = Kind::Gateway.resource();
+const SERVICES: &str = Kind::Service.resource();
+
+/// See the module.
+#[derive(Debug, Clone, Copy)]
+pub struct GatewayController;
+
+struct Keys(BTreeSet<Key>);
+
+struct NodeAddresses(Vec<String>);
+
+#[derive(PartialEq)]
+struct Entrance {
+    address: String,
+    ready: bool,
+}
+
+impl Controller for GatewayController {
+    fn name(&self) -> &'static str {
+        "gateway-controller"
+    }
+
+    fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
+        let key = &change.object().key;
+        let kind = Kind::of(&key.resource);
+        if kind.is_none() && &*key.resource != NODES {
+            return;
+        }
+        let keys = all_keys(view);
+        if keys.0.is_empty() {
+            return;
+        }
+        let (before, after) = (change.before.as_deref(), change.after.as_deref());
+        let matters = match kind {
+            None => {
+                let facts = |node: &Object| (routing::is_chosen(node), entrance(node));
+                before.map(facts) != after.map(facts)
+            }
+            Some(kind) if Kind::REPORTED.contains(&kind) => {
+                wake(statuses_key(&key.namespace));
+                before.map(wish) != after.map(wish)
+            }
+            Some(_) => {
+                change.object().meta.labels.contains_key(GATEWAY_LABEL)
+                    || routing::touches(change, &routing::compiled(view))
+            }
+        };
+        if matters {
+            keys.0.iter().cloned().for_each(wake);
+        }
+    }
+
+    fn keys(&self, view: &View) -> Vec<Key> {
+        all_keys(view).0.iter().cloned().collect()
+    }
+
+    fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
+        if &*key.resource != GATEWAYS {
+            return statuses(view, &key.namespace, &timestamp(context.now));
+        }
+        match view.get(key).filter(|gateway| !gateway.meta.deleting) {
+            Some(gateway) => Ok(service(view, gateway)?.only_while(gateway)),
+            None => Ok(Plan::default()),
+        }
+    }
+}
+
+fn statuses_key(namespace: &str) -> Key {
+    Key::new("routes", namespace, "statuses")
+}
+
+fn all_keys(view: &View) -> Arc<Keys> {
+    let resources = Kind::REPORTED.map(Kind::resource);
+    view.derived(&resources, |view, _| {
+        let objects = resources
+            .iter()
+            .flat_map(|resource| view.list(resource, None));
+        let namespaces: BTreeSet<&str> = objects.map(|object| &*object.key.namespace).collect();
+        let gateways = view.list(GATEWAYS, None).map(|gateway| gateway.key.clone());
+        Keys(
+            namespaces
+                .into_iter()
+                .map(statuses_key)
+                .chain(gateways)
+                .collect(),
+        )
+    })
+}
+
+/// What changes when the author changes an object, and not when its status is written.
+fn wish(object: &Object) -> Option<(i64, Value)> {
+    let mut value = object.value().ok()?;
+    Stated::default().put(&mut value);
+    let annotations = value["metadata"]["annotations"].as_object().cloned();
+    Some((
+        object.meta.generation,
+        annotations.unwrap_or_default().into(),
+    ))
+}
+
+fn name(kind: Kind, key: &Key) -> Name {
+    Name {
+        namespace: key.namespace.to_string(),
+        kind,
+        name: key.name.to_string(),
+    }
+}
+
+fn statuses(view: &View, namespace: &str, now: &str) -> Result<Plan, PlanError> {
+    let compiled = routing::compiled(view);
+    let shared = match compiled.shared_address {
+        Some(address) => vec![address.to_string()],
+        None => view
+            .derived(&[NODES], |view, _| node_addresses(view))
+            .0
+            .clone(),
+    };
+    let (mut plan, mut bytes) = (Plan::default(), 0);
+    for kind in Kind::REPORTED {
+        for base in view.list(kind.resource(), Some(namespace)) {
+            let report = compiled.reports.get(&name(kind, &base.key));
+            let stated: Stated = base.decode()?;
+            let next = stated.next(kind, report, &shared, now);
+            if next == stated {
+                continue;
+            }
+            let mut object = base.value()?;
+            next.put(&mut object);
+            plan.writes.push(Intent::Update {
+                base: base.clone(),
+                object,
+                part: Part::Status,
+            });
+            for problem in report.iter().flat_map(|report| &report.problems) {
+                plan.note(
+                    base,
+                    EventType::Warning,
+                    "InvalidConfiguration",
+                    problem.clone(),
+                );
+            }
+            bytes += base.json.len();
+            // The writes wake the next plan.
+            if plan.writes.len() == ROUTES_PER_PLAN || bytes > PLAN_BYTES {
+                return Ok(plan);
+            }
+        }
+    }
+    Ok(plan)
+}
+
+fn service(view: &View, gateway: &Object) -> Result<Plan, PlanError> {
+    let compiled = routing::compiled(view);
+    let report = compiled.reports.get(&name(Kind::Gateway, &gateway.key));
+    let mut plan = Plan::default();
+    let Some(wanted) = report.and_then(|report| report.service.as_ref()) else {
+        let owned = view.owned_by(&gateway.meta.uid).filter(|owned| {
+            &*owned.key.resource == SERVICES
+                && owned.meta.labels.contains_key(GATEWAY_LABEL)
+                && !owned.meta.deleting
+        });
+        plan.writes.extend(owned.map(|base| Intent::Delete {
+            base: base.clone(),
+            options: Options::default(),
+        }));
+        return Ok(plan);
+    };
+    let Some(base) = view.get(&Key::new(
+        SERVICES,
+        &gateway.key.namespace,
+        meta_text(wanted, "name"),
+    )) else {
+        plan.writes.push(Intent::Create(wanted.clone()));
+        return Ok(plan);
+    };
+    let present = base.value()?;
+    let mut object = present.clone();
+    for field in ["labels", "annotations"] {
+        for (name, value) in wanted["metadata"][field].as_object().into_iter().flatten() {
+            object["metadata"][field][name] = value.clone();
+        }
+    }
+    let numbers = |service: &Value| -> Value {
+        items(&service["spec"]["ports"])
+            .map(|port| port["port"].clone())
+            .collect()
+    };
+    if numbers(&present) != numbers(wanted)
+        || present["spec"]["loadBalancerIP"] != wanted["spec"]["loadBalancerIP"]
+    {
+        for field in ["ports", "loadBalancerIP"] {
+            object["spec"][field] = wanted["spec"][field].clone();
+        }
+    }
+    if object != present {
+        plan.writes.push(Intent::Update {
+            base: base.clone(),
+            object,
+            part: Part::Main,
+        });
+    }
+    Ok(plan)
+}
+
+/// When no node is ready, the servers are probably cut off, and the nodes still serve.
+fn node_addresses(view: &View) -> NodeAddresses {
+    let all = routing::all_serve(view);
+    let of = |ready: bool| -> BTreeSet<String> {
+        let nodes = view
+            .list(NODES, None)
+            .filter(|node| all || routing::is_chosen(node));
+        let fitting = nodes
+            .filter_map(|node| entrance(node))
+            .filter(|node| node.ready == ready);
+        fitting
+            .map(|node| node.address)
+            .take(GATEWAY_ADDRESSES)
+            .collect()
+    };
+    let ready = of(true);
+    NodeAddresses(Vec::from_iter(if ready.is_empty() {
+        of(false)
+    } else {
+        ready
+    }))
+}
+
+/// Only Pontoon's agent has a gateway.
+fn entrance(node: &Object) -> Option<Entrance> {
+    let status = node.value().ok()?["status"].take();
+    status["nodeInfo"]["kubeletVersion"]
+        .as_str()?
+        .find("-pontoon")?;
+    let of_type =
+        |wanted: &str| items(&status["addresses"]).find(|address| address["type"] == wanted);
+    let address = of_type("ExternalIP").or_else(|| of_type("InternalIP"))?;
+    Some(Entrance {
+        address: address["address"]
+            .as_str()?
+            .parse::<std::net::IpAddr>()
+            .ok()?
+            .to_string(),
+        ready: items(&status["conditions"])
+            .any(|one| one["type"] == "Ready" && one["status"] == "True"),
+    })
+}

@@ -1,0 +1,149 @@
+//! From the objects of a cluster to the table, and to what their authors are told.
+
+use crate::gateway::Gateways;
+use crate::limits::{PROBLEM_BYTES, PROBLEMS};
+use crate::secrets::{CHALLENGE_LABEL, SYSTEM};
+use crate::sites::Sites;
+use crate::store::{Metadata, Reader, Reads};
+use crate::{Entry, Kind, Query, Store, ingress};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+/// The service in `kube-system` whose address stands for those of the nodes.
+const SHARED_SERVICE: &str = "pontoon-gateway";
+
+/// The name of an object.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Name {
+    /// Empty for a class.
+    pub namespace: String,
+    /// Its kind.
+    pub kind: Kind,
+    /// Its name in the namespace.
+    pub name: String,
+}
+
+/// What became of an object that Pontoon serves.
+#[derive(Debug, Default)]
+pub struct Report {
+    /// What its author should mend.
+    pub problems: Vec<String>,
+    /// The LoadBalancer service that must exist to hold the address of a Gateway.
+    pub service: Option<Value>,
+    /// The status of a kind of Gateway API, without times and shared addresses.
+    pub(crate) status: Value,
+    /// An Ingress without a class, which another controller may serve too.
+    pub(crate) classless: bool,
+}
+
+/// The result of a compilation.
+pub struct Compiled {
+    /// The table, by keys that stay the same from one compilation to the next.
+    pub entries: BTreeMap<String, Entry>,
+    /// Objects of other controllers have no report.
+    pub reports: BTreeMap<Name, Report>,
+    /// The address to publish instead of those of the nodes.
+    pub shared_address: Option<IpAddr>,
+    reads: Reads,
+}
+
+pub(crate) struct Compiler<'a> {
+    pub(crate) reader: Reader<'a>,
+    pub(crate) sites: Sites,
+    /// Certificates and challenges.
+    pub(crate) entries: BTreeMap<String, Entry>,
+    reports: BTreeMap<Name, Report>,
+}
+
+impl Compiled {
+    /// Compiles all objects. It parses and checks only what `earlier` has not seen.
+    #[must_use]
+    pub fn of(store: &dyn Store, earlier: Option<&Self>) -> Self {
+        let mut compiler = Compiler {
+            reader: Reader::new(store, earlier.map(|earlier| &earlier.reads)),
+            sites: Sites::default(),
+            entries: BTreeMap::new(),
+            reports: BTreeMap::new(),
+        };
+        // The first to name a port and host decides what happens to TLS there.
+        let mut gateways = Gateways::open(&mut compiler);
+        gateways.attach(&mut compiler, Kind::TLSRoute);
+        ingress::compile(&mut compiler);
+        gateways.attach(&mut compiler, Kind::HTTPRoute);
+        gateways.attach(&mut compiler, Kind::GRPCRoute);
+        gateways.report(&mut compiler);
+        compiler.add_challenges();
+        let shared_address = compiler.address_of(SYSTEM, SHARED_SERVICE);
+        compiler.entries.extend(compiler.sites.into_entries());
+        Self {
+            entries: compiler.entries,
+            reports: compiler.reports,
+            shared_address,
+            reads: compiler.reader.reads,
+        }
+    }
+
+    /// Whether nothing that it has read is different in `store`.
+    #[must_use]
+    pub fn is_current(&self, store: &dyn Store) -> bool {
+        let address = |json: &bytes::Bytes| json.as_ptr();
+        self.reads.answers.iter().all(|(query, answer)| {
+            store
+                .answer(query)
+                .iter()
+                .map(address)
+                .eq(answer.iter().map(address))
+        })
+    }
+
+    /// Whether a change of this object can change the result.
+    #[must_use]
+    pub fn depends_on(
+        &self,
+        kind: Kind,
+        namespace: &str,
+        name: &str,
+        has_label: impl Fn(&str) -> bool,
+    ) -> bool {
+        let asked = |query| self.reads.answers.contains_key(&query);
+        asked(Query::All(kind))
+            || asked(Query::One(kind, namespace.to_owned(), name.to_owned()))
+            || (kind == Kind::Secret && has_label(CHALLENGE_LABEL))
+    }
+}
+
+impl Compiler<'_> {
+    pub(crate) fn report(&mut self, name: &Name) -> &mut Report {
+        self.reports.entry(name.clone()).or_default()
+    }
+
+    pub(crate) fn complain(&mut self, name: &Name, mut problem: String) {
+        problem.truncate(problem.floor_char_boundary(PROBLEM_BYTES));
+        let problems = &mut self.report(name).problems;
+        if problems.len() < PROBLEMS && !problems.contains(&problem) {
+            problems.push(problem);
+        }
+    }
+}
+
+impl Name {
+    pub(crate) fn of(kind: Kind, metadata: &Metadata) -> Self {
+        Self {
+            namespace: metadata.namespace.clone(),
+            kind,
+            name: metadata.name.clone(),
+        }
+    }
+
+    /// As rules name their source.
+    pub(crate) fn source(&self) -> String {
+        format!("{:?}/{}/{}", self.kind, self.namespace, self.name)
+    }
+}
+
+impl std::fmt::Display for Name {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{:?} {}/{}", self.kind, self.namespace, self.name)
+    }
+}

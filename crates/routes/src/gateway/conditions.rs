@@ -1,0 +1,36 @@
+//! Conditions in the statuses of Gateway API.
+
+use crate::limits::PROBLEM_BYTES;
+use crate::store::Metadata;
+use serde_json::{Value, json};
+
+/// Why a condition is not as it should be.
+#[derive(Clone)]
+pub(super) struct Fault {
+    /// A word that the specification defines.
+    pub(super) reason: &'static str,
+    pub(super) message: String,
+}
+
+impl Fault {
+    pub(super) fn new(reason: &'static str, message: impl Into<String>) -> Self {
+        let mut message = message.into();
+        message.truncate(message.floor_char_boundary(PROBLEM_BYTES));
+        Self { reason, message }
+    }
+
+    /// A condition that is true, and tells of this fault.
+    pub(super) fn asserted(&self, kind: &str, of: &Metadata) -> Value {
+        let mut condition = condition(kind, Some(self), of);
+        condition["status"] = "True".into();
+        condition
+    }
+}
+
+/// A condition that is true unless there is a fault.
+pub(super) fn condition(kind: &str, fault: Option<&Fault>, of: &Metadata) -> Value {
+    let (status, reason, message) = fault.map_or(("True", kind, ""), |fault| {
+        ("False", fault.reason, &fault.message)
+    });
+    json!({"type": kind, "status": status, "reason": reason, "message": message, "observedGeneration": of.generation})
+}

@@ -1,0 +1,207 @@
+//! The listeners of a Gateway.
+
+use super::Gateway;
+use super::conditions::{Fault, condition};
+use super::grants::Grants;
+use super::spec::{GROUP, GatewaySpec, ListenerSpec, Reference};
+use crate::compile::Compiler;
+use crate::sites::Place;
+use crate::store::Metadata;
+use crate::{Kind, Name, Tls};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+pub(super) struct Listener {
+    /// The kinds of routes that it takes.
+    pub(super) kinds: Vec<Kind>,
+    pub(super) refused: Option<Fault>,
+    pub(super) unresolved: Option<Fault>,
+    /// Where it is served, if it is.
+    pub(super) place: Option<Place>,
+    pub(super) routes: BTreeSet<Name>,
+}
+
+impl Listener {
+    pub(super) fn open(
+        compiler: &mut Compiler<'_>,
+        grants: &Grants,
+        gateway: &Gateway,
+        spec: &ListenerSpec,
+    ) -> Self {
+        let (kinds, unresolved) = kinds(spec);
+        let refused = refusal(spec, &gateway.object.spec);
+        let mut listener = Self {
+            kinds,
+            refused,
+            unresolved,
+            place: None,
+            routes: BTreeSet::new(),
+        };
+        if listener.refused.is_some() {
+            return listener;
+        }
+        let mut certificates = Vec::new();
+        if spec.protocol == "HTTPS" {
+            for reference in &spec.tls.certificate_refs {
+                match certificate(compiler, grants, &gateway.name, reference) {
+                    Ok(key) => certificates.push(key),
+                    Err(fault) => listener.unresolved = Some(fault),
+                }
+            }
+            if certificates.is_empty() {
+                listener.unresolved.get_or_insert_with(|| {
+                    Fault::new(
+                        "InvalidCertificateRef",
+                        "tls.certificateRefs names no Secret",
+                    )
+                });
+                return listener;
+            }
+        }
+        let Ok(address) = gateway.address else {
+            return listener;
+        };
+        let place = Place {
+            address,
+            port: spec.port,
+            host: spec.hostname.clone(),
+        };
+        let opened = match &*spec.protocol {
+            "HTTP" => compiler.sites.open(&place, Tls::None, &gateway.name),
+            "HTTPS" => compiler
+                .sites
+                .open(&place, Tls::Terminate(certificates), &gateway.name),
+            // Each TLSRoute opens the sites of its hosts.
+            _ => compiler.sites.claim_port(&place, true, &gateway.name),
+        };
+        match opened {
+            Ok(()) => listener.place = Some(place),
+            Err(problem) => listener.refused = Some(Fault::new("ProtocolConflict", problem)),
+        }
+        listener
+    }
+
+    pub(super) fn status(&self, spec: &ListenerSpec, of: &Metadata) -> Value {
+        let idle = self.place.is_none().then(|| {
+            match self.refused.as_ref().or(self.unresolved.as_ref()) {
+                Some(fault) => Fault::new("Invalid", &fault.message),
+                None => Fault::new("Pending", "the Gateway is not served"),
+            }
+        });
+        let mut conditions = vec![
+            condition("Accepted", self.refused.as_ref(), of),
+            condition("ResolvedRefs", self.unresolved.as_ref(), of),
+            condition("Programmed", idle.as_ref(), of),
+        ];
+        let conflict = self
+            .refused
+            .iter()
+            .filter(|fault| fault.reason.ends_with("Conflict"));
+        conditions.extend(conflict.map(|fault| fault.asserted("Conflicted", of)));
+        let kinds: Value = self
+            .kinds
+            .iter()
+            .map(|kind| json!({"group": GROUP, "kind": format!("{kind:?}")}))
+            .collect();
+        json!({"name": spec.name, "attachedRoutes": self.routes.len(), "supportedKinds": kinds, "conditions": conditions})
+    }
+}
+
+fn possible_kinds(spec: &ListenerSpec) -> &'static [Kind] {
+    match &*spec.protocol {
+        "HTTP" | "HTTPS" => &[Kind::HTTPRoute, Kind::GRPCRoute],
+        "TLS" if spec.tls.mode == "Passthrough" => &[Kind::TLSRoute],
+        _ => &[],
+    }
+}
+
+fn kinds(spec: &ListenerSpec) -> (Vec<Kind>, Option<Fault>) {
+    let named = &spec.allowed_routes.kinds;
+    let mut kinds = possible_kinds(spec).to_vec();
+    kinds.retain(|kind| named.is_empty() || named.iter().any(|named| named.is(GROUP, *kind)));
+    let wrong = named
+        .iter()
+        .find(|named| !kinds.iter().any(|kind| named.is(GROUP, *kind)));
+    let fault = wrong.map(|wrong| {
+        let kind = wrong.kind.as_deref().unwrap_or_default();
+        Fault::new(
+            "InvalidRouteKinds",
+            format!("the kind {kind} is not supported with {}", spec.protocol),
+        )
+    });
+    (kinds, fault)
+}
+
+fn refusal(spec: &ListenerSpec, gateway: &GatewaySpec) -> Option<Fault> {
+    if possible_kinds(spec).is_empty() {
+        return Some(match &*spec.protocol {
+            "TLS" => Fault::new(
+                "UnsupportedValue",
+                "the protocol TLS needs tls.mode Passthrough",
+            ),
+            other => Fault::new(
+                "UnsupportedProtocol",
+                format!(
+                    "the protocol {other} is not HTTP, HTTPS or TLS: use a LoadBalancer service"
+                ),
+            ),
+        });
+    }
+    if matches!(spec.port, 22 | 53 | 6_443 | 6_444 | 30_000..=32_767) {
+        return Some(Fault::new(
+            "PortUnavailable",
+            format!(
+                "port {} is kept for SSH, DNS, servers or node ports",
+                spec.port
+            ),
+        ));
+    }
+    if spec.protocol == "HTTPS" && gateway.tls.frontend.is_some() {
+        return Some(Fault::new(
+            "UnsupportedValue",
+            "certificates of clients cannot be checked: remove spec.tls.frontend",
+        ));
+    }
+    let rivals = gateway
+        .listeners
+        .iter()
+        .filter(|other| other.port == spec.port && other.name != spec.name);
+    rivals
+        .filter(|other| !possible_kinds(other).is_empty())
+        .find_map(|other| {
+            if (other.protocol == "HTTP") != (spec.protocol == "HTTP") {
+                return Some(Fault::new(
+                    "ProtocolConflict",
+                    format!(
+                        "listener {} has the same port and another protocol",
+                        other.name
+                    ),
+                ));
+            }
+            (other.hostname == spec.hostname).then(|| {
+                Fault::new(
+                    "HostnameConflict",
+                    format!("listener {} has the same port and hostname", other.name),
+                )
+            })
+        })
+}
+
+fn certificate(
+    compiler: &mut Compiler<'_>,
+    grants: &Grants,
+    user: &Name,
+    reference: &Reference,
+) -> Result<String, Fault> {
+    let invalid = |message: String| Fault::new("InvalidCertificateRef", message);
+    if !reference.is("", Kind::Secret) {
+        return Err(invalid(format!(
+            "the certificate {} is not a Secret",
+            reference.name
+        )));
+    }
+    let namespace = grants.follow(user, Kind::Secret, reference)?;
+    compiler
+        .certificate(namespace, &reference.name)
+        .map_err(invalid)
+}

@@ -1,0 +1,233 @@
+//! Ingresses become sites on the ports 80 and 443. All Ingresses with one host share it, and each
+//! path belongs to the oldest one that names it.
+
+mod annotations;
+mod canary;
+mod hosts;
+mod spec;
+
+use crate::compile::Compiler;
+use crate::limits::PATHS;
+use crate::sites::{Rank, exact, segments};
+use crate::store::Reader;
+use crate::{Backend, Filter, Kind, Name, Redirect, Store, Text, services};
+use annotations::Settings;
+use hosts::Hosts;
+use serde::Deserialize as _;
+use spec::{BackendRef, Classes, Ingress, PathRule};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// An Ingress that Pontoon serves.
+struct Served {
+    name: Name,
+    ingress: Arc<Ingress>,
+    settings: Settings,
+}
+
+/// One path of one host of an Ingress.
+#[derive(Clone)]
+struct Claim<'a> {
+    by: &'a Served,
+    host: &'a str,
+    /// The path as its author wrote it.
+    written: &'a str,
+    /// `None` is the default backend.
+    path: Option<Text>,
+    rank: Rank,
+    action: Action,
+}
+
+#[derive(Clone)]
+enum Action {
+    Forward(Backend),
+    Answer(Filter),
+}
+
+/// What the author of an Ingress is told when it is written: the annotations that do not work.
+#[must_use]
+pub fn ingress_warnings(store: &dyn Store, ingress: &serde_json::Value) -> Vec<String> {
+    let classes = Classes::read(&mut Reader::new(store, None));
+    let served = Ingress::deserialize(ingress)
+        .ok()
+        .filter(|ingress| classes.serve(ingress));
+    served
+        .map(|ingress| Settings::of(&ingress.metadata).warnings)
+        .unwrap_or_default()
+}
+
+pub(crate) fn compile(compiler: &mut Compiler<'_>) {
+    let classes = Classes::read(&mut compiler.reader);
+    let all = compiler.reader.all::<spec::Spec>(Kind::Ingress).into_iter();
+    let served = all
+        .filter(|ingress| classes.serve(ingress))
+        .map(|ingress| Served {
+            name: Name::of(Kind::Ingress, &ingress.metadata),
+            settings: Settings::of(&ingress.metadata),
+            ingress,
+        });
+    let mut served: Vec<Served> = served.collect();
+    served.sort_by_key(|one| one.settings.canary.is_some());
+    let mut hosts = Hosts::default();
+    for one in &served {
+        compiler.report(&one.name).classless = one.ingress.class().is_none();
+        for warning in &one.settings.warnings {
+            compiler.complain(&one.name, warning.clone());
+        }
+        if let Err(problem) = one.check(compiler) {
+            compiler.complain(&one.name, format!("it is not served: {problem}"));
+            continue;
+        }
+        let claims = one.claims(compiler);
+        hosts.secure(compiler, one, &claims);
+        for claim in claims {
+            if let Err(problem) = hosts.claim(claim) {
+                compiler.complain(&one.name, problem);
+            }
+        }
+    }
+    hosts.publish(compiler);
+}
+
+impl Served {
+    fn check(&self, compiler: &mut Compiler<'_>) -> Result<(), String> {
+        let rules = self.ingress.spec.rules.iter();
+        let paths: usize = rules.map(|rule| rule.http.paths.len().max(1)).sum();
+        if paths * (1 + self.settings.aliases.len()) > PATHS {
+            return Err(format!("it has more than {PATHS} paths; split it"));
+        }
+        let pattern = self
+            .settings
+            .canary
+            .as_ref()
+            .and_then(|canary| canary.pattern.as_ref());
+        pattern.map_or(Ok(()), |pattern| compiler.reader.check_pattern(pattern))
+    }
+
+    fn claims(&self, compiler: &mut Compiler<'_>) -> Vec<Claim<'_>> {
+        let spec = &self.ingress.spec;
+        let mut claims = Vec::new();
+        let mut hosts: BTreeSet<&str> = spec.rules.iter().map(|rule| &*rule.host).collect();
+        if hosts.is_empty() {
+            hosts.insert("");
+        }
+        for host in hosts {
+            if let Some(root) = self.settings.app_root.clone() {
+                let (path, rank) = exact("/");
+                let action = Action::Answer(Filter::Redirect(Redirect {
+                    status: 302,
+                    url: Some(root),
+                    ..Redirect::default()
+                }));
+                claims.push(Claim {
+                    by: self,
+                    host,
+                    written: " (app-root)",
+                    path: Some(path),
+                    rank,
+                    action,
+                });
+            }
+            if let Some(backend) = &spec.default_backend {
+                let action = self.forward(compiler, backend);
+                claims.push(Claim {
+                    by: self,
+                    host,
+                    written: " (defaultBackend)",
+                    path: None,
+                    rank: Rank::default(),
+                    action,
+                });
+            }
+        }
+        for rule in &spec.rules {
+            claims.extend(
+                rule.http
+                    .paths
+                    .iter()
+                    .filter_map(|path| self.claim(compiler, &rule.host, path)),
+            );
+        }
+        let first = spec.rules.first().map_or("", |rule| &rule.host);
+        let aliased = claims
+            .iter()
+            .filter(|claim| claim.host == first)
+            .flat_map(|claim| {
+                self.settings.aliases.iter().map(|host| Claim {
+                    host,
+                    ..claim.clone()
+                })
+            });
+        claims.extend(aliased.collect::<Vec<_>>());
+        claims
+    }
+
+    fn claim<'a>(
+        &'a self,
+        compiler: &mut Compiler<'_>,
+        host: &'a str,
+        rule: &'a PathRule,
+    ) -> Option<Claim<'a>> {
+        let written = if rule.path.is_empty() {
+            "/"
+        } else {
+            &rule.path
+        };
+        let by_length = Rank {
+            path: written.len(),
+            ..Rank::default()
+        };
+        let is_regex = self.settings.regex
+            || self
+                .settings
+                .rewrite
+                .as_ref()
+                .is_some_and(|target| target != written);
+        let (mut path, rank) = match &*rule.path_type {
+            "Exact" => exact(written),
+            _ if is_regex => (Text::Regex(format!("(?i)^{written}")), by_length),
+            "Prefix" => segments(written),
+            _ => (Text::Prefix(written.to_owned()), by_length),
+        };
+        let mut action = self.forward(compiler, &rule.backend);
+        if let Text::Regex(pattern) = &path
+            && let Err(problem) = compiler.reader.check_pattern(pattern)
+        {
+            compiler.complain(&self.name, problem);
+            if self.settings.guards.is_empty() {
+                return None;
+            }
+            // Otherwise a shorter path of an open Ingress would get the guarded requests.
+            let literal = written.split(|c| r"\.[(?*+{|$".contains(c)).next()?;
+            (path, action) = (
+                Text::Prefix(literal.to_owned()),
+                Action::Answer(Filter::Respond(403)),
+            );
+        }
+        Some(Claim {
+            by: self,
+            host,
+            written,
+            path: Some(path),
+            rank,
+            action,
+        })
+    }
+
+    fn forward(&self, compiler: &mut Compiler<'_>, backend: &BackendRef) -> Action {
+        let Some(service) = &backend.service else {
+            compiler.complain(
+                &self.name,
+                "backend.resource is not supported: name a service".to_owned(),
+            );
+            return Action::Answer(Filter::Respond(503));
+        };
+        let namespace = &self.name.namespace;
+        let found = compiler.backend(Kind::Ingress, namespace, &service.name, &service.port);
+        Action::Forward(found.unwrap_or_else(|problem| {
+            compiler.complain(&self.name, problem);
+            // It has no endpoints, so the answer is 503.
+            services::backend(namespace, &service.name, service.port.text())
+        }))
+    }
+}

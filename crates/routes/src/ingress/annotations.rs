@@ -1,0 +1,393 @@
+//! The annotations of ingress-nginx and Traefik.
+//!
+//! Each one that works is taken out of a map, and those that remain are warned about. An Ingress
+//! answers 403 when an annotation that may restrict access is not understood.
+
+use super::canary::Canary;
+use crate::limits::{ALIASES, ANNOTATION_BYTES};
+use crate::store::Metadata;
+use crate::{Cors, Filter, Headers, Options, Protocol, Redirect, Sticky};
+use std::collections::BTreeMap;
+
+const NGINX: &str = "nginx.ingress.kubernetes.io/";
+const TRAEFIK: &str = "traefik.ingress.kubernetes.io/";
+const FOREIGN: [&str; 5] = [
+    NGINX,
+    TRAEFIK,
+    "ingress.kubernetes.io/",
+    "nginx.org/",
+    "nginx.com/",
+];
+
+/// Parts of the names of annotations that can keep clients out.
+const GUARDS: [&str; 11] = [
+    "auth",
+    "jwt",
+    "snippet",
+    "source-range",
+    "modsecurity",
+    "owasp",
+    "ssl-verify",
+    "policies",
+    "middlewares",
+    "tls.options",
+    "entrypoints",
+];
+
+/// What the annotations of one Ingress ask for.
+#[derive(Default)]
+pub(super) struct Settings {
+    pub(super) warnings: Vec<String>,
+    /// The filters that keep clients out. They come before all others.
+    pub(super) guards: Vec<Filter>,
+    pub(super) filters: Vec<Filter>,
+    pub(super) options: Options,
+    pub(super) protocol: Option<Protocol>,
+    pub(super) regex: bool,
+    pub(super) rewrite: Option<String>,
+    pub(super) app_root: Option<String>,
+    pub(super) ssl_redirect: Option<bool>,
+    pub(super) force_ssl: bool,
+    pub(super) passthrough: bool,
+    pub(super) www: bool,
+    pub(super) aliases: Vec<String>,
+    pub(super) canary: Option<Canary>,
+}
+
+/// The annotations that are not yet understood.
+pub(super) struct Annotations<'a> {
+    left: BTreeMap<&'a str, &'a str>,
+    warnings: Vec<String>,
+    closed: bool,
+}
+
+impl Settings {
+    pub(super) fn of(metadata: &Metadata) -> Self {
+        let all = metadata
+            .annotations
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.trim()));
+        let left = all.filter(|(name, value)| {
+            !value.is_empty() && FOREIGN.iter().any(|prefix| name.starts_with(prefix))
+        });
+        let mut given = Annotations {
+            left: left.collect(),
+            warnings: Vec::new(),
+            closed: false,
+        };
+        if given.left.is_empty() {
+            return Self::default();
+        }
+        let mut settings = Self {
+            warnings: Vec::new(),
+            guards: given.sources(),
+            filters: given.filters(),
+            options: given.options(),
+            protocol: given.take("backend-protocol", "HTTP, HTTPS, GRPC or GRPCS", protocol),
+            regex: given.is_on("use-regex"),
+            rewrite: given.take(
+                "rewrite-target",
+                "a path with no variables but $1 to $9",
+                rewrite,
+            ),
+            app_root: given.take("app-root", "a path below /", |text| {
+                word(text).filter(|path| path.starts_with('/') && path != "/")
+            }),
+            ssl_redirect: given.flag("ssl-redirect"),
+            force_ssl: given.is_on("force-ssl-redirect") | given.traefik_wants_tls(),
+            passthrough: given.is_on("ssl-passthrough"),
+            www: given.is_on("from-to-www-redirect"),
+            aliases: given
+                .take(
+                    "server-alias",
+                    &format!("at most {ALIASES} host names"),
+                    aliases,
+                )
+                .unwrap_or_default(),
+            canary: Canary::read(&mut given),
+        };
+        if settings.passthrough && !settings.guards.is_empty() {
+            given.refuse(
+                &format!("{NGINX}*-source-range"),
+                "cannot be combined with ssl-passthrough",
+            );
+        }
+        for (name, value) in std::mem::take(&mut given.left) {
+            if !(is_guard(name) && matches!(value, "false" | "off")) {
+                given.refuse(name, "is not supported");
+            }
+        }
+        if given.closed {
+            settings.guards = vec![Filter::Respond(403)];
+            settings.passthrough = false;
+        }
+        settings.warnings = given.warnings;
+        settings
+    }
+}
+
+impl Annotations<'_> {
+    pub(super) fn take<T>(
+        &mut self,
+        name: &str,
+        expected: &str,
+        parse: impl FnOnce(&str) -> Option<T>,
+    ) -> Option<T> {
+        self.take_whole(&format!("{NGINX}{name}"), expected, parse)
+    }
+
+    pub(super) fn is_on(&mut self, name: &str) -> bool {
+        self.flag(name) == Some(true)
+    }
+
+    pub(super) fn number<T: std::str::FromStr>(&mut self, name: &str) -> Option<T> {
+        self.take(name, "a whole number", |text| text.parse().ok())
+    }
+
+    /// The name of a header or cookie.
+    pub(super) fn token(&mut self, name: &str) -> Option<String> {
+        self.take(name, "letters, digits, '-', '_' or '.'", |text| {
+            made_of(text, "-_.")
+        })
+    }
+
+    fn take_whole<T>(
+        &mut self,
+        name: &str,
+        expected: &str,
+        parse: impl FnOnce(&str) -> Option<T>,
+    ) -> Option<T> {
+        let value = self.left.remove(name)?;
+        if value.len() > ANNOTATION_BYTES {
+            self.refuse(name, &format!("has more than {ANNOTATION_BYTES} bytes"));
+            return None;
+        }
+        let parsed = parse(value);
+        if parsed.is_none() {
+            self.refuse(name, &format!("must be {expected}"));
+        }
+        parsed
+    }
+
+    fn refuse(&mut self, name: &str, why: &str) {
+        if is_guard(name) {
+            self.closed = true;
+            // It comes first, because lists of warnings are cut off.
+            self.warnings.insert(0, format!("annotation {name} {why}; it may restrict access, so the Ingress answers 403 while it is there"));
+        } else {
+            self.warnings
+                .push(format!("annotation {name} {why}; it has no effect"));
+        }
+    }
+
+    fn flag(&mut self, name: &str) -> Option<bool> {
+        self.take(name, "true or false", flag)
+    }
+
+    fn traefik_wants_tls(&mut self) -> bool {
+        let only_secure = self.take_whole(
+            &format!("{TRAEFIK}router.entrypoints"),
+            "web or websecure",
+            |text| {
+                let known = list(text).all(|name| matches!(name, "web" | "websecure"));
+                known.then(|| list(text).all(|name| name != "web"))
+            },
+        );
+        let tls = self.take_whole(&format!("{TRAEFIK}router.tls"), "true or false", flag);
+        only_secure == Some(true) || tls == Some(true)
+    }
+
+    fn sources(&mut self) -> Vec<Filter> {
+        let mut take = |name| {
+            self.take(
+                name,
+                "a list of addresses or ranges, such as 10.0.0.0/8",
+                ranges,
+            )
+        };
+        let filters = [
+            take("denylist-source-range").map(Filter::DenySources),
+            take("allowlist-source-range").map(Filter::AllowSources),
+            take("whitelist-source-range").map(Filter::AllowSources),
+        ];
+        filters.into_iter().flatten().collect()
+    }
+
+    fn filters(&mut self) -> Vec<Filter> {
+        let prefix = self.take("x-forwarded-prefix", "a path without variables", word);
+        let filters = [
+            self.cors(),
+            self.redirect("temporal-redirect", 302),
+            self.redirect("permanent-redirect", 301),
+            self.take("upstream-vhost", "a host name", |text| {
+                made_of(text, "-_.:")
+            })
+            .map(Filter::RewriteHost),
+            prefix.map(|prefix| {
+                Filter::RequestHeaders(Headers {
+                    set: vec![("x-forwarded-prefix".to_owned(), prefix)],
+                    ..Headers::default()
+                })
+            }),
+        ];
+        filters.into_iter().flatten().collect()
+    }
+
+    fn redirect(&mut self, name: &str, usual: u16) -> Option<Filter> {
+        let status = self.take(&format!("{name}-code"), "from 300 to 308", |text| {
+            text.parse().ok().filter(|code| (300..=308).contains(code))
+        });
+        let redirect = self.take(name, "a URL, or SCHEME://HOST$request_uri", location)?;
+        Some(Filter::Redirect(Redirect {
+            status: status.unwrap_or(usual),
+            ..redirect
+        }))
+    }
+
+    /// The defaults are those of ingress-nginx.
+    fn cors(&mut self) -> Option<Filter> {
+        let credentials = self.flag("cors-allow-credentials").unwrap_or(true);
+        let max_age_seconds = self.number("cors-max-age").unwrap_or(1_728_000);
+        // A list that cannot be read is empty: the default would allow more than was meant.
+        let mut words = |name: &str, usual: &str| -> Vec<String> {
+            if !self.left.contains_key(&*format!("{NGINX}{name}")) {
+                return list(usual).map(str::to_owned).collect();
+            }
+            self.take(name, "a list without variables", |text| {
+                list(text).map(word).collect()
+            })
+            .unwrap_or_default()
+        };
+        let origins = words("cors-allow-origin", "*");
+        let cors = Cors {
+            // nginx answers `*`, with which browsers share nothing that needed credentials.
+            credentials: credentials && origins.iter().all(|origin| origin != "*"),
+            origins,
+            methods: words("cors-allow-methods", "GET,PUT,POST,DELETE,PATCH,OPTIONS"),
+            headers: words(
+                "cors-allow-headers",
+                "DNT,Keep-Alive,User-Agent,X-Requested-With,If-Modified-Since,Cache-Control,Content-Type,Range,Authorization",
+            ),
+            expose: words("cors-expose-headers", ""),
+            max_age_seconds,
+        };
+        self.is_on("enable-cors").then_some(Filter::Cors(cors))
+    }
+
+    fn options(&mut self) -> Options {
+        for name in ["proxy-buffering", "proxy-request-buffering"] {
+            self.take(name, "off, because bodies are always streamed", |text| {
+                (text == "off").then_some(())
+            });
+        }
+        let sticky = Sticky {
+            cookie: self
+                .token("session-cookie-name")
+                .unwrap_or_else(|| "INGRESSCOOKIE".to_owned()),
+            max_age_seconds: self
+                .number("session-cookie-max-age")
+                .or(self.number("session-cookie-expires")),
+        };
+        let mut millis = |name| {
+            self.take(name, "a number of seconds", |text| {
+                Some(u64::from(text.trim_end_matches('s').parse::<u32>().ok()?) * 1_000)
+            })
+        };
+        Options {
+            connect_millis: millis("proxy-connect-timeout"),
+            idle_millis: millis("proxy-read-timeout").max(millis("proxy-send-timeout")),
+            body_bytes: self.take("proxy-body-size", "a size such as 8m", size),
+            access_log: self.flag("enable-access-log"),
+            sticky: self.take("affinity", "cookie", |text| {
+                (text == "cookie").then_some(sticky)
+            }),
+            ..Options::default()
+        }
+    }
+}
+
+fn is_guard(name: &str) -> bool {
+    GUARDS.iter().any(|part| name.contains(part))
+}
+
+fn list(text: &str) -> impl Iterator<Item = &str> {
+    text.split([',', ' ', '\n']).filter(|item| !item.is_empty())
+}
+
+fn flag(text: &str) -> Option<bool> {
+    text.to_ascii_lowercase().parse().ok()
+}
+
+fn made_of(text: &str, signs: &str) -> Option<String> {
+    text.chars()
+        .all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
+        .then(|| text.to_owned())
+}
+
+/// Text without spaces and without variables of nginx.
+fn word(text: &str) -> Option<String> {
+    text.chars()
+        .all(|c| c.is_ascii_graphic() && c != '$')
+        .then(|| text.to_owned())
+}
+
+fn rewrite(text: &str) -> Option<String> {
+    let mut parts = text.split('$');
+    let begin = word(parts.next()?)?;
+    let numbered =
+        parts.all(|part| matches!(part.bytes().next(), Some(b'1'..=b'9')) && word(part).is_some());
+    (numbered && (begin.is_empty() || begin.starts_with('/'))).then(|| text.to_owned())
+}
+
+fn location(text: &str) -> Option<Redirect> {
+    let (scheme, rest) = text
+        .split_once("://")
+        .filter(|(scheme, _)| matches!(*scheme, "http" | "https"))?;
+    Some(match rest.strip_suffix("$request_uri") {
+        Some(host) => Redirect {
+            scheme: Some(scheme.to_owned()),
+            host: Some(made_of(host, "-.")?),
+            ..Redirect::default()
+        },
+        None => Redirect {
+            url: Some(word(text)?),
+            ..Redirect::default()
+        },
+    })
+}
+
+fn aliases(text: &str) -> Option<Vec<String>> {
+    let is_host = |host: &str| {
+        host.len() <= 253 && made_of(host.strip_prefix("*.").unwrap_or(host), "-.").is_some()
+    };
+    let hosts: Option<Vec<_>> = list(text)
+        .map(|host| is_host(host).then(|| host.to_ascii_lowercase()))
+        .collect();
+    hosts.filter(|hosts| hosts.len() <= ALIASES)
+}
+
+fn ranges(text: &str) -> Option<Vec<String>> {
+    let range = |text: &str| {
+        let single = text.parse::<std::net::IpAddr>().map(ipnet::IpNet::from);
+        Some(single.or_else(|_| text.parse()).ok()?.to_string())
+    };
+    list(text).map(range).collect()
+}
+
+fn size(text: &str) -> Option<u64> {
+    let digits = text.trim_end_matches(char::is_alphabetic);
+    let unit = ["", "k", "m", "g"]
+        .iter()
+        .position(|unit| text[digits.len()..].eq_ignore_ascii_case(unit))?;
+    digits.parse::<u64>().ok()?.checked_mul(1 << (10 * unit))
+}
+
+fn protocol(text: &str) -> Option<Protocol> {
+    match &*text.to_ascii_uppercase() {
+        "HTTP" => Some(Protocol::Http1),
+        "HTTPS" => Some(Protocol::Https),
+        "GRPC" => Some(Protocol::Http2),
+        "GRPCS" => Some(Protocol::Https2),
+        _ => None,
+    }
+}

@@ -1,0 +1,115 @@
+//! Services as backends, and as holders of addresses.
+
+use crate::compile::Compiler;
+use crate::{Backend, Kind, Protocol, Target};
+use serde::Deserialize;
+use serde_json::Value;
+use std::net::IpAddr;
+
+/// A port of a service, by name or else by number.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct PortName {
+    pub(crate) name: String,
+    pub(crate) number: u16,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Service {
+    spec: Spec,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Spec {
+    r#type: String,
+    ports: Vec<Port>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Port {
+    name: String,
+    port: u16,
+    protocol: String,
+    app_protocol: String,
+}
+
+impl PortName {
+    pub(crate) fn text(&self) -> String {
+        if self.name.is_empty() {
+            self.number.to_string()
+        } else {
+            self.name.clone()
+        }
+    }
+}
+
+/// A backend with the weight 1.
+pub(crate) fn backend(namespace: &str, service: &str, port: String) -> Backend {
+    let target = Target {
+        namespace: namespace.to_owned(),
+        service: service.to_owned(),
+        port,
+    };
+    Backend {
+        weight: 1,
+        target: Some(target),
+        ..Backend::default()
+    }
+}
+
+impl Compiler<'_> {
+    /// The backend for an object of the kind `user`.
+    pub(crate) fn backend(
+        &mut self,
+        user: Kind,
+        namespace: &str,
+        name: &str,
+        wanted: &PortName,
+    ) -> Result<Backend, String> {
+        let wrong = |why: &str| format!("Service {namespace}/{name} {why}");
+        let service = self.reader.one::<Service>(Kind::Service, namespace, name);
+        let service = service.ok_or_else(|| wrong("does not exist"))?;
+        if service.spec.r#type == "ExternalName" {
+            // Such a name could lead into another namespace without a grant (CVE-2021-25740).
+            return match user {
+                Kind::Ingress => Ok(backend(namespace, name, wanted.text())),
+                _ => Err(wrong(
+                    "has the type ExternalName, which only an Ingress can use",
+                )),
+            };
+        }
+        let mut ports = service
+            .spec
+            .ports
+            .iter()
+            .filter(|port| matches!(&*port.protocol, "" | "TCP"));
+        let port = ports.find(|port| {
+            port.port == wanted.number || (wanted.number == 0 && port.name == wanted.name)
+        });
+        let port = port.ok_or_else(|| wrong(&format!("has no TCP port {}", wanted.text())))?;
+        let protocol = match (&*port.app_protocol, user) {
+            ("https", Kind::GRPCRoute) | ("grpcs", _) => Protocol::Https2,
+            ("https" | "kubernetes.io/wss", _) => Protocol::Https,
+            ("kubernetes.io/h2c" | "h2c" | "grpc", _) | (_, Kind::GRPCRoute) => Protocol::Http2,
+            _ => Protocol::Http1,
+        };
+        Ok(Backend {
+            protocol,
+            ..backend(namespace, name, port.name.clone())
+        })
+    }
+
+    /// The address of a LoadBalancer service that holds one for gateways.
+    pub(crate) fn address_of(&mut self, namespace: &str, name: &str) -> Option<IpAddr> {
+        let service = self.reader.one::<Value>(Kind::Service, namespace, name)?;
+        // Without the label it could have the address of a node, which all sites share.
+        service["metadata"]["labels"].get(crate::GATEWAY_LABEL)?;
+        service["status"]["loadBalancer"]["ingress"][0]["ip"]
+            .as_str()?
+            .parse()
+            .ok()
+    }
+}

@@ -1,0 +1,172 @@
+//! From a report to the status of its object. What other controllers have written stays.
+
+use crate::{CONTROLLER, Kind, Report};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+/// The status of an Ingress has no conditions. This annotation holds its addresses and problems.
+const NOTE: &str = "pontoon/ingress-status";
+
+/// The types of conditions that Pontoon writes.
+const OWN_CONDITIONS: [&str; 5] = [
+    "Accepted",
+    "Programmed",
+    "ResolvedRefs",
+    "Conflicted",
+    "PartiallyInvalid",
+];
+
+/// The parts of an object that the controller writes. It is read from the object's JSON.
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(default)]
+pub struct Stated {
+    metadata: Annotated,
+    status: Value,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[serde(default)]
+struct Annotated {
+    annotations: Note,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+struct Note {
+    #[serde(rename = "pontoon/ingress-status")]
+    text: Option<String>,
+}
+
+impl Stated {
+    /// What the object should state. `shared` are the addresses of the nodes, and `now` is the time
+    /// for conditions that change.
+    #[must_use]
+    pub fn next(&self, kind: Kind, report: Option<&Report>, shared: &[String], now: &str) -> Self {
+        let mut next = self.clone();
+        match (kind, report) {
+            _ if !(self.status.is_object() || self.status.is_null()) => {}
+            (Kind::Ingress, _) => next.ingress(report, shared),
+            (Kind::GatewayClass, Some(report)) => {
+                next.status = dated(&report.status, &self.status, now)
+            }
+            (Kind::Gateway, Some(report)) => {
+                next.status = gateway(report, &self.status, shared, now)
+            }
+            (Kind::HTTPRoute | Kind::GRPCRoute | Kind::TLSRoute, _) => next.route(report, now),
+            _ => {}
+        }
+        next
+    }
+
+    /// Writes it into the whole object.
+    pub fn put(self, object: &mut Value) {
+        object["status"] = self.status;
+        if let Some(note) = self.metadata.annotations.text {
+            object["metadata"]["annotations"][NOTE] = note.into();
+        } else if let Some(Value::Object(annotations)) = object["metadata"].get_mut("annotations") {
+            annotations.remove(NOTE);
+        }
+    }
+
+    fn ingress(&mut self, report: Option<&Report>, shared: &[String]) {
+        let note = &mut self.metadata.annotations.text;
+        if report.is_none() && note.is_none() {
+            return;
+        }
+        let before: Value = note
+            .as_ref()
+            .and_then(|note| serde_json::from_str(note).ok())
+            .unwrap_or_default();
+        *note = report
+            .map(|report| json!({"addresses": shared, "problems": report.problems}).to_string());
+        let is_ours = |item: &Value| {
+            items(&before["addresses"]).contains(&item["ip"])
+                || shared.iter().any(|ip| item["ip"] == *ip)
+        };
+        let present = items(&self.status["loadBalancer"]["ingress"]);
+        let wanted: Vec<Value> = report
+            .iter()
+            .flat_map(|_| shared)
+            .map(|ip| json!({"ip": ip}))
+            .collect();
+        if present != wanted
+            && (report.is_some_and(|report| !report.classless) || present.iter().all(is_ours))
+        {
+            self.status["loadBalancer"] = json!({"ingress": wanted});
+        }
+    }
+
+    /// Items keep their order, or two controllers would reorder them for ever.
+    fn route(&mut self, report: Option<&Report>, now: &str) {
+        let mut wanted: Vec<&Value> = report
+            .iter()
+            .flat_map(|report| items(&report.status["parents"]))
+            .collect();
+        let present = items(&self.status["parents"]);
+        let mut parents = Vec::new();
+        for old in present {
+            if old["controllerName"] != CONTROLLER {
+                parents.push(old.clone());
+            } else if let Some(at) = wanted
+                .iter()
+                .position(|new| new["parentRef"] == old["parentRef"])
+            {
+                parents.push(dated(wanted.remove(at), old, now));
+            }
+        }
+        parents.extend(wanted.into_iter().map(|new| dated(new, &Value::Null, now)));
+        if present != parents {
+            self.status["parents"] = parents.into();
+        }
+    }
+}
+
+fn items(list: &Value) -> &[Value] {
+    list.as_array().map_or(&[], Vec::as_slice)
+}
+
+fn gateway(report: &Report, old: &Value, shared: &[String], now: &str) -> Value {
+    let mut new = report.status.clone();
+    if new["addresses"].is_null() {
+        new["addresses"] = shared
+            .iter()
+            .map(|ip| json!({"type": "IPAddress", "value": ip}))
+            .collect();
+        let mut conditions = new["conditions"].as_array_mut().into_iter().flatten();
+        if shared.is_empty()
+            && let Some(programmed) = conditions.find(|one| one["reason"] == "Programmed")
+        {
+            programmed["status"] = "False".into();
+            programmed["reason"] = "AddressNotAssigned".into();
+            programmed["message"] = "no node serves gateways".into();
+        }
+    }
+    for listener in new["listeners"].as_array_mut().into_iter().flatten() {
+        let before = items(&old["listeners"])
+            .iter()
+            .find(|old| old["name"] == listener["name"]);
+        *listener = dated(listener, before.unwrap_or(&Value::Null), now);
+    }
+    dated(&new, old, now)
+}
+
+/// `new` with the times of its conditions, and with the conditions that others gave to `old`.
+fn dated(new: &Value, old: &Value, now: &str) -> Value {
+    let old = items(&old["conditions"]);
+    let own = items(&new["conditions"])
+        .iter()
+        .cloned()
+        .map(|mut condition| {
+            let same = old.iter().find(|old| {
+                old["type"] == condition["type"] && old["status"] == condition["status"]
+            });
+            condition["lastTransitionTime"] =
+                same.map_or_else(|| now.into(), |same| same["lastTransitionTime"].clone());
+            condition
+        });
+    let foreign = old
+        .iter()
+        .filter(|old| OWN_CONDITIONS.iter().all(|own| old["type"] != *own));
+    let mut dated = new.clone();
+    dated["conditions"] = own.chain(foreign.cloned()).collect();
+    dated
+}

@@ -1,0 +1,214 @@
+//! How the compiler reads objects. It records each query, so that callers know which changes
+//! matter, and it parses each version of an object once.
+
+use crate::limits::REGEX_BYTES;
+use bytes::Bytes;
+use serde::{Deserialize, de::DeserializeOwned};
+use std::any::{Any, TypeId};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The kinds that the compiler reads. `Debug` gives the name that the API uses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[allow(missing_docs, reason = "each is the kind of that name")]
+pub enum Kind {
+    Ingress,
+    IngressClass,
+    GatewayClass,
+    Gateway,
+    HTTPRoute,
+    GRPCRoute,
+    TLSRoute,
+    ReferenceGrant,
+    Service,
+    Secret,
+    Namespace,
+}
+
+/// A question to the store.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Query {
+    /// All objects of a kind.
+    All(Kind),
+    /// One object, by namespace and name.
+    One(Kind, String, String),
+    /// The objects in a namespace that have a label with the value `true`.
+    Labelled(Kind, &'static str, &'static str),
+}
+
+/// The objects of a cluster at one moment.
+pub trait Store {
+    /// JSON in the order of namespace and name. An unchanged object should be the same allocation.
+    fn answer(&self, query: &Query) -> Vec<Bytes>;
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Metadata {
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+    pub(crate) uid: String,
+    pub(crate) generation: i64,
+    pub(crate) creation_timestamp: String,
+    pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) annotations: BTreeMap<String, String>,
+}
+
+#[derive(Deserialize)]
+pub(crate) struct Object<S> {
+    pub(crate) metadata: Metadata,
+    #[serde(default)]
+    pub(crate) spec: S,
+}
+
+/// What one compilation has read.
+#[derive(Default)]
+pub(crate) struct Reads {
+    pub(crate) answers: BTreeMap<Query, Vec<Bytes>>,
+    /// By the address of the JSON, which `answers` keeps from being used again.
+    parsed: BTreeMap<(usize, TypeId), Arc<dyn Any + Send + Sync>>,
+    patterns: BTreeMap<String, Result<(), String>>,
+}
+
+pub(crate) struct Reader<'a> {
+    store: &'a dyn Store,
+    earlier: Option<&'a Reads>,
+    pub(crate) reads: Reads,
+}
+
+impl Kind {
+    /// Every kind.
+    pub const ALL: [Self; 11] = [
+        Self::Ingress,
+        Self::IngressClass,
+        Self::GatewayClass,
+        Self::Gateway,
+        Self::HTTPRoute,
+        Self::GRPCRoute,
+        Self::TLSRoute,
+        Self::ReferenceGrant,
+        Self::Service,
+        Self::Secret,
+        Self::Namespace,
+    ];
+
+    /// The kinds that get a status.
+    pub const REPORTED: [Self; 6] = [
+        Self::Ingress,
+        Self::GatewayClass,
+        Self::Gateway,
+        Self::HTTPRoute,
+        Self::GRPCRoute,
+        Self::TLSRoute,
+    ];
+
+    /// Plural and group.
+    #[must_use]
+    pub const fn resource(self) -> &'static str {
+        match self {
+            Self::Ingress => "ingresses.networking.k8s.io",
+            Self::IngressClass => "ingressclasses.networking.k8s.io",
+            Self::GatewayClass => "gatewayclasses.gateway.networking.k8s.io",
+            Self::Gateway => "gateways.gateway.networking.k8s.io",
+            Self::HTTPRoute => "httproutes.gateway.networking.k8s.io",
+            Self::GRPCRoute => "grpcroutes.gateway.networking.k8s.io",
+            Self::TLSRoute => "tlsroutes.gateway.networking.k8s.io",
+            Self::ReferenceGrant => "referencegrants.gateway.networking.k8s.io",
+            Self::Service => "services",
+            Self::Secret => "secrets",
+            Self::Namespace => "namespaces",
+        }
+    }
+
+    /// The kind of a resource.
+    #[must_use]
+    pub fn of(resource: &str) -> Option<Self> {
+        Self::ALL
+            .into_iter()
+            .find(|kind| kind.resource() == resource)
+    }
+}
+
+impl Metadata {
+    pub(crate) fn annotation(&self, name: &str) -> Option<&str> {
+        self.annotations.get(name).map(String::as_str)
+    }
+}
+
+impl<'a> Reader<'a> {
+    pub(crate) fn new(store: &'a dyn Store, earlier: Option<&'a Reads>) -> Self {
+        Self {
+            store,
+            earlier,
+            reads: Reads::default(),
+        }
+    }
+
+    /// Leaves out objects of another shape. Only a changed definition admits such.
+    pub(crate) fn ask<T: DeserializeOwned + Any + Send + Sync>(
+        &mut self,
+        query: Query,
+    ) -> Vec<Arc<T>> {
+        let Reads {
+            answers, parsed, ..
+        } = &mut self.reads;
+        let answer = answers
+            .entry(query)
+            .or_insert_with_key(|query| self.store.answer(query));
+        let objects = answer.iter().filter_map(|json| {
+            let key = (json.as_ptr().addr(), TypeId::of::<T>());
+            let object = match parsed.get(&key).or_else(|| self.earlier?.parsed.get(&key)) {
+                Some(known) => known.clone().downcast().ok()?,
+                None => Arc::new(serde_json::from_slice::<T>(json).ok()?),
+            };
+            parsed.insert(key, object.clone());
+            Some(object)
+        });
+        objects.collect()
+    }
+
+    pub(crate) fn one<T: DeserializeOwned + Any + Send + Sync>(
+        &mut self,
+        kind: Kind,
+        namespace: &str,
+        name: &str,
+    ) -> Option<Arc<T>> {
+        self.ask(Query::One(kind, namespace.to_owned(), name.to_owned()))
+            .pop()
+    }
+
+    /// The oldest comes first, and so wins every conflict.
+    pub(crate) fn all<S: DeserializeOwned + Default + Any + Send + Sync>(
+        &mut self,
+        kind: Kind,
+    ) -> Vec<Arc<Object<S>>> {
+        let mut all = self.ask::<Object<S>>(Query::All(kind));
+        all.sort_by(|a, b| {
+            a.metadata
+                .creation_timestamp
+                .cmp(&b.metadata.creation_timestamp)
+        });
+        all
+    }
+
+    /// Says what is wrong with a regular expression.
+    pub(crate) fn check_pattern(&mut self, pattern: &str) -> Result<(), String> {
+        let check = || {
+            let built = regex::RegexBuilder::new(pattern)
+                .size_limit(REGEX_BYTES)
+                .build();
+            built.map(drop).map_err(|error| {
+                let error = error.to_string();
+                let why = error.rsplit("error: ").next().unwrap_or_default();
+                format!("the regular expression {pattern:?} cannot be used: {why}")
+            })
+        };
+        let known = self
+            .earlier
+            .and_then(|earlier| earlier.patterns.get(pattern));
+        let entry = self.reads.patterns.entry(pattern.to_owned());
+        entry
+            .or_insert_with(|| known.cloned().unwrap_or_else(check))
+            .clone()
+    }
+}
