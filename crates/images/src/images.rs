@@ -82,6 +82,7 @@ impl<L: Library> Images<L> {
     ) -> Result<(Image, ImageStatus), RuntimeError> {
         let name: &str = &request.image;
         let reference: Reference = read(name)?;
+        self.store.cache.touch(&reference);
         let logins: Vec<Logins> = self.store.logins(&request.logins).await?;
         let _hold = self.store.hold().await?;
         let mut message = NEVER_ABSENT;
@@ -155,6 +156,27 @@ impl<L: Library> Images<L> {
         let _hold = self.store.hold().await?;
         let loaded: Vec<Loaded> = self.store.load(archive).await?;
         Ok(loaded.iter().map(|image| image.name.to_string()).collect())
+    }
+
+    /// See [`Runtime::remove_unused_image`](pontoon_runtime::Runtime::remove_unused_image).
+    pub async fn remove_unused(
+        &self,
+        needed: &[String],
+        idle: Duration,
+    ) -> Result<Option<String>, RuntimeError> {
+        let cache = &self.store.cache;
+        let Ok(_alone) = cache.loading.try_write() else {
+            return Ok(None);
+        };
+        for name in cache.unused(needed, idle) {
+            let target = self.store.target_of(&name).await?;
+            if target.is_some_and(|target| cache.has(&name, &target)) {
+                let full = name.to_string();
+                self.store.remove(&full, &name).await?;
+                return Ok(Some(full));
+            }
+        }
+        Ok(None)
     }
 
     /// Forgets a name of an image. Containers that run keep their files.

@@ -8,6 +8,7 @@
 
 mod access;
 pub mod archive;
+mod cache;
 mod compression;
 pub mod directory;
 mod flights;

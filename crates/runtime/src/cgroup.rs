@@ -13,16 +13,20 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+mod counters;
+mod disks;
 mod limits;
 mod resize;
 
+pub use counters::{Counters, TICK_NANOS};
+pub use disks::{DiskIo, disks};
 pub use limits::{quota_micros, shares};
 
 use crate::contract::spec::ResourceLimits;
 use crate::limits::CGROUP_KILL_ROUNDS;
 
 /// Controllers of use here. `cpuacct` counts on version 1 what `cpu` counts on version 2.
-const CONTROLLERS: [&str; 4] = ["cpu", "cpuacct", "memory", "pids"];
+const CONTROLLERS: [&str; 6] = ["cpu", "cpuacct", "memory", "pids", "io", "blkio"];
 
 /// How often making a group is tried again when a parent vanishes meanwhile.
 const MAKE_ATTEMPTS: usize = 8;
@@ -433,6 +437,8 @@ fn parse_mounts(mountinfo: &str, controllers_of: impl Fn(&Path) -> String) -> Ve
             hierarchies.push(hierarchy);
         }
     }
+    // The first hierarchy lists a group's members, and containers of older agents have no `blkio`.
+    hierarchies.sort_by_key(|hierarchy| hierarchy.controllers.contains("blkio"));
     hierarchies
 }
 

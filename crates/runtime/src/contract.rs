@@ -7,6 +7,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::cgroup::Group;
 use crate::error::RuntimeError;
 
 pub mod capabilities;
@@ -302,4 +303,33 @@ pub trait Runtime: Send + Sync + 'static {
     /// # Errors
     /// [`RuntimeError::NotFound`], [`RuntimeError::NotRunning`].
     async fn stats(&self, id: &ContainerId) -> Result<ContainerStats, RuntimeError>;
+
+    /// The control group of a running container, where it has one.
+    fn container_group(&self, _id: &ContainerId) -> Option<Group> {
+        None
+    }
+
+    /// The control group that holds all containers of a sandbox, where there is one.
+    fn sandbox_group(&self, _id: &SandboxId) -> Option<Group> {
+        None
+    }
+
+    /// The directory of the node with what a running container has written to its root, where the
+    /// runtime knows it. It is on the file system of the runtime's images.
+    async fn writable_layer(&self, _id: &ContainerId) -> Option<PathBuf> {
+        None
+    }
+
+    /// Removes the image that was unused for the longest time, at least for `idle`, and returns its
+    /// name. Only images that this runtime has pulled count, and none of the `needed`.
+    ///
+    /// # Errors
+    /// [`RuntimeError::Unavailable`].
+    async fn remove_unused_image(
+        &self,
+        _needed: &[String],
+        _idle: Duration,
+    ) -> Result<Option<String>, RuntimeError> {
+        Ok(None)
+    }
 }

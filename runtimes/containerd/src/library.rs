@@ -228,7 +228,8 @@ impl Library for ContainerdLibrary {
         let mut client = self.daemon.images_client();
         let request = images::DeleteImageRequest {
             name: name.to_owned(),
-            sync: false,
+            // The caller may look at once how much room this has made.
+            sync: true,
         };
         let deleted = self.daemon.call(STEP_WAIT, client.delete(request)).await;
         deleted.map_err(|error| node(name, error))

@@ -10,7 +10,7 @@ use futures::stream::BoxStream;
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use pontoon_images::{ImageSettings, Images};
-use pontoon_runtime::cgroup::Cgroups;
+use pontoon_runtime::cgroup::{Cgroups, Group};
 use pontoon_runtime::limits::EVENT_QUEUE_EVENTS;
 use pontoon_runtime::runc::{family, probe};
 use pontoon_runtime::{
@@ -459,6 +459,40 @@ impl Runtime for ContainerdRuntime {
         self.inner.known().await?;
         let container = self.inner.container(id)?;
         attach::attach(&self.inner, &container).await
+    }
+
+    fn container_group(&self, id: &ContainerId) -> Option<Group> {
+        let container = self.inner.container(id).ok()?;
+        Some(self.inner.group_of(&container))
+    }
+
+    fn sandbox_group(&self, id: &SandboxId) -> Option<Group> {
+        Some(self.inner.cgroups.group(id.as_str(), None))
+    }
+
+    async fn writable_layer(&self, id: &ContainerId) -> Option<PathBuf> {
+        let ContainerState::Running { pid, .. } = self.inner.container(id).ok()?.status().state
+        else {
+            return None;
+        };
+        let mounts = tokio::fs::read_to_string(format!("/proc/{}/mountinfo", pid?))
+            .await
+            .ok()?;
+        let root = mounts
+            .lines()
+            .find(|line| line.split(' ').nth(4) == Some("/"))?;
+        let upper = root
+            .split(',')
+            .find_map(|option| option.strip_prefix("upperdir="))?;
+        Some(PathBuf::from(upper.replace("\\040", " "))).filter(|path| path.is_absolute())
+    }
+
+    async fn remove_unused_image(
+        &self,
+        needed: &[String],
+        idle: Duration,
+    ) -> Result<Option<String>, RuntimeError> {
+        self.inner.images.remove_unused(needed, idle).await
     }
 
     async fn stats(&self, id: &ContainerId) -> Result<ContainerStats, RuntimeError> {

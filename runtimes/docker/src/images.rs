@@ -149,6 +149,17 @@ impl Engine for Daemon {
         }
     }
 
+    async fn forget_unused(&self, name: &Reference) -> Result<bool, RuntimeError> {
+        let (client, name) = (self.ready().await?, name.to_string());
+        match self
+            .call(client.remove_image(&name, None::<RemoveImageOptions>, None))
+            .await
+        {
+            Err(CallError::Absent(_) | CallError::Conflict(_)) => Ok(false),
+            answer => Ok(answer.map(|_| true)?),
+        }
+    }
+
     async fn forget(&self, name: &Reference) -> Result<(), RuntimeError> {
         let (client, name) = (self.ready().await?, name.to_string());
         // Without force, Docker keeps the name of an image that a container uses.

@@ -18,7 +18,7 @@ use futures::stream::BoxStream;
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use pontoon_images::Delegated;
-use pontoon_runtime::cgroup::Cgroups;
+use pontoon_runtime::cgroup::{Cgroups, Group};
 use pontoon_runtime::limits::EVENT_QUEUE_EVENTS;
 use pontoon_runtime::runc::probe;
 use pontoon_runtime::{
@@ -360,6 +360,24 @@ impl Runtime for DockerRuntime {
     async fn attach(&self, id: &ContainerId) -> Result<ExecSession, RuntimeError> {
         let container = self.known().await?.container(id)?;
         sessions::attach(&self.inner, container).await
+    }
+
+    fn container_group(&self, id: &ContainerId) -> Option<Group> {
+        let container = self.inner.container(id).ok()?;
+        container.group(&self.inner.cgroups).ok()
+    }
+
+    async fn writable_layer(&self, id: &ContainerId) -> Option<PathBuf> {
+        let found = self.inner.daemon.inspect(id.as_str()).await.ok()??;
+        found.graph_driver?.data.get("UpperDir").map(PathBuf::from)
+    }
+
+    async fn remove_unused_image(
+        &self,
+        needed: &[String],
+        idle: Duration,
+    ) -> Result<Option<String>, RuntimeError> {
+        self.inner.images.remove_unused(needed, idle).await
     }
 
     async fn stats(&self, id: &ContainerId) -> Result<ContainerStats, RuntimeError> {

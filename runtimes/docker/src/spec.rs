@@ -131,9 +131,10 @@ fn host(plan: &Plan<'_>) -> Value {
         "DeviceCgroupRules": plan.devices.iter().map(rule).collect::<Vec<_>>(),
         "Memory": limits.memory_limit_bytes,
         "MemorySwap": limits.memory_limit_bytes,
-        "CpuShares": limits.cpu_request_millis.map(shares),
+        "CpuShares": shares(limits.cpu_request_millis.unwrap_or(0)),
         "CpuQuota": limits.cpu_limit_millis.map(quota_micros),
-        "PidsLimit": limits.pids_limit,
+        // Docker has no group for the pod as a whole.
+        "PidsLimit": limits.pids_limit.or(plan.pod.limits.pids_limit),
         "OomScoreAdj": plan.oom_score_adj,
         // The default driver, json-file, changes bytes that are not UTF-8.
         "LogConfig": {

@@ -446,6 +446,34 @@ impl Runtime for ProcessRuntime {
         attach::attach(&self.inner.container(id)?).await
     }
 
+    fn container_group(&self, id: &ContainerId) -> Option<Group> {
+        let container = self.inner.container(id).ok()?;
+        self.inner.group_of(&container)
+    }
+
+    fn sandbox_group(&self, id: &SandboxId) -> Option<Group> {
+        Some(self.inner.cgroups.as_ref()?.group(id.as_str(), None))
+    }
+
+    async fn writable_layer(&self, id: &ContainerId) -> Option<PathBuf> {
+        let container = self.inner.container(id).ok()?;
+        Some(container.directory.root().join("upper")).filter(|path| path.exists())
+    }
+
+    async fn remove_unused_image(
+        &self,
+        needed: &[String],
+        idle: Duration,
+    ) -> Result<Option<String>, RuntimeError> {
+        let Ok(images) = self.inner.shelf.images() else {
+            return Ok(None);
+        };
+        let removed = images.remove_unused(needed, idle).await?;
+        // Also what a tag led to before its last pull.
+        self.inner.shelf.collect(&self.inner.directories()).await?;
+        Ok(removed)
+    }
+
     async fn stats(&self, id: &ContainerId) -> Result<ContainerStats, RuntimeError> {
         let container = self.inner.container(id)?;
         let ContainerState::Running { pid: Some(pid), .. } = container.status().state else {

@@ -8,12 +8,14 @@ use futures::stream::BoxStream;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use pontoon_runtime::{ImageRequest, ImageStatus, PullPolicy, RuntimeError};
 
 use super::refusal::{absent, refuse_archive, unavailable};
 use super::{NEVER_ABSENT, NEVER_PRIVATE, flight, read, store, user};
 use crate::archive::repack::repack;
+use crate::cache::Cache;
 use crate::flights::Flights;
 use crate::grants::Grants;
 use crate::image::{Digest, ImageConfig};
@@ -49,6 +51,11 @@ pub trait Engine: Send + Sync + 'static {
 
     /// Takes a name away, or fails with [`RuntimeError::NotFound`].
     async fn forget(&self, name: &Reference) -> Result<(), RuntimeError>;
+
+    /// Takes a name away unless a container of anybody needs the image. Says whether it did.
+    async fn forget_unused(&self, _name: &Reference) -> Result<bool, RuntimeError> {
+        Ok(false)
+    }
 }
 
 /// The images of a runtime with an engine. Calls and errors are those of [`crate::Images`].
@@ -56,6 +63,7 @@ pub trait Engine: Send + Sync + 'static {
 pub struct Delegated<E> {
     engine: Arc<E>,
     grants: Arc<Grants>,
+    cache: Arc<Cache>,
     state: PathBuf,
     logins: Option<PathBuf>,
     pulls: Flights<Result<Kept, RuntimeError>>,
@@ -68,6 +76,7 @@ impl<E: Engine> Delegated<E> {
         Self {
             engine,
             grants: Arc::new(Grants::new(&state)),
+            cache: Arc::new(Cache::new(&state)),
             state,
             logins,
             pulls: Flights::default(),
@@ -77,6 +86,7 @@ impl<E: Engine> Delegated<E> {
     /// Makes sure that the engine has an image, and that this pod may use it.
     pub async fn ensure(&self, request: &ImageRequest) -> Result<ImageStatus, RuntimeError> {
         let name = read(&request.image)?;
+        self.cache.touch(&name);
         let logins = store::logins(&request.logins, self.logins.as_deref()).await?;
         let status = |kept: Kept| ImageStatus {
             id: name.at(kept.target.as_ref().unwrap_or(&kept.id)),
@@ -99,7 +109,14 @@ impl<E: Engine> Delegated<E> {
             let (name, place) = (name.clone(), name.place());
             let logins = logins.iter().flat_map(|file| file.matching(&place));
             let logins: Vec<Login> = logins.cloned().collect();
-            async move { pull(&*engine, &grants, &name, &logins).await }.boxed()
+            let cache = Arc::clone(&self.cache);
+            async move {
+                let before = engine.find(&name).await?.map(|kept| kept.id);
+                let kept = pull(&*engine, &grants, &name, &logins).await?;
+                cache.pulled(&name, before.as_ref(), &kept.id);
+                Ok(kept)
+            }
+            .boxed()
         });
         pulled.await.map(status)
     }
@@ -119,6 +136,10 @@ impl<E: Engine> Delegated<E> {
         made.map_err(|error| unavailable(format!("make {}: {error}", self.state.display())))?;
         let repacked = repack(archive, &self.state, &Platform::of_this_node()).await;
         let (names, archive) = repacked.map_err(refuse_archive)?;
+        let _loading = self.cache.loading.read().await;
+        for name in &names {
+            self.cache.forget(name).map_err(unavailable)?;
+        }
         self.engine.load(archive).await?;
         for name in &names {
             let kept = self.find(&name.to_string()).await?;
@@ -127,9 +148,33 @@ impl<E: Engine> Delegated<E> {
         Ok(names.iter().map(ToString::to_string).collect())
     }
 
+    /// See [`Runtime::remove_unused_image`](pontoon_runtime::Runtime::remove_unused_image).
+    pub async fn remove_unused(
+        &self,
+        needed: &[String],
+        idle: Duration,
+    ) -> Result<Option<String>, RuntimeError> {
+        let Ok(_alone) = self.cache.loading.try_write() else {
+            return Ok(None);
+        };
+        for name in self.cache.unused(needed, idle) {
+            let kept = self.engine.find(&name).await?;
+            if !kept.is_some_and(|kept| self.cache.has(&name, &kept.id)) {
+                // Another user of the engine has removed the name, or given it to their own image.
+                self.cache.forget(&name).map_err(unavailable)?;
+            } else if self.engine.forget_unused(&name).await? {
+                self.cache.forget(&name).map_err(unavailable)?;
+                return Ok(Some(name.to_string()));
+            }
+        }
+        Ok(None)
+    }
+
     /// Forgets a name of an image.
     pub async fn remove(&self, name: &str) -> Result<(), RuntimeError> {
-        self.engine.forget(&read(name)?).await
+        let name = read(name)?;
+        self.engine.forget(&name).await?;
+        self.cache.forget(&name).map_err(unavailable)
     }
 
     fn permits(&self, place: &str, kept: &Kept, logins: &[Logins]) -> Result<bool, RuntimeError> {

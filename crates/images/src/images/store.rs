@@ -13,6 +13,7 @@ use pontoon_runtime::RuntimeError;
 use super::ImageSettings;
 use super::refusal::{refuse, refuse_archive, refuse_pull, unavailable};
 use crate::archive::{self, Loaded};
+use crate::cache::Cache;
 use crate::grants::Grants;
 use crate::image::{Digest, Image};
 use crate::library::{Library, LibraryError};
@@ -28,6 +29,7 @@ pub struct Store<L> {
     settings: ImageSettings,
     silence: Duration,
     grants: Grants,
+    pub cache: Cache,
     node: Platform,
 }
 
@@ -36,6 +38,7 @@ impl<L: Library> Store<L> {
         Self {
             library,
             grants: Grants::new(&settings.state),
+            cache: Cache::new(&settings.state),
             settings,
             silence,
             node: Platform::of_this_node(),
@@ -48,6 +51,12 @@ impl<L: Library> Store<L> {
 
     pub async fn names(&self) -> Result<Vec<(String, Digest)>, RuntimeError> {
         self.library.names().await.map_err(unavailable)
+    }
+
+    /// The image that has exactly this name.
+    pub async fn target_of(&self, name: &Reference) -> Result<Option<Digest>, RuntimeError> {
+        let (name, mut names) = (name.to_string(), self.names().await?.into_iter());
+        Ok(names.find_map(|(other, target)| (other == name).then_some(target)))
     }
 
     /// The logins of a pod in their order, and then those of the node.
@@ -125,8 +134,10 @@ impl<L: Library> Store<L> {
         unpacked.map_err(|error| refuse(name, error.into()))?;
         self.grant(reference, &image.target, pulled.login.as_ref())?;
         let full: String = reference.to_string();
+        let before = self.target_of(reference).await?;
         let named = self.library.name(&full, &image.target, &pulled.media_type);
         named.await.map_err(unavailable)?;
+        self.cache.pulled(reference, before.as_ref(), &image.target);
         tracing::info!(image = %reference, digest = %image.target, "pulled an image");
         Ok(image)
     }
@@ -146,12 +157,14 @@ impl<L: Library> Store<L> {
         &self,
         archive: BoxStream<'static, io::Result<Bytes>>,
     ) -> Result<Vec<Loaded>, RuntimeError> {
+        let _loading = self.cache.loading.read().await;
         let scratch = &self.settings.state;
         let made = tokio::fs::create_dir_all(scratch).await;
         made.map_err(|error| unavailable(format!("make {}: {error}", scratch.display())))?;
         let loaded = archive::load(&*self.library, archive, scratch, &self.node).await;
         let loaded: Vec<Loaded> = loaded.map_err(refuse_archive)?;
         for image in &loaded {
+            self.cache.forget(&image.name).map_err(unavailable)?;
             self.grant(&image.name, &image.target, None)?;
         }
         Ok(loaded)
@@ -169,6 +182,7 @@ impl<L: Library> Store<L> {
             }
             Err(error) => return Err(unavailable(error)),
         }
+        self.cache.forget(reference).map_err(unavailable)?;
         let own = before.iter().find(|(other, _)| *other == full);
         let Some((_, target)) = own else {
             return Ok(());

@@ -15,7 +15,7 @@ const CPU_QUOTA_MIN_MICROS: u64 = 1_000;
 
 /// Shares for thousandths of a core: kubelet's MilliCPUToShares.
 pub fn shares(millis: u64) -> u64 {
-    (millis * 1024 / 1000).clamp(2, 262_144)
+    (millis.saturating_mul(1024) / 1000).clamp(2, 262_144)
 }
 
 /// Weight for shares: kubelet's CPUSharesToCPUWeight (KEP-2254).
@@ -25,7 +25,7 @@ pub(super) fn weight(shares: u64) -> u64 {
 
 /// The quota for thousandths of a core, in microseconds of the kernel's default period.
 pub fn quota_micros(millis: u64) -> u64 {
-    (millis * CPU_PERIOD_MICROS / 1000).max(CPU_QUOTA_MIN_MICROS)
+    (millis.saturating_mul(CPU_PERIOD_MICROS) / 1000).max(CPU_QUOTA_MIN_MICROS)
 }
 
 /// Writes every limit asked for; returns a sentence for each that could not be.
@@ -77,15 +77,12 @@ pub(super) fn write(group: &Group, bounds: &ResourceLimits, failures: &[String])
         enforce(
             format!("cpu request of {millis}m"),
             "cpu",
-            &|unified, directory| {
-                let shares = shares(millis);
-                if unified {
-                    fs::write(directory.join("cpu.weight"), weight(shares).to_string())
-                } else {
-                    fs::write(directory.join("cpu.shares"), shares.to_string())
-                }
-            },
+            &|unified, directory| share(unified, directory, millis),
         );
+    } else if let Some((hierarchy, directory)) = group.directory_of("cpu") {
+        // The kernel's default would count as a request of a whole core. Nobody asked, so a
+        // refusal is not told.
+        let _ = share(hierarchy.unified, directory, 0);
     }
     if let Some(most) = bounds.pids_limit {
         enforce(
@@ -95,6 +92,15 @@ pub(super) fn write(group: &Group, bounds: &ResourceLimits, failures: &[String])
         );
     }
     warnings
+}
+
+fn share(unified: bool, directory: &Path, millis: u64) -> io::Result<()> {
+    let shares = shares(millis);
+    if unified {
+        fs::write(directory.join("cpu.weight"), weight(shares).to_string())
+    } else {
+        fs::write(directory.join("cpu.shares"), shares.to_string())
+    }
 }
 
 /// Memory, and no swap beyond it: a limit that swaps is no limit.

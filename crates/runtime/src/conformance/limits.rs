@@ -78,6 +78,17 @@ pub async fn usage_is_measured<S: Subject>(case: Case<S>) {
         // The kernel's own count of a small process' pages is batched and may still read 0; a group's is exact.
         let exact = case.runtime().capabilities().has(Capability::MemoryLimit);
         assert!(stats.memory_working_set_bytes > 0 || !exact, "{stats:?}");
+        if let Some(group) = case.runtime().container_group(&status.id).filter(|_| exact) {
+            let all = group.counters();
+            let some = [
+                all.user_nanos,
+                all.memory_bytes,
+                all.rss_bytes,
+                all.cache_bytes,
+                all.faults,
+            ];
+            assert!(some.iter().all(Option::is_some), "{all:?}");
+        }
     }
     case.finish().await;
 }
