@@ -23,6 +23,7 @@ mod event;
 mod events_v1;
 mod ingress;
 mod ingress_class;
+mod ip_address;
 mod job;
 mod label_selector;
 mod lease;
@@ -45,6 +46,7 @@ mod runtime_class;
 mod secret;
 mod service;
 mod service_account;
+mod service_cidr;
 mod stateful_set;
 mod storage;
 mod storage_class;
@@ -103,7 +105,9 @@ static ALL: &[&dyn Kind] = &[
     &Typed::<disruption_budget::DisruptionBudgets>::new(),
     &Typed::<ingress::Ingresses>::new(),
     &Typed::<ingress_class::IngressClasses>::new(),
+    &Typed::<ip_address::IpAddresses>::new(),
     &Typed::<network_policy::NetworkPolicies>::new(),
+    &Typed::<service_cidr::ServiceCidrs>::new(),
     &Typed::<lease::Leases>::new(),
     &Typed::<admission::MutatingPolicies>::new(),
     &Typed::<admission::MutatingBindings>::new(),

@@ -21,6 +21,7 @@ pub mod kinds;
 pub mod limits;
 pub mod name;
 pub mod patch;
+pub mod pool;
 pub mod pretty;
 pub mod quantity;
 pub mod recorder;

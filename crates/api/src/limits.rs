@@ -60,3 +60,6 @@ pub const TEMPLATE_RESULTS: usize = 1_000_000;
 
 /// Most that one template may say, in bytes: as much as a list of the largest collection.
 pub const TEMPLATE_BYTES: usize = 256 << 20;
+
+/// Ranges in all pools of addresses together. Each is compared with all others.
+pub const POOL_RANGES: usize = 256;

@@ -19,6 +19,7 @@ mod node;
 mod others;
 mod policies;
 mod pod_conditions;
+mod pools;
 mod ranges;
 mod references;
 mod relay;

@@ -44,6 +44,7 @@ mod revisions;
 pub mod root_ca;
 pub mod scheduling;
 pub mod service_accounts;
+pub mod service_ranges;
 pub mod stateful_set;
 pub mod volumes;
 mod workload;

@@ -62,5 +62,8 @@ pub const PREEMPTION_NODES: usize = 100;
 /// answer of 512 bytes.
 pub const BALANCER_ADDRESSES: usize = 28;
 
+/// Addresses that all pools give together. Nodes ask for each about 40 times a second.
+pub const POOL_ADDRESSES: usize = 512;
+
 /// LoadBalancer services that one plan writes, so that its transaction stays small.
 pub const BALANCERS_PER_PLAN: usize = 16;

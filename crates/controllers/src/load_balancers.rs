@@ -1,16 +1,21 @@
-//! Services of the type LoadBalancer get the addresses of the nodes, whose agents serve them there.
+//! Services of the type LoadBalancer get an address of a pool, or the addresses of the nodes.
 //!
-//! All of them share these addresses, so a port belongs to one service, and one key plans for all.
+//! One key plans for all, because an address of a pool, and a port of the nodes, belongs to one
+//! service. The status lists ports only for the addresses of nodes.
 //! A service with a `loadBalancerClass`, or with an address that another program wrote, is left alone.
+
+mod stock;
 
 use crate::controller::{Context, Controller, EventNote, EventType, Intent, Plan, PlanError};
 use crate::glance::mentions;
 use crate::limits::{BALANCER_ADDRESSES, BALANCERS_PER_PLAN};
-use pontoon_api::Part;
+use pontoon_api::{Part, pool};
+use pontoon_objects::{json::items, pools};
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use stock::Stock;
 
 const SERVICES: &str = "services";
 const NODES: &str = "nodes";
@@ -20,9 +25,6 @@ const TYPE: &str = "LoadBalancer";
 /// The annotation with the addresses that a service got from here, or with why it got none.
 const GIVEN: &str = "pontoon/load-balancer";
 
-/// The older form of `loadBalancerSourceRanges`.
-const SOURCE_RANGES: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
-
 /// Who has each port, by number and protocol.
 type Holders = BTreeMap<(u64, String), String>;
 
@@ -30,9 +32,16 @@ type Holders = BTreeMap<(u64, String), String>;
 #[derive(Debug, Clone, Copy)]
 pub struct LoadBalancers;
 
+/// The addresses that a service gets.
+enum Given {
+    Own(Vec<String>),
+    OfNodes(Vec<String>),
+}
+
 /// A node that runs Pontoon's agent. Other nodes have no rules of ours.
 #[derive(PartialEq, Eq)]
 struct Entrance {
+    name: Arc<str>,
     address: String,
     /// Whether it is ready, and not excluded by its label.
     open: bool,
@@ -44,14 +53,19 @@ impl Controller for LoadBalancers {
         "service-lb-controller"
     }
 
-    fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
+    fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let (before, after) = (change.before.as_deref(), change.after.as_deref());
         let key = &change.object().key;
         let matters = match &*key.resource {
             SERVICES => before.into_iter().chain(after).any(may_matter),
             NODES => before.and_then(entrance) != after.and_then(entrance),
-            ENDPOINTS => *key == api_endpoints(),
-            _ => false,
+            ENDPOINTS => {
+                let service = view.get(&Key::new(SERVICES, &key.namespace, &key.name));
+                *key == api_endpoints()
+                    || service
+                        .is_some_and(|found| mentions(found, TYPE) && mentions(found, "Local"))
+            }
+            _ => pools::is_source(key),
         };
         if matters {
             wake(only_key());
@@ -79,7 +93,6 @@ impl Controller for LoadBalancers {
             .list(NODES, None)
             .filter_map(|node| entrance(node))
             .collect();
-        services.retain(|(_, service)| is_ours(service, &nodes));
         // A service keeps the ports that it has. Then the older one comes first.
         services.sort_by_cached_key(|(_, service)| {
             let given = &service["status"]["loadBalancer"]["ingress"][0];
@@ -90,12 +103,39 @@ impl Controller for LoadBalancers {
                 created,
             )
         });
-        let (addresses, mut holders) = (addresses(&nodes), reserved(view)?);
+        let (pools, servers) = (pools::of(view), subsets(view, &api_endpoints())?);
+        let (mut stock, mut holders) = (Stock::new(&pools), reserved(&servers));
+        for node in &nodes {
+            stock.note(&node.address, &format!("node {}", node.name));
+        }
+        for address in ready(&servers, "ip") {
+            stock.note(address, "a server");
+        }
+        for (object, service) in &services {
+            stock.note_service(service, &name_of(&object.key));
+        }
+        services.retain(|(_, service)| is_ours(service, &nodes, &stock));
         for (object, service) in services {
-            let given = if service["spec"]["type"] != TYPE || addresses.is_empty() {
-                Ok(&[][..])
-            } else {
-                claim(&object.key, &service, &mut holders).map(|()| &addresses[..])
+            let key = &object.key;
+            let of_pool =
+                (service["spec"]["type"] == TYPE).then(|| stock.give(&service, &name_of(key)));
+            let given = match of_pool {
+                None => Ok(Given::Own(Vec::new())),
+                Some(Ok(Some(own))) => Ok(Given::Own(own)),
+                Some(Ok(None)) => {
+                    let is_local = service["spec"]["externalTrafficPolicy"] == "Local";
+                    let pods = is_local
+                        .then(|| subsets(view, &Key::new(ENDPOINTS, &key.namespace, &key.name)));
+                    of_nodes(&service, &nodes, &pods.transpose()?.unwrap_or_default()).and_then(
+                        |addresses| {
+                            if !addresses.is_empty() {
+                                claim(key, &service, &mut holders)?;
+                            }
+                            Ok(Given::OfNodes(addresses))
+                        },
+                    )
+                }
+                Some(Err(why)) => Err(why),
             };
             write(object, service, given, &mut plan);
             // The writes wake the next plan.
@@ -119,8 +159,33 @@ fn may_matter(service: &Object) -> bool {
     mentions(service, TYPE) || mentions(service, GIVEN)
 }
 
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
+fn ingress(service: &Value) -> impl Iterator<Item = &Value> {
+    items(&service["status"]["loadBalancer"]["ingress"])
+}
+
+fn is_gateway(service: &Value) -> bool {
+    service["metadata"]["labels"][pool::GATEWAY].is_string()
+        && service["spec"]["selector"]
+            .as_object()
+            .is_none_or(|all| all.is_empty())
+}
+
+fn name_of(service: &Key) -> String {
+    format!("service {}/{}", service.namespace, service.name)
+}
+
+/// The subsets of an Endpoints object.
+fn subsets(view: &View, key: &Key) -> Result<Value, PlanError> {
+    let endpoints = view.get(key).map(|found| found.value()).transpose()?;
+    Ok(endpoints.unwrap_or_default()["subsets"].take())
+}
+
+/// One field of all ready addresses.
+fn ready<'a>(subsets: &'a Value, field: &str) -> BTreeSet<&'a str> {
+    let addresses = items(subsets).flat_map(|subset| items(&subset["addresses"]));
+    addresses
+        .filter_map(|address| address[field].as_str())
+        .collect()
 }
 
 fn ports(owner: &Value) -> Vec<(u64, String)> {
@@ -144,72 +209,82 @@ fn entrance(node: &Object) -> Option<Entrance> {
         return None;
     }
     let address = items(&status["addresses"]).find(|address| address["type"] == "InternalIP")?;
-    let excluded = node
-        .meta
-        .labels
-        .contains_key("node.kubernetes.io/exclude-from-external-load-balancers");
+    let excluded = node.meta.labels.contains_key(pool::EXCLUDED);
     let ready = items(&status["conditions"]).any(|c| c["type"] == "Ready" && c["status"] == "True");
     Some(Entrance {
+        name: node.key.name.clone(),
         address: address["address"].as_str()?.to_owned(),
         open: ready && !excluded,
         excluded,
     })
 }
 
-/// When no node is ready, the servers are probably cut off, and the nodes still serve.
-fn addresses(nodes: &[Entrance]) -> Vec<&str> {
-    let any_open = nodes.iter().any(|node| node.open);
-    let chosen = nodes
-        .iter()
-        .filter(|node| node.open || !(any_open || node.excluded));
-    let mut addresses: Vec<&str> = chosen.map(|node| &*node.address).collect();
-    addresses.sort_unstable();
-    addresses.dedup();
-    addresses.truncate(BALANCER_ADDRESSES);
-    addresses
+/// The addresses of nodes for a service. Nodes with one of the `pods` are preferred.
+fn of_nodes(service: &Value, nodes: &[Entrance], pods: &Value) -> Result<Vec<String>, String> {
+    let mut chosen: Vec<&Entrance> = nodes.iter().filter(|node| !node.excluded).collect();
+    if let Some(asked) = stock::asked(service)?.map(|asked| asked.to_string()) {
+        chosen.retain(|node| node.address == asked);
+        if chosen.is_empty() {
+            return Err(format!(
+                "loadBalancerIP {asked} is no address of a node or a pool: add it to ConfigMap {}/{}",
+                pool::NAMESPACE,
+                pool::NAME
+            ));
+        }
+    }
+    // The gateway listens at the nodes' addresses anyway.
+    if is_gateway(service) {
+        return Ok(Vec::new());
+    }
+    // When no node is ready, the servers are probably cut off, and the nodes still serve.
+    if chosen.iter().any(|node| node.open) {
+        chosen.retain(|node| node.open);
+    }
+    let with_pods = ready(pods, "nodeName");
+    if chosen.iter().any(|node| with_pods.contains(&*node.name)) {
+        chosen.retain(|node| with_pods.contains(&*node.name));
+    }
+    let addresses: BTreeSet<&String> = chosen.iter().map(|node| &node.address).collect();
+    Ok(addresses
+        .into_iter()
+        .take(BALANCER_ADDRESSES)
+        .cloned()
+        .collect())
 }
 
 /// The annotation is lost when somebody replaces the service. Then the addresses tell.
-fn is_ours(service: &Value, nodes: &[Entrance]) -> bool {
+fn is_ours(service: &Value, nodes: &[Entrance], stock: &Stock<'_>) -> bool {
     let given = service["metadata"]["annotations"][GIVEN]
         .as_str()
         .unwrap_or("");
     let is_known = |ingress: &Value| {
-        let of_nodes = nodes.iter().map(|node| &*node.address);
-        ingress["ports"].is_array()
-            && given
-                .split(',')
-                .chain(of_nodes)
-                .any(|ip| ingress["ip"] == ip)
+        let Some(ip) = ingress["ip"].as_str() else {
+            return false;
+        };
+        if nodes.iter().any(|node| node.address == ip) && ingress["ports"].is_array() {
+            return true;
+        }
+        given.split(',').any(|given| given == ip)
+            || ip.parse().is_ok_and(|ip| stock.pool_of(ip).is_some())
     };
-    service["spec"]["loadBalancerClass"].is_null()
-        && items(&service["status"]["loadBalancer"]["ingress"]).all(is_known)
+    service["spec"]["loadBalancerClass"].is_null() && ingress(service).all(is_known)
 }
 
 /// The ports without which nobody could reach the machines to undo a mistake.
-fn reserved(view: &View) -> Result<Holders, PlanError> {
+fn reserved(servers: &Value) -> Holders {
     let mut all = vec![(22, "TCP", "SSH"), (4_789, "UDP", "the network of pods")];
-    let endpoints = view.get(&api_endpoints()).map(|found| found.value());
-    let endpoints = endpoints.transpose()?.unwrap_or_default();
-    let of_api = items(&endpoints["subsets"])
-        .flat_map(ports)
-        .map(|(port, _)| port);
+    let of_api = items(servers).flat_map(ports).map(|(port, _)| port);
     for port in of_api.chain([6_443]) {
         all.extend([port, port + 1].map(|port| (port, "TCP", "the servers")));
     }
     let all = all
         .into_iter()
         .map(|(port, protocol, holder)| ((port, protocol.to_owned()), holder.to_owned()));
-    Ok(all.collect())
+    all.collect()
 }
 
 /// Gives a service all its ports, or says why it gets none.
 fn claim(key: &Key, service: &Value, holders: &mut Holders) -> Result<(), String> {
-    if items(&service["spec"]["loadBalancerSourceRanges"]).count() > 0
-        || service["metadata"]["annotations"][SOURCE_RANGES].is_string()
-    {
-        return Err("nodes cannot restrict clients: remove loadBalancerSourceRanges".to_owned());
-    }
     let wanted = ports(&service["spec"]);
     if let Some(((port, protocol), holder)) =
         wanted.iter().find_map(|port| holders.get_key_value(port))
@@ -218,25 +293,33 @@ fn claim(key: &Key, service: &Value, holders: &mut Holders) -> Result<(), String
             "port {port}/{protocol} of the nodes belongs to {holder}: choose another port"
         ));
     }
-    let name = format!("service {}/{}", key.namespace, key.name);
+    let name = name_of(key);
     holders.extend(wanted.into_iter().map(|port| (port, name.clone())));
     Ok(())
 }
 
 /// Plans the status and the annotation of a service, unless it has them.
-fn write(base: &Arc<Object>, mut service: Value, given: Result<&[&str], String>, plan: &mut Plan) {
+fn write(base: &Arc<Object>, mut service: Value, given: Result<Given, String>, plan: &mut Plan) {
     let ports = ports(&service["spec"]).into_iter();
     let ports: Vec<Value> = ports
         .map(|(port, protocol)| json!({"port": port, "protocol": protocol}))
         .collect();
-    let addresses = given.as_deref().unwrap_or_default().iter();
-    let ingress: Vec<Value> = addresses
-        .map(|ip| json!({"ip": ip, "ipMode": "VIP", "ports": ports}))
-        .collect();
-    let note = given
-        .as_ref()
-        .map_or_else(Clone::clone, |all| all.join(","));
-    if items(&service["status"]["loadBalancer"]["ingress"]).eq(&ingress)
+    let (entries, note): (Vec<Value>, String) = match &given {
+        Ok(Given::Own(all)) => (
+            all.iter()
+                .map(|ip| json!({"ip": ip, "ipMode": "VIP"}))
+                .collect(),
+            all.join(","),
+        ),
+        Ok(Given::OfNodes(all)) => (
+            all.iter()
+                .map(|ip| json!({"ip": ip, "ipMode": "VIP", "ports": ports}))
+                .collect(),
+            all.join(","),
+        ),
+        Err(why) => (Vec::new(), why.clone()),
+    };
+    if ingress(&service).eq(&entries)
         && service["metadata"]["annotations"][GIVEN]
             .as_str()
             .unwrap_or("")
@@ -244,7 +327,7 @@ fn write(base: &Arc<Object>, mut service: Value, given: Result<&[&str], String>,
     {
         return;
     }
-    service["status"]["loadBalancer"] = json!({"ingress": ingress});
+    service["status"]["loadBalancer"] = json!({"ingress": entries});
     if !note.is_empty() {
         service["metadata"]["annotations"][GIVEN] = note.into();
     } else if let Some(Value::Object(annotations)) = service["metadata"].get_mut("annotations") {

@@ -59,6 +59,7 @@ const VALIDATIONS: &[Validation] = &[
     limit_ranges::validate,
     classes::validate,
     crate::routing::warn,
+    crate::pools::validate,
     // Namespaces that must stay.
     lifecycle::validate,
     // Rights that depend on what is written.

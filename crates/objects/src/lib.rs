@@ -20,6 +20,7 @@ mod error;
 pub mod fields;
 pub mod json;
 pub mod limits;
+pub mod pools;
 pub mod quota;
 mod request;
 pub mod respond;

@@ -5,6 +5,8 @@
 //! precondition that nobody has it. So two services never share one, whoever writes them and on whichever server.
 //! A claim whose service is gone (deleted by something that knows no claims) counts as free and is taken over.
 
+pub mod ranges;
+
 use crate::Target;
 use crate::error::VerbError;
 use crate::json::encoded;
@@ -72,11 +74,6 @@ impl ServiceAddresses {
     #[must_use]
     pub fn dns_address(&self) -> Ipv4Addr {
         Ipv4Addr::from(self.first() + DNS_OFFSET)
-    }
-
-    fn contains(&self, address: Ipv4Addr) -> bool {
-        let edges = [self.0.network(), self.0.broadcast()];
-        self.0.contains(&address) && !edges.contains(&address)
     }
 
     /// Whether anything is allocated for objects of the target's kind.
@@ -170,6 +167,11 @@ impl Desk<'_> {
         Ok(())
     }
 
+    /// The cluster's own range comes first.
+    fn ranges(&self) -> impl Iterator<Item = Ipv4Net> {
+        std::iter::once(self.range.0).chain(ranges::open(self.view))
+    }
+
     fn asked_address(&self, asked: String) -> Result<String, VerbError> {
         let name = address_claim(&asked);
         // What a service has stays, whatever the range is by now.
@@ -178,13 +180,14 @@ impl Desk<'_> {
         }
         let inside = asked
             .parse()
-            .is_ok_and(|address| self.range.contains(address));
+            .is_ok_and(|address| self.ranges().any(|range| ranges::has(range, address)));
         let why = if !inside {
-            let range = self.range.cidr();
+            let all: BTreeSet<String> = self.ranges().map(|range| range.to_string()).collect();
+            let range = Vec::from_iter(all).join(", ");
             format!(
                 "the provided IP ({asked}) is not in the valid range. The range of valid IPs is {range}"
             )
-        } else if !self.is_free(&name) {
+        } else if !self.is_free(&name) || ranges::is_reserved(self.view, &asked) {
             "provided IP is already allocated".to_owned()
         } else {
             return Ok(asked);
@@ -200,18 +203,24 @@ impl Desk<'_> {
         transaction: &Transaction,
         entropy: &dyn Entropy,
     ) -> Result<String, VerbError> {
-        let (first, size) = self.range.bounds();
-        let usable = u64::from(size - 2);
-        let start = entropy.u64() % usable;
-        (0..usable)
-            .map(|step| {
-                u32::try_from((start + step) % usable).expect("less than the size of the range") + 1
+        let random = entropy.u64();
+        let kept = [self.range.api_address(), self.range.dns_address()];
+        self.ranges()
+            .flat_map(|range| {
+                let usable = u64::from(range.hostmask().to_bits().saturating_sub(1));
+                (0..usable).map(move |step| {
+                    let offset = u32::try_from((random % usable + step) % usable)
+                        .expect("less than the size of the range");
+                    Ipv4Addr::from(range.network().to_bits() + offset + 1)
+                })
             })
-            .filter(|offset| *offset != 1 && *offset != DNS_OFFSET)
-            .map(|offset| Ipv4Addr::from(first + offset).to_string())
+            .filter(|address| !kept.contains(address))
+            .map(|address| address.to_string())
             .find(|address| {
                 let name = address_claim(address);
-                self.is_free(&name) && !is_claimed(transaction, &name)
+                self.is_free(&name)
+                    && !is_claimed(transaction, &name)
+                    && !ranges::is_reserved(self.view, address)
             })
             .ok_or_else(|| {
                 VerbError::Internal("failed to allocate a serviceIP: range is full".into())

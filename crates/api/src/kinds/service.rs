@@ -15,14 +15,7 @@ mod rules;
 mod table;
 
 /// Fields of a service's spec that Pontoon accepts and does not act on.
-const WITHOUT_EFFECT: &[&str] = &[
-    "externalIPs",
-    "externalTrafficPolicy=Local",
-    "loadBalancerClass",
-    "loadBalancerIP",
-    "loadBalancerSourceRanges",
-    "trafficDistribution",
-];
+const WITHOUT_EFFECT: &[&str] = &["externalIPs", "trafficDistribution"];
 
 pub(super) struct Services;
 

@@ -27,6 +27,7 @@ fn open(name: &str, node: &str) -> Option<Box<dyn Topic>> {
     match name {
         pontoon_routes::TOPIC => Some(Box::new(super::sites::Sites::new(node))),
         pontoon_policy::TOPIC => Some(Box::new(super::policies::Policies::new(node))),
+        pontoon_api::pool::NAME => Some(Box::<super::pools::Pools>::default()),
         _ => None,
     }
 }

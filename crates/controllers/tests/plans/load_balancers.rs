@@ -1,4 +1,4 @@
-//! Which LoadBalancer service gets the addresses of the nodes.
+//! Which LoadBalancer service gets which addresses.
 
 use crate::world::{World, ago, object, written};
 use pontoon_controllers::{Plan, load_balancers::LoadBalancers};
@@ -47,13 +47,11 @@ fn addresses_follow_the_ready_nodes() {
 #[test]
 fn a_service_that_cannot_be_served_is_told_once_why() {
     let web = written(&plan([node(1, "True"), service("web", 80, 1)]), 0).clone();
-    let mut restricted = service("db", 5432, 9);
-    restricted["spec"]["loadBalancerSourceRanges"] = json!(["192.0.2.0/24"]);
     for (other, why) in [
         (service("older", 80, 9), "service default/web"),
         (service("git", 22, 9), "SSH"),
         (service("api", 6444, 9), "the servers"),
-        (restricted, "loadBalancerSourceRanges"),
+        (asking("db", "192.0.2.99"), "no address of a node or a pool"),
     ] {
         let refused = plan([node(1, "True"), web.clone(), other]);
         assert_eq!((refused.writes.len(), addresses(&refused).len()), (1, 0));
@@ -69,4 +67,117 @@ fn services_of_other_load_balancers_are_left_alone() {
     classed["spec"]["loadBalancerClass"] = "example.com/other".into();
     served["status"] = json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.99"}]}});
     assert!(plan([node(1, "True"), classed, served]).writes.is_empty());
+}
+
+fn pools(data: Value) -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "data": data,
+        "metadata": {"name": "address-pools", "namespace": "kube-system"}})
+}
+
+fn asking(name: &str, address: &str) -> Value {
+    let mut service = service(name, 80, 0);
+    service["spec"]["loadBalancerIP"] = address.into();
+    service
+}
+
+/// Plans until nothing changes. Gives the addresses of each service, or why it has none.
+fn settle(pools: &Value, services: &mut [Value]) -> Vec<String> {
+    for _ in 0..10 {
+        let plan = plan(
+            services
+                .iter()
+                .cloned()
+                .chain([node(1, "True"), pools.clone()]),
+        );
+        if plan.writes.is_empty() {
+            let notes = services
+                .iter()
+                .map(|one| &one["metadata"]["annotations"]["pontoon/load-balancer"]);
+            return notes
+                .map(|note| note.as_str().unwrap_or("").to_owned())
+                .collect();
+        }
+        for new in (0..plan.writes.len()).map(|at| written(&plan, at)) {
+            let old = services
+                .iter_mut()
+                .find(|old| old["metadata"]["name"] == new["metadata"]["name"]);
+            *old.unwrap() = new.clone();
+        }
+        let mut seen = std::collections::BTreeSet::new();
+        let mut given = services
+            .iter()
+            .filter_map(|one| one["status"]["loadBalancer"]["ingress"][0]["ip"].as_str());
+        assert!(given.all(|ip| seen.insert(ip)), "an address is given twice");
+    }
+    panic!("the plans do not end");
+}
+
+#[test]
+fn a_pool_gives_each_address_once_and_says_when_it_is_empty() {
+    let pools = pools(json!({"default": "192.0.2.1-192.0.2.40"}));
+    let mut services: Vec<Value> = (0..40)
+        .map(|n| service(&format!("s{n}"), 80, 99 - n))
+        .collect();
+    let first = settle(&pools, &mut services);
+    assert_eq!(first[0], "192.0.2.2", "the node has the first");
+    assert!(first[39].contains("pool default has no free"), "{first:?}");
+    let second = settle(&pools, &mut services[1..]);
+    assert_eq!(second[..38], first[1..39]);
+    assert_eq!(second[38], first[0]);
+}
+
+#[test]
+fn a_service_gets_the_address_that_it_names_when_nobody_has_it() {
+    let pools = pools(json!({"default": "192.0.2.8/29"}));
+    let mut services = vec![
+        service("old", 80, 9),
+        asking("a", "192.0.2.9"),
+        asking("b", "192.0.2.9"),
+    ];
+    let refused = "loadBalancerIP 192.0.2.9 belongs to service default/a";
+    assert_eq!(
+        settle(&pools, &mut services),
+        ["192.0.2.10", "192.0.2.9", refused]
+    );
+    services.pop();
+    services[0]["spec"]["loadBalancerIP"] = "192.0.2.9".into();
+    services[1]["spec"]["loadBalancerIP"] = "192.0.2.10".into();
+    assert_eq!(settle(&pools, &mut services), ["192.0.2.9", "192.0.2.10"]);
+}
+
+#[test]
+fn a_service_chooses_its_pool_and_only_the_gateway_gets_ipv6() {
+    let mut services = ["a", "b", "c", "d", "e"].map(|name| service(name, 80, 1));
+    for (service, pool) in services
+        .iter_mut()
+        .zip(["both", "both", "nodes", "nodes", "typo"])
+    {
+        service["metadata"]["annotations"] = json!({"pontoon/address-pool": pool});
+    }
+    for gateway in &mut services[1..3] {
+        gateway["metadata"]["labels"] = json!({"pontoon/gateway": ""});
+    }
+    let given = settle(
+        &pools(json!({"both": "fd00::1,192.0.2.8/29"})),
+        &mut services,
+    );
+    assert_eq!(
+        given[..4],
+        ["192.0.2.9", "192.0.2.10,fd00::1", "", "192.0.2.1"]
+    );
+    assert!(given[4].contains("no pool typo"), "{given:?}");
+}
+
+#[test]
+fn the_local_policy_lists_the_nodes_that_have_a_pod() {
+    let (mut web, mut pods) = (
+        service("web", 80, 1),
+        object("v1", "Endpoints", "web", json!({})),
+    );
+    web["spec"]["externalTrafficPolicy"] = "Local".into();
+    pods["subsets"] = json!([{"addresses": [{"ip": "10.244.2.2", "nodeName": "n2"}]}]);
+    assert_eq!(
+        addresses(&plan([node(1, "True"), node(2, "True"), web, pods])),
+        ["192.0.2.2"]
+    );
 }

@@ -39,6 +39,11 @@ pub(super) fn samples() -> Vec<(&'static str, Value)> {
             "ingressclasses",
             json!({"spec": {"controller": "example.com/a"}}),
         ),
+        (
+            "ipaddresses",
+            json!({"metadata": {"name": "fd00::1"}, "spec": {"parentRef": {"resource": "a", "name": "b"}}}),
+        ),
+        ("servicecidrs", json!({"spec": {"cidrs": ["10.97.0.0/16"]}})),
         ("resourcequotas", json!({"spec": {"hard": {"pods": "1"}}})),
         (
             "limitranges",

@@ -1,0 +1,109 @@
+//! ServiceCIDR: a range from which services get their cluster addresses.
+
+use super::duration::age;
+use super::typed::Definition;
+use crate::kind::{Column, Descriptor, Part, Scope, Subresource, Verb};
+use crate::validation::{self, Errors, FieldError, Path, format};
+use jiff::Timestamp;
+use k8s_openapi::api::networking::v1::ServiceCIDR;
+use serde_json::Value;
+
+pub(super) struct ServiceCidrs;
+
+static DESCRIPTOR: Descriptor = Descriptor {
+    group: "networking.k8s.io",
+    version: "v1",
+    kind: "ServiceCIDR",
+    plural: "servicecidrs",
+    singular: "servicecidr",
+    short_names: &[],
+    categories: &[],
+    scope: Scope::Cluster,
+    verbs: Verb::ALL,
+    subresources: &[Subresource::status("ServiceCIDR")],
+    columns: &[
+        Column::NAME,
+        Column::text("CIDRs", "Its ranges."),
+        Column::AGE,
+    ],
+};
+
+impl Definition for ServiceCidrs {
+    type Object = ServiceCIDR;
+
+    const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+
+    fn default(object: &mut ServiceCIDR) {
+        object.status.get_or_insert_default();
+    }
+
+    fn prepare_create(object: &mut ServiceCIDR) {
+        object.status = Some(Default::default());
+    }
+
+    fn prepare_update(object: &mut ServiceCIDR, old: &ServiceCIDR, part: Part) {
+        if part == Part::Status {
+            object.spec.clone_from(&old.spec);
+        } else {
+            object.status.clone_from(&old.status);
+        }
+    }
+
+    fn validate(object: &ServiceCIDR, errors: &mut Errors) {
+        let (path, all) = (Path::new("spec.cidrs"), cidrs(object));
+        match all {
+            [] => errors.push(FieldError::required(
+                &path,
+                "give a range such as 10.97.0.0/16",
+            )),
+            [_] => {}
+            [one, other] if one.contains(':') != other.contains(':') => {}
+            _ => {
+                return errors.push(FieldError::invalid(
+                    &path,
+                    all,
+                    "may have one range of IPv4 and one of IPv6",
+                ));
+            }
+        }
+        for (index, cidr) in all.iter().enumerate() {
+            validation::each(errors, &path.index(index), cidr, format::cidr(cidr));
+        }
+    }
+
+    /// A range of the other family may be added.
+    fn validate_update(new: &ServiceCIDR, old: &ServiceCIDR, _: Part, errors: &mut Errors) {
+        let (path, new, old) = (Path::new("spec.cidrs"), cidrs(new), cidrs(old));
+        if new.len() < old.len() {
+            return validation::immutable(errors, &path, &new, &old);
+        }
+        for (index, (new, old)) in new.iter().zip(old).enumerate() {
+            validation::immutable(errors, &path.index(index), new, old);
+        }
+    }
+
+    fn warnings(object: &ServiceCIDR) -> Vec<String> {
+        let of_ipv6 = cidrs(object).iter().filter(|cidr| cidr.contains(':'));
+        of_ipv6
+            .map(|cidr| {
+                format!("spec.cidrs: services get IPv4 addresses only; {cidr} has no effect")
+            })
+            .collect()
+    }
+
+    fn cells(object: &ServiceCIDR, now: Timestamp) -> Vec<Value> {
+        vec![
+            object.metadata.name.clone().into(),
+            cidrs(object).join(",").into(),
+            age(&object.metadata, now),
+        ]
+    }
+}
+
+fn cidrs(object: &ServiceCIDR) -> &[String] {
+    object
+        .spec
+        .as_ref()
+        .and_then(|spec| spec.cidrs.as_deref())
+        .unwrap_or_default()
+}

@@ -1,0 +1,68 @@
+//! What ServiceCIDR and IPAddress objects mean for the addresses of services.
+
+use crate::json::items;
+use ipnet::Ipv4Net;
+use pontoon_api::claim;
+use pontoon_state::{Key, Object, View};
+use std::net::Ipv4Addr;
+
+/// The resource of ServiceCIDR objects.
+pub const CIDRS: &str = "servicecidrs.networking.k8s.io";
+/// The resource of IPAddress objects.
+pub const ADDRESSES: &str = "ipaddresses.networking.k8s.io";
+/// The label, and its value, of IPAddress objects that show the address of a service.
+pub const MANAGED: (&str, &str) = ("ipaddress.kubernetes.io/managed-by", "ipallocator.k8s.io");
+
+/// Whether an IPAddress only shows the address of a service.
+#[must_use]
+pub fn is_managed(address: &Object) -> bool {
+    address
+        .meta
+        .labels
+        .get(MANAGED.0)
+        .is_some_and(|manager| **manager == *MANAGED.1)
+}
+
+/// The service address that a key claims, if it does.
+#[must_use]
+pub fn claimed(key: &Key) -> Option<Ipv4Addr> {
+    let name = (&*key.resource == claim::RESOURCE).then_some(&key.name)?;
+    name.strip_prefix(claim::address_claim("").as_str())?
+        .parse()
+        .ok()
+}
+
+/// Whether a service has an address of this ServiceCIDR that no open one has.
+#[must_use]
+pub fn is_needed(view: &View, cidr: &Object) -> bool {
+    let Some(range) = range_of(cidr) else {
+        return false;
+    };
+    let others: Vec<Ipv4Net> = open(view).collect();
+    let mut addresses = view
+        .list(claim::RESOURCE, None)
+        .filter_map(|claim| claimed(&claim.key));
+    addresses.any(|address| has(range, address) && !others.iter().any(|other| has(*other, address)))
+}
+
+/// The ranges of the ServiceCIDR objects that are not being deleted.
+pub(super) fn open(view: &View) -> impl Iterator<Item = Ipv4Net> {
+    view.list(CIDRS, None)
+        .filter(|cidr| !cidr.meta.deleting)
+        .filter_map(|cidr| range_of(cidr))
+}
+
+/// Whether a service may have this address of a range.
+pub(super) fn has(range: Ipv4Net, address: Ipv4Addr) -> bool {
+    range.network() < address && address < range.broadcast()
+}
+
+/// Whether somebody has made an IPAddress to keep services from an address.
+pub(super) fn is_reserved(view: &View, address: &str) -> bool {
+    view.get(&Key::new(ADDRESSES, "", address))
+        .is_some_and(|found| !is_managed(found))
+}
+
+fn range_of(cidr: &Object) -> Option<Ipv4Net> {
+    items(&cidr.value().ok()?["spec"]["cidrs"]).find_map(|text| text.as_str()?.parse().ok())
+}
