@@ -146,6 +146,7 @@ impl Agent {
         }
         let mut tasks = JoinSet::new();
         tasks.spawn(Arc::clone(&context.ledger).run());
+        crate::services::outside::start(&context, &mut tasks);
         tasks.spawn(Arc::clone(&context.topics).run());
         let (dataplane, world) = (Arc::clone(&context.dataplane), context.world.clone());
         if let Some(policies) = &context.policies {

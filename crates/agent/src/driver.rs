@@ -15,7 +15,7 @@ use crate::volumes::{self, VolumeError, sub_paths};
 use k8s_openapi::api::core::v1::{Container, Pod, Service};
 use parking_lot::{Mutex, RwLock};
 use pontoon_lifecycle::{Action, Exit, Input, StartFailure, ephemeral};
-use pontoon_network::dataplane::{HostPort, PodAttachment, Protocol};
+use pontoon_network::dataplane::PodAttachment;
 use pontoon_runtime::{
     Capability, ContainerId, ContainerState, ContainerStatus, ImageRequest, ImageUser, PullPolicy,
     RuntimeError, SandboxId,
@@ -29,6 +29,7 @@ use std::time::Duration;
 
 mod options;
 mod resize;
+mod host_ports;
 mod sandbox;
 mod tokens;
 
@@ -666,33 +667,6 @@ pub(crate) fn explained(
     exit
 }
 
-fn host_ports(pod: &Pod) -> Vec<HostPort> {
-    let spec = pod.spec.as_ref();
-    let init = spec.and_then(|s| s.init_containers.as_ref());
-    let sidecars = init
-        .into_iter()
-        .flatten()
-        .filter(|c| c.restart_policy.as_deref() == Some("Always"));
-    let containers = spec.into_iter().flat_map(|s| &s.containers);
-    let ports = containers
-        .chain(sidecars)
-        .flat_map(|c| c.ports.iter().flatten());
-    ports
-        .filter_map(|port| {
-            let protocol = match port.protocol.as_deref() {
-                None | Some("TCP") => Protocol::Tcp,
-                Some("UDP") => Protocol::Udp,
-                Some(_) => return None,
-            };
-            Some(HostPort {
-                protocol,
-                host_port: u16::try_from(port.host_port?).ok().filter(|p| *p > 0)?,
-                container_port: u16::try_from(port.container_port).ok()?,
-            })
-        })
-        .collect()
-}
-
 fn is_host_network(pod: &Pod) -> bool {
     pod.spec.as_ref().and_then(|s| s.host_network) == Some(true)
 }
@@ -714,7 +688,7 @@ impl Driver {
             namespace: self.view.pod.namespace.clone(),
             name: self.view.pod.name.clone(),
             hostname: container::hostname(pod),
-            host_ports: host_ports(pod),
+            host_ports: host_ports::everywhere(pod),
         }
     }
 
@@ -732,6 +706,9 @@ impl Driver {
             let cause = std::error::Error::source(&error).map(|s| format!(": {s}"));
             format!("network: {error}{}", cause.unwrap_or_default())
         })?;
+        let ports = host_ports::bound(pod);
+        let bound = self.context.dataplane.bind_ports(&attached.uid, &ports);
+        bound.await.map_err(|error| format!("network: {error}"))?;
         Ok(Place {
             ips: vec![attached.ip],
             netns: attached.netns_path,

@@ -135,6 +135,12 @@ pub const RULES_RETRY_FIRST: Duration = Duration::from_millis(100);
 /// Longest wait after a change of rules that failed.
 pub const RULES_RETRY_MAX: Duration = Duration::from_secs(10);
 
+/// Connections to one health check port of a service. More wait in the kernel.
+pub const HEALTH_CHECK_CLIENTS_COUNT: usize = 64;
+
+/// How long such a connection lasts. A load balancer sends its request at once.
+pub const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
+
 /// How long services are gathered before they are written to the disk.
 pub const SERVICES_SAVE_DELAY: Duration = Duration::from_millis(500);
 

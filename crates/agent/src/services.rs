@@ -11,9 +11,8 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use parking_lot::{Mutex, MutexGuard};
 use pontoon_api::name::NodeName;
 use pontoon_dns::resolv::ResolvConf;
-use pontoon_network::dataplane::{
-    Dataplane, DataplaneError, ServiceDelta, ServiceKey, ServiceRule,
-};
+use pontoon_network::dataplane::{Dataplane, DataplaneError, ServiceKey};
+use pontoon_network::exposure::ServiceChange;
 use pontoon_world::World;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -21,9 +20,12 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use tokio::sync::{Notify, watch};
 
+mod balancer;
 mod farewell;
+pub(crate) mod outside;
 mod rule;
 
+use balancer::Balancer;
 use farewell::Progress;
 
 /// The name server of the node. The agent tells it all services with their endpoints, and the pods
@@ -104,6 +106,8 @@ pub struct Services {
     names: Arc<dyn Names>,
     state: Mutex<State>,
     work: Notify,
+    /// The LoadBalancer services whose rules are in force.
+    balancers: watch::Sender<outside::Balancers>,
     /// How far the state is, for those who wait for a change.
     heard: watch::Sender<Progress>,
     /// How far the rules are.
@@ -133,6 +137,7 @@ impl Services {
             names,
             state: Mutex::default(),
             work: Notify::new(),
+            balancers: watch::Sender::default(),
             heard: watch::Sender::default(),
             settled: watch::Sender::default(),
         }
@@ -330,32 +335,50 @@ impl Services {
         all: bool,
         keys: &BTreeSet<ServiceKey>,
     ) -> Result<(), DataplaneError> {
-        if all {
-            dataplane.replace_services(self.rules()).await
+        let (change, mut balancers) = self.change(all, keys);
+        dataplane.change_services(change).await?;
+        self.balancers.send_if_modified(|known| {
+            let before = if all {
+                std::mem::take(known)
+            } else {
+                keys.iter()
+                    .filter_map(|key| known.remove_entry(key))
+                    .collect()
+            };
+            let differs = before != balancers;
+            known.append(&mut balancers);
+            differs
+        });
+        Ok(())
+    }
+
+    fn change(
+        &self,
+        all: bool,
+        keys: &BTreeSet<ServiceKey>,
+    ) -> (ServiceChange, outside::Balancers) {
+        let (state, node) = (self.state.lock(), &self.node);
+        let keys: Vec<&ServiceKey> = if all {
+            state.services.keys().collect()
         } else {
-            dataplane.apply_services(self.delta(keys)).await
-        }
-    }
-
-    fn rules(&self) -> Vec<ServiceRule> {
-        let state = self.state.lock();
-        let known = state.services.iter();
-        known
-            .filter_map(|(key, known)| state.rule(&self.node, key, known))
-            .collect()
-    }
-
-    fn delta(&self, keys: &BTreeSet<ServiceKey>) -> ServiceDelta {
-        let state = self.state.lock();
-        let mut delta = ServiceDelta::default();
+            keys.iter().collect()
+        };
+        let (mut upsert, mut gone, mut balancers) = (Vec::new(), Vec::new(), BTreeMap::new());
         for key in keys {
-            let known = state.services.get(key);
-            match known.and_then(|known| state.rule(&self.node, key, known)) {
-                Some(rule) => delta.upsert.push(rule),
-                None => delta.remove.push(key.clone()),
+            if let Some(known) = state.services.get(key)
+                && let (service, slices) = (&known.service, state.adjusted(known))
+                && let Some(rule) = rule::of(node, key, service, &slices)
+            {
+                let exposure = balancer::exposure(node, &rule, service, &slices);
+                upsert.push((rule, exposure));
+                balancers
+                    .extend(Balancer::of(node, service, &slices).map(|one| (key.clone(), one)));
+            } else {
+                gone.push(key.clone());
             }
         }
-        delta
+        let remove = (!all).then_some(gone);
+        (ServiceChange { upsert, remove }, balancers)
     }
 }
 
@@ -414,10 +437,6 @@ impl State {
             }
         }
         slices
-    }
-
-    fn rule(&self, node: &NodeName, key: &ServiceKey, known: &Known) -> Option<ServiceRule> {
-        rule::of(node, key, &known.service, &self.adjusted(known))
     }
 }
 

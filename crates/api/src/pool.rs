@@ -15,6 +15,8 @@ pub const NAMESPACE: &str = "kube-system";
 pub const NAME: &str = "address-pools";
 /// The annotation by which a service chooses a pool.
 pub const ANNOTATION: &str = "pontoon/address-pool";
+/// The condition of a service that has addresses of a pool. Its message lists them, with commas.
+pub const CONDITION: &str = "pontoon/AddressFromPool";
 /// The pool of services that choose none.
 pub const DEFAULT: &str = "default";
 /// The choice of the nodes' own addresses. No pool has this name.

@@ -1,7 +1,7 @@
 //! Services of the type LoadBalancer get an address of a pool, or the addresses of the nodes.
 //!
 //! One key plans for all, because an address of a pool, and a port of the nodes, belongs to one
-//! service. The status lists ports only for the addresses of nodes.
+//! service. A condition tells the nodes which addresses are from a pool.
 //! A service with a `loadBalancerClass`, or with an address that another program wrote, is left alone.
 
 mod stock;
@@ -9,8 +9,10 @@ mod stock;
 use crate::controller::{Context, Controller, EventNote, EventType, Intent, Plan, PlanError};
 use crate::glance::mentions;
 use crate::limits::{BALANCER_ADDRESSES, BALANCERS_PER_PLAN};
+use jiff::Timestamp;
 use pontoon_api::{Part, pool};
-use pontoon_objects::{json::items, pools};
+use pontoon_objects::json::{items, set_condition, timestamp};
+use pontoon_objects::pools;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -77,7 +79,7 @@ impl Controller for LoadBalancers {
         any.then(only_key).into_iter().collect()
     }
 
-    fn plan(&self, view: &View, _key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
+    fn plan(&self, view: &View, _key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
         let mut services = Vec::new();
         for object in view
@@ -114,7 +116,7 @@ impl Controller for LoadBalancers {
         for (object, service) in &services {
             stock.note_service(service, &name_of(&object.key));
         }
-        services.retain(|(_, service)| is_ours(service, &nodes, &stock));
+        services.retain(|(_, service)| is_ours(service, &nodes));
         for (object, service) in services {
             let key = &object.key;
             let of_pool =
@@ -137,7 +139,7 @@ impl Controller for LoadBalancers {
                 }
                 Some(Err(why)) => Err(why),
             };
-            write(object, service, given, &mut plan);
+            write(object, service, given, context.now, &mut plan);
             // The writes wake the next plan.
             if plan.writes.len() == BALANCERS_PER_PLAN {
                 break;
@@ -156,11 +158,16 @@ fn api_endpoints() -> Key {
 }
 
 fn may_matter(service: &Object) -> bool {
-    mentions(service, TYPE) || mentions(service, GIVEN)
+    mentions(service, TYPE) || mentions(service, GIVEN) || mentions(service, pool::CONDITION)
 }
 
 fn ingress(service: &Value) -> impl Iterator<Item = &Value> {
     items(&service["status"]["loadBalancer"]["ingress"])
+}
+
+/// The addresses that a service has from a pool, with commas.
+fn from_pool(service: &Value) -> Option<&str> {
+    items(&service["status"]["conditions"]).find(|found| found["type"] == pool::CONDITION)?["message"].as_str()
 }
 
 fn is_gateway(service: &Value) -> bool {
@@ -253,19 +260,17 @@ fn of_nodes(service: &Value, nodes: &[Entrance], pods: &Value) -> Result<Vec<Str
 }
 
 /// The annotation is lost when somebody replaces the service. Then the addresses tell.
-fn is_ours(service: &Value, nodes: &[Entrance], stock: &Stock<'_>) -> bool {
+fn is_ours(service: &Value, nodes: &[Entrance]) -> bool {
     let given = service["metadata"]["annotations"][GIVEN]
         .as_str()
         .unwrap_or("");
     let is_known = |ingress: &Value| {
-        let Some(ip) = ingress["ip"].as_str() else {
-            return false;
-        };
-        if nodes.iter().any(|node| node.address == ip) && ingress["ports"].is_array() {
-            return true;
-        }
-        given.split(',').any(|given| given == ip)
-            || ip.parse().is_ok_and(|ip| stock.pool_of(ip).is_some())
+        let is_it = |ip: &str| ingress["ip"] == ip;
+        let mut of_nodes = given
+            .split(',')
+            .chain(nodes.iter().map(|node| &*node.address));
+        (ingress["ports"].is_array() && of_nodes.any(is_it))
+            || from_pool(service).is_some_and(|all| all.split(',').any(is_it))
     };
     service["spec"]["loadBalancerClass"].is_null() && ingress(service).all(is_known)
 }
@@ -299,7 +304,13 @@ fn claim(key: &Key, service: &Value, holders: &mut Holders) -> Result<(), String
 }
 
 /// Plans the status and the annotation of a service, unless it has them.
-fn write(base: &Arc<Object>, mut service: Value, given: Result<Given, String>, plan: &mut Plan) {
+fn write(
+    base: &Arc<Object>,
+    mut service: Value,
+    given: Result<Given, String>,
+    now: Timestamp,
+    plan: &mut Plan,
+) {
     let ports = ports(&service["spec"]).into_iter();
     let ports: Vec<Value> = ports
         .map(|(port, protocol)| json!({"port": port, "protocol": protocol}))
@@ -319,7 +330,9 @@ fn write(base: &Arc<Object>, mut service: Value, given: Result<Given, String>, p
         ),
         Err(why) => (Vec::new(), why.clone()),
     };
+    let own = matches!(&given, Ok(Given::Own(all)) if !all.is_empty()).then_some(&*note);
     if ingress(&service).eq(&entries)
+        && from_pool(&service) == own
         && service["metadata"]["annotations"][GIVEN]
             .as_str()
             .unwrap_or("")
@@ -328,6 +341,15 @@ fn write(base: &Arc<Object>, mut service: Value, given: Result<Given, String>, p
         return;
     }
     service["status"]["loadBalancer"] = json!({"ingress": entries});
+    if let Some(addresses) = own {
+        let condition = json!({
+            "type": pool::CONDITION, "status": "True", "reason": "Allocated", "message": addresses,
+            "lastTransitionTime": timestamp(now),
+        });
+        set_condition(&mut service, condition);
+    } else if let Some(Value::Array(conditions)) = service["status"].get_mut("conditions") {
+        conditions.retain(|condition| condition["type"] != pool::CONDITION);
+    }
     if !note.is_empty() {
         service["metadata"]["annotations"][GIVEN] = note.into();
     } else if let Some(Value::Object(annotations)) = service["metadata"].get_mut("annotations") {

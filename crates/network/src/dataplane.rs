@@ -8,6 +8,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::exposure::{BoundPort, ServiceChange};
+use crate::floating::Claims;
 use async_trait::async_trait;
 use ipnet::Ipv4Net;
 use pontoon_api::name::PodUid;
@@ -156,7 +158,7 @@ pub struct ServiceRule {
     /// Namespace and name.
     pub key: ServiceKey,
     /// The service's addresses. IPv6 ones are passed over by a data plane that has none.
-    /// Those outside the service network are a load balancer's: their clients are masqueraded.
+    /// At those outside the service network, clients other than this node's pods are masqueraded.
     pub cluster_ips: Vec<IpAddr>,
     /// The ports. At most [`crate::limits::PORTS_PER_OBJECT_COUNT`].
     pub ports: Vec<ServicePort>,
@@ -344,6 +346,40 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
     /// # Errors
     /// The rules are then as before.
     async fn replace_services(&self, services: Vec<ServiceRule>) -> Result<(), DataplaneError>;
+
+    /// As the two calls above, and with what the services mean for clients from outside.
+    ///
+    /// # Errors
+    /// The rules are then as before.
+    async fn change_services(&self, change: ServiceChange) -> Result<(), DataplaneError> {
+        let upsert = change.upsert.into_iter().map(|(rule, _)| rule).collect();
+        match change.remove {
+            Some(remove) => self.apply_services(ServiceDelta { upsert, remove }).await,
+            None => self.replace_services(upsert).await,
+        }
+    }
+
+    /// Whether load balancers and node ports lead to pods here.
+    fn serves_outside(&self) -> bool {
+        false
+    }
+
+    /// Replaces the node's claims on addresses of pools.
+    ///
+    /// # Errors
+    /// What the kernel said; the call may be repeated.
+    fn announce(&self, _claims: Claims) -> Result<(), DataplaneError> {
+        Ok(())
+    }
+
+    /// Leads ports on single addresses of the node to an attached pod, until it is detached. To be
+    /// called again after [`Dataplane::move_into`].
+    ///
+    /// # Errors
+    /// What the kernel said; the call may be repeated.
+    async fn bind_ports(&self, _uid: &PodUid, _ports: &[BoundPort]) -> Result<(), DataplaneError> {
+        Ok(())
+    }
 
     /// Whether [`Dataplane::connect_nodes`] does anything.
     fn routes_to_nodes(&self) -> bool {

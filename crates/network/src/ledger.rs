@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::dataplane::{DataplaneError, HostPort};
+use crate::exposure::BoundPort;
 use crate::limits::{LEDGER_BYTES, PODS_PER_NODE_COUNT};
 use ipnet::Ipv4Net;
 
@@ -27,6 +28,9 @@ pub struct Lease {
     /// Ports of the node that lead to it.
     #[serde(default)]
     pub host_ports: Vec<HostPort>,
+    /// The same on single addresses of the node.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub bound_ports: Vec<BoundPort>,
 }
 
 /// The file's shape. The version is raised when an older program could misread it.
@@ -151,6 +155,7 @@ impl Ledger {
             name: name.to_owned(),
             ip,
             host_ports: host_ports.to_vec(),
+            bound_ports: Vec::new(),
         };
         self.leases.insert(uid.to_owned(), lease);
         self.taken.insert(ip);
@@ -162,6 +167,19 @@ impl Ledger {
             return Err(error);
         }
         Ok(ip)
+    }
+
+    /// Writes down a pod's ports on single addresses, and returns its lease.
+    pub(crate) fn bind(&mut self, uid: &str, ports: &[BoundPort]) -> Result<Lease, DataplaneError> {
+        let lease = self
+            .leases
+            .get_mut(uid)
+            .ok_or_else(|| DataplaneError::Config {
+                detail: format!("pod {uid} is not attached"),
+            })?;
+        lease.bound_ports = ports.to_vec();
+        let lease = lease.clone();
+        self.write().map(|()| lease)
     }
 
     /// Gives the pod's address back.

@@ -20,7 +20,9 @@
 
 pub mod conformance;
 pub mod dataplane;
+pub mod exposure;
 pub mod fake;
+pub mod floating;
 pub mod hollow;
 pub mod host;
 pub mod ledger;

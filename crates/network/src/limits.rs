@@ -53,6 +53,48 @@ pub const TRIAL_REQUESTS_COUNT: u16 = 3;
 /// runs of `nft`, some milliseconds.
 pub const TEND_PERIOD: Duration = Duration::from_secs(20);
 
+/// The step of the elections for floating addresses.
+pub const FLOAT_TICK: Duration = Duration::from_millis(100);
+
+/// Unanswered questions after which the first rank takes an address. Each rank waits for one more.
+pub const FLOAT_MISSES_COUNT: u32 = 4;
+
+/// The last rank that asks at each tick. It takes an address within 0.9 s.
+pub const FLOAT_QUICK_RANK: u32 = 4;
+
+/// How often a new holder announces: some frames may be lost.
+pub const FLOAT_LOUD_TICKS: u32 = 5;
+
+/// How long a holder waits for a second one to give way.
+pub const FLOAT_DISPUTE_TICKS: u32 = 3;
+
+/// How often a holder looks for a second one. Each look is a broadcast.
+pub const FLOAT_CHECK_TICKS: u64 = 20;
+
+/// How often a holder announces for neighbours that have missed a move.
+pub const FLOAT_REMINDER_TICKS: u64 = 100;
+
+/// How often interfaces and their addresses are read.
+pub const FLOAT_SURVEY_TICKS: u32 = 10;
+
+/// How long a kernel may answer for a dead process: its lease, and the kernel's late look at it.
+pub const FLOAT_SPEAKER_TICKS: u64 = 50;
+
+/// Such processes that are remembered for one address. No cluster has more servers.
+pub const FLOAT_SPEAKERS_COUNT: usize = 16;
+
+/// Frames that are read from one interface in a tick: 16 for each of 512 addresses.
+pub const FLOAT_FRAMES_COUNT: usize = 8_192;
+
+/// The kernel's room for these frames. It is used only while they wait.
+pub const FLOAT_BUFFER_BYTES: usize = 4 << 20;
+
+/// How long a node keeps an address without its agent. After that the node is not ready either.
+pub const MACHINE_LEASE_SECONDS: u32 = 60;
+
+/// How long a machine keeps the address of a process that has died.
+pub const PROCESS_LEASE_SECONDS: u32 = 2;
+
 /// How much unused time a limited link may make up for at once. A busy kernel is this late.
 pub const SHAPING_BURST_MILLIS: u64 = 20;
 

@@ -36,6 +36,7 @@ use parking_lot::Mutex;
 use pontoon_api::name::PodUid;
 
 use self::filter::Filter;
+pub(crate) use self::names::hash;
 use self::names::{Names, TABLE_PREFIX};
 use self::netlink::Netlink;
 use self::openings::Openings;
@@ -51,6 +52,8 @@ use crate::dataplane::{
     ServiceDelta, ServiceKey, ServiceRule, check_limits, within,
 };
 use crate::dataplane::{Enforced, PolicyDelta};
+use crate::exposure::{BoundPort, ServiceChange};
+use crate::floating::{Announcer, Claims, Tenure};
 use crate::ledger::{Lease, Ledger};
 use crate::limits::{ETHERNET_MTU_BYTES, NODES_COUNT, PORTS_PER_OBJECT_COUNT, SERVICES_COUNT};
 use crate::metrics;
@@ -85,6 +88,7 @@ pub struct Config {
 pub struct LinuxDataplane {
     config: Config,
     names: Names,
+    announcer: Announcer,
     node: Arc<Mutex<Netlink>>,
     ledger: Mutex<Ledger>,
     turns: Turns,
@@ -151,11 +155,12 @@ impl LinuxDataplane {
         let openings = Openings::new(names.table(), config.cluster);
         let wanted = ledger
             .iter()
-            .filter_map(|(uid, lease)| host_ports(uid, lease))
+            .filter_map(|(uid, lease)| host_ports(&names, uid, lease))
             .collect();
         let table = tokio::sync::Mutex::new(Table::new(layout.clone(), nft.clone()));
         let plane = Self {
             filter: Filter::new(config.clone(), names.clone(), nft.clone()).into(),
+            announcer: Announcer::new(Tenure::Machine, config.node_address.map(IpAddr::V4)),
             config,
             names,
             layout,
@@ -460,7 +465,7 @@ impl LinuxDataplane {
         let Some(lease) = self.ledger.lock().get(uid).cloned() else {
             return Ok(());
         };
-        if !lease.host_ports.is_empty() {
+        if host_ports(&self.names, uid, &lease).is_some() {
             self.change_rules(Wanted::from([(Owner::Pod(uid.to_owned()), None)]))
                 .await?;
         }
@@ -511,11 +516,15 @@ fn check(config: &Config) -> Result<(), DataplaneError> {
     Ok(())
 }
 
-fn host_ports(uid: &str, lease: &Lease) -> Option<(Owner, Option<Fragment>)> {
-    if lease.host_ports.is_empty() {
+fn host_ports(names: &Names, uid: &str, lease: &Lease) -> Option<(Owner, Option<Fragment>)> {
+    if lease.host_ports.is_empty() && lease.bound_ports.is_empty() {
         return None;
     }
-    let fragment = Fragment::of_host_ports(lease.ip, &lease.host_ports);
+    let fragment = Fragment::of_host_ports(lease.ip, &lease.host_ports).with_bound_ports(
+        lease.ip,
+        &names.link(uid),
+        &lease.bound_ports,
+    );
     Some((Owner::Pod(uid.to_owned()), Some(fragment)))
 }
 
@@ -542,7 +551,7 @@ impl Dataplane for LinuxDataplane {
         };
         let (mut result, turn) = self.build(self.plan_of(uid, lease.ip), turn).await;
         if result.is_ok()
-            && let Some(wanted) = host_ports(uid, &lease)
+            && let Some(wanted) = host_ports(&self.names, uid, &lease)
         {
             result = self.change_rules(Wanted::from([wanted])).await;
         }
@@ -608,25 +617,62 @@ impl Dataplane for LinuxDataplane {
     }
 
     async fn apply_services(&self, delta: ServiceDelta) -> Result<(), DataplaneError> {
-        check_limits(&delta.upsert)?;
-        let count = self.table.lock().await.services().count();
-        within("services", count + delta.upsert.len(), SERVICES_COUNT)?;
-        let removed = delta
-            .remove
-            .into_iter()
-            .map(|key| (Owner::Service(key), None));
-        let upserted = delta.upsert.iter().map(|service| self.owned(service));
-        self.change_rules(removed.chain(upserted).collect()).await
+        self.change_services(ServiceChange::plain(delta.upsert, Some(delta.remove)))
+            .await
     }
 
     async fn replace_services(&self, services: Vec<ServiceRule>) -> Result<(), DataplaneError> {
-        check_limits(&services)?;
-        within("services", services.len(), SERVICES_COUNT)?;
-        let present: Vec<ServiceKey> = self.table.lock().await.services().cloned().collect();
-        let gone = present.into_iter().map(|key| (Owner::Service(key), None));
-        // A service that is there and is wanted comes twice, and the wish comes last.
-        let wanted = services.iter().map(|service| self.owned(service));
-        self.change_rules(gone.chain(wanted).collect()).await
+        self.change_services(ServiceChange::plain(services, None))
+            .await
+    }
+
+    async fn change_services(&self, change: ServiceChange) -> Result<(), DataplaneError> {
+        check_limits(change.upsert.iter().map(|(rule, _)| rule))?;
+        let (kept, gone): (usize, Vec<ServiceKey>) = match change.remove {
+            Some(gone) => (self.table.lock().await.services().count(), gone),
+            None => (0, self.table.lock().await.services().cloned().collect()),
+        };
+        within("services", kept + change.upsert.len(), SERVICES_COUNT)?;
+        let mut wanted: Wanted = gone
+            .into_iter()
+            .map(|key| (Owner::Service(key), None))
+            .collect();
+        for (rule, exposure) in change.upsert {
+            let fragment = Fragment::of_service(&self.layout, &rule, &exposure);
+            wanted.insert(Owner::Service(rule.key), Some(fragment));
+        }
+        self.change_rules(wanted).await
+    }
+
+    fn serves_outside(&self) -> bool {
+        true
+    }
+
+    fn announce(&self, claims: Claims) -> Result<(), DataplaneError> {
+        self.announcer
+            .claim(claims)
+            .map_err(|error| failed("announce addresses", error))
+    }
+
+    async fn bind_ports(&self, uid: &PodUid, ports: &[BoundPort]) -> Result<(), DataplaneError> {
+        if ports.is_empty() {
+            return Ok(());
+        }
+        within("host ports of a pod", ports.len(), PORTS_PER_OBJECT_COUNT)?;
+        let uid = uid.as_str();
+        let _turn = self.turns.of(uid).await;
+        let lease = self.ledger.lock().bind(uid, ports)?;
+        self.change_rules(Wanted::from_iter(host_ports(&self.names, uid, &lease)))
+            .await?;
+        // The rules come first: they keep the pod from the node's loopback addresses.
+        if ports.iter().any(|port| port.address.is_loopback()) {
+            let link = self.names.link(uid);
+            write_sysctl(
+                &format!("/proc/sys/net/ipv4/conf/{link}/route_localnet"),
+                "1",
+            )?;
+        }
+        Ok(())
     }
 
     fn node_address(&self) -> IpAddr {
@@ -697,6 +743,7 @@ impl Dataplane for LinuxDataplane {
         let _turns = self.turns.all().await;
         self.openings.close(&self.nft).await?;
         self.remotes.lock().clear()?;
+        self.announce(Claims::new())?;
         let mut rules = self.table.lock().await;
         rules.delete().await?;
         self.node
@@ -721,13 +768,6 @@ impl Dataplane for LinuxDataplane {
 }
 
 impl LinuxDataplane {
-    fn owned(&self, service: &ServiceRule) -> (Owner, Option<Fragment>) {
-        (
-            Owner::Service(service.key.clone()),
-            Some(Fragment::of_service(&self.layout, service)),
-        )
-    }
-
     /// Turns forwarding off again if we turned it on and no other instance on this machine relies on it.
     async fn restore_forwarding(&self, table: &Table) -> Result<(), DataplaneError> {
         let mark = self.config.state_dir.join(FORWARDING_MARK);

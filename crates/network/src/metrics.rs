@@ -6,6 +6,8 @@ use std::time::Duration;
 pub const ATTACH_SECONDS: &str = "pontoon_network_attach_seconds";
 /// How long one transaction of rules took, in seconds.
 pub const RULES_SECONDS: &str = "pontoon_network_rules_seconds";
+/// Floating addresses that this process holds.
+pub const ADDRESSES_COUNT: &str = "pontoon_network_floating_addresses_count";
 /// Attached pods.
 pub const PODS_COUNT: &str = "pontoon_network_pods_count";
 /// Services with rules.
@@ -18,8 +20,16 @@ pub fn describe() {
         "Time to give a pod its namespace and address."
     );
     metrics::describe_histogram!(RULES_SECONDS, "Time one change of service rules took.");
+    metrics::describe_gauge!(
+        ADDRESSES_COUNT,
+        "Floating addresses that this process holds."
+    );
     metrics::describe_gauge!(PODS_COUNT, "Pods that are attached to the network.");
     metrics::describe_gauge!(SERVICES_COUNT, "Services that have rules.");
+}
+
+pub(crate) fn addresses_count(addresses: usize) {
+    metrics::gauge!(ADDRESSES_COUNT).set(addresses as f64);
 }
 
 pub(crate) fn attached(took: Duration, pods: usize) {

@@ -14,7 +14,7 @@ use serde_json::{Map, Value};
 use settings::{SECRET, SETTINGS, Setting, variable};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -79,6 +79,8 @@ pub struct Config {
     pub peer_listen: SocketAddr,
     /// Where clients reach the API: host, and port if it is another.
     pub advertise: Option<(String, Option<u16>)>,
+    /// The address that one of the servers holds at a time.
+    pub shared_address: Option<IpAddr>,
     /// More names and addresses for the API's certificate.
     pub tls_san: Vec<String>,
     /// Where other servers reach this one: host, and port if it is another.
@@ -195,6 +197,18 @@ impl Config {
             }
             tls_san.push(name.to_owned());
         }
+        let shared_address = given("shared-address").map(|text| {
+            let address = text
+                .parse::<IpAddr>()
+                .ok()
+                .filter(|ip| pontoon_api::pool::is_unicast(&(*ip..=*ip)));
+            address.ok_or_else(|| {
+                wrong(
+                    "shared-address",
+                    "is not an IP address of a network, without a port, such as 10.0.0.100",
+                )
+            })
+        });
         let join = given("join");
         if join
             .as_ref()
@@ -241,6 +255,7 @@ impl Config {
             listen,
             peer_listen,
             advertise: reached("advertise")?,
+            shared_address: shared_address.transpose()?,
             tls_san,
             peer_advertise: reached("peer-advertise")?,
             join,

@@ -50,6 +50,15 @@ pub(crate) const REMEMBER_PERIOD: Duration = Duration::from_secs(1);
 /// How long a leader that ends waits for its successor: an election, and some.
 pub(crate) const HAND_OVER: Duration = Duration::from_secs(2);
 
+/// How often a server checks that it is fit to hold the shared address.
+pub(crate) const SHARED_CHECK_PERIOD: Duration = Duration::from_millis(250);
+
+/// How long it may be unfit before it gives the address up. An election must not move the address.
+pub(crate) const SHARED_GRACE: Duration = Duration::from_secs(3);
+
+/// Servers wait for one of so many different times before they take the address.
+pub(crate) const SHARED_RANKS: u64 = 3;
+
 /// Log entries between two snapshots, at least and at most. With fewer a server would do little else; ten million are more than a gigabyte of log.
 pub(crate) const SNAPSHOT_ENTRIES: std::ops::RangeInclusive<u64> = 100..=10_000_000;
 

@@ -5,7 +5,7 @@ use crate::joining::{self, Addresses};
 use crate::limits::{TELL_PERIOD, WAIT_PAUSE};
 use crate::server_record::{self, Found, Repair, ServerRecord};
 use crate::shutdown::Requests;
-use crate::wiring::{ControlPlane, Process, Reached};
+use crate::wiring::{ControlPlane, Process, Reached, SharedAddress};
 use crate::{repair, wiring};
 use anyhow::{Context as _, anyhow, bail};
 use pontoon_consensus::OpenError;
@@ -43,6 +43,10 @@ async fn serve(
 ) -> anyhow::Result<()> {
     let requests = Requests::heed()?;
     let addresses = addresses(&config, &listeners)?;
+    let shared = config
+        .shared_address
+        .map(|ip| SharedAddress::open(ip, &listeners.api))
+        .transpose()?;
     let directory = data_dir.join("server");
     let place = tokio::select! {
         place = place(&config, process, &directory, &addresses) => place?,
@@ -64,6 +68,9 @@ async fn serve(
     let run = async {
         control.serve_peers(listeners.peers).await?;
         control.serve(listeners.api)?;
+        if let Some(shared) = shared {
+            control.share(shared)?;
+        }
         control.bootstrap().await?;
         println!(
             "Pontoon {} serves https://{} as member {}; kubeconfig: {}",
@@ -239,7 +246,9 @@ fn host_of(address: SocketAddr, config: &Config, flag: &str) -> anyhow::Result<S
         socket.local_addr()
     });
     match chosen {
-        Ok(chosen) if !chosen.ip().is_unspecified() => Ok(chosen.ip().to_string()),
+        Ok(chosen) if !chosen.ip().is_unspecified() => {
+            Ok(pontoon_network::floating::fixed(chosen.ip()).to_string())
+        }
         _ => Err(anyhow!(
             "{address} is everywhere, and this machine has no route to choose from: say where the server is reached, with {flag}"
         )),

@@ -4,6 +4,9 @@ mod acme;
 mod planner;
 #[cfg(test)]
 mod rotation;
+mod shared_address;
+
+pub(crate) use shared_address::SharedAddress;
 
 use crate::certificates::{AdministratorsFile, Certificates};
 use crate::config::{Config, ipv4_network};
@@ -21,6 +24,7 @@ use pontoon_apiserver::gauges::Gauges;
 use pontoon_apiserver::{ApiServer, NodeLiveness, Others, Parts, grpc};
 use pontoon_consensus::{Consensus, Standing, TlsParts, Tuning};
 use pontoon_controllers::autoscaler::Autoscaler;
+use pontoon_controllers::service_ranges::ServiceRanges;
 use pontoon_controllers::{Liveness, catalog};
 use pontoon_identity::{Authorities, ServerNames, tls};
 use pontoon_reconcile::Reconciler;
@@ -145,6 +149,7 @@ pub(crate) struct ControlPlane {
     world: World,
     /// Of the first listener.
     address: Option<SocketAddr>,
+    shared: Option<SharedAddress>,
     stop: CancellationToken,
     reconcile: watch::Sender<bool>,
     tasks: JoinSet<()>,
@@ -243,6 +248,10 @@ impl ControlPlane {
         let root = authorities.cluster.certificate_pem();
         let mut controllers = catalog::of_cluster(root.to_owned());
         controllers.extend(catalog::of_access(api.clone(), root.to_owned()));
+        let cidr = ipv4_network(&config.service_cidr)
+            .context("the service range is no network")?
+            .to_string();
+        controllers.push(Box::new(ServiceRanges { cidr }));
         let gauges = Arc::new(Gauges::new(api.clone()));
         controllers.push(Box::new(Autoscaler::new(gauges)));
         let reconciler = Reconciler::new(replica, controllers, liveness, world.clone());
@@ -261,6 +270,7 @@ impl ControlPlane {
             tls,
             world,
             address: None,
+            shared: None,
             stop,
             reconcile,
             tasks,
@@ -368,9 +378,13 @@ impl ControlPlane {
         pontoon_apiserver::bootstrap(&self.api)
             .await
             .context("the first objects cannot be made")?;
+        let server = match &self.shared {
+            Some(shared) => shared.url().await,
+            None => format!("https://{api}"),
+        };
         let file = AdministratorsFile::new(
             self.kubeconfig(),
-            format!("https://{api}"),
+            server,
             self.authorities.clone(),
             self.world.clone(),
         )?;
@@ -417,6 +431,7 @@ impl ControlPlane {
         }
         self.stop.cancel();
         self.api.end();
+        self.shared = None;
         while self.tasks.join_next().await.is_some() {}
         self.consensus.shutdown().await;
     }
@@ -474,6 +489,9 @@ fn server_names(config: &Config, reached: &Reached) -> ServerNames {
     // The `kubernetes` service's address is the first of the range.
     if let Some(api) = ipv4_network(&config.service_cidr).and_then(|range| range.hosts().next()) {
         names = names.with(&api.to_string());
+    }
+    if let Some(shared) = config.shared_address {
+        names = names.with(&shared.to_string());
     }
     let advertised = config.advertise.as_ref().map(|(host, _)| host);
     for host in advertised.into_iter().chain(&config.tls_san) {

@@ -1,6 +1,6 @@
 //! The data plane's rule for a service. Pure.
 
-use k8s_openapi::api::core::v1::{LoadBalancerIngress, Service, ServicePort as ApiPort};
+use k8s_openapi::api::core::v1::{Service, ServicePort as ApiPort};
 use k8s_openapi::api::discovery::v1::{Endpoint as ApiEndpoint, EndpointSlice};
 use pontoon_api::name::NodeName;
 use pontoon_network::dataplane::{
@@ -29,11 +29,10 @@ pub(super) fn of(
     } else {
         own
     };
-    let mut cluster_ips: Vec<IpAddr> = own.iter().filter_map(|ip| ip.parse().ok()).collect();
+    let cluster_ips: Vec<IpAddr> = own.iter().filter_map(|ip| ip.parse().ok()).collect();
     if cluster_ips.is_empty() {
         return None;
     }
-    cluster_ips.extend(balancer_addresses(service).unwrap_or_default());
     let affinity = (spec.session_affinity.as_deref() == Some("ClientIP")).then(|| {
         let seconds = spec
             .session_affinity_config
@@ -55,41 +54,6 @@ pub(super) fn of(
         affinity,
         internal_traffic,
     })
-}
-
-/// The addresses of a load balancer whose packets arrive at nodes unchanged.
-fn balancer_addresses(service: &Service) -> Option<Vec<IpAddr>> {
-    let spec = service.spec.as_ref()?;
-    // Rules cannot restrict clients, and must not let everybody in instead.
-    let annotations = service.metadata.annotations.as_ref();
-    if spec.load_balancer_source_ranges.iter().flatten().count() > 0
-        || annotations.is_some_and(|all| {
-            all.contains_key("service.beta.kubernetes.io/load-balancer-source-ranges")
-        })
-    {
-        return None;
-    }
-    // A port that was just added may belong to another service, or to the node.
-    let has_all_ports = |ingress: &&LoadBalancerIngress| {
-        ingress.ports.as_ref().is_none_or(|given| {
-            spec.ports.iter().flatten().all(|wanted| {
-                let protocol = wanted.protocol.as_deref().unwrap_or("TCP");
-                given
-                    .iter()
-                    .any(|port| port.port == wanted.port && port.protocol == protocol)
-            })
-        })
-    };
-    let balancer = service.status.as_ref()?.load_balancer.as_ref()?;
-    let addresses = balancer
-        .ingress
-        .iter()
-        .flatten()
-        .filter(|ingress| ingress.ip_mode.as_deref() != Some("Proxy"))
-        .filter(has_all_ports)
-        .filter_map(|ingress| ingress.ip.as_ref()?.parse::<IpAddr>().ok())
-        .filter(|address| !address.is_loopback());
-    Some(addresses.collect())
 }
 
 fn protocol(word: Option<&str>) -> Option<Protocol> {
@@ -122,7 +86,7 @@ fn port(node: &NodeName, port: &ApiPort, slices: &[EndpointSlice]) -> Option<Ser
 }
 
 /// Where the port of this name and protocol leads, with those endpoints that `serve`.
-fn endpoints(
+pub(super) fn endpoints(
     node: &NodeName,
     (name, wanted): (&str, Protocol),
     slices: &[EndpointSlice],
@@ -151,13 +115,13 @@ fn endpoints(
     endpoints
 }
 
-fn is_ready(endpoint: &ApiEndpoint) -> bool {
+pub(super) fn is_ready(endpoint: &ApiEndpoint) -> bool {
     let conditions = endpoint.conditions.as_ref();
     conditions.and_then(|c| c.ready).unwrap_or(true)
 }
 
 /// A pod that is about to end and answers until it has: better than nobody (KEP-1669).
-fn still_answers(endpoint: &ApiEndpoint) -> bool {
+pub(super) fn still_answers(endpoint: &ApiEndpoint) -> bool {
     let conditions = endpoint.conditions.as_ref();
     conditions.is_some_and(|c| c.serving == Some(true) && c.terminating == Some(true))
 }

@@ -54,7 +54,7 @@ impl<'a> Stock<'a> {
         self.asked.extend(asked(service).ok().flatten());
     }
 
-    pub(super) fn pool_of(&self, address: IpAddr) -> Option<&'a str> {
+    fn pool_of(&self, address: IpAddr) -> Option<&'a str> {
         let found = self
             .pools
             .iter()

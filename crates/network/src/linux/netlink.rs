@@ -3,6 +3,7 @@
 //! A namespace belongs to a thread, and a pod is plumbed in a thread of its own (see [`super::plumbing`]), so an event loop would
 //! only get in the way: a batch of requests is written with one system call and answered within microseconds.
 
+mod leases;
 mod remote;
 mod shaping;
 
@@ -29,6 +30,7 @@ use rtnetlink::{
 
 use ipnet::Ipv4Net;
 
+pub(crate) use leases::{Assigned, end_lease, lease_address};
 pub(crate) use remote::{
     NodeRoute, Vxlan, Way, add_node_route, add_tunnel, add_vxlan, delete_node_route, delete_tunnel,
     set_route_mtu,

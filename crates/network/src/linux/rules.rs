@@ -6,26 +6,22 @@
 //!
 //! Invariant: an element of a shared map has one owner. A second claim to the same address and port is passed over and logged.
 
+mod host_ports;
+mod service;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
-use std::time::Duration;
+use std::net::Ipv4Addr;
 
-use super::names::hash;
-use crate::dataplane::{
-    Endpoint, HostPort, InternalTraffic, Protocol, ServiceKey, ServicePort, ServiceRule,
-};
-use crate::limits::AFFINITY_MAX;
+use crate::dataplane::ServiceKey;
 use ipnet::Ipv4Net;
 
 /// The bit of a packet's mark that asks for masquerading. kube-proxy's is 0x4000; ours is another so that both may run.
 const MASQUERADE_MARK: &str = "0x00100000";
 
-/// How many clients one endpoint remembers. An entry takes about 100 bytes of kernel memory.
-const AFFINITY_CLIENTS: usize = 65_536;
-
-/// The longest comment that nftables keeps, in bytes (`NFTNL_UDATA_COMMENT_MAXLEN`), less its terminator and a reserve.
-const COMMENT_BYTES: usize = 120;
+/// The bit of the mark on the gateway's connections to pods. They come from the last address of the
+/// node's pod network, by which network policies know them.
+const GATEWAY_MARK: &str = "0x00800000";
 
 /// The networks that base rules speak of.
 #[derive(Debug, Clone)]
@@ -238,7 +234,8 @@ pub(super) struct Present {
     pub(super) sets: BTreeSet<String>,
 }
 
-const BASE_CHAINS: [&str; 7] = [
+const BASE_CHAINS: [&str; 8] = [
+    "guard",
     "forward",
     "prerouting",
     "output",
@@ -247,7 +244,10 @@ const BASE_CHAINS: [&str; 7] = [
     "input",
     "refuse",
 ];
-const BASE_SETS: [&str; 6] = [
+const BASE_SETS: [&str; 9] = [
+    "boundports",
+    "localnet",
+    "exclusive",
     "services",
     "nodeports",
     "hostports",
@@ -264,6 +264,9 @@ pub(super) const RANGES: &str = "ranges";
 /// Every service address is local to the node (a route of type `local`), so what no rule translates reaches the `input` hook and is
 /// refused there at once, whether a pod or the node itself sent it.
 ///
+/// A host port on a loopback address is for the node alone. The pod's link must then route such
+/// addresses (`localnet`), and `guard` keeps the pod from sending to them (CVE-2020-8558).
+///
 /// A pod's link may take larger packets than the way to another node: the largest TCP segment is set by the way (RFC 879).
 fn base(layout: &Layout) -> String {
     let Layout {
@@ -274,6 +277,8 @@ fn base(layout: &Layout) -> String {
         dns_address,
         neighbours,
     } = layout;
+    let gateway = pods.broadcast();
+    let bound = "dnat ip to ip daddr . meta l4proto . th dport map @boundports";
     let neighbours = neighbours_script(table, neighbours);
     format!(
         "add table ip {table}
@@ -284,6 +289,12 @@ add map ip {table} nodeports {{ type inet_proto . inet_service : verdict; }}
 flush map ip {table} nodeports
 add map ip {table} hostports {{ type inet_proto . inet_service : ipv4_addr . inet_service; }}
 flush map ip {table} hostports
+add map ip {table} boundports {{ type ipv4_addr . inet_proto . inet_service : ipv4_addr . inet_service; }}
+flush map ip {table} boundports
+add set ip {table} localnet {{ type ifname; }}
+flush set ip {table} localnet
+add set ip {table} exclusive {{ type ipv4_addr; }}
+flush set ip {table} exclusive
 add set ip {table} hairpin {{ type ipv4_addr . ipv4_addr; }}
 flush set ip {table} hairpin
 add set ip {table} neighbours {{ type ipv4_addr; }}
@@ -297,19 +308,28 @@ add chain ip {table} output {{ type nat hook output priority -100; policy accept
 add chain ip {table} postrouting {{ type nat hook postrouting priority 100; policy accept; }}
 add chain ip {table} forward {{ type filter hook forward priority -150; policy accept; }}
 add chain ip {table} input {{ type filter hook input priority 0; policy accept; }}
+add chain ip {table} guard {{ type filter hook prerouting priority -300; policy accept; }}
+add rule ip {table} guard ip daddr 127.0.0.0/8 iifname @localnet drop
+add rule ip {table} guard ip saddr 127.0.0.0/8 iifname @localnet drop
+add rule ip {table} output ip daddr 127.0.0.0/8 {bound}
 add rule ip {table} prerouting jump dispatch
 add rule ip {table} output jump dispatch
 add rule ip {table} dispatch ip daddr . meta l4proto . th dport vmap @services
 add rule ip {table} dispatch ip daddr {services} return
 add rule ip {table} dispatch ip daddr 127.0.0.0/8 return
+add rule ip {table} dispatch ip daddr @exclusive return
 add rule ip {table} dispatch fib daddr type local meta l4proto . th dport vmap @nodeports
+add rule ip {table} dispatch fib daddr type local {bound}
 add rule ip {table} dispatch fib daddr type local dnat ip to meta l4proto . th dport map @hostports
+add rule ip {table} postrouting meta mark & {GATEWAY_MARK} != 0 ip daddr {cluster} snat to {gateway}
+add rule ip {table} postrouting ip saddr 127.0.0.0/8 oifname @localnet masquerade
 add rule ip {table} postrouting ct status dnat ip saddr . ip daddr @hairpin masquerade
 add rule ip {table} postrouting meta mark & {MASQUERADE_MARK} != 0 masquerade
 add rule ip {table} postrouting ip saddr {pods} ip daddr @neighbours accept
 add rule ip {table} postrouting ip saddr {pods} ip daddr != {cluster} oifname != \"lo\" masquerade
 add rule ip {table} forward ip daddr {cluster} tcp flags syn tcp option maxseg size set rt mtu
 add rule ip {table} input ip daddr {services} jump refuse
+add rule ip {table} input ip daddr @exclusive meta l4proto != icmp ct state new,invalid jump refuse
 add rule ip {table} refuse ip daddr {dns_address} meta l4proto {{ tcp, udp }} th dport 53 accept
 add rule ip {table} refuse meta l4proto tcp reject with tcp reset
 add rule ip {table} refuse reject with icmp type port-unreachable
@@ -403,209 +423,6 @@ impl Fragment {
         self.elements.extend(other.elements.clone());
         self.flows.extend(other.flows.iter().cloned());
     }
-
-    /// What a service puts into the table.
-    pub(super) fn of_service(layout: &Layout, service: &ServiceRule) -> Self {
-        let mut fragment = Self::default();
-        let addresses: Vec<Ipv4Addr> = service
-            .cluster_ips
-            .iter()
-            .filter_map(|ip| v4(*ip))
-            .collect();
-        for port in &service.ports {
-            let local_only = service.internal_traffic == InternalTraffic::Local;
-            let endpoints = targets(port, local_only);
-            if !endpoints.is_empty() {
-                fragment.add_port(layout, service, port, &addresses, &endpoints);
-            }
-        }
-        fragment
-    }
-
-    /// What a pod's host ports put into the table.
-    pub(super) fn of_host_ports(ip: Ipv4Addr, ports: &[HostPort]) -> Self {
-        let mut fragment = Self::default();
-        for port in ports {
-            let key = format!("{} . {}", port.protocol, port.host_port);
-            fragment.elements.insert(
-                ("hostports", key),
-                format!(" : {ip} . {}", port.container_port),
-            );
-            fragment.hairpin.insert(ip);
-            if port.protocol == Protocol::Udp {
-                fragment.flows.insert(Flow {
-                    address: None,
-                    port: port.host_port,
-                    endpoint: ip,
-                });
-            }
-        }
-        fragment
-    }
-
-    fn add_port(
-        &mut self,
-        layout: &Layout,
-        service: &ServiceRule,
-        port: &ServicePort,
-        addresses: &[Ipv4Addr],
-        endpoints: &BTreeSet<SocketAddrV4>,
-    ) {
-        let id = format!(
-            "{:016x}",
-            hash(&format!("{}/{}/{}", service.key, port.protocol, port.port))
-        );
-        let chain = format!("s_{id}");
-        let comment = comment(service, port);
-        let rules = match service.affinity {
-            None => vec![format!("{}{comment}", spread(port.protocol, endpoints))],
-            Some(timeout) => self.sticky(
-                &id,
-                port.protocol,
-                endpoints,
-                timeout.min(AFFINITY_MAX),
-                &comment,
-            ),
-        };
-        self.chains.insert(chain.clone(), rules);
-        // The node's DNS server answers at its service address itself.
-        let mine = |address: Ipv4Addr| address == layout.dns_address && port.port == 53;
-        for address in addresses.iter().copied().filter(|address| !mine(*address)) {
-            let key = format!("{address} . {} . {}", port.protocol, port.port);
-            let entry = if layout.services.contains(&address) {
-                chain.clone()
-            } else {
-                self.external_chain(&id)
-            };
-            self.elements
-                .insert(("services", key), format!(" : goto {entry}"));
-        }
-        if let Some(node_port) = port.node_port {
-            let external = self.external_chain(&id);
-            let key = format!("{} . {node_port}", port.protocol);
-            self.elements
-                .insert(("nodeports", key), format!(" : goto {external}"));
-        }
-        self.hairpin.extend(
-            endpoints
-                .iter()
-                .map(|endpoint| *endpoint.ip())
-                .filter(|ip| layout.pods.contains(ip)),
-        );
-        if port.protocol == Protocol::Udp {
-            let fronts = addresses.iter().map(|address| (Some(*address), port.port));
-            let fronts: Vec<_> = fronts
-                .chain(port.node_port.map(|node_port| (None, node_port)))
-                .collect();
-            for endpoint in endpoints {
-                self.flows.extend(fronts.iter().map(|(address, port)| Flow {
-                    address: *address,
-                    port: *port,
-                    endpoint: *endpoint.ip(),
-                }));
-            }
-        }
-    }
-
-    /// Adds the chain for clients from outside, and gives its name. It masquerades them, because the
-    /// answer must come back through this node, whichever node the endpoint is on.
-    fn external_chain(&mut self, id: &str) -> String {
-        let name = format!("n_{id}");
-        let rules = vec![
-            format!("meta mark set meta mark or {MASQUERADE_MARK}"),
-            format!("goto s_{id}"),
-        ];
-        self.chains.insert(name.clone(), rules);
-        name
-    }
-
-    /// A service with session affinity: each endpoint remembers its clients in a set of its own, and the service asks the sets first
-    /// (kube-proxy's way; verdicts cannot be stored from a packet's path).
-    fn sticky(
-        &mut self,
-        id: &str,
-        protocol: Protocol,
-        endpoints: &BTreeSet<SocketAddrV4>,
-        timeout: Duration,
-        comment: &str,
-    ) -> Vec<String> {
-        let seconds = timeout.as_secs().max(1);
-        let mut rules = Vec::with_capacity(endpoints.len() + 1);
-        let mut ways = Vec::with_capacity(endpoints.len());
-        for endpoint in endpoints {
-            let place = format!(
-                "{id}_{:08x}{:04x}",
-                u32::from(*endpoint.ip()),
-                endpoint.port()
-            );
-            let (chain, set) = (format!("e_{place}"), format!("a_{place}_{seconds}"));
-            let kind = "type ipv4_addr; flags dynamic,timeout;";
-            let declaration = format!("{{ {kind} timeout {seconds}s; size {AFFINITY_CLIENTS}; }}");
-            self.sets.insert(set.clone(), declaration);
-            let remember = format!("update @{set} {{ ip saddr }}");
-            self.chains.insert(
-                chain.clone(),
-                vec![remember, spread(protocol, &BTreeSet::from([*endpoint]))],
-            );
-            rules.push(format!("ip saddr @{set} goto {chain}"));
-            ways.push(format!("{} : goto {chain}", ways.len()));
-        }
-        rules.push(format!(
-            "numgen random mod {} vmap {{ {} }}{comment}",
-            ways.len(),
-            ways.join(", ")
-        ));
-        rules
-    }
-}
-
-/// A rule that sends a connection to one of the endpoints, each as likely.
-fn spread(protocol: Protocol, endpoints: &BTreeSet<SocketAddrV4>) -> String {
-    if let (1, Some(only)) = (endpoints.len(), endpoints.first()) {
-        return format!("meta l4proto {protocol} dnat to {only}");
-    }
-    let choices: Vec<String> = endpoints
-        .iter()
-        .enumerate()
-        .map(|(at, place)| format!("{at} : {} . {}", place.ip(), place.port()))
-        .collect();
-    format!(
-        "meta l4proto {protocol} dnat to numgen random mod {} map {{ {} }}",
-        choices.len(),
-        choices.join(", ")
-    )
-}
-
-fn targets(port: &ServicePort, local_only: bool) -> BTreeSet<SocketAddrV4> {
-    let serves = |endpoint: &&Endpoint| endpoint.local || !local_only;
-    port.endpoints
-        .iter()
-        .filter(serves)
-        .filter_map(|endpoint| {
-            Some(SocketAddrV4::new(
-                v4(endpoint.address.ip())?,
-                endpoint.address.port(),
-            ))
-        })
-        .collect()
-}
-
-fn v4(ip: IpAddr) -> Option<Ipv4Addr> {
-    match ip {
-        IpAddr::V4(ip) => Some(ip),
-        IpAddr::V6(ip) => ip.to_ipv4_mapped(),
-    }
-}
-
-/// The service's name on its rule, for people who read `nft list ruleset`. What would need quoting is left out.
-fn comment(service: &ServiceRule, port: &ServicePort) -> String {
-    let plain = |c: &char| c.is_ascii_alphanumeric() || "-./:_".contains(*c);
-    let text: String = format!("{}:{}", service.key, port.name)
-        .chars()
-        .filter(plain)
-        .take(COMMENT_BYTES)
-        .collect();
-    format!(" comment \"{text}\"")
 }
 
 #[cfg(test)]

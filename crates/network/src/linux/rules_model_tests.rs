@@ -2,8 +2,10 @@
 //! A model of the kernel's table that takes our scripts, and strictly: what `nft` would refuse, it refuses.
 
 use super::*;
-use crate::dataplane::ServicePort;
+use crate::dataplane::{Endpoint, HostPort, InternalTraffic, Protocol, ServicePort, ServiceRule};
+use crate::exposure::Exposure;
 use proptest::prelude::*;
+use std::time::Duration;
 
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 struct Model {
@@ -122,10 +124,21 @@ prop_compose! {
 }
 
 fn any_change() -> impl Strategy<Value = Wanted> {
-    let service = any_service().prop_map(|service| {
-        let fragment = Fragment::of_service(&layout(), &service);
-        (Owner::Service(service.key), Some(fragment))
-    });
+    let service =
+        (any_service(), any::<[bool; 3]>()).prop_map(|(service, [pooled, ranged, local])| {
+            let (port, addresses) = (
+                &service.ports[0],
+                Vec::from_iter(pooled.then_some(Ipv4Addr::new(192, 0, 2, 1))),
+            );
+            let exposure = Exposure {
+                exclusive: addresses.clone(),
+                addresses,
+                source_ranges: ranged.then(|| vec![layout().pods]),
+                local: local.then(|| [((port.protocol, port.port), port.endpoints.clone())].into()),
+            };
+            let fragment = Fragment::of_service(&layout(), &service, &exposure);
+            (Owner::Service(service.key), Some(fragment))
+        });
     let removal = "[ab]".prop_map(|name| {
         (
             Owner::Service(ServiceKey {

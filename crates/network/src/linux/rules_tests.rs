@@ -1,5 +1,8 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
+use crate::dataplane::{Endpoint, InternalTraffic, Protocol, ServicePort, ServiceRule};
+use crate::exposure::Exposure;
+use std::time::Duration;
 
 fn layout() -> Layout {
     Layout {
@@ -40,7 +43,7 @@ fn service(name: &str, ip: &str, endpoints: &[&str]) -> ServiceRule {
 }
 
 fn upsert(book: &mut Book, service: &ServiceRule) -> String {
-    let fragment = Fragment::of_service(&layout(), service);
+    let fragment = Fragment::of_service(&layout(), service, &Exposure::default());
     apply(
         book,
         vec![(Owner::Service(service.key.clone()), Some(fragment))],
@@ -118,7 +121,11 @@ fn an_address_that_moves_between_services_in_one_change_is_not_lost() {
             (Owner::Service(key("old")), None),
             (
                 Owner::Service(key("new")),
-                Some(Fragment::of_service(&layout(), &fresh)),
+                Some(Fragment::of_service(
+                    &layout(),
+                    &fresh,
+                    &Exposure::default(),
+                )),
             ),
         ],
     );
@@ -176,7 +183,7 @@ fn a_udp_endpoint_that_goes_ends_its_flows() {
     web.ports[0].protocol = Protocol::Udp;
     upsert(&mut book, &web);
     web.ports[0].endpoints.remove(0);
-    let fragment = Fragment::of_service(&layout(), &web);
+    let fragment = Fragment::of_service(&layout(), &web, &Exposure::default());
     let change = book.plan(
         &layout(),
         &Wanted::from([(Owner::Service(web.key.clone()), Some(fragment))]),

@@ -5,7 +5,7 @@
 
 use crate::limits::{ADDRESS_LOOK_PERIOD, ADDRESS_WAIT_PERIOD};
 use std::io;
-use std::net::{Ipv4Addr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
@@ -26,10 +26,10 @@ pub(super) async fn own(servers: &[String]) -> Option<Ipv4Addr> {
                 .connect(address)
                 .await
                 .and_then(|()| socket.local_addr());
-            if let Ok(std::net::SocketAddr::V4(own)) = own
-                && !own.ip().is_loopback()
+            if let Ok(IpAddr::V4(own)) = own.map(|own| pontoon_network::floating::fixed(own.ip()))
+                && !own.is_loopback()
             {
-                return Some(*own.ip());
+                return Some(own);
             }
         }
     }

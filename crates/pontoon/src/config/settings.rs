@@ -17,6 +17,7 @@ pub(super) struct Setting {
 
 /// Settings that `server` has and `dev` has not.
 const SERVER_SETTINGS: &[&str] = &[
+    "shared-address",
     "peer-listen",
     "advertise",
     "peer-advertise",
@@ -56,6 +57,12 @@ pub(super) const SETTINGS: &[Setting] = &[
         value: "HOST[:PORT]",
         default: "",
         help: "Where clients reach the API [default: where it listens]",
+    },
+    Setting {
+        name: "shared-address",
+        value: "IP",
+        default: "",
+        help: "An unused address of the servers' network that one healthy server holds at a time. The same on all servers",
     },
     Setting {
         name: "tls-san",

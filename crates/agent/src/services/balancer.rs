@@ -1,0 +1,213 @@
+//! What a service means for traffic from outside. Pure.
+
+use super::rule::{endpoints, is_ready, still_answers};
+use k8s_openapi::api::core::v1::{LoadBalancerIngress, Service};
+use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};
+use pontoon_api::name::NodeName;
+use pontoon_api::pool::{self, Announcers};
+use pontoon_network::dataplane::ServiceRule;
+use pontoon_network::exposure::Exposure;
+use pontoon_network::floating;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr};
+
+/// What a node does for a LoadBalancer service beside its rules.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Balancer {
+    /// Its addresses from pools.
+    addresses: Vec<IpAddr>,
+    is_gateway: bool,
+    /// With the policy `Local`, the nodes that have a pod of it.
+    with_pods: Option<BTreeSet<String>>,
+    /// Its `healthCheckNodePort`, and how many ready pods this node has.
+    pub(super) health: Option<(u16, usize)>,
+}
+
+impl Balancer {
+    pub(super) fn of(node: &NodeName, service: &Service, slices: &[EndpointSlice]) -> Option<Self> {
+        let spec = service
+            .spec
+            .as_ref()
+            .filter(|spec| spec.type_.as_deref() == Some("LoadBalancer"))?;
+        let pods = || {
+            slices
+                .iter()
+                .flat_map(|slice| slice.endpoints.iter().flatten())
+        };
+        let serves: fn(&Endpoint) -> bool = if pods().any(is_ready) {
+            is_ready
+        } else {
+            still_answers
+        };
+        let with_pods = pods()
+            .filter(|pod| serves(pod))
+            .filter_map(|pod| pod.node_name.clone());
+        let here =
+            pods().filter(|pod| is_ready(pod) && pod.node_name.as_deref() == Some(node.as_str()));
+        let port = spec
+            .health_check_node_port
+            .and_then(|port| u16::try_from(port).ok());
+        Some(Self {
+            addresses: of_pools(service),
+            is_gateway: is_gateway(service),
+            with_pods: (is_local(service) && !is_gateway(service)).then(|| with_pods.collect()),
+            health: port.map(|port| {
+                (
+                    port,
+                    here.map(|pod| &pod.addresses)
+                        .collect::<BTreeSet<_>>()
+                        .len(),
+                )
+            }),
+        })
+    }
+
+    /// The node's rank for each address.
+    pub(super) fn claims(&self, node: &NodeName, pools: &[Announcers]) -> floating::Claims {
+        let claims = self.addresses.iter().filter_map(|address| {
+            let pool = pools.iter().find(|pool| pool.ranges.contains(*address))?;
+            let nodes = pool
+                .gateways
+                .as_ref()
+                .filter(|_| self.is_gateway)
+                .unwrap_or(&pool.nodes);
+            let has_pod = |name: &&str| {
+                self.with_pods
+                    .as_ref()
+                    .is_none_or(|all| all.contains(*name))
+            };
+            let nodes: Vec<&str> = nodes.iter().map(String::as_str).filter(has_pod).collect();
+            Some((*address, floating::rank(*address, node.as_str(), &nodes)))
+        });
+        claims.collect()
+    }
+}
+
+pub(super) fn exposure(
+    node: &NodeName,
+    rule: &ServiceRule,
+    service: &Service,
+    slices: &[EndpointSlice],
+) -> Exposure {
+    // Its packets go to a socket of the node.
+    if is_gateway(service) {
+        return Exposure::default();
+    }
+    let local = rule.ports.iter().map(|port| {
+        let own = [is_ready as fn(&Endpoint) -> bool, still_answers]
+            .into_iter()
+            .find_map(|serves| {
+                let mut found = endpoints(node, (&port.name, port.protocol), slices, serves);
+                found.retain(|endpoint| endpoint.local);
+                (!found.is_empty()).then_some(found)
+            });
+        ((port.protocol, port.port), own.unwrap_or_default())
+    });
+    let (addresses, of_pools) = (addresses(service), of_pools(service));
+    Exposure {
+        exclusive: addresses
+            .iter()
+            .copied()
+            .filter(|address| of_pools.contains(&IpAddr::V4(*address)))
+            .collect(),
+        addresses,
+        source_ranges: source_ranges(service).map(|all| {
+            all.iter()
+                .filter_map(|range| range.trim().parse().ok())
+                .collect()
+        }),
+        local: is_local(service).then(|| local.collect()),
+    }
+}
+
+fn ingress(service: &Service) -> impl Iterator<Item = &LoadBalancerIngress> {
+    let balancer = service
+        .status
+        .iter()
+        .filter_map(|status| status.load_balancer.as_ref());
+    balancer.flat_map(|balancer| balancer.ingress.iter().flatten())
+}
+
+fn annotation<'a>(service: &'a Service, name: &str) -> Option<&'a str> {
+    service
+        .metadata
+        .annotations
+        .as_ref()?
+        .get(name)
+        .map(String::as_str)
+}
+
+/// The addresses of a load balancer whose packets arrive at nodes unchanged.
+fn addresses(service: &Service) -> Vec<Ipv4Addr> {
+    // A port that was just added may belong to another service, or to the node.
+    let has_all_ports = |ingress: &&LoadBalancerIngress| {
+        ingress.ports.as_ref().is_none_or(|given| {
+            service
+                .spec
+                .iter()
+                .flat_map(|spec| spec.ports.iter().flatten())
+                .all(|wanted| {
+                    let protocol = wanted.protocol.as_deref().unwrap_or("TCP");
+                    given
+                        .iter()
+                        .any(|port| port.port == wanted.port && port.protocol == protocol)
+                })
+        })
+    };
+    ingress(service)
+        .filter(|ingress| ingress.ip_mode.as_deref() != Some("Proxy"))
+        .filter(has_all_ports)
+        .filter_map(|ingress| ingress.ip.as_ref()?.parse::<Ipv4Addr>().ok())
+        .filter(|address| !address.is_loopback())
+        .collect()
+}
+
+/// The addresses that the status names as those of pools. The author of a service cannot write it.
+fn of_pools(service: &Service) -> Vec<IpAddr> {
+    let mut conditions = service
+        .status
+        .iter()
+        .flat_map(|status| status.conditions.iter().flatten());
+    let Some(given) = conditions.find(|condition| condition.type_ == pool::CONDITION) else {
+        return Vec::new();
+    };
+    let addresses = ingress(service).filter_map(|ingress| ingress.ip.as_deref());
+    addresses
+        .filter(|ip| given.message.split(',').any(|given| given == *ip))
+        .filter_map(|ip| ip.parse().ok())
+        .collect()
+}
+
+fn source_ranges(service: &Service) -> Option<Vec<&str>> {
+    match service
+        .spec
+        .as_ref()?
+        .load_balancer_source_ranges
+        .as_deref()
+    {
+        Some(ranges @ [_, ..]) => Some(ranges.iter().map(String::as_str).collect()),
+        _ => annotation(service, pool::SOURCE_RANGES)
+            .filter(|text| !text.trim().is_empty())
+            .map(|text| text.split(',').collect()),
+    }
+}
+
+fn is_local(service: &Service) -> bool {
+    service
+        .spec
+        .as_ref()
+        .is_some_and(|spec| spec.external_traffic_policy.as_deref() == Some("Local"))
+}
+
+fn is_gateway(service: &Service) -> bool {
+    let selector = service
+        .spec
+        .as_ref()
+        .and_then(|spec| spec.selector.as_ref());
+    service
+        .metadata
+        .labels
+        .as_ref()
+        .is_some_and(|labels| labels.contains_key(pool::GATEWAY))
+        && selector.is_none_or(|selector| selector.is_empty())
+}
