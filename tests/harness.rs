@@ -15,6 +15,8 @@ mod agents;
 mod cluster;
 #[path = "harness/engines.rs"]
 mod engines;
+#[path = "harness/lan.rs"]
+mod lan;
 #[path = "harness/netns.rs"]
 mod netns;
 #[path = "harness/processes.rs"]
@@ -29,6 +31,7 @@ mod servers;
 pub use agents::AgentProcess;
 pub use cluster::{Cluster, Output, User};
 pub use engines::Engines;
+pub use lan::Lan;
 pub use netns::{NetworkNamespace, NetworkTraces};
 pub use processes::{Process, control_groups_of, mounts_below, processes_of};
 pub use proxy::{Caller, Following, ProxyProcess};

@@ -54,12 +54,7 @@ impl NetworkNamespace {
     /// A program to be run in it. (`ip netns exec` would remount /sys and hide the control groups.)
     #[must_use]
     pub fn command(&self, program: impl AsRef<std::ffi::OsStr>) -> Command {
-        let mut command = Command::new("nsenter");
-        command
-            .arg(format!("--net={}", self.path().display()))
-            .arg("--")
-            .arg(program);
-        command
+        command_in(&self.path(), program)
     }
 
     /// Runs a program in it to its end, with words that hold no spaces; gives what it printed.
@@ -128,6 +123,15 @@ impl Drop for NetworkNamespace {
             .args(["netns", "del", &self.name])
             .output();
     }
+}
+
+pub(crate) fn command_in(namespace: &Path, program: impl AsRef<std::ffi::OsStr>) -> Command {
+    let mut command = Command::new("nsenter");
+    command
+        .arg(format!("--net={}", namespace.display()))
+        .arg("--")
+        .arg(program);
+    command
 }
 
 fn run(command: &mut Command) -> String {

@@ -1,7 +1,7 @@
 //! A cluster of several real servers on addresses of one namespace's loopback, and the clients that talk to it.
 
 use crate::cluster::{code, end_everything, finish};
-use crate::netns::NetworkNamespace;
+use crate::netns::{NetworkNamespace, command_in};
 use crate::{Output, binary, client_program, eventually, old_binary};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
@@ -20,6 +20,8 @@ pub struct Servers {
     runs: BTreeMap<u8, u32>,
     /// Where servers listen that machines of other namespaces reach.
     addresses: BTreeMap<u8, String>,
+    /// The namespaces of servers that have a machine of their own.
+    machines: BTreeMap<u8, PathBuf>,
 }
 
 impl Default for Servers {
@@ -42,6 +44,7 @@ impl Servers {
             running: BTreeMap::new(),
             runs: BTreeMap::new(),
             addresses: BTreeMap::new(),
+            machines: BTreeMap::new(),
         }
     }
 
@@ -98,6 +101,12 @@ impl Servers {
         self.start(number, &[]);
     }
 
+    /// Has a server run on a machine of its own from its next start on.
+    pub fn place(&mut self, number: u8, machine: &NetworkNamespace, address: &str) {
+        self.addresses.insert(number, address.to_owned());
+        self.machines.insert(number, machine.path());
+    }
+
     /// Joins with a fresh token of the cluster of server 1, or of whichever runs.
     pub fn join(&mut self, number: u8) {
         let via = *self.running.keys().next().expect("a server runs");
@@ -125,7 +134,10 @@ impl Servers {
         let error = log.try_clone().expect("a descriptor can be copied");
         let address = self.addresses.get(&number).cloned();
         let address = address.unwrap_or_else(|| format!("127.0.1.{number}:6443"));
-        let mut command = self.namespace.command(program);
+        let mut command = command_in(
+            self.machines.get(&number).unwrap_or(&self.namespace.path()),
+            program,
+        );
         command
             .args(["server", "--listen", &address, "--data-dir"])
             .arg(self.data_dir(number))

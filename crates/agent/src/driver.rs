@@ -27,9 +27,9 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+mod host_ports;
 mod options;
 mod resize;
-mod host_ports;
 mod sandbox;
 mod tokens;
 

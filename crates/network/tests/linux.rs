@@ -12,6 +12,8 @@ mod isolation;
 mod nodes;
 #[path = "linux/openings.rs"]
 mod openings;
+#[path = "linux/outside.rs"]
+mod outside;
 #[path = "linux/pods.rs"]
 mod pods;
 #[path = "linux/policies.rs"]

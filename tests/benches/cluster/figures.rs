@@ -4,6 +4,7 @@ pub mod bind;
 pub mod disk;
 pub mod etcd;
 pub mod footprint;
+pub mod moves;
 pub mod pods;
 pub mod reads;
 pub mod rules;
@@ -23,6 +24,7 @@ pub enum Figures {
     /// With so many members.
     Etcd(usize),
     Failover,
+    Moves,
     Start,
     Writes,
     Rules,
@@ -41,6 +43,7 @@ pub const ALL: &[(&str, Figures)] = &[
     ("etcd-1", Figures::Etcd(1)),
     ("etcd-3", Figures::Etcd(3)),
     ("etcd-failover", Figures::Failover),
+    ("moves", Figures::Moves),
     ("start", Figures::Start),
     ("footprint", Figures::Footprint),
     ("writes", Figures::Writes),

@@ -1,8 +1,8 @@
 //! What agents say of their pods: each report one conditional status update, many of them in one transaction.
 
+use super::pod_conditions;
 use super::ranges::PodRanges;
 use super::trust::Addresses;
-use super::pod_conditions;
 use super::{Inner, core_target};
 use crate::error::VerbError;
 use crate::limits::REPORTS_PER_TRANSACTION;

@@ -1,0 +1,161 @@
+//! Three machines on a switch, for addresses that move between them.
+
+use crate::{AgentProcess, NetworkNamespace, Servers, eventually};
+
+/// Machine `n` has 192.168.78.`n` and fd78::`n`. The servers' namespace is the switch and the
+/// client, at number 100.
+#[derive(Debug)]
+pub struct Lan {
+    /// The agents `n1` to `n3`, if they run.
+    pub agents: Vec<AgentProcess>,
+    /// The servers.
+    pub servers: Servers,
+    machines: Vec<NetworkNamespace>,
+}
+
+impl Lan {
+    fn new() -> Self {
+        let servers = Servers::new();
+        let connect = |namespace: &NetworkNamespace, link: &str, number: u8| {
+            namespace.run(
+                "ip",
+                &format!("address add 192.168.78.{number}/24 dev {link}"),
+            );
+            namespace.run(
+                "ip",
+                &format!("address add fd78::{number}/64 dev {link} nodad"),
+            );
+            namespace.run("ip", &format!("link set {link} up"));
+        };
+        let switch = servers.namespace();
+        switch.run(
+            "ip",
+            "link add switch address 02:00:00:00:00:01 type bridge",
+        );
+        connect(switch, "switch", 100);
+        let machines = (1..=3).map(|number| {
+            let machine = NetworkNamespace::new();
+            switch.run(
+                "ip",
+                &format!(
+                    "link add port{number} type veth peer name uplink netns {}",
+                    machine.path().display()
+                ),
+            );
+            switch.run("ip", &format!("link set port{number} master switch up"));
+            connect(&machine, "uplink", number);
+            machine
+        });
+        Self {
+            agents: Vec::new(),
+            machines: machines.collect(),
+            servers,
+        }
+    }
+
+    /// With an agent on each machine, and one server at the switch.
+    #[must_use]
+    pub fn of_nodes() -> Self {
+        let mut lan = Self::new();
+        lan.servers.start_at(1, "192.168.78.100:6443");
+        (1..=3).for_each(|number| lan.join_agent(number, "https://192.168.78.100:6443"));
+        lan
+    }
+
+    /// With a server on each machine. They share an address.
+    #[must_use]
+    pub fn of_servers(shared: &str) -> Self {
+        let mut lan = Self::new();
+        for (number, machine) in (1..).zip(&lan.machines) {
+            lan.servers
+                .place(number, machine, &format!("192.168.78.{number}:6443"));
+        }
+        lan.servers.start(1, &["--shared-address", shared]);
+        for number in [2, 3] {
+            let (first, token) = ("https://192.168.78.1:6443", lan.servers.token(1, "server"));
+            lan.servers.start(
+                number,
+                &[
+                    "--shared-address",
+                    shared,
+                    "--join",
+                    first,
+                    "--token",
+                    &token,
+                ],
+            );
+            lan.await_ready(number);
+        }
+        lan
+    }
+
+    /// Waits until the server of a machine votes.
+    pub fn await_ready(&self, number: u8) {
+        let server = format!("--server=https://192.168.78.{number}:6443");
+        eventually("the server is ready", || {
+            let answer = self
+                .servers
+                .kubectl(number, [&*server, "get", "--raw=/readyz"]);
+            (answer.code == 0).then_some(()).ok_or(answer.stderr)
+        });
+    }
+
+    /// Makes a machine a node.
+    pub fn join_agent(&mut self, number: u8, url: &str) {
+        let flags = ["--server", url, "--token", &self.servers.token(1, "agent")];
+        let machine = &self.machines[usize::from(number - 1)];
+        self.agents.push(AgentProcess::start_on(
+            machine,
+            &self.servers,
+            &format!("n{number}"),
+            &flags,
+        ));
+    }
+
+    /// Starts the agent of a machine again.
+    pub fn run_agent(&mut self, number: u8) {
+        let at = usize::from(number - 1);
+        self.agents[at].run_on(&self.machines[at], &[]);
+    }
+
+    /// Applies a manifest.
+    pub fn apply(&self, manifest: &str) {
+        let applied = self
+            .servers
+            .call(1, crate::binary(), ["apply", "-f", "-"], manifest);
+        assert_eq!(applied.code, 0, "{}", applied.stderr);
+    }
+
+    /// Sets a machine's port at the switch `up` or `down`.
+    pub fn set_port(&self, number: u8, state: &str) {
+        self.servers
+            .namespace()
+            .run("ip", &format!("link set port{number} {state}"));
+    }
+
+    /// The machines that have an address.
+    #[must_use]
+    pub fn holders(&self, address: &str) -> Vec<u8> {
+        let has = |machine: &NetworkNamespace| {
+            machine
+                .run("ip", "-o address")
+                .contains(&format!(" {address}/"))
+        };
+        (1..)
+            .zip(&self.machines)
+            .filter(|(_, machine)| has(machine))
+            .map(|(number, _)| number)
+            .collect()
+    }
+
+    /// Waits until exactly one machine has an address, and it is not `but`.
+    #[must_use]
+    pub fn holder(&self, address: &str, but: Option<u8>) -> u8 {
+        eventually(&format!("one machine has {address}"), || {
+            match &self.holders(address)[..] {
+                [one] if Some(*one) != but => Ok(*one),
+                other => Err(format!("{other:?}")),
+            }
+        })
+    }
+}
