@@ -1,0 +1,104 @@
+//! The cases of `testdata/`: objects are compiled, and curl sends requests through a real gateway.
+//!
+//! A case begins with `## TITLE`. The lines before the first case are part of each. An indented
+//! line continues the one before it. A name is `NAME` or `NAMESPACE/NAME`.
+//!
+//! ```text
+//! KIND NAME YAML             writes an object; YAML is its spec, with metadata, status or data
+//! certificate NAME HOST...   writes a TLS Secret that curl trusts; `mismatch` gives it another key
+//! delete KIND NAME
+//! at ADDRESS                 later requests go to this address
+//! status KIND NAME => FACTS  conditions, counts and problems
+//! METHOD URL HEADER... => FACTS
+//! shares URL => FACTS        how many tenths of 100 requests each service got
+//! ```
+//!
+//! FACTS are lines with `;` between them. A fact may end in `...`, and `!` negates it.
+#![allow(clippy::unwrap_used)]
+
+mod objects;
+mod traffic;
+
+use objects::Objects;
+use traffic::Traffic;
+
+fn holds(fact: &str, lines: &[String]) -> bool {
+    match (fact.strip_prefix('!'), fact.strip_suffix("...")) {
+        (Some(fact), _) => !holds(fact, lines),
+        (None, Some(begin)) => lines.iter().any(|line| line.starts_with(begin)),
+        (None, None) => lines.iter().any(|line| line == fact),
+    }
+}
+
+/// Gives the facts that do not hold.
+fn play_case(title: &str, steps: &str) -> Vec<String> {
+    let (mut objects, mut traffic) = (Objects::default(), Traffic::start());
+    let mut failures = Vec::new();
+    for line in steps
+        .lines()
+        .filter(|line| !line.is_empty() && !line.starts_with('#'))
+    {
+        let (step, facts) = line.split_once(" => ").unwrap_or((line, ""));
+        let words: Vec<&str> = step.split_whitespace().collect();
+        let mut seen = Vec::new();
+        match &words[..] {
+            ["certificate", name, hosts @ ..] => objects.secret(name, traffic.certify(hosts)),
+            ["mismatch", name, hosts @ ..] => {
+                objects.secret(name, (traffic.certify(hosts).0, traffic.certify(hosts).1))
+            }
+            ["delete", kind, name] => objects.delete(kind, name),
+            ["at", address] => traffic.address = Some(address.parse().unwrap()),
+            ["status", kind, name] => seen = objects.status(kind, name),
+            ["shares", url] => seen = traffic.serve(objects.settle()).shares(url),
+            [kind, name, yaml @ ..] if facts.is_empty() => objects.write(
+                kind,
+                name,
+                serde_saphyr::from_str(&yaml.join(" ")).expect(line),
+            ),
+            [method, url, headers @ ..] => {
+                seen = traffic
+                    .serve(objects.settle())
+                    .request(method, url, headers)
+            }
+            _ => panic!("{title}: {line}"),
+        }
+        let wrong = facts
+            .split(';')
+            .map(str::trim)
+            .filter(|fact| !fact.is_empty() && !holds(fact, &seen));
+        failures.extend(
+            wrong.map(|fact| format!("{title}: {step}: {fact:?} does not hold in {seen:?}")),
+        );
+    }
+    failures
+}
+
+/// Gives the number of cases.
+fn play(file: &str) -> usize {
+    let script = std::fs::read_to_string(format!("testdata/{file}"))
+        .unwrap()
+        .replace("\n  ", " ");
+    let parts: Vec<&str> = script.split("\n## ").collect();
+    let failures = parts[1..].iter().flat_map(|case| {
+        let (title, steps) = case.split_once('\n').unwrap();
+        play_case(title, &format!("{}\n{steps}", parts[0]))
+    });
+    let failures: Vec<String> = failures.collect();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    parts.len() - 1
+}
+
+#[test]
+fn the_core_tests_of_the_profile_gateway_http_hold() {
+    assert_eq!(play("gateway-http.txt"), 37);
+}
+
+#[test]
+fn gateways_do_more_than_the_core() {
+    play("gateway.txt");
+}
+
+#[test]
+fn ingresses_are_served_and_explained() {
+    play("ingress.txt");
+}

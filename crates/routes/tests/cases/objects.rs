@@ -1,0 +1,213 @@
+//! A store in memory, with the work of the status controller.
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use bytes::Bytes;
+use pontoon_routes::{Compiled, Kind, Name, Query, Stated, Store};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+#[derive(Default)]
+pub struct Objects {
+    all: BTreeMap<Name, Bytes>,
+    writes: u32,
+    compiled: Option<Compiled>,
+}
+
+impl Store for Objects {
+    fn answer(&self, query: &Query) -> Vec<Bytes> {
+        let found = self.all.iter().filter(|(it, _)| match query {
+            Query::All(kind) => it.kind == *kind,
+            Query::One(kind, namespace, name) => {
+                (&it.kind, &it.namespace, &it.name) == (kind, namespace, name)
+            }
+            Query::Labelled(kind, namespace, label) => {
+                it.kind == *kind
+                    && it.namespace == *namespace
+                    && self.get(it)["metadata"]["labels"][label] == "true"
+            }
+        });
+        found.map(|(_, json)| json.clone()).collect()
+    }
+}
+
+impl Objects {
+    pub fn write(&mut self, kind: &str, name: &str, mut spec: Value) {
+        let name = named(kind, name);
+        let mut object = self.get(&name);
+        self.writes += 1;
+        if object.is_null() {
+            let created = format!("{:05}", self.writes);
+            object["metadata"] = json!({"namespace": name.namespace, "name": name.name, "uid": "uid", "creationTimestamp": created});
+        }
+        object["metadata"]["generation"] = self.writes.into();
+        for part in ["metadata", "status", "data"] {
+            let given = spec
+                .as_object_mut()
+                .unwrap()
+                .remove(part)
+                .unwrap_or_default();
+            for (key, value) in given.as_object().into_iter().flatten() {
+                object[part][key] = match part {
+                    "data" => BASE64_STANDARD.encode(value.as_str().unwrap()).into(),
+                    _ => value.clone(),
+                };
+            }
+        }
+        object["spec"] = spec;
+        let json = object
+            .to_string()
+            .replace("\"nginx/", "\"nginx.ingress.kubernetes.io/");
+        self.all.insert(name, json.into());
+    }
+
+    pub fn secret(&mut self, name: &str, (chain, key): (String, String)) {
+        self.write(
+            "Secret",
+            name,
+            json!({"data": {"tls.crt": chain, "tls.key": key}}),
+        );
+    }
+
+    pub fn delete(&mut self, kind: &str, name: &str) {
+        self.all.remove(&named(kind, name)).unwrap();
+    }
+
+    pub fn settle(&mut self) -> &Compiled {
+        let compiled = match self.compiled.take() {
+            Some(current) if current.is_current(self) => current,
+            earlier => Compiled::of(self, earlier.as_ref()),
+        };
+        let shared = [compiled
+            .shared_address
+            .map_or("192.0.2.1".to_owned(), |ip| ip.to_string())];
+        for (name, json) in self.all.clone() {
+            let next = |stated: &Stated, now| {
+                stated.next(name.kind, compiled.reports.get(&name), &shared, now)
+            };
+            let stated = serde_json::from_slice(&json).unwrap();
+            let wanted = next(&stated, "now");
+            assert_eq!(next(&wanted, "later"), wanted, "{name} comes to rest");
+            if wanted != stated {
+                let mut object = self.get(&name);
+                wanted.put(&mut object);
+                self.all.insert(name, object.to_string().into());
+            }
+        }
+        self.compiled.insert(compiled)
+    }
+
+    /// A condition is `TYPE` when all is well, and else `TYPE=STATUS/REASON`. One of another
+    /// generation is `stale`.
+    pub fn status(&mut self, kind: &str, name: &str) -> Vec<String> {
+        let name = named(kind, name);
+        let mut lines = self
+            .settle()
+            .reports
+            .get(&name)
+            .map(|report| report.problems.clone())
+            .unwrap_or_default();
+        lines.push(format!("problems={}", lines.len()));
+        let object = self.get(&name);
+        let status = &object["status"];
+        let mut holders = vec![(String::new(), status)];
+        holders.extend(
+            items(&status["parents"])
+                .map(|parent| (format!("{}.", text(&parent["parentRef"]["name"])), parent)),
+        );
+        for listener in items(&status["listeners"]) {
+            let name = text(&listener["name"]);
+            let kinds: Vec<&str> = items(&listener["supportedKinds"])
+                .map(|kind| text(&kind["kind"]))
+                .collect();
+            lines.push(format!("{name}.kinds={}", kinds.join(",")));
+            lines.push(format!("{name}.routes={}", listener["attachedRoutes"]));
+            holders.push((format!("{name}."), listener));
+        }
+        for (prefix, holder) in holders {
+            lines.extend(items(&holder["conditions"]).map(|condition| {
+                match ["type", "status", "reason"].map(|field| text(&condition[field])) {
+                    _ if condition["observedGeneration"] != object["metadata"]["generation"] => {
+                        format!("{prefix}stale")
+                    }
+                    [kind, "True", reason] if kind == reason => format!("{prefix}{kind}"),
+                    [kind, status, reason] => format!("{prefix}{kind}={status}/{reason}"),
+                }
+            }));
+        }
+        let addresses = items(&status["addresses"]).map(|address| &address["value"]);
+        let addresses = addresses
+            .chain(items(&status["loadBalancer"]["ingress"]).map(|address| &address["ip"]));
+        lines.extend(addresses.map(|address| format!("at {}", text(address))));
+        lines
+    }
+
+    fn get(&self, name: &Name) -> Value {
+        self.all
+            .get(name)
+            .map_or(Value::Null, |json| serde_json::from_slice(json).unwrap())
+    }
+}
+
+fn named(kind: &str, name: &str) -> Name {
+    let usual = if kind.ends_with("Class") || kind == "Namespace" {
+        ""
+    } else {
+        "default"
+    };
+    let (namespace, name) = name.split_once('/').unwrap_or((usual, name));
+    let kind = Kind::ALL
+        .into_iter()
+        .find(|known| format!("{known:?}") == kind)
+        .expect(kind);
+    Name {
+        namespace: namespace.to_owned(),
+        kind,
+        name: name.to_owned(),
+    }
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+#[test]
+fn a_route_that_multiplies_beyond_the_limit_leaves_room_for_others() {
+    let mut objects = Objects::default();
+    objects.write(
+        "GatewayClass",
+        "c",
+        json!({"controllerName": pontoon_routes::CONTROLLER}),
+    );
+    let listener = json!({"name": "http", "port": 80, "protocol": "HTTP"});
+    objects.write(
+        "Gateway",
+        "g",
+        json!({"gatewayClassName": "c", "listeners": [listener]}),
+    );
+    let hosts: Vec<String> = (0..16).map(|n| format!("{n}.test")).collect();
+    let headers = vec![json!({"name": "a", "value": "x".repeat(4_096)}); 16];
+    let filter =
+        json!({"type": "RequestHeaderModifier", "requestHeaderModifier": {"add": headers}});
+    for (name, matches) in [("large", 64), ("small", 1)] {
+        let rule = json!({"matches": vec![json!({}); matches], "filters": [filter]});
+        objects.write(
+            "HTTPRoute",
+            name,
+            json!({"parentRefs": [{"name": "g"}], "hostnames": hosts, "rules": [rule]}),
+        );
+    }
+    let problems: Vec<_> = objects
+        .settle()
+        .reports
+        .iter()
+        .flat_map(|(name, report)| report.problems.iter().map(|problem| (&*name.name, problem)))
+        .collect();
+    assert!(
+        matches!(problems[..], [("large", problem)] if problem.contains("too many rules")),
+        "{problems:?}"
+    );
+}
