@@ -162,6 +162,7 @@ impl Agent {
             tasks.spawn(Arc::clone(&pods).follow(Arc::clone(runtime)));
         }
         let (sender, synced) = watch::channel(false);
+        crate::gateway::start(&context, synced.clone(), &mut tasks);
         let session = Session {
             context: Arc::clone(&context),
             pods: Arc::clone(&pods),
@@ -206,7 +207,9 @@ impl Agent {
     /// Nothing of that is reported: the objects stay as they are.
     pub async fn clear(self, grace: Duration, hurry: &watch::Receiver<bool>) {
         self.pods.discard(grace, hurry).await;
+        let context = Arc::clone(&self.context);
         self.end().await;
+        crate::gateway::stop(&context).await;
     }
 
     async fn end(mut self) {

@@ -29,6 +29,7 @@ mod csi;
 mod driver;
 pub mod enrol;
 pub mod environment;
+mod gateway;
 mod hooks;
 mod images;
 pub mod ledger;

@@ -183,6 +183,24 @@ pub const RENEW_PERIOD: Duration = Duration::from_secs(3_600);
 /// milliseconds. A node that hangs must not hold up the pods of all others.
 pub const FAREWELL_MAX: Duration = Duration::from_secs(3);
 
+/// How often the gateway is asked for its metrics and problems. So soon its end is noticed, too.
+pub(crate) const GATEWAY_CHECK_PERIOD: Duration = Duration::from_secs(1);
+
+/// How long the gateway waits for a server's table and services before it gets the ledger's.
+pub(crate) const GATEWAY_SYNC_MAX: Duration = Duration::from_secs(5);
+
+/// Problems of the gateway that become events. The others follow when these are mended.
+pub(crate) const GATEWAY_PROBLEMS_COUNT: usize = 16;
+
+/// A problem that lasts is reported again, well before its event expires.
+pub(crate) const GATEWAY_REMINDER_PERIOD: Duration = Duration::from_secs(600);
+
+/// How often an ExternalName behind a route is resolved. The system's resolver gives no TTL.
+pub(crate) const EXTERNAL_NAME_PERIOD: Duration = Duration::from_secs(10);
+
+/// How long a change of routes waits for the first addresses of its external names.
+pub(crate) const EXTERNAL_NAME_FIRST_MAX: Duration = Duration::from_secs(1);
+
 /// Orders for volumes that run at once; more wait. They share one disk.
 pub const VOLUME_ORDERS_COUNT: usize = 8;
 

@@ -200,6 +200,27 @@ impl Reporter {
 
     /// Hands over an event about a pod. The same event again is the same object with a higher count.
     pub(crate) fn event(&self, pod: &PodRef, event: &pontoon_lifecycle::Event) {
+        self.event_about("Pod", pod, event);
+    }
+
+    /// Hands over a warning about the node itself.
+    pub(crate) fn node_warning(&self, reason: &'static str, message: String) {
+        // `kubectl describe node` looks for events that have the node's name as their uid.
+        let node = PodRef {
+            namespace: "default".to_owned(),
+            name: self.node.to_string(),
+            uid: self.node.to_string(),
+        };
+        let event = pontoon_lifecycle::Event {
+            kind: pontoon_lifecycle::EventType::Warning,
+            reason,
+            message,
+            field_path: None,
+        };
+        self.event_about("Node", &node, &event);
+    }
+
+    fn event_about(&self, kind: &str, pod: &PodRef, event: &pontoon_lifecycle::Event) {
         let key = EventKey {
             uid: pod.uid.clone(),
             reason: event.reason.to_owned(),
@@ -211,7 +232,7 @@ impl Reporter {
         let remembered = events.remember(key, &now, || {
             format!("{}.{:016x}", pod.name, self.world.entropy().u64())
         });
-        let object = self.object(pod, event, &remembered, now);
+        let object = self.object(kind, pod, event, &remembered, now);
         let json = serde_json::to_vec(&object).expect("Kubernetes' types can always be written");
         if events.waiting.len() == EVENTS_WAITING_COUNT {
             events.waiting.pop_front();
@@ -224,6 +245,7 @@ impl Reporter {
 
     fn object(
         &self,
+        kind: &str,
         pod: &PodRef,
         event: &pontoon_lifecycle::Event,
         remembered: &Remembered,
@@ -237,8 +259,8 @@ impl Reporter {
             },
             involved_object: ObjectReference {
                 api_version: Some("v1".to_owned()),
-                kind: Some("Pod".to_owned()),
-                namespace: Some(pod.namespace.clone()),
+                kind: Some(kind.to_owned()),
+                namespace: (kind != "Node").then(|| pod.namespace.clone()),
                 name: Some(pod.name.clone()),
                 uid: Some(pod.uid.clone()),
                 field_path: event.field_path.clone(),

@@ -22,6 +22,7 @@ use tokio::sync::{Notify, watch};
 
 mod balancer;
 mod farewell;
+pub(crate) mod follower;
 pub(crate) mod outside;
 mod rule;
 
@@ -89,6 +90,9 @@ struct State {
     replace: bool,
     /// How far this state is.
     progress: Progress,
+    /// How far the rules are.
+    ruled: Progress,
+    follower: Option<follower::Follower>,
 }
 
 /// Changes on their way to the data plane.
@@ -110,7 +114,7 @@ pub struct Services {
     balancers: watch::Sender<outside::Balancers>,
     /// How far the state is, for those who wait for a change.
     heard: watch::Sender<Progress>,
-    /// How far the rules are.
+    /// How far the rules and the gateway are.
     settled: watch::Sender<Progress>,
 }
 
@@ -211,7 +215,7 @@ impl Services {
         self.names.upsert(&known.service, &adjusted);
         state.services.insert(key.clone(), known);
         state.forget_removed();
-        state.dirty.insert(key);
+        state.mark_dirty(key);
         self.changed(state, revision);
     }
 
@@ -228,7 +232,7 @@ impl Services {
         state.unlink(&key);
         state.services.remove(&key);
         state.forget_removed();
-        state.dirty.insert(key);
+        state.mark_dirty(key);
         self.names.remove(namespace, name);
         self.changed(state, revision);
     }
@@ -264,7 +268,7 @@ impl Services {
                 self.names.upsert(&known.service, &adjusted);
             }
         }
-        state.dirty.extend(services);
+        services.into_iter().for_each(|key| state.mark_dirty(key));
     }
 
     /// Every service, for the environment of containers that start.
@@ -289,7 +293,7 @@ impl Services {
                     metrics::rules_changed(world.clock().monotonic().saturating_sub(began));
                     retry = RULES_RETRY_FIRST;
                     if let Some(progress) = taken.progress {
-                        self.settled.send_replace(progress);
+                        self.settle(|state| state.ruled = progress);
                     }
                 }
                 Err(error) => {

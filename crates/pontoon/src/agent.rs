@@ -296,7 +296,9 @@ async fn start(
             .await
             .map(Running::Hollow),
         RuntimeChoice::Real(engines) => {
-            let ground = ground(address::own(&known.servers).await);
+            let mut ground = ground(address::own(&known.servers).await);
+            ground.agent.gateway =
+                Some(crate::gateway::prepare(directory, options.gateway.clone())?);
             let network = Network::start(&ground, directory, place()).await?;
             let dial = member.clone();
             let node = Node::start(&ground, directory, network, engines, dial, world).await?;

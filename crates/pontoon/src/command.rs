@@ -29,7 +29,8 @@ pub(crate) fn command() -> Command {
             Command::new("dev")
                 .about("Run a whole cluster in this process: no root, no Docker")
                 .arg(keep_pods)
-                .args(settings::dev_arguments()),
+                .args(settings::dev_arguments())
+                .args(crate::gateway::arguments()),
         )
         .subcommand(with_settings(Command::new("server").about(
             "Run a server: the replicated store, the API, controllers and the scheduler",
@@ -63,7 +64,11 @@ pub(crate) fn run() -> ExitCode {
     };
     match matches.subcommand() {
         Some(("dev", given)) => with_config(given, "dev", |config| {
-            dev::run(config, given.get_flag("keep-pods"))
+            dev::run(
+                config,
+                crate::gateway::settings(given),
+                given.get_flag("keep-pods"),
+            )
         }),
         Some(("server", given)) => with_config(given, "dev", server::run),
         Some(("cluster", given)) if let Some(given) = given.subcommand_matches("restore") => {

@@ -22,7 +22,11 @@ use std::time::Instant;
 use tokio::sync::watch;
 
 /// Runs a cluster until it is told to end.
-pub(crate) fn run(mut config: Config, keep_pods: bool) -> anyhow::Result<()> {
+pub(crate) fn run(
+    mut config: Config,
+    gateway: pontoon_gateway::Settings,
+    keep_pods: bool,
+) -> anyhow::Result<()> {
     let began = Instant::now();
     if std::io::stderr().is_terminal() && std::env::var_os("RUST_LOG").is_none() {
         // What a person is told stands below; what goes on is in `pontoon events`.
@@ -31,13 +35,21 @@ pub(crate) fn run(mut config: Config, keep_pods: bool) -> anyhow::Result<()> {
     let data_dir = wiring::make_data_dir(&config)?;
     let lock = lock::take(&data_dir, "dev.lock")?;
     let listener = wiring::bind(config.listen, "--listen")?;
+    let mut ground = Ground::of_dev(&config)?;
+    ground.agent.gateway = Some(crate::gateway::prepare(&data_dir, gateway)?);
     let holder_dir = data_dir.join("holder");
     let place = enter(&holder_dir)?;
     let inside = matches!(place, NetworkHome::Inside(_));
     let runtime = wiring::runtime()?;
     let process = runtime.block_on(async { Process::start(&config) })?;
     let (ended, empty) = runtime.block_on(Box::pin(cluster(
-        &config, &process, data_dir, listener, place, keep_pods, began,
+        &config,
+        &process,
+        data_dir,
+        listener,
+        (ground, place),
+        keep_pods,
+        began,
     )));
     drop(process);
     drop(runtime);
@@ -70,7 +82,7 @@ async fn cluster(
     process: &Process,
     data_dir: PathBuf,
     listener: TcpListener,
-    node_place: NetworkHome,
+    (ground, node_place): (Ground, NetworkHome),
     keep_pods: bool,
     began: Instant,
 ) -> (anyhow::Result<()>, bool) {
@@ -78,12 +90,7 @@ async fn cluster(
         Ok(requests) => requests,
         Err(error) => return (Err(error), false),
     };
-    let network = async {
-        let ground = Ground::of_dev(config)?;
-        let network = Network::start(&ground, &data_dir, node_place).await?;
-        anyhow::Ok((ground, network))
-    };
-    let (ground, network) = match network.await {
+    let network = match Network::start(&ground, &data_dir, node_place).await {
         Ok(started) => started,
         Err(error) => return (Err(error), false),
     };

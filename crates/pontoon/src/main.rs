@@ -12,6 +12,7 @@ mod command;
 mod config;
 mod dev;
 mod exposition;
+mod gateway;
 #[cfg(test)]
 mod golden;
 mod joining;
@@ -42,6 +43,8 @@ const SHIM: &str = "__shim";
 const CONTAINER_LOG: &str = "__container-log";
 /// The hidden subcommand that keeps a rootless node's namespaces.
 const HOLD: &str = "__hold";
+/// The hidden subcommand that serves Ingresses and Gateways.
+const GATEWAY: &str = "__gateway";
 
 fn main() -> ExitCode {
     let mut arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
@@ -53,6 +56,7 @@ fn main() -> ExitCode {
         }
         Some(CONTAINER_LOG) => pontoon_containerd::log_main(arguments.split_off(1)),
         Some(HOLD) => pontoon_network::rootless::holder_main(),
+        Some(GATEWAY) => pontoon_gateway::process_main(&pontoon_identity::unverified::client()),
         _ => command::run(),
     }
 }

@@ -65,7 +65,11 @@ fn protocol(word: Option<&str>) -> Option<Protocol> {
     }
 }
 
-fn port(node: &NodeName, port: &ApiPort, slices: &[EndpointSlice]) -> Option<ServicePort> {
+pub(super) fn port(
+    node: &NodeName,
+    port: &ApiPort,
+    slices: &[EndpointSlice],
+) -> Option<ServicePort> {
     let name = port.name.clone().unwrap_or_default();
     let wanted = protocol(port.protocol.as_deref())?;
     let endpoints_that = |serve| endpoints(node, (&name, wanted), slices, serve);

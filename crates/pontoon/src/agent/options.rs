@@ -43,6 +43,8 @@ pub(crate) struct Options {
     pub(crate) runtime: RuntimeChoice,
     /// How long pods have when the machine shuts down. With zero they are left alone.
     pub(crate) shutdown_grace: Duration,
+    /// How Ingresses and Gateways are served.
+    pub(crate) gateway: pontoon_gateway::Settings,
     /// How many nodes are played.
     pub(crate) nodes: u32,
     /// Where metrics and health are told, if anywhere.
@@ -149,7 +151,7 @@ pub(crate) fn arguments() -> Vec<Arg> {
             "Where device plugins and CSI drivers look for kubelet [default for root: /var/lib/kubelet]",
         )
         .env("PONTOON_KUBELET_DIR"),
-    ]
+    ].into_iter().chain(crate::gateway::arguments()).collect()
 }
 
 impl Options {
@@ -175,6 +177,7 @@ impl Options {
             token: text("token"),
             token_file: text("token-file").map(PathBuf::from),
             runtime,
+            gateway: crate::gateway::settings(matches),
             nodes,
             agent: agent(matches)?,
             metrics_listen: matches.get_one("metrics-listen").copied(),
