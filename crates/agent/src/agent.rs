@@ -2,6 +2,7 @@
 
 use crate::admission::Admission;
 use crate::context::Context;
+use crate::housekeeping::{self, Pressure};
 use crate::ledger::{Contents, Ledger, LedgerError};
 use crate::limits::PODS_DEFAULT_COUNT;
 use crate::node::{Capacity, Reserve};
@@ -16,6 +17,7 @@ use crate::services::{Names, Services};
 use crate::session::{Dial, Session};
 use crate::topics::Topics;
 use crate::tunnel::Tunnels;
+use crate::usage::Meter;
 use crate::volumes::local::LocalVolumes;
 use parking_lot::RwLock;
 use pontoon_api::name::NodeName;
@@ -161,6 +163,8 @@ impl Agent {
         for runtime in context.runtimes.values() {
             tasks.spawn(Arc::clone(&pods).follow(Arc::clone(runtime)));
         }
+        housekeeping::start(&pods, &mut tasks);
+        crate::devices::start(&context, &mut tasks);
         let (sender, synced) = watch::channel(false);
         crate::gateway::start(&context, synced.clone(), &mut tasks);
         let session = Session {
@@ -240,9 +244,14 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
             return Err(StartError::TwoRuntimes(handler));
         }
     }
+    let reserve = options.housekeeping.reserve.unwrap_or(config.reserve);
+    let devices = options
+        .kubelet_dir
+        .as_ref()
+        .map(|_| crate::devices::open(&config.directory));
     let pods = config.pods.unwrap_or(PODS_DEFAULT_COUNT);
     let topics = Arc::new(Topics::new(Arc::clone(&ledger)));
-    let capacity = Capacity::measure(&config.directory, pods, config.reserve);
+    let capacity = Capacity::measure(&config.directory, pods, reserve);
     Ok(Context {
         capacity,
         admission: Admission::new(&capacity, options.unsafe_sysctls.clone()),
@@ -258,6 +267,9 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
         provisioner: Arc::new(Provisioner::new(LocalVolumes::new(&config.directory))),
         csi: crate::csi::Csi::default(),
         names: config.names,
+        pressure: Pressure::default(),
+        meter: Meter::default(),
+        devices: devices.transpose()?,
         node: config.node,
         world: config.world,
         directory: config.directory,

@@ -1,6 +1,7 @@
 //! What every part of the agent shares.
 
 use crate::admission::Admission;
+use crate::housekeeping::Pressure;
 use crate::ledger::{Ledger, Settings};
 use crate::node::Capacity;
 use crate::nodes::Nodes;
@@ -12,9 +13,11 @@ use crate::report::Reporter;
 use crate::services::{Names, Services};
 use crate::session::Connection;
 use crate::topics::Topics;
+use crate::usage::Meter;
 use jiff::Timestamp;
 use parking_lot::RwLock;
 use pontoon_api::name::NodeName;
+use pontoon_devices::Devices;
 use pontoon_dns::resolv::ResolvConf;
 use pontoon_network::dataplane::Dataplane;
 use pontoon_runtime::Runtime;
@@ -51,6 +54,10 @@ pub(crate) struct Context {
     pub(crate) others: OtherNodes,
     pub(crate) provisioner: Arc<Provisioner>,
     pub(crate) csi: crate::csi::Csi,
+    pub(crate) pressure: Pressure,
+    pub(crate) meter: Meter,
+    /// `None` on a node without plugins.
+    pub(crate) devices: Option<Arc<Devices>>,
     pub(crate) names: Arc<dyn Names>,
     /// The connection of the session, while there is one.
     pub(crate) line: watch::Sender<Option<Connection>>,

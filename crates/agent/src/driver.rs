@@ -5,7 +5,7 @@ use crate::container::{self, Places};
 use crate::context::Context;
 use crate::environment::{ConfigError, Facts};
 use crate::hooks;
-use crate::limits::{GRACE_AFTER_HOOK, VOLUME_LOOK_PERIOD, VOLUME_LOOK_SHARE};
+use crate::limits::GRACE_AFTER_HOOK;
 use crate::probes;
 use crate::published_logs;
 use crate::references::References;
@@ -27,11 +27,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+mod bounds;
 mod host_ports;
 mod options;
 mod resize;
 mod sandbox;
 mod tokens;
+mod written;
 
 /// The pod as it is at present.
 #[derive(Clone, Debug)]
@@ -217,24 +219,6 @@ impl Driver {
         }
     }
 
-    /// Waits until a volume of the pod exceeds its limit. Returns a message that names it.
-    pub(crate) async fn excess_of_volumes(&self) -> String {
-        let mut pause = VOLUME_LOOK_PERIOD;
-        loop {
-            tokio::time::sleep(pause).await;
-            let (directory, pod) = (self.volumes_directory(), self.snapshot().pod);
-            let clock = self.context.world.clock();
-            let began = clock.monotonic();
-            let look = move || volumes::usage::excess(&directory, &pod);
-            // An error means that the function panicked. Then the next look decides.
-            if let Ok(Some(excess)) = tokio::task::spawn_blocking(look).await {
-                return excess;
-            }
-            let took = clock.monotonic().saturating_sub(began);
-            pause = VOLUME_LOOK_PERIOD.max(took * VOLUME_LOOK_SHARE);
-        }
-    }
-
     fn volumes_directory(&self) -> std::path::PathBuf {
         let uid = &self.view.pod.uid;
         self.context.pod_directory(uid).join("volumes")
@@ -304,6 +288,8 @@ impl Driver {
         let mut spec = spec.map_err(|error| StartFailure::Config {
             message: error.message,
         })?;
+        let given = crate::devices::give(&self.context, &current.pod, wanted, &mut spec);
+        given.await.map_err(refused)?;
         let shown = self.show_termination_file(wanted, &mut spec);
         shown.map_err(|error| refused(format!("termination message file: {error}")))?;
         if let Some(folder) = spec.log_path.parent()
@@ -467,6 +453,7 @@ impl Driver {
             running,
         };
         self.view.set(&container, seen);
+        self.limit_disk_io();
         if attempt > 0 {
             self.forget_older(&container, attempt).await;
         }

@@ -101,7 +101,7 @@ pub const FORWARD_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most a volume made of ConfigMaps and Secrets may hold, in bytes: each of them is at most 1 MiB.
 pub const VOLUME_PAYLOAD_BYTES: usize = 16 << 20;
 
-/// How often the sizes of a pod's emptyDirs are compared with their limits: as often as kubelet's
+/// How often disks and the files of pods are measured unless configured: as often as kubelet's
 /// eviction manager does it.
 pub const VOLUME_LOOK_PERIOD: Duration = Duration::from_secs(10);
 
@@ -109,15 +109,34 @@ pub const VOLUME_LOOK_PERIOD: Duration = Duration::from_secs(10);
 /// volumes then use at most a twentieth of a processor.
 pub const VOLUME_LOOK_SHARE: u32 = 20;
 
-/// Part of a file system that has to be free, in percent, for the node to be without disk pressure: kubelet's
-/// `nodefs.available`.
-pub const DISK_FREE_PERCENT: u64 = 10;
+pub use pontoon_lifecycle::limits::{DISK_FREE_PERCENT, MEMORY_FREE_BYTES, PIDS_FREE_PERCENT};
 
-/// Memory that has to be free, in bytes, for the node to be without memory pressure: kubelet's `memory.available`.
-pub const MEMORY_FREE_BYTES: u64 = 100 << 20;
+/// How often memory and process ids are measured. They run out faster than a disk.
+pub const MEMORY_LOOK_PERIOD: Duration = Duration::from_secs(2);
 
-/// Part of the process ids that have to be free, in percent, for the node to be without pid pressure.
-pub const PIDS_FREE_PERCENT: u64 = 10;
+/// How long a condition of pressure outlasts the shortage, so that it does not flap: kubelet's.
+pub const PRESSURE_TRANSITION: Duration = Duration::from_mins(5);
+
+/// How long an evicted pod may take to end before the next one goes: kubelet's.
+pub const EVICTION_WAIT: Duration = Duration::from_secs(30);
+
+/// One pod gets at most the node's process ids divided by this, so a fork bomb leaves most of them.
+pub const POD_PIDS_SHARE: u64 = 4;
+
+/// Periods of housekeeping for which an image stays after a pod asked for it: kubelet's two minutes.
+pub const IMAGE_IDLE_PERIODS: u32 = 12;
+
+/// Periods of housekeeping for which metrics show one measurement of files: kubelet's minute.
+pub const FILES_FRESH_PERIODS: u32 = 6;
+
+/// How long a request for metrics waits for a runtime or for files. Prometheus waits ten seconds.
+pub const CENSUS_WAIT: Duration = Duration::from_secs(2);
+
+/// Room that is set aside for ending pods on a full disk: some records of each of 110.
+pub const BALLAST_BYTES: u64 = 2 << 20;
+
+/// How long that room is withheld while an evicted pod seems to run: a few times its grace.
+pub const BALLAST_WAIT: Duration = Duration::from_secs(5);
 
 /// How many changes of services are gathered into one change of rules: what is waiting when the last one is done.
 pub const SERVICES_PER_CHANGE_COUNT: usize = 1_024;

@@ -6,6 +6,8 @@ use std::time::Duration;
 const PODS: &str = "pontoon_agent_pods_count";
 const START_SECONDS: &str = "pontoon_agent_pod_start_seconds";
 const RESTARTS: &str = "pontoon_agent_container_restarts_total";
+const EVICTIONS: &str = "pontoon_agent_evictions_total";
+const IMAGES_REMOVED: &str = "pontoon_agent_images_removed_total";
 const PROBES: &str = "pontoon_agent_probes_total";
 const SESSIONS: &str = "pontoon_agent_sessions_total";
 const REPORTS_WAITING: &str = "pontoon_agent_reports_waiting_count";
@@ -24,6 +26,8 @@ pub fn describe() {
         "Time from a pod's assignment to its first Ready, on this node's clock."
     );
     describe_counter!(RESTARTS, "Containers that were started again.");
+    describe_counter!(EVICTIONS, "Pods that this node evicted, by cause.");
+    describe_counter!(IMAGES_REMOVED, "Unused images removed to make room.");
     describe_counter!(PROBES, "Probes made, by kind and result.");
     describe_counter!(SESSIONS, "Sessions that a server welcomed.");
     describe_gauge!(
@@ -103,4 +107,12 @@ pub(crate) fn ledger_failed() {
 
 fn to_f64(count: usize) -> f64 {
     u32::try_from(count).map_or(f64::from(u32::MAX), f64::from)
+}
+
+pub(crate) fn evicted(cause: &'static str) {
+    counter!(EVICTIONS, "cause" => cause).increment(1);
+}
+
+pub(crate) fn image_removed() {
+    counter!(IMAGES_REMOVED).increment(1);
 }

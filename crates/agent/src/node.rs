@@ -1,14 +1,16 @@
 //! The Node object: what this machine is, what it can hold, and whether it is well.
 
 use crate::context::Context;
-use crate::limits::{DISK_FREE_PERCENT, MEMORY_FREE_BYTES, PIDS_FREE_PERCENT};
+use crate::machine;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{
-    Node, NodeAddress, NodeCondition, NodeRuntimeHandler, NodeSpec, NodeStatus, NodeSystemInfo,
+    DaemonEndpoint, Node, NodeAddress, NodeCondition, NodeDaemonEndpoints, NodeRuntimeHandler,
+    NodeSpec, NodeStatus, NodeSystemInfo,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as ApiQuantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use pontoon_api::quantity::Quantity;
+use pontoon_lifecycle::eviction::Resource;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -42,12 +44,13 @@ impl Capacity {
     #[must_use]
     pub fn measure(directory: &Path, pods: usize, reserve: Reserve) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, |n| n.get());
-        let total = memory_total();
+        let total = machine::memory().capacity;
         let memory = cgroup_memory_limit().map_or(total, |limit| limit.min(total));
         Self {
             cpu_millis: i64::try_from(cores).unwrap_or(1).saturating_mul(1000),
             memory_bytes: i64::try_from(memory).unwrap_or(i64::MAX),
-            disk_bytes: i64::try_from(disk(directory).0).unwrap_or(i64::MAX),
+            disk_bytes: i64::try_from(machine::file_system(directory).bytes.capacity)
+                .unwrap_or(i64::MAX),
             pods,
             reserve,
         }
@@ -77,17 +80,6 @@ impl Capacity {
     }
 }
 
-pub(crate) fn meminfo(field: &str) -> Option<u64> {
-    let text = fs::read_to_string("/proc/meminfo").ok()?;
-    let line = text.lines().find(|line| line.starts_with(field))?;
-    let kib: u64 = line.split_whitespace().nth(1)?.parse().ok()?;
-    Some(kib * 1024)
-}
-
-fn memory_total() -> u64 {
-    meminfo("MemTotal:").unwrap_or(0)
-}
-
 /// The memory limit of the agent's own cgroup, in either version; a number near the largest means none.
 fn cgroup_memory_limit() -> Option<u64> {
     let own = fs::read_to_string("/proc/self/cgroup").ok()?;
@@ -106,16 +98,6 @@ fn cgroup_memory_limit() -> Option<u64> {
         .filter_map(|file| fs::read_to_string(file).ok()?.trim().parse::<u64>().ok())
         .filter(|limit| *limit < 1 << 60)
         .min()
-}
-
-/// Size and free bytes of the file system that holds `path`.
-fn disk(path: &Path) -> (u64, u64) {
-    rustix::fs::statvfs(path).map_or((0, 0), |stat| {
-        (
-            stat.f_blocks.saturating_mul(stat.f_frsize),
-            stat.f_bavail.saturating_mul(stat.f_frsize),
-        )
-    })
 }
 
 fn line_of(path: &str) -> String {
@@ -207,6 +189,12 @@ async fn status(context: &Context, conditions: Vec<NodeCondition>) -> NodeStatus
             capacity.allocatable_memory_bytes(),
         )),
         addresses: Some(addresses),
+        // Nothing listens there. Tools put the number into the path of `proxy`.
+        daemon_endpoints: Some(NodeDaemonEndpoints {
+            kubelet_endpoint: Some(DaemonEndpoint {
+                port: pontoon_wire::AGENT_PORT.cast_signed(),
+            }),
+        }),
         conditions: Some(conditions),
         node_info: Some(info(context).await),
         runtime_handlers: Some(handlers.collect()),
@@ -271,21 +259,11 @@ async fn health(context: &Context) -> Health {
         Ok(_) => Ok(()),
         Err(error) => Err(format!("container runtime {}: {error}", runtime.handler())),
     };
-    let (size, free) = disk(&context.directory);
-    let pid_max: u64 = line_of("/proc/sys/kernel/pid_max").parse().unwrap_or(0);
-    let running = line_of("/proc/loadavg");
-    let running = running
-        .split_whitespace()
-        .nth(3)
-        .and_then(|t| t.split('/').nth(1)?.parse().ok());
     Health {
         ready,
-        memory: meminfo("MemAvailable:").is_some_and(|free| free < MEMORY_FREE_BYTES),
-        disk: size > 0 && free < size / 100 * DISK_FREE_PERCENT,
-        pids: pid_max > 0
-            && running.is_some_and(|running: u64| {
-                pid_max.saturating_sub(running) < pid_max / 100 * PIDS_FREE_PERCENT
-            }),
+        memory: context.is_short_of(Resource::Memory),
+        disk: context.is_short_of(Resource::Disk),
+        pids: context.is_short_of(Resource::Pids),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Settings that an agent can do without. The defaults touch nothing outside its own directory.
 
+use crate::housekeeping::Housekeeping;
 use std::path::PathBuf;
 
 /// Start with `Options::default()` and set what differs.
@@ -14,6 +15,8 @@ pub struct Options {
     /// With an absolute path such as /var/log, the logs of containers are in `pods/` and
     /// `containers/` below it.
     pub log_root: Option<PathBuf>,
+    /// Eviction and limits.
+    pub housekeeping: Housekeeping,
     /// Where plugins look for kubelet, such as /var/lib/kubelet. Without it the node has no plugins.
     pub kubelet_dir: Option<PathBuf>,
 }

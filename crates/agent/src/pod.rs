@@ -7,8 +7,8 @@ use crate::limits::POD_INPUTS_COUNT;
 use crate::metrics;
 use crate::references::References;
 use crate::services::Standing;
-use crate::view::PodView;
-use crate::volumes::{tokens, usage};
+use crate::view::{PodView, Stage};
+use crate::volumes::tokens;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
 use pontoon_lifecycle::resize::{Sizes, sizes};
@@ -31,6 +31,8 @@ pub(crate) enum Message {
     Assign(Box<Assignment>),
     /// The pod object is gone: end it within its own grace.
     Unassign,
+    /// Something for its machine.
+    Input(Box<Input>),
     /// A container ended.
     Exited(Box<ContainerStatus>),
     /// A container that ran is not there any more.
@@ -74,7 +76,7 @@ pub(crate) struct Assignment {
 /// The task's end of its queue and everything it owns.
 pub(crate) struct PodTask {
     context: Arc<Context>,
-    driver: Arc<Driver>,
+    pub(crate) driver: Arc<Driver>,
     machine: Machine,
     raw: Vec<Box<RawValue>>,
     /// The trace of the write that last assigned the pod: what is done for it goes on with it.
@@ -155,7 +157,6 @@ impl PodTask {
     pub(crate) async fn run(mut self, first: Input) {
         self.driver.introduce();
         self.look_after_csi();
-        self.look_after_volumes();
         self.look_after_tokens();
         self.feed(first);
         let mut freed = self.context.admission.freed.subscribe();
@@ -186,19 +187,6 @@ impl PodTask {
         }
     }
 
-    /// Evicts the pod when one of its volumes exceeds its limit.
-    fn look_after_volumes(&mut self) {
-        if !usage::is_limited(self.machine.pod()) || !self.driver.view.runtime.uses_files() {
-            return;
-        }
-        let (driver, answers) = (Arc::clone(&self.driver), self.answers.clone());
-        self.actions.spawn(async move {
-            let message = driver.excess_of_volumes().await;
-            // The task may be over: then nobody needs to know.
-            let _ = answers.send(Input::Evict { message }).await;
-        });
-    }
-
     fn look_after_csi(&mut self) {
         if crate::csi::may_have(self.machine.pod()) && self.driver.view.runtime.uses_files() {
             let driver = Arc::clone(&self.driver);
@@ -223,6 +211,7 @@ impl PodTask {
                 let grace = self.own_grace();
                 self.feed(Input::Delete { grace });
             }
+            Message::Input(input) => self.feed(*input),
             Message::Exited(status) => self.exited(*status),
             Message::Vanished { container, attempt } => {
                 let input = self.driver.unwitnessed(container, attempt);
@@ -390,12 +379,21 @@ impl PodTask {
         let actions = self.machine.handle(now, input);
         let uid = &self.driver.view.pod.uid;
         self.context.services.set_standing(uid, self.standing());
+        self.driver.view.stage.send_replace(self.stage());
         for action in actions {
             self.act(action);
         }
         self.resize_if_due(now);
         if self.machine.is_at_rest() {
             self.shutdown = None;
+        }
+    }
+
+    fn stage(&self) -> Stage {
+        match (self.machine.is_at_rest(), self.machine.is_ending()) {
+            (true, _) => Stage::AtRest,
+            (false, true) => Stage::Ending,
+            (false, false) => Stage::Live,
         }
     }
 

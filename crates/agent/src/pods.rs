@@ -31,6 +31,7 @@ use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
+mod drivers;
 mod shutdown;
 
 /// What one runtime has of one pod.
@@ -44,6 +45,7 @@ struct Found {
 struct Driven {
     messages: mpsc::Sender<Message>,
     view: Arc<PodView>,
+    driver: Arc<driver::Driver>,
     task: JoinHandle<()>,
     priority: Option<i32>,
 }
@@ -329,6 +331,7 @@ impl Pods {
             messages,
         );
         let pods = Arc::clone(self);
+        let driver = Arc::clone(&task.driver);
         let handle = tokio::spawn({
             let uid = uid.clone();
             async move {
@@ -339,6 +342,7 @@ impl Pods {
         let driven = Driven {
             messages: sender,
             view,
+            driver,
             task: handle,
             priority: assignment.pod.spec.and_then(|spec| spec.priority),
         };

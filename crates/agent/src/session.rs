@@ -321,6 +321,7 @@ impl Session {
                     let revision = *asked.borrow_and_update();
                     [Some(up::Message::AwaitNodes(AwaitNodes { revision })), None]
                 }
+                () = self.context.pressure.began.notified() => [Some(self.beat(&mut conditions).await), None],
                 _ = ticks.tick() => [Some(self.beat(&mut conditions).await), None],
             };
             for message in messages.into_iter().flatten() {

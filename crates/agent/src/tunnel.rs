@@ -147,7 +147,7 @@ impl Tunnels {
             Some(open_tunnel::Request::Logs(logs)) => &logs.pod_uid,
             Some(open_tunnel::Request::Exec(exec)) => &exec.pod_uid,
             Some(open_tunnel::Request::Forward(forward)) if forward.pod_uid.is_empty() => {
-                return node::serve(self.pods.context(), forward.port, tunnel).await;
+                return node::serve(&self.pods, forward.port, tunnel).await;
             }
             Some(open_tunnel::Request::Forward(forward)) => &forward.pod_uid,
             Some(open_tunnel::Request::Images(images)) => {

@@ -1,7 +1,7 @@
 //! Measures what the node and its containers use, and tells the server of the session.
 
 use crate::limits::{USAGE_AT_ONCE_COUNT, USAGE_PERIOD};
-use crate::node::meminfo;
+use crate::machine;
 use crate::pods::Pods;
 use crate::view::PodView;
 use futures::StreamExt as _;
@@ -13,15 +13,25 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// The unit of times in /proc/stat: `USER_HZ` is 100 on every architecture that Pontoon runs on.
-const TICK_NANOS: u64 = 10_000_000;
+pub(crate) mod census;
+mod prometheus;
+mod summary;
+
+/// What requests for metrics share.
+#[derive(Default)]
+pub(crate) struct Meter {
+    last: parking_lot::Mutex<Option<Report>>,
+    /// Held while files are measured for them.
+    walking: Arc<tokio::sync::Mutex<()>>,
+}
 
 /// The counters of a container or of the node, at a monotonic time.
 #[derive(Debug, Clone, Copy)]
-struct Sample {
+pub(crate) struct Sample {
     at: Duration,
     cpu_nanos: u64,
-    bytes: u64,
+    pub(crate) bytes: u64,
+    pub(crate) pids: u64,
 }
 
 impl Sample {
@@ -71,6 +81,7 @@ pub(crate) async fn report(pods: Arc<Pods>, up: mpsc::Sender<Up>) {
             let window = node.at.saturating_sub(earlier.at).as_millis();
             report.window_millis = u32::try_from(window).unwrap_or(u32::MAX);
             let json = serde_json::to_vec(&report).expect("a report has only texts and numbers");
+            *pods.context().meter.last.lock() = Some(report);
             // A full queue has more urgent messages, and the next report comes soon.
             let _ = up.try_send(Up {
                 message: Some(up::Message::Usage(json.into())),
@@ -81,7 +92,7 @@ pub(crate) async fn report(pods: Arc<Pods>, up: mpsc::Sender<Up>) {
 }
 
 /// A pod's uid, and a sample of each running container. `None` if the runtime withholds one.
-async fn measure(
+pub(crate) async fn measure(
     pods: &Pods,
     view: Arc<PodView>,
 ) -> Option<(String, Vec<(String, ContainerId, Sample)>)> {
@@ -94,6 +105,7 @@ async fn measure(
                 at: pods.context().world.clock().monotonic(),
                 cpu_nanos: stats.cpu_usage_nanos,
                 bytes: stats.memory_working_set_bytes,
+                pids: stats.pids.unwrap_or(0),
             };
             samples.push((name, attempt.id, sample));
         }
@@ -102,18 +114,10 @@ async fn measure(
 }
 
 fn of_node(at: Duration) -> Option<Sample> {
-    let text = std::fs::read_to_string("/proc/stat").ok()?;
-    let ticks: Vec<u64> = text
-        .split_whitespace()
-        .skip(1)
-        .map_while(|it| it.parse().ok())
-        .collect();
-    let [user, nice, system, _idle, _iowait, irq, softirq, ..] = ticks[..] else {
-        return None;
-    };
     Some(Sample {
         at,
-        cpu_nanos: (user + nice + system + irq + softirq).saturating_mul(TICK_NANOS),
-        bytes: meminfo("MemTotal:")?.saturating_sub(meminfo("MemAvailable:")?),
+        cpu_nanos: machine::cpu_nanos()?,
+        bytes: machine::memory().used(),
+        pids: machine::pids().used(),
     })
 }

@@ -1,13 +1,15 @@
 //! What others than a pod's own task may know of it: where its containers are, and whether they run.
 
 use crate::report::PodRef;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
+use pontoon_lifecycle::eviction::storage::Written;
 use pontoon_runtime::{ContainerId, Runtime};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::sync::watch;
 
 /// The newest attempt of a container.
@@ -27,12 +29,34 @@ pub(crate) struct Place {
     pub(crate) host: bool,
 }
 
+/// Whether a pod still takes something of the node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stage {
+    Live,
+    Ending,
+    /// It has no processes, network or volumes.
+    AtRest,
+}
+
+/// What housekeeping remembers of a pod.
+#[derive(Default)]
+pub(crate) struct Kept {
+    pub(crate) evicted: bool,
+    /// Its files, with the monotonic time of the measurement.
+    pub(crate) written: Option<(Duration, Written)>,
+    pub(crate) io_limited: bool,
+    /// What the last event said of its limits on IO.
+    pub(crate) io_failure: Option<String>,
+}
+
 /// One pod, as far as others see it.
 pub(crate) struct PodView {
     pub(crate) pod: PodRef,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) logs: PathBuf,
     pub(crate) place: RwLock<Place>,
+    pub(crate) stage: watch::Sender<Stage>,
+    pub(crate) kept: Mutex<Kept>,
     containers: watch::Sender<BTreeMap<String, Attempt>>,
 }
 
@@ -51,6 +75,8 @@ impl PodView {
             runtime,
             logs,
             place: RwLock::default(),
+            stage: watch::Sender::new(Stage::Live),
+            kept: Mutex::default(),
             containers: watch::Sender::default(),
         }
     }

@@ -29,7 +29,6 @@ mod nested;
 mod ownership;
 pub(crate) mod sub_paths;
 pub(crate) mod tokens;
-pub(crate) mod usage;
 
 use ownership::GroupMay;
 use tokens::Tokens;

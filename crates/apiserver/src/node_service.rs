@@ -24,6 +24,7 @@ mod ranges;
 mod references;
 mod relay;
 mod reports;
+mod resources;
 mod routes;
 mod session;
 mod settled;

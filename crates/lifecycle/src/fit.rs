@@ -171,12 +171,12 @@ fn uid(pod: &Pod) -> &str {
     pod.metadata.uid.as_deref().unwrap_or_default()
 }
 
-fn is_sidecar(container: &Container) -> bool {
+pub(crate) fn is_sidecar(container: &Container) -> bool {
     container.restart_policy.as_deref() == Some("Always")
 }
 
 /// The most that runs at one time, and the overhead: the scheduler's rule.
-fn request(spec: &PodSpec, name: &str) -> Quantity {
+pub(crate) fn request(spec: &PodSpec, name: &str) -> Quantity {
     let read = |list: &Option<BTreeMap<String, Text>>| {
         list.as_ref()?.get(name)?.0.parse::<Quantity>().ok()
     };

@@ -20,6 +20,7 @@ pub mod action;
 mod bring_up;
 mod conditions;
 pub mod ephemeral;
+pub mod eviction;
 pub mod fit;
 pub mod input;
 pub mod invariant;

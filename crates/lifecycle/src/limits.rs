@@ -51,3 +51,12 @@ pub const MESSAGE_BYTES: usize = 4096;
 
 /// How long to wait before a resize that failed is tried again. Memory may have been freed by then.
 pub const RESIZE_RETRY: Duration = Duration::from_secs(5);
+
+/// Part of a small file system that has to be free, in percent: kubelet's `nodefs.available`.
+pub const DISK_FREE_PERCENT: u64 = 10;
+
+/// Memory that has to be free, in bytes: kubelet's `memory.available`.
+pub const MEMORY_FREE_BYTES: u64 = 100 << 20;
+
+/// Part of the process ids that have to be free, in percent.
+pub const PIDS_FREE_PERCENT: u64 = 10;

@@ -4,6 +4,7 @@
 //! none of them, unless they are hollow or the machine shuts down.
 
 mod address;
+mod housekeeping;
 mod options;
 mod power;
 

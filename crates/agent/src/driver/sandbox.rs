@@ -34,6 +34,7 @@ impl Driver {
         if let Some(message) = self.handler_problem(&pod) {
             return Err(message);
         }
+        super::bounds::disk_io(&pod)?;
         if attempt > 0 {
             self.remove_sandboxes(Some(attempt)).await?;
         }
@@ -125,7 +126,7 @@ impl Driver {
             netns: place.netns.clone(),
             resolv_conf: Some(self.resolv_conf(pod, host_network).render()),
             hosts: Some(self.hosts(pod, &hostname, place)),
-            limits: container::pod_limits(pod),
+            limits: self.sandbox_limits(pod),
             log_dir: self.view.logs.clone(),
             processes: privileges::scope(pod),
             hostname,

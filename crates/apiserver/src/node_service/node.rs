@@ -1,5 +1,6 @@
 //! A session's own Node object: made or refreshed by Hello, its conditions by heartbeats.
 
+use super::resources::with_extended;
 use super::{Inner, core_target};
 use crate::error::VerbError;
 use crate::request::Target;
@@ -10,7 +11,8 @@ use pontoon_state::Key;
 use serde_json::{Value, json};
 
 /// What of `Node.status` is the agent's to say.
-const STATUS: [&str; 6] = [
+const STATUS: [&str; 7] = [
+    "daemonEndpoints",
     "capacity",
     "allocatable",
     "addresses",
@@ -109,7 +111,7 @@ impl Inner {
 }
 
 /// The node after the kind's own look at its status.
-fn checked(target: &Target, node: Value, stored: &Value) -> Result<Value, VerbError> {
+pub(super) fn checked(target: &Target, node: Value, stored: &Value) -> Result<Value, VerbError> {
     let spec = node["spec"].clone();
     let labels = node["metadata"]["labels"].clone();
     let admitted = target
@@ -158,7 +160,7 @@ fn refresh(node: &mut Value, sent: &Value) {
     }
     for member in STATUS {
         if let Some(value) = sent["status"].get(member) {
-            node["status"][member] = value.clone();
+            node["status"][member] = with_extended(member, value, &node["status"][member]);
         }
     }
     let conditions: Vec<Value> = sent["status"]["conditions"]

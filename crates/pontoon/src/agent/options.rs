@@ -58,7 +58,7 @@ pub(crate) fn arguments() -> Vec<Arg> {
     let flag = |name: &'static str, value: &'static str, help: &'static str| {
         Arg::new(name).long(name).value_name(value).help(help)
     };
-    vec![
+    let mut flags = vec![
         flag(
             "server",
             "URL[,URL]",
@@ -151,7 +151,10 @@ pub(crate) fn arguments() -> Vec<Arg> {
             "Where device plugins and CSI drivers look for kubelet [default for root: /var/lib/kubelet]",
         )
         .env("PONTOON_KUBELET_DIR"),
-    ].into_iter().chain(crate::gateway::arguments()).collect()
+    ];
+    flags.extend(super::housekeeping::arguments());
+    flags.extend(crate::gateway::arguments());
+    flags
 }
 
 impl Options {
@@ -213,6 +216,7 @@ fn agent(matches: &ArgMatches) -> anyhow::Result<pontoon_agent::Options> {
     let mut options = pontoon_agent::Options::default();
     let allowed = matches.get_many::<String>("allowed-unsafe-sysctls");
     options.unsafe_sysctls = allowed.into_iter().flatten().cloned().collect();
+    options.housekeeping = super::housekeeping::read(matches);
     options.log_root = directory("container-logs", "/var/log")?;
     options.kubelet_dir = directory("kubelet-dir", "/var/lib/kubelet")?;
     Ok(options)

@@ -12,7 +12,8 @@ use tokio::process::Command;
 use super::Inner;
 use super::container::{Container, Shim};
 use super::recover;
-use crate::limits::SETTLE_PAUSE_SECONDS;
+use crate::cgroup::Group;
+use crate::limits::{CGROUP_REMOVE_PAUSE_MILLIS, SETTLE_PAUSE_SECONDS};
 
 /// The shim's command line up to its verb.
 pub(super) fn shim(inner: &Inner, verb: &str) -> Command {
@@ -50,6 +51,10 @@ pub(super) fn watch(inner: &Arc<Inner>, container: Arc<Container>, shim: Arc<Shi
     let weak: Weak<Inner> = Arc::downgrade(inner);
     tokio::spawn(async move {
         await_end(Pidfd(shim)).await;
+        let group = weak.upgrade().and_then(|inner| inner.group_of(&container));
+        if let Some(group) = group.filter(|_| !container.directory.exit().exists()) {
+            await_empty(group).await;
+        }
         loop {
             let Some(inner) = weak.upgrade() else { return };
             match recover::settle_dead(&inner, &container).await {
@@ -62,6 +67,19 @@ pub(super) fn watch(inner: &Arc<Inner>, container: Arc<Container>, shim: Arc<Shi
             tokio::time::sleep(Duration::from_secs(SETTLE_PAUSE_SECONDS)).await;
         }
     });
+}
+
+/// A process that is stuck in the kernel outlives its killed shim. Its container has not ended,
+/// because it still holds volumes and devices.
+async fn await_empty(group: Group) {
+    let mut pause = Duration::from_millis(CGROUP_REMOVE_PAUSE_MILLIS);
+    let theirs = group.clone();
+    // After a panic, whoever stops the container kills again.
+    let _ = tokio::task::spawn_blocking(move || theirs.kill()).await;
+    while !group.members().is_empty() {
+        tokio::time::sleep(pause).await;
+        pause = (pause * 2).min(Duration::from_secs(SETTLE_PAUSE_SECONDS));
+    }
 }
 
 async fn await_end(pidfd: Pidfd) {

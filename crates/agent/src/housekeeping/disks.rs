@@ -1,0 +1,270 @@
+//! Makes room on a disk that fills: first what ended pods left goes, then images, then pods.
+
+use super::{await_rest, evict, rest};
+use crate::limits::{BALLAST_BYTES, BALLAST_WAIT, IMAGE_IDLE_PERIODS};
+use crate::pods::{Pods, log_of};
+use crate::view::Stage;
+use crate::{machine, metrics};
+use k8s_openapi::api::core::v1::Pod;
+use pontoon_lifecycle::eviction::{Level, Resource, Signal};
+use pontoon_runtime::{ContainerState, Runtime, log};
+use rustix::fs::{FallocateFlags, fallocate};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The name of `Disks::stores` in the ledger.
+const STORES: &str = "image-stores";
+
+pub(super) struct Disks {
+    pods: Arc<Pods>,
+    /// Where the file system of each runtime's images is mounted, once a container has shown it.
+    stores: BTreeMap<String, PathBuf>,
+    /// A file that is given up on a full disk, because ending a pod writes records.
+    ballast: PathBuf,
+}
+
+impl Disks {
+    /// Measures once, so that the node's first conditions are true.
+    pub(super) fn new(pods: Arc<Pods>) -> Self {
+        let context = pods.context();
+        let stores = context
+            .ledger
+            .topic(STORES)
+            .ok()
+            .flatten()
+            .unwrap_or_default();
+        let ballast = context.directory.join("ballast");
+        let disks = Self {
+            pods,
+            stores,
+            ballast,
+        };
+        disks.shortages();
+        disks
+    }
+
+    pub(super) async fn guard(mut self) {
+        loop {
+            self.find_stores().await;
+            if self.levels().iter().any(|(_, level)| level.is_low()) {
+                self.reclaim().await;
+            }
+            let shortages = self.shortages();
+            if shortages.is_empty() {
+                self.take_ballast();
+            }
+            if let Some(took) = self.relieve(&shortages).await {
+                rest(self.pods.context(), took).await;
+            }
+        }
+    }
+
+    async fn find_stores(&mut self) {
+        let mut one_of_each = BTreeMap::new();
+        for view in self.pods.views() {
+            if let Some(attempt) = view.attempts().into_values().find(|it| it.running) {
+                one_of_each.insert(
+                    view.runtime.handler().to_owned(),
+                    (Arc::clone(&view.runtime), attempt.id),
+                );
+            }
+        }
+        for (handler, (runtime, id)) in one_of_each {
+            if let Some(root) = runtime
+                .writable_layer(&id)
+                .await
+                .as_deref()
+                .and_then(mount_point)
+                && self.stores.insert(handler, root.clone()) != Some(root)
+            {
+                self.pods.context().ledger.put_topic(STORES, &self.stores);
+            }
+        }
+    }
+
+    /// The levels of the file system with a runtime's images, or of the node's, with its device.
+    fn levels_of(&self, handler: Option<&str>) -> [(u64, Level); 2] {
+        let context = self.pods.context();
+        let node = machine::file_system(&context.directory);
+        let store = handler.and_then(|handler| self.stores.get(handler));
+        let own = store
+            .map(|path| machine::file_system(path))
+            .filter(|it| it.device != node.device);
+        let (disk, [bytes, inodes]) =
+            own.map_or((node, Signal::NODE_FS), |own| (own, Signal::IMAGE_FS));
+        [
+            context.level(bytes, disk.bytes),
+            context.level(inodes, disk.inodes),
+        ]
+        .map(|level| (disk.device, level))
+    }
+
+    fn levels(&self) -> Vec<(u64, Level)> {
+        let handlers = self
+            .pods
+            .context()
+            .runtimes
+            .keys()
+            .map(|it| Some(it.as_str()));
+        handlers
+            .chain([None])
+            .flat_map(|it| self.levels_of(it))
+            .collect()
+    }
+
+    /// Also sets the node's condition.
+    fn shortages(&self) -> Vec<(u64, Level)> {
+        let mut short = self.levels();
+        short.retain(|(_, level)| level.is_short());
+        self.pods
+            .context()
+            .note_pressure(Resource::Disk, short.first().map(|(_, level)| level));
+        short
+    }
+
+    async fn reclaim(&self) {
+        let mut ended = BTreeSet::new();
+        for driver in self.pods.drivers(Stage::AtRest) {
+            ended.insert(driver.view.pod.uid.clone());
+            for (name, attempt) in driver.view.attempts() {
+                let newest = log_of(&driver.view, &name, attempt.number);
+                for file in log::files_of(&newest)
+                    .into_iter()
+                    .filter(|it| *it != newest)
+                {
+                    // The pod may be deleted meanwhile.
+                    let _ = fs::remove_file(file);
+                }
+            }
+        }
+        for (handler, runtime) in &self.pods.context().runtimes {
+            if let Err(error) = self.reclaim_from(&**runtime, &ended).await {
+                tracing::warn!(handler, %error, "unused containers or images cannot be removed");
+            }
+        }
+    }
+
+    async fn reclaim_from(
+        &self,
+        runtime: &dyn Runtime,
+        ended: &BTreeSet<String>,
+    ) -> Result<(), pontoon_runtime::RuntimeError> {
+        let is_low = || {
+            self.levels_of(Some(runtime.handler()))
+                .iter()
+                .any(|(_, it)| it.is_low())
+        };
+        if !is_low() {
+            return Ok(());
+        }
+        let mut needed = Vec::new();
+        for container in runtime.list().await?.containers {
+            if ended.contains(&container.pod_uid)
+                && matches!(container.state, ContainerState::Exited(_))
+            {
+                runtime.remove_container(&container.id).await?;
+            } else {
+                needed.push(container.image);
+            }
+        }
+        for driver in self.pods.drivers(Stage::Live) {
+            needed.extend(images_of(&driver.snapshot().pod));
+        }
+        let idle = self.pods.context().options.housekeeping.period * IMAGE_IDLE_PERIODS;
+        while is_low()
+            && let Some(image) = runtime.remove_unused_image(&needed, idle).await?
+        {
+            tracing::info!(image, "an unused image was removed to make room");
+            metrics::image_removed();
+        }
+        Ok(())
+    }
+
+    /// Evicts one pod. If there is none to evict, it returns how long it has measured.
+    async fn relieve(&self, shortages: &[(u64, Level)]) -> Option<Duration> {
+        if shortages.is_empty() {
+            return Some(Duration::ZERO);
+        }
+        let clock = self.pods.context().world.clock();
+        let began = clock.monotonic();
+        let mut all = Vec::new();
+        for driver in [Stage::Live, Stage::Ending]
+            .map(|it| self.pods.drivers(it))
+            .concat()
+        {
+            all.push((driver.written().await, driver));
+        }
+        for &(device, level) in shortages {
+            let uses = all.iter().map(|(written, driver)| {
+                let there = written.all().filter(|files| files.device == device);
+                let used = there.map(|it| {
+                    if level.resource == Resource::Inodes {
+                        it.inodes
+                    } else {
+                        it.bytes
+                    }
+                });
+                (Arc::clone(driver), used.sum::<u64>())
+            });
+            let uses = uses.collect();
+            if let Some(victim) = evict(&self.pods, level, uses).await {
+                // While the victim runs, it would take the ballast's room too.
+                let mut attempts = victim.view.subscribe();
+                let stopped = attempts.wait_for(|all| all.values().all(|it| !it.running));
+                drop(tokio::time::timeout(BALLAST_WAIT, stopped).await);
+                self.drop_ballast();
+                await_rest(&victim).await;
+                return None;
+            }
+        }
+        self.drop_ballast();
+        Some(clock.monotonic().saturating_sub(began))
+    }
+
+    fn take_ballast(&self) {
+        // It exists already, or the file system cannot set room aside.
+        if let Ok(file) = fs::File::create_new(&self.ballast) {
+            let _ = fallocate(file, FallocateFlags::empty(), 0, BALLAST_BYTES);
+        }
+    }
+
+    fn drop_ballast(&self) {
+        if machine::file_system(&self.ballast).bytes.available < BALLAST_BYTES {
+            // It may be gone since the last round.
+            let _ = fs::remove_file(&self.ballast);
+        }
+    }
+}
+
+fn mount_point(path: &Path) -> Option<PathBuf> {
+    let path = path.canonicalize().ok()?;
+    let device = path.metadata().ok()?.dev();
+    let same = path
+        .ancestors()
+        .take_while(|it| it.metadata().is_ok_and(|it| it.dev() == device));
+    same.last().map(Path::to_owned)
+}
+
+fn images_of(pod: &Pod) -> Vec<String> {
+    let Some(spec) = &pod.spec else {
+        return Vec::new();
+    };
+    let containers = spec
+        .init_containers
+        .iter()
+        .flatten()
+        .chain(&spec.containers);
+    let volumes = spec
+        .volumes
+        .iter()
+        .flatten()
+        .filter_map(|it| it.image.as_ref()?.reference.clone());
+    containers
+        .filter_map(|it| it.image.clone())
+        .chain(volumes)
+        .collect()
+}

@@ -1,0 +1,90 @@
+//! What the machine has and uses at this moment.
+
+use pontoon_runtime::cgroup::TICK_NANOS;
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+/// How much there is of something. Both are 0 where the kernel does not say.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Stock {
+    pub(crate) capacity: u64,
+    pub(crate) available: u64,
+}
+
+impl Stock {
+    pub(crate) fn used(self) -> u64 {
+        self.capacity.saturating_sub(self.available)
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct FileSystem {
+    pub(crate) device: u64,
+    pub(crate) bytes: Stock,
+    pub(crate) inodes: Stock,
+}
+
+fn stock(capacity: Option<u64>, available: Option<u64>) -> Stock {
+    let (capacity, available) = capacity.zip(available).unwrap_or_default();
+    Stock {
+        capacity,
+        available,
+    }
+}
+
+/// In bytes. What the kernel can drop at once is available.
+pub(crate) fn memory() -> Stock {
+    let text = fs::read_to_string("/proc/meminfo").unwrap_or_default();
+    let field = |name: &str| {
+        let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
+        Some(rest.split_whitespace().next()?.parse::<u64>().ok()? * 1024)
+    };
+    stock(field("MemTotal:"), field("MemAvailable:"))
+}
+
+/// Processes and threads.
+pub(crate) fn pids() -> Stock {
+    let number = |file: &str, position: usize| {
+        let text = fs::read_to_string(file).ok()?;
+        text.trim()
+            .split([' ', '/'])
+            .nth(position)?
+            .parse::<u64>()
+            .ok()
+    };
+    let bounds = ["/proc/sys/kernel/pid_max", "/proc/sys/kernel/threads-max"];
+    let most = bounds.into_iter().filter_map(|file| number(file, 0)).min();
+    let both = most.zip(number("/proc/loadavg", 4));
+    stock(
+        most,
+        both.map(|(most, running)| most.saturating_sub(running)),
+    )
+}
+
+/// The file system that holds `path`.
+pub(crate) fn file_system(path: &Path) -> FileSystem {
+    let (Ok(stat), Ok(file)) = (rustix::fs::statvfs(path), path.metadata()) else {
+        return FileSystem::default();
+    };
+    let bytes = |blocks: u64| blocks.checked_mul(stat.f_frsize);
+    FileSystem {
+        device: file.dev(),
+        bytes: stock(bytes(stat.f_blocks), bytes(stat.f_bavail)),
+        inodes: Stock {
+            capacity: stat.f_files,
+            available: stat.f_favail,
+        },
+    }
+}
+
+/// Processor time since the boot.
+pub(crate) fn cpu_nanos() -> Option<u64> {
+    let text = fs::read_to_string("/proc/stat").ok()?;
+    let words = text.split_whitespace().skip(1);
+    let ticks: Vec<u64> = words.map_while(|it| it.parse().ok()).collect();
+    let [user, nice, system, _idle, _iowait, irq, softirq, ..] = ticks[..] else {
+        return None;
+    };
+    Some((user + nice + system + irq + softirq).saturating_mul(TICK_NANOS))
+}
