@@ -2,18 +2,16 @@
 
 use crate::limits::{EVENT_SERIES, EVENTS_PAUSE, EVENTS_PER_PROPOSAL, EVENTS_WAITING};
 use crate::metrics;
-use crate::transaction::{is_open, seconds};
+use crate::transaction::{seconds, target};
 use lru::LruCache;
 use pontoon_api::recorder::{Occurrence, Recorder, Telling};
 use pontoon_controllers::EventNote;
-use pontoon_state::encoding::Encoded;
-use pontoon_state::{
-    Key, Object, Outcome, Precondition, Refusal, Replica, Transaction, View, encode,
-};
+use pontoon_objects::{Draft, Drafted, NoWebhooks, Origin, Request, Start, Stop, User, Writer};
+use pontoon_state::{Key, Object, Replica, View};
 use pontoon_world::World;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
@@ -28,7 +26,7 @@ impl Events {
     pub(crate) fn start(replica: Arc<dyn Replica>, world: World) -> Self {
         let (sender, receiver) = mpsc::channel(EVENTS_WAITING);
         tokio::spawn(
-            Writer {
+            Teller {
                 replica,
                 world,
                 recorder: Recorder::default(),
@@ -50,7 +48,7 @@ impl Events {
 /// What is told as one event: the object, who tells, the reason, and the message unless events are combined.
 type Series = (Arc<str>, &'static str, String, Option<String>);
 
-struct Writer {
+struct Teller {
     replica: Arc<dyn Replica>,
     world: World,
     recorder: Recorder,
@@ -58,66 +56,34 @@ struct Writer {
     series: LruCache<Series, Key>,
 }
 
-impl Writer {
+impl Teller {
     async fn run(mut self, mut receiver: mpsc::Receiver<(&'static str, EventNote)>) {
         let mut notes = Vec::new();
         while receiver.recv_many(&mut notes, EVENTS_PER_PROPOSAL).await > 0 {
-            let events = self.encoded(notes.drain(..));
-            self.write(events).await;
+            let (view, mut events) = (self.replica.view(), BTreeMap::new());
+            for (component, note) in notes.drain(..) {
+                self.take(component, &note, &view, &mut events);
+            }
+            drop(view);
+            self.write(&Vec::from_iter(events.into_values())).await;
             tokio::time::sleep(EVENTS_PAUSE).await;
         }
     }
 
-    /// Writes events, but for those in namespaces that are on their way out: nothing would ever take them away again.
-    async fn write(&self, mut events: BTreeMap<Key, Encoded>) {
-        loop {
-            let view = self.replica.view();
-            events.retain(|key, _| is_open(&view, &key.namespace));
-            if events.is_empty() {
-                return;
+    /// Writes events in one transaction. One that is refused, as in a namespace that is being
+    /// deleted, is left out.
+    async fn write(&self, events: &[Value]) {
+        let request = Request::new(User::controller("events"), Origin::Server, &self.world);
+        let writer = Writer::new(self.replica.clone(), Arc::new(NoWebhooks));
+        let written = writer.write_all(request, Start::Local, events, |draft, event| {
+            if let Err(refusal) = put(draft, event) {
+                tracing::debug!(?refusal, "an event is dropped");
             }
-            let namespaces: BTreeSet<&Arc<str>> = events.keys().map(|key| &key.namespace).collect();
-            let transaction = namespaces
-                .into_iter()
-                .map(|name| Precondition::Live(Key::new("namespaces", "", name)))
-                .fold(Transaction::default(), Transaction::require);
-            let transaction = events
-                .iter()
-                .fold(transaction, |transaction, (key, event)| {
-                    transaction.put(key.clone(), event.clone())
-                });
-            match self.replica.propose(transaction).await {
-                // A namespace went meanwhile, and its events with it.
-                Ok(Outcome::Refused(Refusal::Precondition { key, .. })) => {
-                    events.retain(|event, _| event.namespace != key.name);
-                }
-                Ok(_) => return,
-                Err(error) => {
-                    tracing::debug!(%error, "events were not written");
-                    return;
-                }
-            }
+            Ok(())
+        });
+        if let Err(error) = written.await {
+            tracing::debug!(%error, "events were not written");
         }
-    }
-
-    /// These events as they are stored; of a series that comes more than once, its last state.
-    fn encoded(
-        &mut self,
-        notes: impl Iterator<Item = (&'static str, EventNote)>,
-    ) -> BTreeMap<Key, Encoded> {
-        let view = self.replica.view();
-        let mut events = BTreeMap::new();
-        for (component, note) in notes {
-            self.take(component, &note, &view, &mut events);
-        }
-        let encode = |(key, event)| match encode(&event) {
-            Ok(encoded) => Some((key, encoded)),
-            Err(error) => {
-                tracing::warn!(%error, "an event could not be encoded");
-                None
-            }
-        };
-        events.into_iter().filter_map(encode).collect()
     }
 
     /// Adds an event to those that are about to be written, or counts up the one that tells of the same.
@@ -164,6 +130,14 @@ impl Writer {
     }
 }
 
+fn put(draft: &mut Draft<'_>, event: &Value) -> Result<Drafted, Stop> {
+    let target = target(draft.view, event)?;
+    match draft.current(&target) {
+        Ok(current) => Ok(draft.amend(&target, &current, event.clone())?),
+        Err(_) => draft.create(&target, event.clone()),
+    }
+}
+
 /// What an object is, without the rest of it.
 #[derive(Deserialize, Default)]
 #[serde(rename_all = "camelCase")]
@@ -176,7 +150,8 @@ struct Described {
 fn new_event(component: &str, note: &EventNote, world: &World) -> (Key, Value) {
     let about: &Object = &note.about;
     let described: Described = about.decode().unwrap_or_default();
-    let name = format!("{}.{:016x}", about.key.name, world.entropy().u64());
+    let stem = &about.key.name[..about.key.name.floor_char_boundary(200)];
+    let name = format!("{stem}.{:016x}", world.entropy().u64());
     let namespace = match &*about.key.namespace {
         "" => "default",
         namespace => namespace,
@@ -188,8 +163,6 @@ fn new_event(component: &str, note: &EventNote, world: &World) -> (Key, Value) {
         "metadata": {
             "name": name,
             "namespace": namespace,
-            "uid": world.entropy().uuid().to_string(),
-            "creationTimestamp": now,
         },
         "involvedObject": {
             "apiVersion": described.api_version,

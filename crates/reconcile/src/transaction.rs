@@ -2,7 +2,7 @@
 
 use pontoon_api::Term;
 use pontoon_controllers::Intent;
-use pontoon_objects::json::{bind, meta_text, namespace_key, timestamp};
+use pontoon_objects::json::{bind, meta_text, timestamp};
 use pontoon_objects::write::Current;
 use pontoon_objects::{Catalogue, Draft, Origin, Request, Stop, Target, User, VerbError};
 use pontoon_state::{Key, Object, Transaction, View};
@@ -117,7 +117,7 @@ fn stored_target(view: &View, base: &Object, object: &Value) -> Result<Target, V
     }
 }
 
-fn target(view: &View, object: &Value) -> Result<Target, VerbError> {
+pub(crate) fn target(view: &View, object: &Value) -> Result<Target, VerbError> {
     let [version, name] =
         ["apiVersion", "kind"].map(|member| object[member].as_str().unwrap_or(""));
     let kind = Catalogue::of(view).by_kind(version, name);
@@ -140,12 +140,6 @@ pub(crate) fn is_closed(error: &VerbError) -> bool {
         } => reason == "NamespaceTerminating",
         _ => false,
     }
-}
-
-/// Whether a namespace takes new objects.
-pub(crate) fn is_open(view: &View, namespace: &str) -> bool {
-    view.get(&namespace_key(namespace))
-        .is_some_and(|namespace| !namespace.meta.deleting)
 }
 
 /// The present time as `metadata` has it: whole seconds, UTC.
