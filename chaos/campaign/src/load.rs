@@ -7,6 +7,7 @@ use pontoon_history::watch::Scope;
 use pontoon_report::{End, Workload};
 use pontoon_workloads::append::Append;
 use pontoon_workloads::churn::Churn;
+use pontoon_workloads::controllers::Controllers;
 use pontoon_workloads::kubernetes::{DEPLOYMENTS, Kubernetes};
 use pontoon_workloads::lock::Lock;
 use pontoon_workloads::once::Once;
@@ -34,6 +35,7 @@ pub(crate) struct Load {
     once: Arc<Once>,
     churn: Arc<Churn>,
     kubernetes: Arc<Kubernetes>,
+    controllers: Arc<Controllers>,
     clients: JoinSet<Result<()>>,
     watchers: JoinSet<Result<()>>,
     stop: Stop,
@@ -52,6 +54,7 @@ impl Load {
             .block_on(async {
                 Lock::prepare(&servers).await?;
                 Churn::prepare(&servers).await?;
+                Controllers::prepare(&servers).await?;
                 Kubernetes::prepare(&servers).await
             })
             .context("prepare the workloads")?;
@@ -65,6 +68,7 @@ impl Load {
             once: Arc::new(Once::new(start)),
             churn: Arc::new(Churn::new(start)),
             kubernetes: Arc::new(Kubernetes::new(start)),
+            controllers: Arc::new(Controllers::new(start)),
             clients: JoinSet::new(),
             watchers: JoinSet::new(),
             stop: Stop::default(),
@@ -115,6 +119,19 @@ impl Load {
         );
         self.watchers
             .spawn(async move { kubernetes.witness(&servers, seed, &stop).await });
+        let own = |stop: &Stop| {
+            (
+                Arc::clone(&self.controllers),
+                self.servers.clone(),
+                stop.clone(),
+            )
+        };
+        let (controllers, servers, stop) = own(&self.stop);
+        self.clients
+            .spawn(async move { controllers.operator(&servers, seed, &stop).await });
+        let (controllers, servers, stop) = own(&self.stop_watching);
+        self.watchers
+            .spawn(async move { controllers.witness(&servers, seed, &stop).await });
     }
 
     /// One client of each workload that has its clients' histories judged. Each begins with another server.
@@ -169,6 +186,7 @@ impl Load {
             }
             busy = self.start.elapsed();
             note(self.kubernetes.await_rollouts(&self.servers).await);
+            note(self.controllers.await_completion(&self.servers).await);
             note(self.set.read_all(&self.servers).await);
             note(self.append.read_all(&self.servers).await);
             note(self.once.read_all(&self.servers).await);
@@ -194,6 +212,7 @@ impl Load {
             .collect();
         let kubernetes = Arc::into_inner(self.kubernetes).context(HELD)?;
         results.push(kubernetes.judge(&excused));
+        results.push(Arc::into_inner(self.controllers).context(HELD)?.judge());
         Ok((results, failures, busy))
     }
 }

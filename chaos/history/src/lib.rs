@@ -13,6 +13,7 @@
 //!   same moment.
 //! * [`lock`]: a client that was fenced off writes nothing. [`availability`]: there are never two
 //!   where there must be one, and never fewer than promised.
+//! * [`holding`]: a thing, such as an index of a Job or a volume, has one holder at a time.
 //! * [`edn`] writes histories in the format of Jepsen.
 //!
 //! Invariants:
@@ -23,6 +24,7 @@ pub mod append;
 pub mod availability;
 pub mod brief;
 pub mod edn;
+pub mod holding;
 pub mod ledger;
 pub mod limits;
 pub mod lock;

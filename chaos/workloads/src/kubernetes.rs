@@ -25,13 +25,10 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::sync::{Mutex, MutexGuard};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// Where the deployments are.
 const NAMESPACE: &str = "rolling";
-
-/// How often a watcher looks whether it is to stop.
-const LOOK: Duration = Duration::from_millis(100);
 
 /// A deployment, and what its users were promised.
 #[derive(Debug, Clone)]
@@ -271,7 +268,13 @@ impl Kubernetes {
     /// # Errors
     /// When its clients cannot be made, or it has seen too much.
     pub async fn witness(&self, servers: &Servers, seed: u64, stop: &Stop) -> anyhow::Result<()> {
-        witness::watch(self, servers, seed, stop).await
+        let pods = target("", "pods", "");
+        let watching = crate::witness::watch(pods, servers, seed, stop, |seen| {
+            self.note(seen.revision, seen.object, seen.gone)
+        });
+        let gaps = watching.await?;
+        self.seen().gaps += gaps;
+        Ok(())
     }
 
     /// Looks until every deployment is as it was asked to be, when nobody asks for anything any more.

@@ -10,6 +10,7 @@
 
 pub mod append;
 pub mod churn;
+pub mod controllers;
 pub mod kubernetes;
 pub mod limits;
 pub mod lock;
@@ -17,6 +18,7 @@ pub mod objects;
 pub mod once;
 pub mod register;
 pub mod set;
+mod witness;
 
 pub use objects::{Servers, Stop};
 
