@@ -11,6 +11,7 @@ pub mod rules;
 pub mod runtimes;
 pub mod start;
 pub mod watch;
+pub mod workloads;
 pub mod writes;
 
 mod objects;
@@ -31,6 +32,8 @@ pub enum Figures {
     Reads,
     Watch,
     Bind,
+    Workloads,
+    Daemons,
     Pods,
     Runtimes,
     Footprint,
@@ -51,6 +54,8 @@ pub const ALL: &[(&str, Figures)] = &[
     ("reads", Figures::Reads),
     ("watch", Figures::Watch),
     ("bind", Figures::Bind),
+    ("workloads", Figures::Workloads),
+    ("daemons", Figures::Daemons),
     ("pods", Figures::Pods),
     ("runtimes", Figures::Runtimes),
 ];

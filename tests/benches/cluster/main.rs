@@ -84,6 +84,8 @@ fn run(
         Figures::Rules => runtime.block_on(figures::rules::measure(effort, report)),
         Figures::Watch => runtime.block_on(figures::watch::measure(effort, report)),
         Figures::Bind => runtime.block_on(figures::bind::measure(effort, report)),
+        Figures::Workloads => runtime.block_on(figures::workloads::measure(effort, report)),
+        Figures::Daemons => runtime.block_on(figures::workloads::daemons(effort, report)),
         Figures::Pods => runtime.block_on(figures::pods::measure(effort, report)),
         Figures::Runtimes => runtime.block_on(figures::runtimes::measure(effort, report)),
         Figures::Footprint => runtime.block_on(figures::footprint::measure(effort, report)),
