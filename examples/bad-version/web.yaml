@@ -1,8 +1,9 @@
 # A version that fails is tried on one pod, and takes itself back. Needs python3 on the nodes.
+# demo.sh shows it under load.
 #
 #   pontoon apply -f examples/bad-version --wait
 #   pontoon set env deploy/web VERSION=bad
-#   pontoon rollout status deploy/web     # the canary crashes, and v1 stays
+#   pontoon rollout status deploy/web     # the canary fails, and v1 stays
 #   pontoon set env deploy/web VERSION=v2
 #   pontoon rollout status deploy/web     # the canary stays healthy, and v2 goes to all pods
 apiVersion: apps/v1
@@ -28,21 +29,21 @@ spec:
         command: [python3, -u, -c]
         args:
         - |
-          import http.server, os, threading
+          import http.server, os
           version = os.environ["VERSION"]
           class Web(http.server.BaseHTTPRequestHandler):
+              probes = 0
               def do_GET(self):
-                  self.send_response(200)
+                  Web.probes += self.path == "/ready"
+                  # The bad version passes its first probes, so a plain rolling update would go on.
+                  self.send_response(500 if version == "bad" and Web.probes > 4 else 200)
                   self.end_headers()
                   self.wfile.write(version.encode())
-          # The bad version passes its first probes, so a plain rolling update would go on.
-          if version == "bad":
-              threading.Timer(3, os._exit, [1]).start()
           http.server.ThreadingHTTPServer(("", 8080), Web).serve_forever()
         env:
         - {name: VERSION, value: v1}
         readinessProbe:
-          httpGet: {port: 8080}
+          httpGet: {port: 8080, path: /ready}
           periodSeconds: 1
           timeoutSeconds: 3
 ---
