@@ -32,6 +32,9 @@ use farewell::Progress;
 /// The name server of the node. The agent tells it all services with their endpoints, and the pods
 /// that ask it.
 pub trait Names: Send + Sync + fmt::Debug + 'static {
+    /// The services that the last agent knew have been given. It is called once.
+    fn restored(&self) {}
+
     /// A service exists, or is another than before.
     fn upsert(&self, service: &Service, slices: &[EndpointSlice]);
     /// A service is gone.
@@ -157,6 +160,7 @@ impl Services {
                 self.upsert(service, slices, 0);
             }
         }
+        self.names.restored();
         if !entries.is_empty() {
             let mut state = self.state.lock();
             state.replace = true;

@@ -219,12 +219,17 @@ pub(crate) struct Node {
 #[derive(Debug)]
 struct ClusterNames {
     dns: Arc<Dns>,
+    restored: Arc<tokio::sync::Notify>,
     machine: Arc<NodeResolver>,
     /// The only resolver that the node and its pods reach, where they are in namespaces of our own.
     inside: Option<IpAddr>,
 }
 
 impl Names for ClusterNames {
+    fn restored(&self) {
+        self.restored.notify_one();
+    }
+
     fn upsert(&self, service: &Service, slices: &[EndpointSlice]) {
         self.dns.observe(service, slices);
     }
@@ -277,14 +282,7 @@ impl Node {
         let dns = Arc::new(Dns::new(zone, network.forwarder(&machine)));
         let mut words = network.plane.describe().gives;
         words.extend(network.plane.describe().lacks);
-        let names =
-            match DnsServer::start(dns.clone(), (network.plane.dns_address(), 53).into()).await {
-                Ok(server) => Some(server),
-                Err(error) => {
-                    words.push(format!("Names of services are not answered: {error}."));
-                    None
-                }
-            };
+        let restored = Arc::new(tokio::sync::Notify::new());
         let home = Home {
             data_dir,
             instance: &network.instance,
@@ -303,7 +301,8 @@ impl Node {
             runtimes,
             dataplane: network.plane.clone(),
             names: Arc::new(ClusterNames {
-                dns,
+                dns: dns.clone(),
+                restored: restored.clone(),
                 machine,
                 inside: network.resolver_inside(),
             }),
@@ -317,9 +316,18 @@ impl Node {
             // The names know it at each moment.
             resolv_conf: String::new(),
         };
-        let agent = Agent::start_with(config, ground.agent.clone())
-            .await
-            .context("the agent cannot be started")?;
+        // An empty zone would deny the names of services to the pods that run. The start of the
+        // agent is not awaited, because it waits for runtimes.
+        let answering = async {
+            restored.notified().await;
+            Ok(DnsServer::start(dns, (network.plane.dns_address(), 53).into()).await)
+        };
+        let starting = Agent::start_with(config, ground.agent.clone());
+        let (agent, names) =
+            tokio::try_join!(starting, answering).context("the agent cannot be started")?;
+        let unanswered =
+            |error| words.push(format!("Names of services are not answered: {error}."));
+        let names = names.map_err(unanswered).ok();
         Ok(Self {
             agent,
             dns: names,

@@ -234,7 +234,9 @@ pub(super) struct Present {
     pub(super) sets: BTreeSet<String>,
 }
 
-const BASE_CHAINS: [&str; 8] = [
+const BASE_CHAINS: [&str; 9] = [
+    // While no agent answers DNS, a resolver must ask again. An ICMP error would end its lookup.
+    "hush",
     "guard",
     "forward",
     "prerouting",
@@ -312,6 +314,8 @@ add chain ip {table} guard {{ type filter hook prerouting priority -300; policy 
 add rule ip {table} guard ip daddr 127.0.0.0/8 iifname @localnet drop
 add rule ip {table} guard ip saddr 127.0.0.0/8 iifname @localnet drop
 add rule ip {table} output ip daddr 127.0.0.0/8 {bound}
+add chain ip {table} hush {{ type filter hook output priority 0; policy accept; }}
+add rule ip {table} hush ip saddr {dns_address} icmp type destination-unreachable drop
 add rule ip {table} prerouting jump dispatch
 add rule ip {table} output jump dispatch
 add rule ip {table} dispatch ip daddr . meta l4proto . th dport vmap @services
