@@ -72,6 +72,17 @@ power-cuts: packages ## Cuts the power of three real servers as often as possibl
 	$(CARGO) build --release $(CHAOTIC)
 	$(TARGET)/release/chaos --servers 3 --seconds 600 --dense --faults power-cut,power-cut-all --out $(TARGET)/chaos $(CHAOS)
 
+# The old version has a target directory of its own, so that neither build replaces the other.
+OLD := $(abspath $(TARGET))/old
+
+.PHONY: upgrades
+upgrades: build clients ## Upgrades a cluster under load from the commit FROM=HEAD~20 and back, ROUNDS=20 times, as root
+	rm -rf $(OLD)/source && mkdir -p $(OLD)/source
+	git archive $(or $(FROM),HEAD~20) | tar -xm -C $(OLD)/source
+	$(CARGO) build --manifest-path $(OLD)/source/Cargo.toml --target-dir $(OLD) -p pontoon
+	PONTOON_VENV=$(abspath $(VENV)) PONTOON_OLD_BIN=$(OLD)/debug/pontoon PONTOON_ROUNDS=$(or $(ROUNDS),20) \
+	  $(CARGO) test -p pontoon-tests --test stories upgrades:: -- --nocapture
+
 .PHONY: build
 build: packages
 	$(CARGO) build -p pontoon

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
 /// Waits until `via` sees three voters, and all of them up.
 #[track_caller]
-fn whole(servers: &Servers, via: u8) {
+pub(crate) fn whole(servers: &Servers, via: u8) {
     eventually("three servers vote", || {
         let status = servers.status(via);
         let members = status["members"].as_array().cloned().unwrap_or_default();
@@ -24,17 +24,17 @@ fn whole(servers: &Servers, via: u8) {
 
 /// A client that counts in an object, one write after the other: a write that is lost, refused or done twice makes the next one's
 /// test fail.
-struct Counting<'a> {
+pub(crate) struct Counting<'a> {
     caller: Caller,
-    object: &'a str,
+    pub(crate) object: &'a str,
     /// Programs run so far.
     done: AtomicUsize,
-    stop: AtomicBool,
-    errors: Mutex<Vec<String>>,
+    pub(crate) stop: AtomicBool,
+    pub(crate) errors: Mutex<Vec<String>>,
 }
 
 impl<'a> Counting<'a> {
-    fn new(caller: Caller, object: &'a str) -> Self {
+    pub(crate) fn new(caller: Caller, object: &'a str) -> Self {
         let made = caller.kubectl(["create", "configmap", object, "--from-literal=n=0"]);
         assert_eq!(made.code, 0, "{}", made.stderr);
         Self {
@@ -64,7 +64,7 @@ impl<'a> Counting<'a> {
     }
 
     /// Runs `turn` until told to stop or something fails; gives how far it counted.
-    fn run(&self, turn: impl Fn(&Self, usize)) -> usize {
+    pub(crate) fn run(&self, turn: impl Fn(&Self, usize)) -> usize {
         let mut n = 0;
         while !self.stop.load(Ordering::SeqCst) && self.errors.lock().unwrap().is_empty() {
             turn(self, n);
@@ -77,7 +77,7 @@ impl<'a> Counting<'a> {
         self.took(&self.caller.kubectl(arguments));
     }
 
-    fn count_with_kubectl(&self, n: usize) {
+    pub(crate) fn count_with_kubectl(&self, n: usize) {
         let patch = self.patch(n);
         self.kubectl(&[
             "patch",
@@ -109,7 +109,7 @@ impl<'a> Counting<'a> {
         }
     }
 
-    fn count_with_pontoon(&self, n: usize) {
+    pub(crate) fn count_with_pontoon(&self, n: usize) {
         let patch = self.patch(n);
         let counted = [
             "patch",
@@ -129,7 +129,7 @@ impl<'a> Counting<'a> {
 
     /// Waits until it has done some more.
     #[track_caller]
-    fn goes_on(&self) {
+    pub(crate) fn goes_on(&self) {
         let before = self.done.load(Ordering::SeqCst);
         eventually("clients go on", || {
             let errors = self.errors.lock().unwrap().clone();
@@ -145,7 +145,7 @@ impl<'a> Counting<'a> {
 }
 
 /// Stops a counting client at the end of a story, also of one that fails.
-struct Stop<'a>(&'a AtomicBool);
+pub(crate) struct Stop<'a>(pub(crate) &'a AtomicBool);
 
 impl Drop for Stop<'_> {
     fn drop(&mut self) {

@@ -39,7 +39,7 @@ spec:
 }
 
 /// A machine's network, linked to the bridge of the servers'.
-fn machine(servers: &Servers, number: u8) -> NetworkNamespace {
+pub(crate) fn machine(servers: &Servers, number: u8) -> NetworkNamespace {
     let machine = NetworkNamespace::new();
     let there = machine.path();
     let there = there.file_name().unwrap().to_str().unwrap();

@@ -16,18 +16,31 @@ pub struct AgentProcess {
     directory: PathBuf,
     child: Option<Child>,
     runs: u32,
+    program: PathBuf,
 }
 
 impl AgentProcess {
-    /// Starts an agent with its own data directory and `more` flags, and waits until it says that it has joined.
+    /// One that does not run yet.
     #[must_use]
-    pub fn start(servers: &Servers, name: &str, more: &[&str]) -> Self {
-        let mut agent = Self {
+    pub fn new(servers: &Servers, name: &str) -> Self {
+        Self {
             name: name.to_owned(),
             directory: servers.directory().join(format!("agent-{name}")),
             child: None,
             runs: 0,
-        };
+            program: binary(),
+        }
+    }
+
+    /// Chooses the program of its next starts.
+    pub fn install(&mut self, program: &Path) {
+        program.clone_into(&mut self.program);
+    }
+
+    /// Starts an agent with its own data directory and `more` flags, and waits until it says that it has joined.
+    #[must_use]
+    pub fn start(servers: &Servers, name: &str, more: &[&str]) -> Self {
+        let mut agent = Self::new(servers, name);
         agent.run(servers, more);
         agent
     }
@@ -40,12 +53,7 @@ impl AgentProcess {
         name: &str,
         more: &[&str],
     ) -> Self {
-        let mut agent = Self {
-            name: name.to_owned(),
-            directory: servers.directory().join(format!("agent-{name}")),
-            child: None,
-            runs: 0,
-        };
+        let mut agent = Self::new(servers, name);
         agent.run_on(machine, more);
         agent
     }
@@ -74,7 +82,7 @@ impl AgentProcess {
         fs::create_dir_all(&self.directory).expect("the directory is ours");
         let log = File::create(self.log_path()).expect("the directory is ours");
         let error = log.try_clone().expect("a descriptor can be copied");
-        let mut command = machine.command(binary());
+        let mut command = machine.command(&self.program);
         command
             .args(["agent", "--node-name", &self.name, "--data-dir"])
             .arg(self.data_dir())

@@ -18,6 +18,7 @@ pub struct Servers {
     directory: tempfile::TempDir,
     running: BTreeMap<u8, Child>,
     runs: BTreeMap<u8, u32>,
+    installed: Option<PathBuf>,
     /// Where servers listen that machines of other namespaces reach.
     addresses: BTreeMap<u8, String>,
     /// The namespaces of servers that have a machine of their own.
@@ -43,6 +44,7 @@ impl Servers {
             directory,
             running: BTreeMap::new(),
             runs: BTreeMap::new(),
+            installed: None,
             addresses: BTreeMap::new(),
             machines: BTreeMap::new(),
         }
@@ -114,6 +116,16 @@ impl Servers {
         self.start(number, &["--join", &Self::url(via), "--token", &token]);
     }
 
+    /// Chooses the program with which servers start again.
+    pub fn install(&mut self, program: &Path) {
+        self.installed = Some(program.to_owned());
+    }
+
+    /// Chooses where a server listens.
+    pub fn place(&mut self, number: u8, address: &str) {
+        self.addresses.insert(number, address.to_owned());
+    }
+
     /// A fresh token.
     #[must_use]
     pub fn token(&self, via: u8, role: &str) -> String {
@@ -129,7 +141,11 @@ impl Servers {
         );
         let runs = self.runs.entry(number).or_insert(0);
         *runs += 1;
-        let program = if *runs == 1 { old_binary() } else { binary() };
+        let program = if *runs == 1 {
+            old_binary()
+        } else {
+            self.installed.clone().unwrap_or_else(binary)
+        };
         let log = File::create(self.log_path(number)).expect("the directory is ours");
         let error = log.try_clone().expect("a descriptor can be copied");
         let address = self.addresses.get(&number).cloned();
