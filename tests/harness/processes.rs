@@ -49,10 +49,11 @@ fn look(pid: i32, directory: &Path, inode: Option<u64>) -> Option<Process> {
                 == inode
     };
     // The fourth field is what is mounted. Where it is mounted would tell nothing: a pod's mount table begins as a copy of the machine's.
+    // An agent's mounts within the directory are in the tables of strangers too.
     let from_there = |line: &str| {
-        line.split(' ')
-            .nth(3)
-            .is_some_and(|root| root.contains(name))
+        let mut fields = line.split(' ').skip(3);
+        fields.next().is_some_and(|root| root.contains(name))
+            && fields.next().is_some_and(|point| !point.contains(name))
     };
     let mounts = || {
         fs::read_to_string(base.join("mountinfo"))
