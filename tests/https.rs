@@ -187,6 +187,10 @@ fn certificates_are_issued_by_every_challenge_served_and_renewed() {
     stage.shows("curl -si http://127.0.0.1/", "404");
     stage.authority("http", LASTING, "--challenges http-01");
     stage.authority("alpn", LASTING, "--challenges tls-alpn-01");
+    let _ = stage
+        .servers
+        .pontoon(1, ["cluster", "enable-gateway-api"])
+        .ok();
     let listener = json!({"name": "https", "protocol": "HTTPS", "port": 443, "hostname": "alpn.shop.test", "tls": {"certificateRefs": [{"name": "alpn"}]}});
     let spec = json!({"gatewayClassName": "pontoon", "listeners": [listener]});
     stage.apply(

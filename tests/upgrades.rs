@@ -75,7 +75,7 @@ fn three_servers() -> Servers {
             "ip",
             &format!("address add 192.168.77.10{number}/24 dev switch"),
         );
-        servers.place(number, &format!("192.168.77.10{number}:6443"));
+        servers.listen(number, &format!("192.168.77.10{number}:6443"));
     }
     servers.start(1, &[]);
     for number in [2, 3] {

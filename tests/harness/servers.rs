@@ -121,8 +121,8 @@ impl Servers {
         self.installed = Some(program.to_owned());
     }
 
-    /// Chooses where a server listens.
-    pub fn place(&mut self, number: u8, address: &str) {
+    /// Chooses where in the servers' own namespace a server listens.
+    pub fn listen(&mut self, number: u8, address: &str) {
         self.addresses.insert(number, address.to_owned());
     }
 
