@@ -7,8 +7,9 @@ use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError}
 use crate::limits::{GATEWAY_ADDRESSES, PLAN_BYTES, ROUTES_PER_PLAN};
 use pontoon_api::Part;
 use pontoon_api::deletion::Options;
+use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
 use pontoon_objects::json::{items, meta_text, timestamp};
-use pontoon_objects::routing;
+use pontoon_objects::{Catalogue, routing};
 use pontoon_routes::{GATEWAY_LABEL, Kind, Name, Stated};
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::Value;
@@ -41,7 +42,8 @@ impl Controller for GatewayController {
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
         let kind = Kind::of(&key.resource);
-        if kind.is_none() && &*key.resource != NODES {
+        let defines = &*key.resource == DEFINITIONS && Kind::of(&key.name).is_some();
+        if kind.is_none() && !defines && &*key.resource != NODES {
             return;
         }
         let keys = all_keys(view);
@@ -50,6 +52,7 @@ impl Controller for GatewayController {
         }
         let (before, after) = (change.before.as_deref(), change.after.as_deref());
         let matters = match kind {
+            None if defines => true,
             None => {
                 let facts = |node: &Object| (routing::is_chosen(node), entrance(node));
                 before.map(facts) != after.map(facts)
@@ -134,7 +137,13 @@ fn statuses(view: &View, namespace: &str, now: &str) -> Result<Plan, PlanError> 
             .clone(),
     };
     let (mut plan, mut bytes) = (Plan::default(), 0);
-    for kind in Kind::REPORTED {
+    // Objects that were applied together with their definition exist before it is established.
+    let catalogue = Catalogue::of(view);
+    let is_served = |kind: &Kind| {
+        let definition = catalogue.definition(kind.resource());
+        *kind == Kind::Ingress || definition.is_some_and(|found| found.storage().is_some())
+    };
+    for kind in Kind::REPORTED.into_iter().filter(is_served) {
         for base in view.list(kind.resource(), Some(namespace)) {
             let report = compiled.reports.get(&name(kind, &base.key));
             let stated: Stated = base.decode()?;

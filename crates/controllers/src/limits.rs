@@ -44,8 +44,8 @@ pub const PLAN_BYTES: usize = 2 << 20;
 /// Addresses in the status of a Gateway or an Ingress: the most that Gateway API allows.
 pub const GATEWAY_ADDRESSES: usize = 16;
 
-/// Statuses of Ingresses, Gateways and routes that one plan writes.
-pub const ROUTES_PER_PLAN: usize = 64;
+/// Statuses of Ingresses, Gateways and routes that one plan writes. Each plan costs a compilation.
+pub const ROUTES_PER_PLAN: usize = 256;
 
 /// Owners of owners that are looked at to find those who wait for each other. Real ones are three deep.
 pub const OWNERS_FOLLOWED: usize = 64;
