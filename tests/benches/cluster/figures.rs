@@ -4,11 +4,15 @@ pub mod bind;
 pub mod disk;
 pub mod etcd;
 pub mod footprint;
+pub mod link;
 pub mod moves;
+pub mod node;
 pub mod pods;
+pub mod pull;
 pub mod reads;
 pub mod rules;
 pub mod runtimes;
+pub mod services;
 pub mod start;
 pub mod watch;
 pub mod workloads;
@@ -35,6 +39,12 @@ pub enum Figures {
     Workloads,
     Daemons,
     Pods,
+    Services,
+    Link,
+    Pull,
+    /// With this runtime.
+    Node(&'static str),
+    ContainerdAlone,
     Runtimes,
     Footprint,
 }
@@ -57,6 +67,12 @@ pub const ALL: &[(&str, Figures)] = &[
     ("workloads", Figures::Workloads),
     ("daemons", Figures::Daemons),
     ("pods", Figures::Pods),
+    ("services", Figures::Services),
+    ("link", Figures::Link),
+    ("pull", Figures::Pull),
+    ("node-process", Figures::Node("process")),
+    ("node-containerd", Figures::Node("containerd")),
+    ("node-bare", Figures::ContainerdAlone),
     ("runtimes", Figures::Runtimes),
 ];
 

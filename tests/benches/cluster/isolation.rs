@@ -1,7 +1,9 @@
 //! A network namespace of this run's own, so that a node's interfaces and rules touch nothing else
 //! and end with it.
 
+use anyhow::{Result, ensure};
 use nix::sched::{CloneFlags, unshare};
+use pontoon_tests::NetworkNamespace;
 use std::process::Command;
 
 /// Enters one, before any thread exists. Says in words where the run takes place.
@@ -19,4 +21,11 @@ pub fn enter() -> String {
         Ok(status) if status.success() => "a network namespace of its own".to_owned(),
         _ => "a network namespace of its own, whose loopback could not be set up".to_owned(),
     }
+}
+
+/// Runs one group in a further namespace, so that the next group finds none of its rules.
+pub fn apart(group: impl AsyncFnOnce(&NetworkNamespace) -> Result<()> + Send) -> Result<()> {
+    ensure!(nix::unistd::Uid::effective().is_root(), "it needs root");
+    let network = NetworkNamespace::new();
+    network.inside(|| tokio::runtime::Runtime::new()?.block_on(group(&network)))
 }

@@ -87,6 +87,17 @@ fn run(
         Figures::Workloads => runtime.block_on(figures::workloads::measure(effort, report)),
         Figures::Daemons => runtime.block_on(figures::workloads::daemons(effort, report)),
         Figures::Pods => runtime.block_on(figures::pods::measure(effort, report)),
+        Figures::Services => isolation::apart(async |network| {
+            figures::services::measure(network, effort, report).await
+        }),
+        Figures::Link => figures::link::measure(effort, report),
+        Figures::Pull => isolation::apart(async |_| figures::pull::measure(effort, report).await),
+        Figures::Node(name) => {
+            isolation::apart(async |_| figures::node::measure(name, effort, report).await)
+        }
+        Figures::ContainerdAlone => {
+            isolation::apart(async |_| figures::node::containerd_alone(effort, report).await)
+        }
         Figures::Runtimes => runtime.block_on(figures::runtimes::measure(effort, report)),
         Figures::Footprint => runtime.block_on(figures::footprint::measure(effort, report)),
     }

@@ -63,6 +63,13 @@ impl Figure {
         }
     }
 
+    /// A time that was taken once.
+    pub fn once(name: String, took: std::time::Duration) -> Self {
+        let mut values = Samples::default();
+        values.add_duration(took);
+        Self::new(name, Unit::Milliseconds, values)
+    }
+
     pub const fn aim(mut self, aim: f64) -> Self {
         self.aim = Some(aim);
         self

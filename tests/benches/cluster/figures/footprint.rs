@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result};
 use std::{fs, time::Duration};
 
 /// After readiness, before memory counts as idle: what starting took is given back by then.
-const SETTLE: Duration = Duration::from_secs(5);
+pub const SETTLE: Duration = Duration::from_secs(5);
 
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     idle(Mode::Server, "pontoon server", effort, report).await?;
@@ -84,8 +84,13 @@ async fn full(effort: Effort, report: &mut Report) -> Result<()> {
 }
 
 /// A size of /proc/PID/status, in 10^6 bytes.
-fn megabytes(pid: u32, field: &str) -> Result<f64> {
-    let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
+pub fn megabytes(pid: u32, field: &str) -> Result<f64> {
+    size_in(pid, "status", field)
+}
+
+/// The same for another file of that form.
+pub fn size_in(pid: u32, file: &str, field: &str) -> Result<f64> {
+    let status = fs::read_to_string(format!("/proc/{pid}/{file}"))?;
     let line = status
         .lines()
         .find_map(|line| line.strip_prefix(field)?.strip_prefix(':'));
@@ -96,7 +101,7 @@ fn megabytes(pid: u32, field: &str) -> Result<f64> {
 }
 
 /// What the process and its ended children have used: fields 14 to 17 of /proc/PID/stat, in ticks of 10 ms (proc(5)).
-fn processor_time(pid: u32) -> Result<Duration> {
+pub fn processor_time(pid: u32) -> Result<Duration> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat"))?;
     // The name, in parentheses, may hold anything; the fields after it start at the third.
     let (_, fields) = stat.rsplit_once(") ").context("not a stat file")?;

@@ -7,11 +7,11 @@ use crate::samples::Samples;
 use crate::server::{self, Mode, Server};
 use anyhow::{Result, ensure};
 use pontoon_tests::{Engines, eventually, eventually_within, mounts_below, root};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-const IMAGE: &str = "example.test/hello:1";
+pub const IMAGE: &str = "example.test/hello:1";
 
 /// Made at once: a node takes 110.
 const BURST: usize = 100;
@@ -20,9 +20,9 @@ const BURST: usize = 100;
 const AIM_FACTOR: f64 = 1.3;
 
 /// Killed when dropped.
-struct Agent(Child);
+pub struct Daemon(pub Child);
 
-impl Drop for Agent {
+impl Drop for Daemon {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
@@ -34,9 +34,7 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let engines = Engines::start(&root());
     let directory = server::directory()?;
     let place = directory.path();
-    let image = Command::new(root().join("examples/hello/build.sh")).output()?;
-    let archive = place.join("hello.tar");
-    std::fs::write(&archive, image.stdout)?;
+    let archive = image_archive(place)?;
     let bare = ctr_run(&engines, &archive, effort);
     let aims = [
         ("process", Some(50.0)),
@@ -49,7 +47,7 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         bare,
     ));
     let server = Server::start(Mode::Server, &directory).await?;
-    let agent = join(&server, &engines, place)?;
+    let agent = join(&server, &engines, "process,containerd,docker", place)?;
     let (mut rest, client) = (server.rest().await?, server.grpc()?);
     objects::namespace(&mut rest).await?;
     objects::quiet(&mut rest).await?;
@@ -72,6 +70,14 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     server.stop().await
 }
 
+/// Writes [`IMAGE`] to `hello.tar`.
+pub fn image_archive(place: &Path) -> Result<PathBuf> {
+    let image = Command::new(root().join("examples/hello/build.sh")).output()?;
+    let archive = place.join("hello.tar");
+    std::fs::write(&archive, image.stdout)?;
+    Ok(archive)
+}
+
 fn ctr_run(engines: &Engines, archive: &Path, effort: Effort) -> Samples {
     let ctr = |words: String| engines.ctr(&format!("-n pontoon-bench {words}"));
     ctr(format!("images import {}", archive.display()));
@@ -90,13 +96,13 @@ fn ctr_run(engines: &Engines, archive: &Path, effort: Effort) -> Samples {
     times
 }
 
-/// A node with all runtimes.
-fn join(server: &Server, engines: &Engines, place: &Path) -> Result<Agent> {
+/// A node with these runtimes.
+pub fn join(server: &Server, engines: &Engines, runtimes: &str, place: &Path) -> Result<Daemon> {
     let token = pontoon(place, "cluster token create --role agent")?;
     let agent = Command::new(server::binary()?)
         .args(["agent", "--node-name", "bench", "--token", token.trim()])
         .args(["--server", &server.kubeconfig.server])
-        .args(engines.flags("process,containerd,docker"))
+        .args(engines.flags(runtimes))
         .arg("--data-dir")
         .arg(place.join("agent"))
         .arg("--kubelet-dir")
@@ -106,7 +112,7 @@ fn join(server: &Server, engines: &Engines, place: &Path) -> Result<Agent> {
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn()?;
-    let agent = Agent(agent);
+    let agent = Daemon(agent);
     eventually("the node is ready", || {
         pontoon(place, "wait --for=condition=Ready node/bench").map_err(|error| error.to_string())
     });
@@ -114,7 +120,7 @@ fn join(server: &Server, engines: &Engines, place: &Path) -> Result<Agent> {
 }
 
 /// Pods without grace leave the API at once, so their network namespaces tell when they are gone.
-fn remove_pods(place: &Path) -> Result<()> {
+pub fn remove_pods(place: &Path) -> Result<()> {
     pontoon(
         place,
         &format!("delete pods --all -n {}", objects::NAMESPACE),
@@ -126,7 +132,7 @@ fn remove_pods(place: &Path) -> Result<()> {
     Ok(())
 }
 
-fn pontoon(place: &Path, words: &str) -> Result<String> {
+pub fn pontoon(place: &Path, words: &str) -> Result<String> {
     let output = Command::new(server::binary()?)
         .args(words.split(' '))
         .env("KUBECONFIG", place.join("data/admin.kubeconfig"))

@@ -1,0 +1,200 @@
+//! Throughput and round trips between pods of two nodes, beside the link between the nodes.
+
+use super::Effort;
+use crate::report::{Figure, Report, Unit};
+use crate::samples::Samples;
+use anyhow::{Context as _, Result, anyhow, ensure};
+use nix::sched::{CloneFlags, setns};
+use pontoon_tests::{AgentProcess, NetworkNamespace, Servers, eventually, mounts_below};
+use std::io::{self, Read as _, Write as _};
+use std::net::{IpAddr, TcpListener, TcpStream};
+use std::path::PathBuf;
+use std::time::{Duration, Instant};
+
+/// The share of the link's throughput that pods are to get.
+const AIM: f64 = 0.95;
+
+const POLICY: &str = "
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: neighbours}
+spec:
+  podSelector: {}
+  ingress: [{from: [{podSelector: {}}], ports: [{protocol: TCP}]}]
+  egress: [{to: [{podSelector: {}}], ports: [{protocol: TCP}]}]
+";
+
+/// A network namespace, and an address in it.
+struct Place(PathBuf, IpAddr);
+
+pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
+    ensure!(nix::unistd::Uid::effective().is_root(), "it needs root");
+    let (mut servers, other) = (Servers::new(), NetworkNamespace::new());
+    servers.namespace().run(
+        "ip",
+        &format!(
+            "link add uplink type veth peer name uplink netns {}",
+            other.path().display()
+        ),
+    );
+    let hosts = [shape(servers.namespace(), 1), shape(&other, 2)];
+    let bare = between("bare link of 1 Gbit/s", &hosts, None, effort, report)?;
+    let aim = Some(bare * AIM);
+    // As a cloud does that knows only the addresses of its machines.
+    other.run("nft", "add table ip cloud { chain in { type filter hook prerouting priority -300 ; iifname uplink ip saddr 10.0.0.0/8 drop ; } ; }");
+    servers.start_at(1, "192.168.77.1:6443");
+    let machines = [servers.namespace(), &other];
+    let (_first, one) = node_with_pod(&servers, machines[0], "one")?;
+    let (_second, two) = node_with_pod(&servers, machines[1], "two")?;
+    let pods = [one, two];
+    between("pods of two nodes, VXLAN", &pods, aim, effort, report)?;
+    other.run("nft", "delete table ip cloud");
+    for (machine, Place(_, peer)) in machines.iter().zip(pods.iter().rev()) {
+        shows(machine, "ip", &format!("route get {peer}"), "dev uplink");
+    }
+    between(
+        "pods of two nodes, plain routes",
+        &pods,
+        aim,
+        effort,
+        report,
+    )?;
+    apply(&servers, POLICY)?;
+    for machine in machines {
+        shows(machine, "nft", "list tables inet", "policy");
+    }
+    between(
+        "pods of two nodes, plain routes and a network policy",
+        &pods,
+        aim,
+        effort,
+        report,
+    )
+    .map(drop)
+}
+
+fn shape(machine: &NetworkNamespace, number: u8) -> Place {
+    let address = IpAddr::from([192, 168, 77, number]);
+    machine.run("ip", &format!("address add {address}/24 dev uplink"));
+    machine.run("ip", "link set uplink up");
+    machine.run(
+        "tc",
+        "qdisc add dev uplink root tbf rate 1gbit burst 512kb latency 20ms",
+    );
+    Place(machine.path(), address)
+}
+
+fn apply(servers: &Servers, manifest: &str) -> Result<()> {
+    let path = servers.directory().join("manifest.yaml");
+    std::fs::write(&path, manifest)?;
+    let applied = servers.pontoon(1, ["apply", "-f", &path.to_string_lossy()]);
+    ensure!(applied.code == 0, "{applied:?}");
+    Ok(())
+}
+
+fn shows(machine: &NetworkNamespace, program: &str, words: &str, expected: &str) {
+    pontoon_tests::eventually_within(Duration::from_secs(90), expected, || {
+        let shown = machine.run(program, words);
+        shown.contains(expected).then_some(()).ok_or(shown)
+    });
+}
+
+fn node_with_pod(
+    servers: &Servers,
+    machine: &NetworkNamespace,
+    name: &str,
+) -> Result<(AgentProcess, Place)> {
+    let joining = [
+        "--server",
+        "https://192.168.77.1:6443",
+        "--token",
+        &servers.token(1, "agent"),
+    ];
+    let agent = AgentProcess::start_on(machine, servers, name, &joining);
+    let pod = serde_json::json!({
+        "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
+        "spec": {"nodeName": name, "containers": [{"name": "main", "image": "host", "command": ["sleep", "600"]}]},
+    });
+    apply(servers, &pod.to_string())?;
+    let address = eventually("the pod has an address", || {
+        let shown = servers
+            .pontoon(1, ["get", "pod", name, "-o=jsonpath={.status.podIP}"])
+            .ok();
+        shown.trim().parse().map_err(|_| shown)
+    });
+    let network = mounts_below(&agent.data_dir())
+        .into_iter()
+        .find(|mount| mount.contains("/netns/"));
+    Ok((
+        agent,
+        Place(network.context("the pod has no network")?.into(), address),
+    ))
+}
+
+/// Returns the throughput.
+fn between(
+    name: &str,
+    places: &[Place; 2],
+    aim: Option<f64>,
+    effort: Effort,
+    report: &mut Report,
+) -> Result<f64> {
+    let trips = round_trips(connect(places)?, effort)?;
+    report.add(&Figure::new(
+        format!("{name}: round trip of one byte"),
+        Unit::Microseconds,
+        trips,
+    ));
+    let rates = megabits(connect(places)?, effort)?;
+    let mut figure = Figure::new(
+        format!("{name}: megabits of one TCP stream"),
+        Unit::PerSecond,
+        rates,
+    );
+    figure.aim = aim;
+    report.add(&figure);
+    Ok(figure.values.median())
+}
+
+fn connect([from, to]: &[Place; 2]) -> Result<[TcpStream; 2]> {
+    let both = || {
+        setns(std::fs::File::open(&to.0)?, CloneFlags::CLONE_NEWNET)?;
+        let listener = TcpListener::bind((to.1, 0))?;
+        setns(std::fs::File::open(&from.0)?, CloneFlags::CLONE_NEWNET)?;
+        let client = TcpStream::connect(listener.local_addr()?)?;
+        Ok([client, listener.accept()?.0])
+    };
+    std::thread::scope(|scope| scope.spawn(both).join())
+        .map_err(|_| anyhow!("connecting panicked"))?
+}
+
+/// One thread is both ends, so the time is the kernel's work, and no thread has to wake up.
+fn round_trips([client, server]: [TcpStream; 2], effort: Effort) -> io::Result<Samples> {
+    let trip = |_| {
+        let begun = Instant::now();
+        for (mut from, mut to) in [(&client, &server), (&server, &client)] {
+            from.write_all(b"?")?;
+            to.read_exact(&mut [0])?;
+        }
+        Ok(begun.elapsed().as_secs_f64() * 1e6)
+    };
+    (0..effort.samples * 500).map(trip).collect()
+}
+
+fn megabits([mut client, mut server]: [TcpStream; 2], effort: Effort) -> io::Result<Samples> {
+    let mut buffer = vec![0; 256 << 10];
+    let block = buffer.clone();
+    // It ends when the other end is closed.
+    std::thread::spawn(move || while client.write_all(&block).is_ok() {});
+    let mut rate = |period| {
+        let (begun, mut bytes) = (Instant::now(), 0);
+        while begun.elapsed() < period {
+            bytes += server.read(&mut buffer)?;
+        }
+        Ok(bytes as f64 * 8e-6 / begun.elapsed().as_secs_f64())
+    };
+    rate(effort.warm_up / 2)?;
+    (0..effort.repetitions)
+        .map(|_| rate(effort.period / 2))
+        .collect()
+}
