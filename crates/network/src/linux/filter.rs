@@ -224,16 +224,11 @@ impl Filter {
         format!("{}-policy-", self.names.table())
     }
 
-    /// The numbers of our tables. For `list tables`, nft 1.0 would read every rule of every service.
+    /// The numbers of our tables.
     async fn tables(&self) -> Result<BTreeSet<u64>, DataplaneError> {
-        let (chains, prefix) = (
-            self.nft.list(&["list", "chains", "inet"]).await?,
-            self.prefix(),
-        );
-        let tables = chains
-            .iter()
-            .filter_map(|item| item["chain"]["table"].as_str());
+        let (tables, prefix) = (self.nft.tables_of("inet").await?, self.prefix());
         Ok(tables
+            .iter()
             .filter_map(|table| table.strip_prefix(&prefix)?.parse().ok())
             .collect())
     }

@@ -58,17 +58,20 @@ impl Nft {
     /// # Errors
     /// What `nft` said.
     pub(super) async fn present(&self, table: &str) -> Result<Option<Present>, DataplaneError> {
-        if !self.tables().await?.contains(table) {
-            return Ok(None);
-        }
-        let output = run(&self.path, &["-j", "-t", "list", "table", "ip", table], b"").await?;
         let mut present = Present::default();
-        for item in items(&output)? {
-            if let Some(name) = name_of(&item, "chain") {
-                present.chains.insert(name);
-            }
-            if let Some(name) = name_of(&item, "set").or_else(|| name_of(&item, "map")) {
-                present.sets.insert(name);
+        for kind in ["chain", "set", "map"] {
+            let names = if kind == "chain" {
+                &mut present.chains
+            } else {
+                &mut present.sets
+            };
+            let listed = self
+                .list(&["-t", "list", &format!("{kind}s"), "ip"])
+                .await?;
+            let own = listed.iter().filter(|item| item[kind]["table"] == table);
+            names.extend(own.filter_map(|item| name_of(item, kind)));
+            if present.chains.is_empty() {
+                return Ok(None);
             }
         }
         Ok(Some(present))
@@ -107,11 +110,20 @@ impl Nft {
     /// # Errors
     /// What `nft` said.
     pub(super) async fn tables(&self) -> Result<BTreeSet<String>, DataplaneError> {
-        let output = run(&self.path, &["-j", "list", "tables", "ip"], b"").await?;
-        Ok(items(&output)?
+        self.tables_of("ip").await
+    }
+
+    /// The tables of a family that have a chain. For `list tables` and `list table`, nft 1.0 reads
+    /// every rule, which takes seconds with 10,000 services.
+    ///
+    /// # Errors
+    /// What `nft` said.
+    pub(super) async fn tables_of(&self, family: &str) -> Result<BTreeSet<String>, DataplaneError> {
+        let chains = self.list(&["list", "chains", family]).await?;
+        let tables = chains
             .iter()
-            .filter_map(|item| name_of(item, "table"))
-            .collect())
+            .filter_map(|item| item["chain"]["table"].as_str());
+        Ok(tables.map(str::to_owned).collect())
     }
 }
 

@@ -4,9 +4,11 @@
 mod probes;
 
 use self::probes::{PORTS, Probe, serve};
-use crate::isolation::{call, inside, isolated, serve_tcp, service, test_name};
+use crate::isolation::{
+    attach, call, inside, isolated, output_of, serve_tcp, service, start, test_name,
+};
 use crate::nodes::{Node, ip};
-use pontoon_network::dataplane::{self, Attached, Dataplane, PolicyDelta};
+use pontoon_network::dataplane::{self, Attached, Dataplane, Enforced, PolicyDelta};
 use pontoon_policy::{End, Endpoint, Fact, MemoryCluster, Name, Protocol, Tracker};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -388,6 +390,37 @@ fn a_pod_sends_only_ipv4_from_its_own_address() {
                     .unwrap();
                 expect(&tunnel, arrives);
             }
+        }
+    });
+}
+
+#[test]
+fn the_next_process_keeps_the_rules_until_a_server_speaks() {
+    isolated(test_name!(), |dir| async move {
+        let plane = start(&dir).await;
+        let pods = [attach(&plane, "a").await, attach(&plane, "b").await];
+        let [server, client] = pods.each_ref().map(|pod| bound(pod, pod.ip));
+        drop(plane);
+        // Facts that name no pod cut all of them off.
+        for (new, restored, outcome, table) in [
+            (vec![Fact::Active], true, Enforced::These, Some(0)),
+            (vec![], true, Enforced::Earlier, Some(0)),
+            (vec![Fact::Active], false, Enforced::These, Some(1)),
+            (vec![], false, Enforced::These, None),
+        ] {
+            let delta = PolicyDelta {
+                gone: Vec::new(),
+                new,
+                restored,
+            };
+            assert_eq!(start(&dir).await.enforce(delta).await.unwrap(), outcome);
+            let listed = table.map(|number| format!("table inet pontoon_test-policy-{number}\n"));
+            assert_eq!(
+                output_of("nft", &["list", "tables", "inet"]),
+                listed.unwrap_or_default()
+            );
+            send(&client, &server);
+            expect(&server, table.is_none());
         }
     });
 }
