@@ -59,7 +59,7 @@ pub struct Request {
     pub fence: Option<Term>,
     /// The W3C `traceparent`; may be empty.
     pub trace: String,
-    /// Where services get their addresses. Controllers make no services, and have none.
+    /// Where services get their addresses. A request that makes none may lack it.
     pub addresses: Option<ServiceAddresses>,
     /// A further step of admission.
     pub plugin: Option<Plugin>,

@@ -3,6 +3,7 @@
 use pontoon_api::Term;
 use pontoon_controllers::Intent;
 use pontoon_objects::json::{bind, meta_text, timestamp};
+use pontoon_objects::services::{ServiceAddresses, ranges::CIDRS};
 use pontoon_objects::write::Current;
 use pontoon_objects::{Catalogue, Draft, Origin, Request, Stop, Target, User, VerbError};
 use pontoon_state::{Key, Object, Transaction, View};
@@ -21,6 +22,26 @@ pub(crate) fn request(controller: &str, term: Term, world: &World) -> Request {
     request.manager = "kube-controller-manager".into();
     request.fence = Some(term);
     request
+}
+
+/// The range for the services that a plan creates, if it creates any.
+pub(crate) fn addresses(
+    intents: &[Intent],
+    view: &View,
+) -> Result<Option<ServiceAddresses>, VerbError> {
+    let is_service =
+        |intent: &Intent| matches!(intent, Intent::Create(object) if object["kind"] == "Service");
+    if !intents.iter().any(is_service) {
+        return Ok(None);
+    }
+    let range = view
+        .get(&Key::new(CIDRS, "", "kubernetes"))
+        .and_then(|cidr| {
+            ServiceAddresses::parse(cidr.value().ok()?["spec"]["cidrs"][0].as_str()?).ok()
+        });
+    range
+        .map(Some)
+        .ok_or_else(|| VerbError::Unavailable("the ServiceCIDR kubernetes is missing".into()))
 }
 
 /// Builds a transaction without policies and webhooks: for placements and forecasts.

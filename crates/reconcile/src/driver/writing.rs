@@ -51,6 +51,10 @@ impl Leading<'_> {
             events,
         };
         let mut request = transaction::request(name, self.term, &self.owner.world);
+        match transaction::addresses(&writes, view) {
+            Ok(addresses) => request.addresses = addresses,
+            Err(error) => return self.built(pending, Err(error)),
+        }
         let drafted = catch_unwind(AssertUnwindSafe(|| {
             transaction::draft(&writes, &request, view)
         }));
