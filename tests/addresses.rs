@@ -62,6 +62,10 @@ fn an_address_of_a_pool_follows_the_pods_and_outlives_agent_node_and_servers() {
     for address in ["192.168.78.210", "fd78::210"] {
         comes("[2]", || format!("{:?}", lan.holders(address)));
     }
+    run(&lan.servers, "create ingress web --default-backend web:80");
+    for url in ["http://192.168.78.210", "http://[fd78::210]"] {
+        comes(" 200", || fetch(&lan, url));
+    }
 
     let first = lan.holder(WEB, None);
     comes(&served_by(first), || fetch(&lan, WEB));
@@ -106,8 +110,19 @@ fn kubectl_reaches_a_healthy_server_at_the_shared_address() {
 }
 
 #[test]
+fn a_node_beside_the_holder_does_not_take_the_shared_address_for_its_own() {
+    let shared = "192.168.78.200";
+    let mut lan = Lan::of_servers(shared);
+    let holder = lan.holder(shared, None);
+    lan.join_agent(holder, &format!("https://{shared}:6443"));
+    comes(&format!(" 192.168.78.{holder} "), || {
+        run(&lan.servers, "get nodes -o wide")
+    });
+}
+
+#[test]
 fn a_server_refuses_an_address_that_it_cannot_share() {
-    let mut servers = Servers::new();
+    let servers = Servers::new();
     for (address, why) in [
         ("10.0.0.1:6443", "without a port"),
         ("192.0.2.9", "no Ethernet interface"),
@@ -127,7 +142,6 @@ fn a_server_refuses_an_address_that_it_cannot_share() {
             refused.stderr
         );
     }
-    servers.start(1, &[]);
 }
 
 #[test]

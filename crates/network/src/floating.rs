@@ -80,8 +80,17 @@ impl Announcer {
         if claims.is_empty() && state.claims.is_empty() && state.floats.is_empty() {
             return Ok(());
         }
+        let links = Links::read()?;
+        for address in claims
+            .keys()
+            .filter(|address| !state.claims.contains_key(address))
+        {
+            if let Err(why) = links.place(*address, state.home) {
+                tracing::warn!(%address, why, "this machine cannot announce an address");
+            }
+        }
         state.claims = claims;
-        state.survey()?;
+        state.survey(&links)?;
         if state.wants_any() && !state.is_ticking {
             let weak = Arc::downgrade(&self.0);
             std::thread::Builder::new()
@@ -161,7 +170,7 @@ fn run(state: &Weak<Mutex<State>>) {
             return;
         }
         let surveyed = if tick == FLOAT_SURVEY_TICKS {
-            state.survey()
+            Links::read().and_then(|links| state.survey(&links))
         } else {
             Ok(())
         };
@@ -183,8 +192,7 @@ impl State {
     }
 
     /// Makes the elections fit the claims and the machine's interfaces.
-    fn survey(&mut self) -> io::Result<()> {
-        let links = Links::read()?;
+    fn survey(&mut self, links: &Links) -> io::Result<()> {
         self.own_macs = links.macs();
         let dropped = self
             .floats
