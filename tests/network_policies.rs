@@ -1,7 +1,7 @@
 //! Network policies on three machines, as a user meets them.
 
 use crate::nodes::Machines;
-use pontoon_tests::{Servers, eventually};
+use pontoon_tests::{NetworkNamespace, Servers, eventually};
 
 const CLOSED: &str = "
 apiVersion: networking.k8s.io/v1
@@ -36,6 +36,25 @@ metadata: {name: web}
 spec: {selector: {app: web}, ports: [{port: 80, targetPort: http}]}
 ";
 
+const INGRESS: &str = "
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: {name: web}
+spec: {defaultBackend: {service: {name: web, port: {number: 80}}}}
+";
+
+const ADMITS_GATEWAY: &str = "
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: gateway}
+spec:
+  podSelector: {}
+  ingress:
+  - from:
+    - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: kube-system}}
+      podSelector: {matchLabels: {app.kubernetes.io/name: pontoon-gateway}}
+";
+
 /// curl's exit code when nothing answers in time.
 const TIMED_OUT: i32 = 28;
 
@@ -52,7 +71,7 @@ spec:
   containers:
   - name: main
     image: host
-    command: [sh, -c, 'curl -s -m 1 192.168.77.100:6443; echo $?; exec busybox httpd -f -p 8080 -h /proc/self/fdinfo']
+    command: [sh, -c, 'curl -s -m 1 192.168.77.100:6443; echo $?; exec busybox httpd -f -p 8080 -h /etc']
     ports: [{{name: http, containerPort: 8080}}]
     readinessProbe: {{tcpSocket: {{port: http}}, periodSeconds: 1}}
 ---"
@@ -113,10 +132,11 @@ fn policies_hold_from_a_pods_first_packet_and_without_servers_and_are_explained(
             servers,
             &format!("wait --for=condition=Ready pod/{name} --timeout=90s"),
         );
-        assert_eq!(
-            pontoon(servers, &format!("logs {name}")),
-            format!("{TIMED_OUT}\n")
-        );
+        let log = eventually("the pod has logged", || {
+            let log = pontoon(servers, &format!("logs {name}"));
+            log.trim().parse::<i32>().map_err(|_| log)
+        });
+        assert_eq!(log, TIMED_OUT);
     }
     says(servers, "why friend", "cannot look up names");
 
@@ -139,7 +159,34 @@ fn policies_hold_from_a_pods_first_packet_and_without_servers_and_are_explained(
     );
     pontoon(servers, "label pod stranger app=friend --overwrite");
     curl_ends_with(servers, "stranger", 0);
+    the_gateway_needs_a_rule_on_every_node(&machines);
     a_new_agent_needs_no_server(&mut machines);
+}
+
+fn the_gateway_needs_a_rule_on_every_node(machines: &Machines) {
+    for (manifest, code) in [(INGRESS, TIMED_OUT), (ADMITS_GATEWAY, 0)] {
+        machines.apply(manifest);
+        for node in [1, 2] {
+            fetch_ends_with(
+                machines.servers.namespace(),
+                &format!("192.168.77.{node}"),
+                code,
+            );
+        }
+    }
+}
+
+fn fetch_ends_with(machine: &NetworkNamespace, host: &str, code: i32) {
+    eventually(&format!("curl of {host} ends with {code}"), || {
+        let curl = machine
+            .command("curl")
+            .args(["--fail", "-m", "0.9", &format!("{host}/hosts")])
+            .output()
+            .unwrap();
+        (curl.status.code() == Some(code))
+            .then_some(())
+            .ok_or(format!("{curl:?}"))
+    });
 }
 
 /// As after a restart of the machine, the kernel has no rules.
@@ -148,18 +195,7 @@ fn a_new_agent_needs_no_server(machines: &mut Machines) {
     machines.servers.kill(1);
     machines.agents[0].kill();
     let (own, other) = (&machines.networks[0], &machines.networks[1]);
-    let another_node_gets = |code| {
-        eventually(&format!("curl of another node ends with {code}"), || {
-            let curl = other
-                .command("curl")
-                .args(["-m", "1", &format!("{}:8080", web.trim())])
-                .output()
-                .unwrap();
-            (curl.status.code() == Some(code))
-                .then_some(())
-                .ok_or(format!("{curl:?}"))
-        });
-    };
+    let another_node_gets = |code| fetch_ends_with(other, &format!("{}:8080", web.trim()), code);
     another_node_gets(TIMED_OUT);
     own.run("nft", "flush ruleset inet");
     another_node_gets(0);
