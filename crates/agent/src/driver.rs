@@ -589,11 +589,18 @@ impl Driver {
                 },
             },
             Err(RuntimeError::NotFound { .. }) => self.unwitnessed(container, attempt),
-            Err(error) => Input::StopFailed {
-                container,
-                attempt,
-                message: error.to_string(),
-            },
+            Err(error) => {
+                self.warn(
+                    "FailedKillPod",
+                    format!("error killing pod: {error}"),
+                    Some(&container),
+                );
+                Input::StopFailed {
+                    container,
+                    attempt,
+                    message: error.to_string(),
+                }
+            }
         }
     }
 

@@ -5,6 +5,7 @@
 //! services are not, since losing the latest of them costs nothing but a repetition. Files hold Secrets and are readable
 //! by the owner only.
 
+use crate::limits::LEDGER_RETRY;
 use crate::metrics;
 use k8s_openapi::api::core::v1::Pod;
 use parking_lot::Mutex;
@@ -255,12 +256,25 @@ impl Ledger {
 
     /// Writes what is handed over; run it as a task for as long as the agent lives.
     pub(crate) async fn run(self: Arc<Self>) {
+        // A pod that is evicted from a full disk must not run again under the next agent.
+        let mut failed: BTreeMap<PathBuf, Change> = BTreeMap::new();
+        let mut retries = tokio::time::interval(LEDGER_RETRY);
+        retries.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
-            self.work.notified().await;
+            tokio::select! {
+                () = self.work.notified() => {}
+                _ = retries.tick(), if !failed.is_empty() => {
+                    let mut queue = self.queue.lock();
+                    failed.append(&mut queue.waiting);
+                    queue.waiting = std::mem::take(&mut failed);
+                }
+            }
             while let Some(batch) = self.take() {
+                failed.retain(|path, _| !batch.contains_key(path));
                 let written = tokio::task::spawn_blocking(move || write_batch(batch)).await;
-                if written.is_err() {
-                    tracing::error!("writing the ledger panicked");
+                match written {
+                    Ok(left) => failed.extend(left),
+                    Err(_) => tracing::error!("writing the ledger panicked"),
                 }
                 self.queue.lock().writing = false;
                 self.idle.notify_waiters();
@@ -315,15 +329,17 @@ fn make_folders(root: &Path) -> io::Result<()> {
     Ok(())
 }
 
-fn write_batch(batch: BTreeMap<PathBuf, Change>) {
+/// Returns the changes that failed.
+fn write_batch(batch: BTreeMap<PathBuf, Change>) -> Vec<(PathBuf, Change)> {
+    let mut failed = Vec::new();
     let mut folders = std::collections::BTreeSet::new();
     for (path, write) in batch {
-        let result = match write {
+        let result = match &write {
             Change::Put { bytes, durable } => {
-                if durable && let Some(folder) = path.parent() {
+                if *durable && let Some(folder) = path.parent() {
                     folders.insert(folder.to_owned());
                 }
-                replace(&path, &bytes, durable)
+                replace(&path, bytes, *durable)
             }
             Change::Remove => match fs::remove_file(&path) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -333,6 +349,7 @@ fn write_batch(batch: BTreeMap<PathBuf, Change>) {
         if let Err(error) = result {
             metrics::ledger_failed();
             tracing::error!(path = %path.display(), %error, "the ledger could not be written: this pod or service is forgotten if the agent restarts");
+            failed.push((path, write));
         }
     }
     for folder in folders {
@@ -341,6 +358,7 @@ fn write_batch(batch: BTreeMap<PathBuf, Change>) {
             tracing::error!(path = %folder.display(), %error, "the ledger's directory could not be synced");
         }
     }
+    failed
 }
 
 fn replace(path: &Path, bytes: &[u8], durable: bool) -> io::Result<()> {

@@ -111,6 +111,9 @@ pub const VOLUME_LOOK_SHARE: u32 = 20;
 
 pub use pontoon_lifecycle::limits::{DISK_FREE_PERCENT, MEMORY_FREE_BYTES, PIDS_FREE_PERCENT};
 
+/// How often writes of the ledger that failed are repeated. Each failure is a line in the log.
+pub const LEDGER_RETRY: Duration = Duration::from_secs(5);
+
 /// How often memory and process ids are measured. They run out faster than a disk.
 pub const MEMORY_LOOK_PERIOD: Duration = Duration::from_secs(2);
 
