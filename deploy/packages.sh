@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs missing Debian packages for the build, the tests and the demo. --test adds Docker where
-# there is none, --bench also etcd for the benchmarks, --package what makes a Debian package.
+# there is none, --bench also the peers of benchmarks, --package what makes a Debian package.
 set -euo pipefail
 
 packages=(
@@ -22,8 +22,8 @@ packages=(
 has() { PATH="$PATH:/usr/sbin" command -v "$1" >/dev/null; }
 has containerd && has runc || packages+=(containerd runc)
 [ "${1:-}" != --test ] && [ "${1:-}" != --bench ] || has dockerd || packages+=(docker.io)
-[ "${1:-}" != --bench ] || packages+=(etcd-server) # measured beside Pontoon
 [ "${1:-}" != --test ] || packages+=(pebble bind9) # an ACME authority and a name server
+[ "${1:-}" != --bench ] || packages+=(etcd-server nginx-light haproxy wrk) # measured beside Pontoon
 [ "${1:-}" != --package ] || packages+=(binutils dpkg-dev)
 # A build that has its own libclang needs only the library.
 [ -z "${BINDGEN_EXTRA_CLANG_ARGS:-}" ] || packages=("${packages[@]/libclang-dev/libclang1-14}")

@@ -17,6 +17,7 @@ mod custom_resources;
 mod dev;
 mod disks;
 mod encryption;
+mod gateway;
 mod grpc;
 mod ha;
 mod https;

@@ -21,6 +21,7 @@ class Web(http.server.BaseHTTPRequestHandler):
             self.close_connection = True
         self.end_headers()
         self.wfile.write(body)
+    do_POST = do_GET
     def log_message(self, *words):
         pass
 class Server(http.server.ThreadingHTTPServer):
@@ -65,7 +66,7 @@ for thread in threads: thread.join()
 print(json.dumps({"versions": versions, "failures": failures}))
 "#;
 
-fn manifest() -> String {
+pub(crate) fn manifest() -> String {
     let indented = SERVER.replace('\n', "\n          ");
     format!(
         r#"apiVersion: apps/v1

@@ -4,6 +4,7 @@ pub mod bind;
 pub mod disk;
 pub mod etcd;
 pub mod footprint;
+pub mod gateway;
 pub mod link;
 pub mod moves;
 pub mod node;
@@ -34,6 +35,7 @@ pub enum Figures {
     Writes,
     Rules,
     Reads,
+    Gateway,
     Watch,
     Bind,
     Workloads,
@@ -62,6 +64,7 @@ pub const ALL: &[(&str, Figures)] = &[
     ("writes", Figures::Writes),
     ("rules", Figures::Rules),
     ("reads", Figures::Reads),
+    ("gateway", Figures::Gateway),
     ("watch", Figures::Watch),
     ("bind", Figures::Bind),
     ("workloads", Figures::Workloads),
