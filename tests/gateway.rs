@@ -31,7 +31,7 @@ fn with_pods(user: User) -> Cluster {
 }
 
 fn rolled_out(cluster: &Cluster) {
-    cluster
+    let _ = cluster
         .pontoon(["rollout", "status", "deployment/web", "--timeout=120s"])
         .ok();
 }
@@ -139,7 +139,7 @@ fn no_request_fails_while_pods_roll_and_the_agent_is_killed_and_upgraded() {
         cluster.kill();
         visit(cluster, 80, "web").unwrap();
         cluster.run();
-        cluster
+        let _ = cluster
             .pontoon(["set", "env", "deployment/web", "VERSION=v1"])
             .ok();
         rolled_out(cluster);
@@ -191,7 +191,7 @@ fn without_root_the_gateway_is_reached_from_the_machine_and_runs_only_for_routes
     });
     under_load(&mut cluster, 8080, upgrade);
 
-    cluster.pontoon(["delete", "ingress", "web"]).ok();
+    let _ = cluster.pontoon(["delete", "ingress", "web"]).ok();
     gateways_become(&cluster, "it ends with the last route", <[i32]>::is_empty);
     assert!(
         visit(&cluster, 8080, "web")

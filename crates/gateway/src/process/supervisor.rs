@@ -110,6 +110,10 @@ impl Supervisor {
             all: true,
             ..Change::default()
         }));
+        for socket in self.outside.values() {
+            // A gateway that was killed has left it listening. Otherwise this fails.
+            let _ = socket.shutdown(Shutdown::Read);
+        }
         let removed = unless_missing(fs::remove_file(self.directory.join(CONTROL)));
         if self.channel.take().is_some() {
             Tally::default().record();

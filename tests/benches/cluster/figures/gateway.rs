@@ -1,5 +1,5 @@
-//! The gateway beside nginx and HAProxy. All three pass requests of wrk to one backend, keep their
-//! connections to it, add the same headers, log nothing and have one worker for each core.
+//! The gateway beside nginx and HAProxy. All three pass requests of h2load to one backend, keep
+//! their connections to it, add the same headers, log nothing and have one worker for each core.
 
 use crate::{
     figures::Effort,
@@ -121,7 +121,7 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let _backend = Program::nginx(directory, "backend", "1", &page)?;
     let nginx = Program::nginx(directory, "proxy", "auto", NGINX)?;
     let haproxy = Program::start(directory, "haproxy", &["-db", "-f", "haproxy"])?;
-    // With IPv6, wrk would reach only this proxy by ::1.
+    // With IPv6, h2load would reach only this proxy by ::1.
     let ports = ["--gateway-ports=80=127.0.0.1:80,443=127.0.0.1:443"];
     let server = Server::start_with(Mode::Dev, &scratch, &ports).await?;
     let measured = async {
@@ -197,12 +197,11 @@ fn compare(scheme: &str, port: u16, effort: Effort, report: &mut Report) -> Resu
             ],
         )?;
         ensure!(page.len() == 1024, "{url} does not lead to the backend");
-        load(url, 1)?;
     }
     let mut samples = PROXIES.map(|_| (Samples::default(), Samples::default()));
     for _ in 0..effort.repetitions {
         for (url, (rates, tails)) in urls.iter().zip(&mut samples) {
-            let (rate, tail) = load(url, effort.period.as_secs())?;
+            let (rate, tail) = load(url, effort)?;
             rates.add(rate);
             tails.add(tail);
         }
@@ -226,22 +225,38 @@ fn compare(scheme: &str, port: u16, effort: Effort, report: &mut Report) -> Resu
 }
 
 /// Requests per second, and the 99th percentile in milliseconds.
-fn load(url: &str, seconds: u64) -> Result<(f64, f64)> {
+fn load(url: &str, effort: Effort) -> Result<(f64, f64)> {
+    let log = tempfile::NamedTempFile::new()?;
+    let period = effort.period * 3 / 4;
+    let (duration, file) = (
+        format!("--duration={}ms", period.as_millis()),
+        format!("--log-file={}", log.path().display()),
+    );
+    // The handshakes fall into the warm-up.
     let said = output(
-        "wrk",
-        &["-t1", "-c64", "--latency", &format!("-d{seconds}"), url],
+        "h2load",
+        &[
+            "--h1",
+            "-c64",
+            "--warm-up-time=1500ms",
+            "--tls13-ciphers=TLS_AES_128_GCM_SHA256",
+            &duration,
+            &file,
+            url,
+        ],
     )?;
+    let mut times = Samples::default();
+    for line in fs::read_to_string(log.path())?.lines() {
+        let (_, micros) = line.rsplit_once('\t').context("h2load logs no times")?;
+        times.add(micros.parse::<f64>()? / 1e3);
+    }
     ensure!(
-        !said.contains("Non-2xx") && !said.contains("Socket errors"),
+        said.contains(" 0 failed, 0 errored") && !times.is_empty(),
         "requests failed: {said}"
     );
-    let tail = field(&said, "99%")?;
-    let mut units = [("us", 1e-3), ("ms", 1.0), ("s", 1e3)].into_iter();
-    let tail = units
-        .find_map(|(unit, millis)| Some(tail.strip_suffix(unit)?.parse::<f64>().ok()? * millis));
     Ok((
-        field(&said, "Requests/sec:")?.parse()?,
-        tail.context("the unit of p99 is unknown")?,
+        times.count() as f64 / period.as_secs_f64(),
+        times.percentile(99.0),
     ))
 }
 
