@@ -98,6 +98,7 @@ fn machines_become_a_cluster_with_two_commands_each_and_are_drained_within_budge
         1,
         &["part of a cluster already"],
     );
+    says(&on(4, &["init"]), 1, &["a node of a cluster already"]);
     eventually("the cluster is well", || {
         let checked = admin.pontoon(["cluster", "check"]);
         let nodes = admin

@@ -5,7 +5,7 @@ use crate::continuity::{Counting, Stop, whole};
 use crate::nodes::machine;
 use pontoon_tests::{
     AgentProcess, Caller, NetworkNamespace, ProxyProcess, Servers, binary, eventually, old_binary,
-    testdata,
+    root, testdata,
 };
 use std::collections::BTreeSet;
 
@@ -62,6 +62,54 @@ fn nobody_notices_an_upgrade_or_the_way_back() {
     assert_eq!(containers(&servers), before);
     println!("the clients counted to {counted:?}");
     pods.iter().for_each(|pod| nothing_failed(&servers, pod));
+}
+
+#[test]
+fn new_formats_wait_as_long_as_a_server_says_so() {
+    let mut servers = Servers::new();
+    servers.install(&binary());
+    let old = root().join("crates/pontoon/testdata/data-directories/0.1.0-format-3.tar.gz");
+    let directory = servers.data_dir(1);
+    std::fs::create_dir(&directory).unwrap();
+    let _ = servers
+        .call(
+            1,
+            "tar",
+            [
+                "-xf",
+                old.to_str().unwrap(),
+                "-C",
+                directory.to_str().unwrap(),
+            ],
+            "",
+        )
+        .ok();
+    for formats in ["off", "auto"] {
+        servers.start(
+            1,
+            &[
+                "--encryption-key-command",
+                "printf %064d 0",
+                "--new-formats",
+                formats,
+            ],
+        );
+        let made = servers.kubectl(
+            1,
+            [
+                "create",
+                "clusterrole",
+                "new",
+                "--verb=get",
+                "--resource=pods",
+            ],
+        );
+        match formats {
+            "off" => assert!(made.failed().contains("upgrade all servers first")),
+            _ => assert!(made.ok().contains("created")),
+        }
+        assert_eq!(servers.stop(1), 0);
+    }
 }
 
 fn three_servers() -> Servers {

@@ -116,7 +116,7 @@ impl Servers {
         self.start(number, &["--join", &Self::url(via), "--token", &token]);
     }
 
-    /// Chooses the program with which servers start again.
+    /// Chooses the program with which servers start from now on.
     pub fn install(&mut self, program: &Path) {
         self.installed = Some(program.to_owned());
     }
@@ -141,11 +141,8 @@ impl Servers {
         );
         let runs = self.runs.entry(number).or_insert(0);
         *runs += 1;
-        let program = if *runs == 1 {
-            old_binary()
-        } else {
-            self.installed.clone().unwrap_or_else(binary)
-        };
+        let usual = if *runs == 1 { old_binary } else { binary };
+        let program = self.installed.clone().unwrap_or_else(usual);
         let log = File::create(self.log_path(number)).expect("the directory is ours");
         let error = log.try_clone().expect("a descriptor can be copied");
         let address = self.addresses.get(&number).cloned();

@@ -98,6 +98,12 @@ impl InitArgs {
         surroundings: &Surroundings,
         console: &mut Console,
     ) -> Result<u8, CliError> {
+        if self.root.join(AGENT.proof).exists() && !self.root.join(SERVER.proof).exists() {
+            return Err(CliError::hinted(
+                "this machine is a node of a cluster already",
+                "`pontoon cluster join` with a server's token adds a server here",
+            ));
+        }
         self.check(Role::Server, None, surroundings, console)
             .await?;
         SERVER.start(&self.root, console).await?;
