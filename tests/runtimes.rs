@@ -6,14 +6,22 @@ use std::process::Command;
 
 const TIERS: [&str; 3] = ["web", "api", "db"];
 
-#[test]
-fn a_shop_runs_on_three_nodes_with_each_runtime() {
+/// The directory with the images of `make images`, which are built if they are not current.
+pub(crate) fn shop_images() -> std::path::PathBuf {
+    static TURN: std::sync::Mutex<()> = std::sync::Mutex::new(());
+    let _turn = TURN.lock();
     let images = binary().with_file_name("../images");
     let built = Command::new(root().join("examples/shop/build.sh"))
         .arg(&images)
         .output()
         .unwrap();
     assert!(built.status.success(), "make images: {built:?}");
+    images
+}
+
+#[test]
+fn a_shop_runs_on_three_nodes_with_each_runtime() {
+    let images = shop_images();
     let manifest = std::fs::read_to_string(root().join("examples/shop/shop.yaml")).unwrap();
     let engines = Engines::start(&root());
     let flags = engines.flags("process,containerd,docker");

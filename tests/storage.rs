@@ -1,7 +1,11 @@
 //! A claim without a class gets a volume on a node, and its data stays until the claim is deleted.
 
-use pontoon_tests::{AgentProcess, Cluster, Servers, User, binary, eventually};
+use pontoon_tests::{
+    AgentProcess, Cluster, Engines, Servers, User, binary, client_program, eventually, root,
+    testdata,
+};
 use std::path::Path;
+use std::process::Command;
 
 /// Each start of the program adds a line to a file in the volume.
 const MANIFEST: &str = r#"
@@ -149,4 +153,123 @@ fn without_root_a_volume_is_a_directory_and_an_ephemeral_one_goes_with_its_pod()
         cluster.pontoon(["get", "pvc,pv", "-o", "name"]).ok()
     });
     assert!(!file.exists());
+}
+
+/// Runs a script that starts a cluster and checks its own results.
+fn play(script: &str) {
+    let network = pontoon_tests::NetworkNamespace::new();
+    let mut command = network.command(root().join(script));
+    command
+        .env("PONTOON", binary())
+        .env("PYTHON", client_program("python3"))
+        .env("IMAGES", binary().with_file_name("../images"))
+        .env("NO_PROXY", "*");
+    let output = command.output().unwrap();
+    let said = [output.stdout, output.stderr].concat();
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&said)
+    );
+}
+
+#[test]
+fn a_csi_volume_follows_its_pod_and_is_never_on_two_nodes() {
+    play("tests/testdata/storage/csi.sh");
+}
+
+#[test]
+fn a_size_holds_on_btrfs_and_a_full_disk_is_explained() {
+    play("tests/testdata/storage/disks.sh");
+}
+
+#[test]
+fn postgres_loses_no_committed_row_with_its_node() {
+    crate::runtimes::shop_images();
+    play("examples/postgres/demo.sh");
+}
+
+#[test]
+fn a_nightly_backup_keeps_a_week_and_gives_a_file_back() {
+    play("examples/nightly-backup/demo.sh");
+}
+
+/// Adds its runtime's name to a file in a claim and to one in a CSI volume.
+const SIGNER: &str = r#"
+apiVersion: v1
+kind: Pod
+metadata: {name: RUNTIME}
+spec:
+  runtimeClassName: RUNTIME
+  restartPolicy: Never
+  securityContext: {runAsUser: 1234, fsGroup: 4321}
+  volumes:
+  - {name: local, persistentVolumeClaim: {claimName: data}}
+  - {name: csi, csi: {driver: disks.test, fsType: ext4, volumeAttributes: {directory: inline}}}
+  containers:
+  - name: main
+    image: example.test/hello:1
+    imagePullPolicy: Never
+    volumeMounts: [{name: local, mountPath: /local}, {name: csi, mountPath: /csi, subPath: part}]
+    command: [sh, -ec, "echo RUNTIME >>/local/log; echo RUNTIME >>/csi/log; busybox cat /local/log /csi/log"]
+"#;
+
+#[test]
+fn local_and_csi_volumes_pass_from_runtime_to_runtime() {
+    let engines = Engines::start(&root());
+    let servers = Servers::of(1);
+    let (url, token) = (Servers::url(1), servers.token(1, "agent"));
+    let flags = engines.flags("process,containerd,docker");
+    let agent = AgentProcess::start(
+        &servers,
+        "one",
+        &[
+            "--server", &url, "--token", &token, &flags[0], &flags[1], &flags[2],
+        ],
+    );
+    let (store, image) = (
+        servers.directory().join("store"),
+        servers.directory().join("hello.tar"),
+    );
+    std::fs::create_dir_all(store.join("inline")).unwrap();
+    let built = Command::new(root().join("examples/hello/build.sh")).output();
+    std::fs::write(&image, built.unwrap().stdout).unwrap();
+    let mut driver = std::fs::read_to_string(testdata("storage/driver.yaml")).unwrap();
+    for (word, path) in [
+        ("@python@", client_program("python3")),
+        ("@here@", testdata("storage")),
+        ("@kubelet@", agent.kubelet_dir()),
+        ("@store@", store),
+    ] {
+        driver = driver.replace(word, path.to_str().unwrap());
+    }
+    apply(&servers, &driver);
+    apply(&servers, MANIFEST.split("---").next().unwrap());
+    run(
+        &servers,
+        "wait --for=condition=Ready node/one --timeout=60s",
+    );
+    let mut signed = String::new();
+    for runtime in ["containerd", "docker", "process"] {
+        run(
+            &servers,
+            &format!("image load --runtime {runtime} {}", image.display()),
+        );
+        apply(&servers, &SIGNER.replace("RUNTIME", runtime));
+        run(
+            &servers,
+            &format!(
+                "wait --for=jsonpath={{.status.phase}}=Succeeded pod/{runtime} --timeout=120s"
+            ),
+        );
+        signed += &format!("{runtime}\n");
+        until(
+            "the pod finds what the others wrote",
+            &signed.repeat(2),
+            || run(&servers, &format!("logs {runtime}")),
+        );
+        run(&servers, &format!("delete pod {runtime}"));
+    }
+    run(&servers, "delete pvc data");
+    until("the volume goes", "", || run(&servers, "get pv -o name"));
 }
