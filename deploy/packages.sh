@@ -11,6 +11,7 @@ packages=(
   slirp4netns                       # outbound traffic of a cluster without root
   redis-server                      # the guestbook's database
   openssl                           # certificates of webhooks, for tests
+  nghttp2-client                    # h2load, for tests
   prometheus                        # reads the metrics of nodes, for tests
   faketime                          # wrong clocks, for tests
   e2fsprogs mount btrfs-progs       # volumes with a size, for tests

@@ -36,6 +36,7 @@ mod python;
 mod repair;
 mod rollouts;
 mod rootless;
+mod routes;
 mod runtimes;
 mod scenes;
 mod storage;

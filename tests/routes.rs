@@ -1,0 +1,149 @@
+//! From an Ingress or a route to an answer, with the statuses and explanations on the way.
+
+use pontoon_tests::{Cluster, binary, client_program, eventually, root, testdata};
+use serde_json::{Value, json};
+use std::fs;
+use std::process::Command;
+
+fn run(cluster: &Cluster, words: &str) -> String {
+    cluster.pontoon(words.split(' ')).ok()
+}
+
+fn until(wanted: &str, mut look: impl FnMut() -> String) {
+    eventually(wanted, || {
+        let found = look();
+        found.contains(wanted).then_some(()).ok_or(found)
+    });
+}
+
+fn fetch(cluster: &Cluster, url: &str) -> String {
+    let words =
+        format!("-qs -m 5 --noproxy * -w exit=%{{exitcode}} --connect-to ::127.0.0.1: {url}");
+    cluster.call("curl", words.split(' '), "").stdout
+}
+
+#[test]
+fn ingresses_and_routes_are_served_and_explained() {
+    let cluster = Cluster::start();
+    let says = |words: &str, wanted: &str| until(wanted, || run(&cluster, words));
+    run(&cluster, "cluster enable-gateway-api");
+    let applied = cluster.kubectl(["apply", "-f", testdata("routes.yaml").to_str().unwrap()]);
+    assert!(
+        applied.stderr.contains("limit-rps is not supported"),
+        "{}",
+        applied.stderr
+    );
+    says("why ingress/web", "Service default/late does not exist");
+    says("events", "Service default/late does not exist");
+    run(&cluster, "expose pod web --name late --port 8080");
+    until("hello", || fetch(&cluster, "http://ingress.test/"));
+
+    cluster.wait("condition=Programmed", "gateway/web");
+    says("why gateway/web", "Listener http has 1 route.");
+    says("why httproute/web", "is accepted by 1 parent.");
+    let pod = run(&cluster, "get pod web -o jsonpath={.status.podIP}");
+    for name in ["manual", "both"] {
+        let slice = json!({
+            "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "IPv4",
+            "metadata": {"name": name, "labels": {"kubernetes.io/service-name": name}},
+            "ports": [{"port": 8080}], "endpoints": [{"addresses": [pod.trim()]}],
+        });
+        let _ = cluster.apply(&slice.to_string());
+    }
+    for name in ["headless", "manual", "both"] {
+        until("hello", || {
+            fetch(&cluster, &format!("http://route.test/?to={name}"))
+        });
+    }
+
+    // Another node is chosen, so this one closes its ports.
+    let _ = cluster.apply(
+        "apiVersion: v1\nkind: Node\nmetadata: {name: other, labels: {pontoon/gateway: 'true'}}",
+    );
+    until("exit=7", || fetch(&cluster, "http://ingress.test/"));
+    says("why gateway/web", "no node serves gateways");
+    run(&cluster, "delete node other");
+    until("hello", || fetch(&cluster, "http://ingress.test/"));
+
+    let holders = || {
+        format!(
+            "{} held",
+            run(&cluster, "get services -l pontoon/gateway -o name")
+                .lines()
+                .count()
+        )
+    };
+    run(
+        &cluster,
+        r#"patch gateway web --type merge -p {"spec":{"addresses":[{}]}}"#,
+    );
+    until("1 held", holders);
+    says("why gateway/web", "waits for an address from a pool");
+    run(
+        &cluster,
+        r#"patch gateway web --type merge -p {"spec":{"addresses":null}}"#,
+    );
+    until("0 held", holders);
+
+    run(&cluster, "delete gateway/web pod/web");
+    says("why httproute/web", "Gateway default/web does not exist");
+    says("why ingress/web", "Service late has no ready endpoint");
+}
+
+#[test]
+fn the_site_of_the_examples_loses_no_request() {
+    let output = Command::new(root().join("examples/site/demo.sh"))
+        .env("PONTOON", binary())
+        .env("PYTHON", client_program("python3"))
+        .output()
+        .unwrap();
+    let [said, errors] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
+    assert!(
+        output.status.success() && said.contains("Done:"),
+        "{said}\n{errors}"
+    );
+}
+
+#[test]
+fn a_site_moves_from_k3s_with_its_volume() {
+    let cluster = Cluster::start();
+    let [old, new] = ["k3s", "copies"].map(|name| cluster.directory().join(name));
+    let volume = old.join("pvc-u2_blog_data-web-0");
+    fs::create_dir_all(&volume).unwrap();
+    fs::write(volume.join("index.html"), "written under k3s").unwrap();
+    let node = run(&cluster, "get nodes -o jsonpath={.items[0].metadata.name}");
+    let export = fs::read_to_string(testdata("k3s.yaml")).unwrap();
+    let export = export
+        .replace("NODE", &format!("{:?}", node.trim()))
+        .replace("STORAGE", old.to_str().unwrap());
+    let export: Value = serde_saphyr::from_str(&export).unwrap();
+
+    let converted = cluster.call(
+        root().join("deploy/from-k3s.py"),
+        ["--volumes", new.to_str().unwrap()],
+        &export.to_string(),
+    );
+    let notes = converted.stderr.clone();
+    for left in ["Middleware blog/login", "Job blog/reset"] {
+        assert!(notes.contains(&format!("{left}: left out")), "{notes}");
+    }
+    let _ = cluster
+        .call(binary(), ["apply", "-f", "-"], &converted.ok())
+        .ok();
+    // Whoever forgets the copy gets no pod with an empty volume.
+    until("FailedMount", || run(&cluster, "events -n blog"));
+    let (_, copy) = notes
+        .lines()
+        .find_map(|line| line.split_once(" run: "))
+        .unwrap();
+    let _ = cluster.call("sh", ["-c", copy], "").ok();
+    fs::remove_dir_all(old).unwrap();
+    until("written under k3s", || fetch(&cluster, "http://blog.test/"));
+
+    // New claims of the class of k3s get volumes too.
+    run(&cluster, "scale -n blog statefulset/web --replicas 2");
+    run(
+        &cluster,
+        "rollout status -n blog statefulset/web --timeout 60s",
+    );
+}
