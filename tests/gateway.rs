@@ -222,6 +222,8 @@ fn without_root_the_gateway_is_reached_from_the_machine_and_runs_only_for_routes
     });
     assert!(visit(&cluster, 8080, "inside").unwrap_err().contains("503"));
 
+    // Behind the alias, a pod would wait for the gateway to close its connection.
+    let _ = cluster.pontoon(["delete", "ingress", "alias"]).ok();
     assert_eq!(cluster.stop(Signal::SIGTERM), 0);
     gateways_become(&cluster, "it ends with the cluster", <[i32]>::is_empty);
 }

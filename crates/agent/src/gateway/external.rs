@@ -7,12 +7,14 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
+use tokio_util::task::AbortOnDropHandle;
 
 type Found = Result<Vec<SocketAddr>, String>;
 
 /// Resolves a name again and again, until it is dropped.
 pub(super) struct Lookup {
     found: watch::Receiver<Found>,
+    _task: AbortOnDropHandle<()>,
     waited: bool,
     resolved: bool,
 }
@@ -20,8 +22,8 @@ pub(super) struct Lookup {
 impl Lookup {
     pub(super) fn start(context: Arc<Context>, name: String, port: u16) -> Self {
         let (sender, found) = watch::channel(Ok(Vec::new()));
-        tokio::spawn(async move {
-            while !sender.is_closed() {
+        let task = tokio::spawn(async move {
+            loop {
                 let found = resolve(&context, &name, port).await;
                 let _ = sender.send(found.map_err(|why| format!("externalName {name} {why}")));
                 sleep(EXTERNAL_NAME_PERIOD).await;
@@ -29,6 +31,7 @@ impl Lookup {
         });
         Self {
             found,
+            _task: AbortOnDropHandle::new(task),
             waited: false,
             resolved: false,
         }
