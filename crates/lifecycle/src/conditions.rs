@@ -115,6 +115,10 @@ fn ready(facts: &Facts<'_>, containers: &Verdict) -> Verdict {
             message: containers.message.clone(),
         };
     }
+    // It has no deletion timestamp, so only this takes it out of its services.
+    if facts.disruption.is_some() {
+        return Verdict::no("Terminating", None);
+    }
     let conditions = facts
         .pod
         .status
