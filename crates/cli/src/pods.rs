@@ -102,9 +102,13 @@ pub fn default_container(pod: &Value) -> &str {
 
 /// Every container's name, init containers first.
 pub fn container_names(pod: &Value) -> Vec<&str> {
-    ["/spec/initContainers", "/spec/containers"]
-        .iter()
-        .flat_map(|pointer| fields::list(pod, pointer))
-        .map(|container| fields::text(container, "/name"))
-        .collect()
+    [
+        "/spec/initContainers",
+        "/spec/containers",
+        "/spec/ephemeralContainers",
+    ]
+    .iter()
+    .flat_map(|pointer| fields::list(pod, pointer))
+    .map(|container| fields::text(container, "/name"))
+    .collect()
 }

@@ -42,6 +42,11 @@ pub(super) fn describe(sheet: &mut Sheet, pod: &Value) {
             "/spec/containers",
             "/status/containerStatuses",
         ),
+        (
+            "Ephemeral Containers",
+            "/spec/ephemeralContainers",
+            "/status/ephemeralContainerStatuses",
+        ),
     ] {
         container::list(
             sheet,
