@@ -399,7 +399,7 @@ impl PodTask {
 
     /// Not a matter of reports: a pod that begins to end has nothing new to say of itself.
     fn standing(&self) -> Standing {
-        match (self.machine.is_ready(), self.machine.is_ending()) {
+        match (self.machine.is_serving(), self.machine.is_ending()) {
             (false, _) => Standing::Unready,
             (true, true) => Standing::Leaving,
             (true, false) => Standing::Ready,

@@ -16,6 +16,9 @@ const OWNED: [&str; 5] = [
     "PodScheduled",
 ];
 
+/// The reason of a pod that would be ready if its node did not end it.
+pub(crate) const TERMINATING: &str = "Terminating";
+
 const RESTARTING: &str = "AllContainersRestarting";
 
 /// What the conditions are computed from.
@@ -115,10 +118,6 @@ fn ready(facts: &Facts<'_>, containers: &Verdict) -> Verdict {
             message: containers.message.clone(),
         };
     }
-    // It has no deletion timestamp, so only this takes it out of its services.
-    if facts.disruption.is_some() {
-        return Verdict::no("Terminating", None);
-    }
     let conditions = facts
         .pod
         .status
@@ -146,6 +145,10 @@ fn ready(facts: &Facts<'_>, containers: &Verdict) -> Verdict {
             )),
             Some(_) => {}
         }
+    }
+    // It has no deletion timestamp, so only this takes it out of its services.
+    if unmet.is_empty() && facts.disruption.is_some() {
+        return Verdict::no(TERMINATING, None);
     }
     if unmet.is_empty() {
         return Verdict::of(true);

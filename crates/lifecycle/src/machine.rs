@@ -5,6 +5,7 @@
 //! an input that arrives twice or late changes nothing.
 
 use crate::action::{Action, Event, EventType};
+use crate::conditions::TERMINATING;
 use crate::input::{Input, NodeFacts, ProbeKind, Recovered};
 use crate::invariant;
 use crate::limits::{
@@ -208,6 +209,13 @@ impl Machine {
         self.conditions
             .iter()
             .any(|condition| condition.type_ == "Ready" && condition.status == "True")
+    }
+
+    /// Whether it is ready, or would be if the node did not end it.
+    #[must_use]
+    pub fn is_serving(&self) -> bool {
+        let ready = self.conditions.iter().find(|one| one.type_ == "Ready");
+        ready.is_some_and(|one| one.status == "True" || one.reason.as_deref() == Some(TERMINATING))
     }
 
     /// The status as last reported.

@@ -94,5 +94,9 @@ fn is_served_by(slices: &[EndpointSlice], uid: &str) -> bool {
     let endpoints = slices.iter().flat_map(|s| s.endpoints.iter().flatten());
     let mut own =
         endpoints.filter(|e| e.target_ref.as_ref().and_then(|t| t.uid.as_deref()) == Some(uid));
-    own.any(|e| e.conditions.as_ref().and_then(|c| c.terminating) != Some(true))
+    own.any(|e| {
+        e.conditions
+            .as_ref()
+            .is_none_or(|c| c.terminating != Some(true) && c.ready != Some(false))
+    })
 }
