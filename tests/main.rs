@@ -32,6 +32,7 @@ mod nodes;
 mod operating;
 mod plan;
 mod pod_access;
+mod pod_life;
 mod python;
 mod repair;
 mod rollouts;

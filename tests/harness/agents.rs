@@ -109,9 +109,15 @@ impl AgentProcess {
     /// Asks it to end; gives its code.
     #[track_caller]
     pub fn stop(&mut self) -> i32 {
+        self.stop_by(Signal::SIGTERM)
+    }
+
+    /// The same with another signal.
+    #[track_caller]
+    pub fn stop_by(&mut self, signal: Signal) -> i32 {
         let child = self.child.as_ref().expect("it runs");
         let pid = i32::try_from(child.id()).expect("a pid fits");
-        kill(Pid::from_raw(pid), Signal::SIGTERM).expect("it is our child and not reaped");
+        kill(Pid::from_raw(pid), signal).expect("it is our child and not reaped");
         eventually(&format!("agent {} ends", self.name), || {
             self.end().ok_or_else(|| "it runs".to_owned())
         })

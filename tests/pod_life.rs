@@ -1,0 +1,322 @@
+//! What happens to a pod after its start, on every runtime, and what its node decides by itself.
+
+use nix::sys::signal::Signal;
+use pontoon_tests::{AgentProcess, Engines, Servers, eventually, mounts_below, root};
+use serde_json::{Value, json};
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+use std::process::Command;
+
+const IMAGE: &str = "example.test/hello:1";
+const PENDING: &str = "{.status.conditions[?(@.type==\"PodResizePending\")].reason}";
+const MEMORY: &str = "{.status.containerStatuses[0].resources.limits.memory}";
+
+/// Prints the memory limit and the cpu quota, with either version of control groups.
+const LIMITS: &str = "cd /sys/fs/cgroup; \
+    cat memory.max cpu.max memory/memory.limit_in_bytes cpu/cpu.cfs_quota_us | cut -d' ' -f1";
+
+struct Stage {
+    agent: AgentProcess,
+    servers: Servers,
+}
+
+impl Stage {
+    fn start(servers: Servers, flags: &[String]) -> Self {
+        let (url, token) = (Servers::url(1), servers.token(1, "agent"));
+        let mut all = vec!["--server", &url, "--token", &token];
+        all.extend(flags.iter().map(String::as_str));
+        let agent = AgentProcess::start(&servers, "one", &all);
+        let stage = Self { agent, servers };
+        let image = Command::new(root().join("examples/hello/build.sh")).output();
+        fs::write(stage.path("image"), image.unwrap().stdout).unwrap();
+        stage.pontoon("wait --for=condition=Ready node/one --timeout=60s");
+        stage.load("process");
+        stage
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.servers.directory().join(name)
+    }
+
+    fn load(&self, runtime: &str) {
+        self.pontoon(&format!(
+            "image load --runtime {runtime} {}",
+            self.path("image").display()
+        ));
+    }
+
+    fn pontoon(&self, words: &str) -> String {
+        self.servers.pontoon(1, words.split(' ')).ok()
+    }
+
+    fn apply(&self, object: &Value) {
+        fs::write(self.path("input"), object.to_string()).unwrap();
+        self.pontoon(&format!("apply -f {}", self.path("input").display()));
+    }
+
+    /// Makes a pod of one container. It sleeps, unless it has `args`.
+    fn run(&self, name: &str, mut spec: Value, container: Value) {
+        let mut whole = json!({"name": "main", "image": IMAGE, "command": ["sh", "-c"], "args": ["exec sleep 86123"]});
+        whole
+            .as_object_mut()
+            .unwrap()
+            .extend(container.as_object().unwrap().clone());
+        (spec["containers"], spec["nodeName"]) = (json!([whole]), json!("one"));
+        self.apply(
+            &json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}),
+        );
+    }
+
+    fn patch(&self, pod: &str, part: &str, patch: &Value) {
+        let words = [
+            "patch",
+            "pod",
+            pod,
+            "--subresource",
+            part,
+            "-p",
+            &patch.to_string(),
+        ];
+        let _ = self.servers.kubectl(1, words).ok();
+    }
+
+    fn resize(&self, pod: &str, resources: &Value) {
+        self.patch(
+            pod,
+            "resize",
+            &json!({"spec": {"containers": [{"name": "main", "resources": resources}]}}),
+        );
+    }
+
+    fn until(&self, pod: &str, path: &str, wanted: &str) {
+        eventually(&format!("{path} of {pod} is {wanted:?}"), || {
+            let found = self.pontoon(&format!("get pod {pod} -o=jsonpath={path}"));
+            (found.trim() == wanted)
+                .then_some(())
+                .ok_or_else(|| self.pontoon(&format!("get pod {pod} -o=jsonpath={{.status}}")))
+        });
+    }
+
+    fn runs(&self, pod: &str) {
+        self.until(pod, "{.status.containerStatuses[0].ready}", "true");
+    }
+
+    /// The words that a script prints.
+    fn sh(&self, pod: &str, script: &str) -> String {
+        let said = self
+            .servers
+            .pontoon(1, ["exec", pod, "--", "sh", "-c", script])
+            .ok();
+        said.split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+}
+
+#[test]
+fn pods_are_resized_debugged_and_given_mounts_on_every_runtime() {
+    let (engines, servers) = (Engines::start(&root()), Servers::of(1));
+    let wrapper = servers.directory().join("wrapper");
+    fs::write(&wrapper, "#!/bin/sh\ntouch \"$0.ran\"\nexec runc \"$@\"\n").unwrap();
+    fs::set_permissions(&wrapper, fs::Permissions::from_mode(0o755)).unwrap();
+    let mut flags = engines.flags("process,containerd,docker").to_vec();
+    flags.push(format!(
+        "--containerd-handler=wrapped={}",
+        wrapper.display()
+    ));
+    flags.push("--allowed-unsafe-sysctls=net.core.*".to_owned());
+    let stage = Stage::start(servers, &flags);
+    stage.apply(
+        &json!({"apiVersion": "node.k8s.io/v1", "kind": "RuntimeClass",
+        "metadata": {"name": "wrapped"}, "handler": "wrapped"}),
+    );
+    stage.load("containerd");
+    stage.load("docker");
+    for class in ["process", "wrapped", "docker"] {
+        println!("with {class}");
+        starts_with_volumes_and_sysctls(&stage, class);
+        is_resized(&stage);
+        is_debugged(&stage);
+        has_the_nodes_ipc(&stage, class);
+        sees_the_mounts_of_a_driver(&stage, class);
+        stage.pontoon("delete pods app driver ipc");
+        eventually("nothing is left", || {
+            let mut mounts = mounts_below(&stage.agent.data_dir());
+            mounts.retain(|mount| mount.contains("/pods/") || mount.contains("/sandboxes/"));
+            let left = stage.pontoon("get pods -o=name") + &mounts.concat();
+            left.is_empty().then_some(()).ok_or(left)
+        });
+        assert!(stage.path(class).join("part/kept").exists());
+    }
+    assert!(stage.path("wrapper.ran").exists());
+    assert_eq!(engines.docker("ps --all --quiet"), "");
+}
+
+fn starts_with_volumes_and_sysctls(stage: &Stage, class: &str) {
+    let spec = json!({
+        "runtimeClassName": class,
+        "securityContext": {"sysctls": [
+            {"name": "kernel.shm_rmid_forced", "value": "1"},
+            {"name": "net.core.somaxconn", "value": "777"},
+        ]},
+        "volumes": [
+            {"name": "image", "image": {"reference": IMAGE}},
+            {"name": "node", "hostPath": {"path": stage.path(class)}},
+        ],
+    });
+    let container = json!({
+        "resources": {"requests": {"cpu": "10m", "memory": "8Mi"}, "limits": {"cpu": "500m", "memory": "64Mi"}},
+        "volumeMounts": [
+            {"name": "image", "mountPath": "/image"},
+            {"name": "image", "mountPath": "/tool", "subPath": "bin/sh"},
+            {"name": "node", "mountPath": "/node", "mountPropagation": "HostToContainer"},
+            {"name": "node", "mountPath": "/part", "subPath": "part"},
+        ],
+    });
+    stage.run("app", spec, container);
+    stage.runs("app");
+    let script = "cmp /image/bin/busybox /tool && ! touch /image/new && touch /part/kept && \
+        cat /proc/sys/kernel/shm_rmid_forced /proc/sys/net/core/somaxconn";
+    assert_eq!(stage.sh("app", script), "1 777");
+}
+
+fn is_resized(stage: &Stage) {
+    let resize =
+        |cpu, memory| stage.resize("app", &json!({"limits": {"cpu": cpu, "memory": memory}}));
+    resize("900m", "128Mi");
+    stage.until("app", MEMORY, "128Mi");
+    assert_eq!(stage.sh("app", LIMITS), "134217728 90000");
+    stage.sh("app", "dd if=/dev/zero of=/dev/shm/used bs=1M count=24");
+    resize("900m", "16Mi");
+    stage.until("app", &PENDING.replace("Pending", "InProgress"), "Error");
+    stage.sh("app", "rm /dev/shm/used");
+    resize("400m", "48Mi");
+    stage.until("app", MEMORY, "48Mi");
+    assert_eq!(stage.sh("app", LIMITS), "50331648 40000");
+    stage.until("app", "{.status.containerStatuses[0].restartCount}", "0");
+}
+
+fn is_debugged(stage: &Stage) {
+    let words =
+        format!("debug app --profile=baseline --image={IMAGE} -c look --target=main -- busybox ps");
+    let _ = stage.servers.kubectl(1, words.split(' ')).ok();
+    stage.until(
+        "app",
+        "{.status.ephemeralContainerStatuses[0].state.terminated.reason}",
+        "Completed",
+    );
+    let seen = stage.pontoon("logs app -c look");
+    assert!(seen.contains("sleep 86123"), "{seen}");
+}
+
+fn has_the_nodes_ipc(stage: &Stage, class: &str) {
+    stage.run(
+        "ipc",
+        json!({"runtimeClassName": class, "hostIPC": true}),
+        json!({}),
+    );
+    stage.runs("ipc");
+    let own = fs::read_link("/proc/self/ns/ipc").unwrap();
+    assert_eq!(
+        stage.sh("ipc", "readlink /proc/self/ns/ipc"),
+        own.to_str().unwrap()
+    );
+}
+
+fn sees_the_mounts_of_a_driver(stage: &Stage, class: &str) {
+    // Docker 20.10 starts no privileged container on a machine that lacks a capability.
+    let spec = json!({"runtimeClassName": class.replace("docker", "containerd"),
+        "volumes": [{"name": "node", "hostPath": {"path": stage.path(class)}}]});
+    let container = json!({"securityContext": {"privileged": true},
+        "volumeMounts": [{"name": "node", "mountPath": "/node", "mountPropagation": "Bidirectional"}]});
+    stage.run("driver", spec, container);
+    stage.runs("driver");
+    stage.sh(
+        "driver",
+        "mkdir /node/disk && mount -t tmpfs none /node/disk && echo seen >/node/disk/file",
+    );
+    assert_eq!(stage.sh("app", "cat /node/disk/file"), "seen");
+    stage.sh("driver", "umount /node/disk");
+}
+
+#[test]
+fn a_node_refuses_what_does_not_fit_and_defers_a_resize_until_it_does() {
+    let mut stage = Stage::start(Servers::of(1), &[]);
+    let all = stage.pontoon("get node one -o=jsonpath={.status.allocatable.cpu}");
+    let asks = |cpu: &str| json!({"requests": {"cpu": cpu.trim()}});
+    let port =
+        json!({"ports": [{"containerPort": 80, "hostPort": 8080}], "resources": asks("100m")});
+    stage.run("first", json!({}), port.clone());
+    stage.run("grows", json!({}), json!({"resources": asks("100m")}));
+    stage.run("second", json!({}), port);
+    stage.run("large", json!({}), json!({"resources": asks(&all)}));
+    let sysctls = json!([{"name": "net.core.somaxconn", "value": "1"}]);
+    stage.run(
+        "tuned",
+        json!({"securityContext": {"sysctls": sysctls}}),
+        json!({}),
+    );
+    for (pod, reason) in [
+        ("second", "NodePorts"),
+        ("large", "OutOfcpu"),
+        ("tuned", "SysctlForbidden"),
+    ] {
+        stage.until(
+            pod,
+            "{.status.phase},{.status.reason}",
+            &format!("Failed,{reason}"),
+        );
+    }
+    stage.runs("grows");
+    stage.resize("grows", &asks("9999"));
+    stage.until("grows", PENDING, "Infeasible");
+    stage.resize("grows", &asks(&all));
+    stage.until("grows", PENDING, "Deferred");
+    assert_eq!(stage.agent.stop(), 0);
+    stage.agent.run(&stage.servers, &[]);
+    let actual = "{.status.containerStatuses[0].resources.requests.cpu}";
+    stage.until("grows", actual, "100m");
+    stage.pontoon("delete pod first");
+    stage.until("grows", actual, all.trim());
+    stage.until("grows", PENDING, "");
+    stage.until("grows", "{.status.containerStatuses[0].restartCount}", "0");
+}
+
+#[test]
+fn pods_follow_their_gates_and_end_in_order_when_the_machine_shuts_down() {
+    let mut stage = Stage::start(Servers::of(1), &[]);
+    let pods = [
+        ("usual", None, 1),
+        ("critical", Some("system-node-critical"), 0),
+    ];
+    for (name, class, delay) in pods {
+        let spec = json!({"priorityClassName": class, "readinessGates": [{"conditionType": "example.test/open"}],
+            "volumes": [{"name": "marks", "hostPath": {"path": stage.path("marks")}}]});
+        let hook = json!({"exec": {"command": ["sh", "-c", format!("sleep {delay}; echo {name} >>/marks/ends")]}});
+        stage.run(name, spec, json!({"lifecycle": {"preStop": hook}, "volumeMounts": [{"name": "marks", "mountPath": "/marks"}]}));
+        stage.runs(name);
+    }
+    let ready = "{.status.conditions[?(@.type==\"Ready\")].status}";
+    for status in ["True", "False"] {
+        stage.patch(
+            "usual",
+            "status",
+            &json!({"status": {"conditions": [{"type": "example.test/open", "status": status}]}}),
+        );
+        stage.until("usual", ready, status);
+    }
+    assert_eq!(stage.agent.stop_by(Signal::SIGPWR), 0);
+    assert_eq!(
+        fs::read_to_string(stage.path("marks/ends")).unwrap(),
+        "usual\ncritical\n"
+    );
+    let end = "{.status.phase},{.status.reason},{.status.conditions[?(@.type==\"DisruptionTarget\")].status}";
+    for (name, ..) in pods {
+        stage.until(name, end, "Failed,Terminated,True");
+    }
+    assert_eq!(
+        stage
+            .pontoon(&format!("get node one -o=jsonpath={ready}"))
+            .trim(),
+        "False"
+    );
+}
