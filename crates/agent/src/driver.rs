@@ -277,7 +277,8 @@ impl Driver {
             .ok_or_else(|| refused(format!("the pod has no container {container}")))?;
         let sandbox = self.sandbox.lock().clone();
         let sandbox = sandbox.ok_or_else(|| refused("the sandbox is gone".to_owned()))?;
-        let services = self.context.services.all();
+        let namespace = current.pod.metadata.namespace.as_deref();
+        let services = self.context.services.visible_in(namespace);
         let pod_ips = self.view.place.read().ips.clone();
         let wanted = &*spec;
         self.link_images(&sandbox, &current.pod, wanted)

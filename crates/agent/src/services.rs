@@ -275,10 +275,15 @@ impl Services {
         services.into_iter().for_each(|key| state.mark_dirty(key));
     }
 
-    /// Every service, for the environment of containers that start.
-    pub(crate) fn all(&self) -> Vec<Service> {
+    /// The services that the environment of a container in this namespace may name.
+    pub(crate) fn visible_in(&self, namespace: Option<&str>) -> Vec<Service> {
         let state = self.state.lock();
-        state.services.values().map(|k| k.service.clone()).collect()
+        let services = state.services.values().map(|known| &known.service);
+        let visible = services.filter(|service| {
+            service.metadata.namespace.as_deref() == namespace
+                || service.metadata.name.as_deref() == Some("kubernetes")
+        });
+        visible.cloned().collect()
     }
 
     /// Tells the data plane of every change; run it as a task for as long as the agent lives. Changes that arrive while
