@@ -4,6 +4,7 @@ use pontoon_tests::{
     AgentProcess, Cluster, Engines, Servers, User, binary, client_program, eventually, root,
     testdata,
 };
+use std::io::Write as _;
 use std::path::Path;
 use std::process::Command;
 
@@ -166,11 +167,12 @@ fn play(script: &str) {
         .env("NO_PROXY", "*");
     let output = command.output().unwrap();
     let said = [output.stdout, output.stderr].concat();
-    assert!(
-        output.status.success(),
-        "{}",
-        String::from_utf8_lossy(&said)
-    );
+    let said = String::from_utf8_lossy(&said);
+    assert!(output.status.success(), "{said}");
+    for line in said.lines().filter(|line| line.starts_with("NOT TESTED")) {
+        // The test runner would hide what `eprintln!` prints.
+        writeln!(std::io::stderr(), "{line}").unwrap();
+    }
 }
 
 #[test]
