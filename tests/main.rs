@@ -25,6 +25,7 @@ mod killed_agent;
 mod kube_rs;
 mod kubectl;
 mod layers;
+mod limits;
 mod metrics;
 mod network;
 mod network_policies;

@@ -41,7 +41,8 @@ mount -t sysfs sysfs /sys
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
 mount -t tmpfs -o mode=1777 tmpfs /mnt
 cd /mnt
-"{}" --color never --skip a_cpu_limit limits:: descendants 2>&1
+mount -t devtmpfs devtmpfs /dev
+GUEST_DISK=/dev/ubdb "{}" --color never --skip a_cpu_limit limits:: descendants version_2 2>&1
 echo "left: $(find /sys/fs/cgroup -mindepth 1 -type d)."
 echo o > /proc/sysrq-trigger
 sleep 60
@@ -59,7 +60,12 @@ fn has_amx() -> bool {
 /// own files, which it only reads. Its time is what this machine has left over for it, so throttling is not judged there.
 #[test]
 fn limits_hold_where_control_groups_are_of_version_2() {
+    if let Ok(disk) = std::env::var("GUEST_DISK") {
+        return reads_are_limited_and_counted(&disk);
+    }
     let directory = tempfile::tempdir().unwrap();
+    let disk = directory.path().join("disk");
+    std::fs::write(&disk, vec![0; 2 << 20]).unwrap();
     let init = directory.path().join("init");
     std::fs::write(&init, first_program()).unwrap();
     std::fs::set_permissions(&init, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
@@ -72,6 +78,7 @@ fn limits_hold_where_control_groups_are_of_version_2() {
             "ro",
         ])
         .args(["con=null", "con0=null,fd:1", "loglevel=1"])
+        .arg(format!("ubdb={}", disk.display()))
         .arg(format!("init={}", init.display()))
         .env("HOME", directory.path())
         .env("TMPDIR", directory.path())
@@ -90,6 +97,35 @@ fn limits_hold_where_control_groups_are_of_version_2() {
         told.contains("too_much_memory_is_oom_killed ... ok"),
         "{told}"
     );
+    assert!(told.contains("version_2 ... ok"), "{told}");
     assert!(told.contains("test result: ok."), "{told}");
     assert!(told.contains("left: ."), "control groups are left: {told}");
+}
+
+/// The part of the test above that runs on the other kernel.
+fn reads_are_limited_and_counted(disk: &str) {
+    use pontoon_runtime::cgroup::{Cgroups, DiskIo};
+    let cgroups = Cgroups::detect("".as_ref()).unwrap();
+    let (group, _) = cgroups.create("reader", None, &pontoon_runtime::ResourceLimits::UNLIMITED);
+    group
+        .limit_disk_io(DiskIo {
+            read_bytes: 1 << 20,
+            ..DiskIo::default()
+        })
+        .unwrap();
+    let script = format!(
+        "echo 0 >$0; exec dd if={disk} of=/dev/null bs=64k count=20 iflag=direct status=none"
+    );
+    let began = std::time::Instant::now();
+    let read = std::process::Command::new("sh")
+        .args(["-ec", &script])
+        .args(group.plan().procs)
+        .status();
+    assert!(read.unwrap().success() && began.elapsed().as_secs() >= 1);
+    let counted = group.disk_io();
+    assert!(
+        counted.values().any(|io| io.read_bytes >= 20 << 16),
+        "{counted:?}"
+    );
+    assert!(group.remove());
 }

@@ -5,6 +5,7 @@ use pontoon_runtime::{ImageRequest, PullPolicy, RuntimeError};
 use serde_json::json;
 use std::path::Path;
 use std::process::Stdio;
+use std::time::Duration;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 
@@ -107,4 +108,17 @@ async fn a_private_image_is_fetched_with_the_pods_login_and_stays_private() {
         host.to_string().contains("runtimeClassName: process"),
         "{host}"
     );
+
+    // To make room, only a name that our own pull brought goes, and not while a pod needs it.
+    let remove = async |needed: &[String]| {
+        runtime
+            .remove_unused_image(needed, Duration::ZERO)
+            .await
+            .unwrap()
+    };
+    assert_eq!(remove(&[exact]).await, None);
+    assert_eq!(remove(&[]).await.as_ref(), Some(&image));
+    subject.engines().docker(&format!("pull {image}"));
+    pull(&image, PullPolicy::Always, &[PASSWORD]).await.unwrap();
+    assert_eq!(remove(&[]).await, None);
 }
