@@ -24,7 +24,7 @@ has() { PATH="$PATH:/usr/sbin" command -v "$1" >/dev/null; }
 has containerd && has runc || packages+=(containerd runc)
 [ "${1:-}" != --test ] && [ "${1:-}" != --bench ] || has dockerd || packages+=(docker.io)
 [ "${1:-}" != --test ] || packages+=(pebble bind9) # an ACME authority and a name server
-[ "${1:-}" != --bench ] || packages+=(etcd-server nginx-light haproxy nghttp2-client) # measured beside Pontoon
+[ "${1:-}" != --bench ] || packages+=(etcd-server nginx-light haproxy) # measured beside Pontoon
 [ "${1:-}" != --package ] || packages+=(binutils dpkg-dev)
 # A build that has its own libclang needs only the library.
 [ -z "${BINDGEN_EXTRA_CLANG_ARGS:-}" ] || packages=("${packages[@]/libclang-dev/libclang1-14}")

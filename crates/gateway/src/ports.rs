@@ -66,8 +66,7 @@ impl Ports {
         self.open.retain(|port, _| wanted.contains(port));
         self.sockets.retain(|port, socket| {
             wanted.contains(port) || {
-                // This stops listening in every process that has the socket. It fails if none did.
-                let _ = socket.shutdown(Shutdown::Read);
+                stop_listening(socket);
                 // A socket of another namespace could not be made again.
                 self.placement.moved(*port).is_some()
             }
@@ -164,6 +163,14 @@ pub(crate) fn unbound(address: Option<SocketAddr>) -> io::Result<Socket> {
         Some(address) => new(address),
         None => new((Ipv6Addr::UNSPECIFIED, 0).into())
             .or_else(|_| new((Ipv4Addr::UNSPECIFIED, 0).into())),
+    }
+}
+
+/// Closes the port in every process that has the socket. It can listen again later.
+pub(crate) fn stop_listening(socket: &Socket) {
+    // A socket that does not listen would remember the shutdown, and pass it to each connection.
+    if socket.is_listener().unwrap_or(false) {
+        let _ = socket.shutdown(Shutdown::Read);
     }
 }
 

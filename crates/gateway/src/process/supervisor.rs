@@ -4,7 +4,7 @@ use super::control::{Channel, Order, Report, Start};
 use super::{CONTROL, NEXT, RUN};
 use crate::limits::CONTROL_TIMEOUT;
 use crate::metrics::{self, Tally};
-use crate::ports::{Sockets, address_of, unbound};
+use crate::ports::{Sockets, address_of, stop_listening, unbound};
 use crate::{Change, Settings};
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, ErrorKind};
@@ -110,10 +110,8 @@ impl Supervisor {
             all: true,
             ..Change::default()
         }));
-        for socket in self.outside.values() {
-            // A gateway that was killed has left it listening. Otherwise this fails.
-            let _ = socket.shutdown(Shutdown::Read);
-        }
+        // A gateway that was killed has left them listening.
+        self.outside.values().for_each(stop_listening);
         let removed = unless_missing(fs::remove_file(self.directory.join(CONTROL)));
         if self.channel.take().is_some() {
             Tally::default().record();

@@ -142,6 +142,11 @@ async fn a_taken_port_is_explained_and_a_port_is_open_only_while_it_has_a_site()
         ..Change::default()
     });
     assert!(TcpStream::connect(address).await.is_err());
+    gateway.apply(Change::default());
     assert!(gateway.put("site", Entry::Site(site(vec![]))).is_empty());
-    has(&gateway.get("/").await, "404 Not");
+    let mut stream = gateway.dial(80).await;
+    for _ in 0..2 {
+        say(&mut stream, "GET / HTTP/1.1\nHost: a.test\n\n").await;
+        has(&hear(&mut stream, "request\n").await, "404 Not");
+    }
 }
