@@ -171,7 +171,7 @@ fn play(script: &str) {
     assert!(output.status.success(), "{said}");
     for line in said.lines().filter(|line| line.starts_with("NOT TESTED")) {
         // The test runner would hide what `eprintln!` prints.
-        writeln!(std::io::stderr(), "{line}").unwrap();
+        let _ = writeln!(std::io::stderr(), "{line}");
     }
 }
 

@@ -131,7 +131,7 @@ impl Load {
             .spawn(async move { controllers.operator(&servers, seed, &stop).await });
         let (controllers, servers, stop) = own(&self.stop_watching);
         self.watchers
-            .spawn(async move { controllers.witness(&servers, seed, &stop).await });
+            .spawn(async move { Box::pin(controllers.witness(&servers, seed, &stop)).await });
     }
 
     /// One client of each workload that has its clients' histories judged. Each begins with another server.

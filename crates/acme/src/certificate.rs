@@ -95,6 +95,7 @@ pub(crate) async fn keep(
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
     use super::*;
     use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 

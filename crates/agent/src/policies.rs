@@ -193,6 +193,7 @@ fn delta(given: &Entries, next: &Known) -> PolicyDelta {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
     use super::*;
 
     const ADDRESS: [u8; 4] = [10, 244, 0, 2];

@@ -162,6 +162,7 @@ impl Context {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
     use super::*;
     use pontoon_wire::node::v1::Fact;
 
