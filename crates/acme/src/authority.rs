@@ -262,6 +262,7 @@ impl Authority {
 
 #[cfg(test)]
 pub(crate) mod tests {
+    #![allow(clippy::unwrap_used)]
     use super::*;
 
     pub(crate) fn settings(pairs: &str) -> Settings {

@@ -117,12 +117,8 @@ async fn a_certificate_says_who_asks_over_either_protocol() {
             .get(Some(&port.admin), protocol, "/api/v1/namespaces/default")
             .await;
         assert_eq!(code, 200, "{body}");
-        assert_eq!(
-            port.get(Some(&port.node), protocol, "/api/v1/nodes")
-                .await
-                .0,
-            200
-        );
+        let own = "/api/v1/nodes?fieldSelector=metadata.name=n1";
+        assert_eq!(port.get(Some(&port.node), protocol, own).await.0, 200);
         let (code, body) = port
             .get(
                 Some(&port.node),

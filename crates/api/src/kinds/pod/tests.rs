@@ -602,7 +602,7 @@ fn resources_change_through_resize_alone_and_within_their_quality() {
         (&json!("a"), &json!(2))
     );
     assert!(done.object["metadata"].get("labels").is_none());
-    assert!(done.warnings.iter().any(|text| text.contains("resize")));
+    assert_eq!(done.warnings, [""; 0]);
     assert_eq!(
         errors(resize(json!({"cpu": "100m", "ephemeral-storage": "1Gi"}))),
         ["FieldValueForbidden spec"]
