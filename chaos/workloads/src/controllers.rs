@@ -99,8 +99,12 @@ impl Controllers {
             let ticket = self.calls.begin(0, 0, ())?;
             let done = if due <= Instant::now() {
                 number += 1;
-                due = Instant::now() + DEPLOYMENT_PACE.mul_f64(random.random_range(0.1..1.0));
-                change(&client, number, &mut random).await
+                let since = Instant::now();
+                let done = change(&client, number, &mut random).await;
+                // A change causes dozens of writes. Slow servers must have time for other workloads.
+                let pause = (since.elapsed() * 30).clamp(DEPLOYMENT_PACE, DEPLOYMENT_PACE * 4);
+                due = Instant::now() + pause.mul_f64(random.random_range(0.1..1.0));
+                done
             } else {
                 self.check_counts(&client).await
             };
