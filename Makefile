@@ -108,7 +108,7 @@ engines:
 .PHONY: clients
 clients: $(VENV)/.ready
 
-$(VENV)/.ready: tests/clients.txt
+$(VENV)/.ready: tests/clients.txt tests/client-versions.txt
 	python3 -m venv $(VENV)
 	$(VENV)/bin/pip install --quiet --requirement tests/clients.txt
 	touch $@
