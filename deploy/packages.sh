@@ -8,6 +8,7 @@ packages=(
   python3-venv curl                 # clients of the API, for tests
   iproute2 nftables conntrack       # the data plane
   iptables                          # other firewalls, for tests
+  ca-certificates                   # registries, and the container image
   slirp4netns                       # outbound traffic of a cluster without root
   redis-server                      # the guestbook's database
   openssl                           # certificates of webhooks, for tests

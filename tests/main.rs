@@ -21,6 +21,7 @@ mod gateway;
 mod grpc;
 mod ha;
 mod https;
+mod image;
 mod killed_agent;
 mod kube_rs;
 mod kubectl;

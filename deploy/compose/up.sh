@@ -33,7 +33,7 @@ for number in 2 3; do
 done
 pontoon cluster status
 # The file names all servers within seconds after they joined. Outside the network of the containers,
-  # the servers have ports of this machine.
+# the servers have ports of this machine.
 until docker cp "$(compose ps -q server-1):/data/admin.kubeconfig" pontoon.kubeconfig && grep -q server-3: pontoon.kubeconfig; do
   sleep 0.5
 done

@@ -1,4 +1,4 @@
-# Only the program and its libraries. deploy/container/build.sh makes this image.
+# deploy/container/build.sh fills root/ and makes this image.
 FROM scratch
 COPY root/ /
-ENTRYPOINT ["/usr/local/bin/pontoon"]
+ENTRYPOINT ["/usr/local/bin/entrypoint"]

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Makes the container image pontoon:VERSION from a built program and its libraries.
-# PONTOON names the program. The default is target/release/pontoon.
+# Makes the container image pontoon:VERSION from a built program and Debian's nft, conntrack, BusyBox
+# and root certificates. PONTOON names the program. The default is target/release/pontoon.
 set -euo pipefail
 cd "$(dirname "$0")"
 
@@ -8,13 +8,25 @@ pontoon=$(realpath "${PONTOON:-../../target/release/pontoon}")
 version=$("$pontoon" version --client 2>/dev/null | grep -oE '[0-9]+\.[0-9]+\.[0-9]+' | head -1)
 context=$(mktemp -d)
 trap 'rm -rf "$context"' EXIT
+root=$context/root
+umask 022
 
-install -D "$pontoon" "$context/root/usr/local/bin/pontoon"
-strip "$context/root/usr/local/bin/pontoon"
-# The dynamic loader and the libraries, at the paths where the loader looks for them.
-ldd "$pontoon" | grep -oE '/[^ ]+' | while read -r library; do
-  install -D "$library" "$context/root$library"
+install -D --strip "$pontoon" "$root/usr/local/bin/pontoon"
+install entrypoint.sh "$root/usr/local/bin/entrypoint"
+tools=(/usr/sbin/nft /usr/sbin/conntrack)
+# The dynamic loader and the libraries go to the paths where the loader looks for them.
+libraries=$(ldd "$pontoon" "${tools[@]}" | grep -oE '[[:space:]]/[^ ]+' | sort -u)
+for file in "${tools[@]}" /bin/busybox $libraries; do
+  install -D "$file" "$root$file"
 done
-mkdir -m 1777 "$context/root/tmp"
+for command in $(/bin/busybox --list | grep -vx busybox); do
+  ln -s busybox "$root/bin/$command"
+done
+# Debian's authorities only, without those that somebody added to this machine.
+mkdir -p "$root/etc/ssl/certs"
+awk 1 /usr/share/ca-certificates/mozilla/*.crt >"$root/etc/ssl/certs/ca-certificates.crt"
+mkdir -m 1777 "$root/tmp"
+mkdir -p "$root/run" "$root/var/log"
+ln -s ../run "$root/var/run"
 cp Dockerfile "$context"
 docker build --quiet --tag "pontoon:$version" --tag pontoon:latest "$context"

@@ -21,6 +21,7 @@ sed -i 's|/usr/local/bin/pontoon|/usr/bin/pontoon|' "$root"/lib/systemd/system/*
 install -D -m 640 server.yaml "$root/etc/pontoon/server.yaml"
 install -D -m 600 agent.env "$root/etc/pontoon/agent.env"
 install -D -m 644 ../../LICENSE "$root/usr/share/doc/pontoon/copyright"
+install -D -m 644 -t "$root/usr/share/pontoon/examples/guestbook" ../../examples/guestbook/*.yaml
 for shell in bash zsh fish; do
   case $shell in
     bash) place=usr/share/bash-completion/completions/pontoon ;;
@@ -40,5 +41,5 @@ install -d "$root/DEBIAN"
 sed -e "s|@VERSION@|$version|; s|@ARCHITECTURE@|$architecture|; s|@LIBRARIES@|$libraries|" \
   -e "s|@SIZE@|$(du -sk --exclude=DEBIAN "$root" | cut -f1)|" control > "$root/DEBIAN/control"
 printf '/etc/pontoon/server.yaml\n/etc/pontoon/agent.env\n' > "$root/DEBIAN/conffiles"
-install -m 755 postinst postrm "$root/DEBIAN"
+install -m 755 postinst prerm postrm "$root/DEBIAN"
 dpkg-deb --root-owner-group --build "$root" "$out/pontoon_${version}_$architecture.deb"
