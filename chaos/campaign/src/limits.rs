@@ -73,7 +73,15 @@ pub(crate) const CALM: Duration = Duration::from_secs(10);
 /// Readers who stop reading, at once.
 pub(crate) const IDLE_READERS: usize = 16;
 
-/// How often it is looked what servers take, in a steady run.
+/// The time between two operations of a client in a steady run. The load is then the same on every
+/// machine and in every minute, so that early and late measurements can be compared.
+pub(crate) const STEADY_PERIOD: Duration = Duration::from_millis(400);
+
+/// How many times slower the workload `once` runs then. It deletes nothing, so at full speed its
+/// objects would look like a leak. This gives about 3,000 objects in an hour.
+pub(crate) const STEADY_ONCE_SLOWER: u32 = 10;
+
+/// How often memory and disk are measured in a steady run.
 pub(crate) const USAGE_PERIOD: Duration = Duration::from_secs(10);
 
 /// How many keys an hour of a steady run replaces: one in ten minutes, which is how long keys stay that nothing needs.

@@ -1,6 +1,8 @@
 //! The workloads of a run.
 
-use crate::limits::{AFTERMATH, OPERATIONS_PER_SECOND, OPERATIONS_PER_WORKLOAD};
+use crate::limits::{
+    AFTERMATH, OPERATIONS_PER_SECOND, OPERATIONS_PER_WORKLOAD, STEADY_ONCE_SLOWER,
+};
 use anyhow::{Context as _, Result};
 use pontoon_history::Moment;
 use pontoon_history::watch::Scope;
@@ -41,11 +43,18 @@ pub(crate) struct Load {
     stop: Stop,
     stop_watching: Stop,
     start: Instant,
+    period: Duration,
 }
 
 impl Load {
-    /// Starts them. The calling thread's network is theirs.
-    pub(crate) fn start(servers: Servers, seed: u64, start: Instant) -> Result<Self> {
+    /// Starts them. The calling thread's network is theirs. Each client begins at most one operation
+    /// in each `period`, which may be zero.
+    pub(crate) fn start(
+        servers: Servers,
+        seed: u64,
+        start: Instant,
+        period: Duration,
+    ) -> Result<Self> {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(2)
             .enable_all()
@@ -71,9 +80,10 @@ impl Load {
             controllers: Arc::new(Controllers::new(start)),
             clients: JoinSet::new(),
             watchers: JoinSet::new(),
-            stop: Stop::default(),
+            stop: Stop::default().paced(period),
             stop_watching: Stop::default(),
             start,
+            period,
         };
         load.spawn(seed);
         Ok(load)
@@ -151,6 +161,7 @@ impl Load {
         self.clients
             .spawn(async move { lock.client(&servers, process, seed + 3, &stop).await });
         let (once, (servers, stop)) = (Arc::clone(&self.once), own());
+        let stop = stop.paced(self.period * STEADY_ONCE_SLOWER);
         self.clients
             .spawn(async move { once.client(&servers, process, seed + 6, &stop).await });
         let (churn, (servers, stop)) = (Arc::clone(&self.churn), own());

@@ -140,7 +140,11 @@ fn run(arguments: &Arguments) -> Result<bool> {
         arguments.servers,
         kinds.len()
     );
-    let load = load::Load::start(cluster.servers()?, seed, start)?;
+    let period = match arguments.steady {
+        true => limits::STEADY_PERIOD,
+        false => Duration::ZERO,
+    };
+    let load = load::Load::start(cluster.servers()?, seed, start, period)?;
     let plan = schedule::Plan {
         kinds: &kinds,
         seed,

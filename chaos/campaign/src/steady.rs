@@ -1,4 +1,4 @@
-//! A steady run: clients do what they always do, and nothing is broken. What servers take of memory and disk is watched.
+//! A steady run: clients work at a fixed rate, nothing is broken, and memory and disk are watched.
 //!
 //! The key that stored data is sealed with is replaced now and then. At the end all servers are ended and started: with keys forgotten and the
 //! log purged meanwhile, they must find all that they need.

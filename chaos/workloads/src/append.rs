@@ -1,7 +1,7 @@
 //! Lists that transactions append to: read at one revision, written together on the condition that nothing read has changed.
 
 use crate::limits::{LISTS_AT_ONCE, TRANSACTIONS_PER_LIST_SET};
-use crate::objects::{Servers, Stop, body, options, outcome, rest, target, text};
+use crate::objects::{Servers, Stop, body, options, outcome, target, text};
 use crate::{Result, dots};
 use pontoon_client::api::Selection;
 use pontoon_client::{Client, ClientError};
@@ -63,7 +63,7 @@ impl Append {
             let set = count / TRANSACTIONS_PER_LIST_SET;
             let call = transaction(set, count, &mut random);
             let failed = self.step(&client, process, set, call).await?;
-            rest(since, failed).await;
+            stop.rest(since, failed).await;
         }
         Ok(())
     }

@@ -4,7 +4,7 @@ mod follow;
 mod pages;
 
 use crate::limits::{CATCH_UP_PATIENCE, CHURNING, PACE_OF_FAILURE};
-use crate::objects::{Servers, Stop, body, options, outcome, rest, target};
+use crate::objects::{Servers, Stop, body, options, outcome, target};
 use crate::{Dot, DotEnd, Result};
 use anyhow::Context as _;
 use bytes::Bytes;
@@ -137,7 +137,7 @@ impl Churn {
             };
             let to = self.now();
             self.seen().writes.push(Dot { from, to, end });
-            rest(since, result.is_err()).await;
+            stop.rest(since, result.is_err()).await;
         }
         Ok(())
     }

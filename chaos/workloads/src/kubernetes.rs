@@ -10,7 +10,7 @@
 mod witness;
 
 use crate::limits::{DEPLOYMENT_PACE, PACE_OF_FAILURE, SETTLE_LOOK, SETTLE_PATIENCE};
-use crate::objects::{Servers, Stop, options, outcome, rest};
+use crate::objects::{Servers, Stop, options, outcome};
 use crate::{Result, dots};
 use bytes::Bytes;
 use pontoon_client::Client;
@@ -258,7 +258,7 @@ impl Kubernetes {
             };
             let failed = !matches!(outcome, Outcome::Done(_));
             self.asked.end(ticket, outcome);
-            rest(since, failed).await;
+            stop.rest(since, failed).await;
         }
         Ok(())
     }

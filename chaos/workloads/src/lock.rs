@@ -1,7 +1,7 @@
 //! Locks whose token is the revision of the transaction that took them, and writes that show the token.
 
 use crate::limits::{DALLY, LOCKS};
-use crate::objects::{Servers, Stop, body, options, rest, target};
+use crate::objects::{Servers, Stop, body, options, target};
 use crate::{Dot, DotEnd, Result};
 use pontoon_client::{Client, ClientError};
 use pontoon_history::lock::{Deed, check};
@@ -78,7 +78,7 @@ impl Lock {
             let taken = take(&client, lock, holder).await;
             let faster = taken.as_ref().is_err_and(ClientError::is_conflict);
             let Some(token) = self.note(from, lock, taken, Deed::Take { holder }) else {
-                rest(since, !faster).await;
+                stop.rest(since, !faster).await;
                 continue;
             };
             for _ in 0..random.random_range(1..5) {
@@ -88,7 +88,7 @@ impl Lock {
                 let written = write(&client, lock, holder, token, count).await;
                 let deed = Deed::Write { holder, token };
                 let wrote = self.note(from, lock, written, deed).is_some();
-                rest(since, false).await;
+                stop.rest(since, false).await;
                 if !wrote {
                     break;
                 }

@@ -11,26 +11,44 @@ use pontoon_identity::{Kubeconfig, tls};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-/// Tells clients when to stop.
+/// Tells clients when to stop, and how long to rest between operations.
 #[derive(Debug, Clone, Default)]
-pub struct Stop(Arc<AtomicBool>);
+pub struct Stop {
+    said: Arc<AtomicBool>,
+    period: Duration,
+}
 
 impl Stop {
+    /// The same signal, for clients that begin at most one operation in each `period`.
+    #[must_use]
+    pub fn paced(&self, period: Duration) -> Self {
+        let said = Arc::clone(&self.said);
+        Self { said, period }
+    }
+
     /// Says so.
     pub fn now(&self) {
-        self.0.store(true, Ordering::SeqCst);
+        self.said.store(true, Ordering::SeqCst);
     }
 
     /// Whether it was said.
     #[must_use]
     pub fn said(&self) -> bool {
-        self.0.load(Ordering::SeqCst)
+        self.said.load(Ordering::SeqCst)
+    }
+
+    /// As [`rest`], and then until the period is over.
+    pub(crate) async fn rest(&self, since: Instant, failed: bool) {
+        rest(since, failed).await;
+        if let Some(left) = self.period.checked_sub(since.elapsed()) {
+            tokio::time::sleep(left).await;
+        }
     }
 }
 
-/// The pause of a client behind an operation that it began at `since`.
+/// The pause of a client after an operation that it began at `since`.
 pub async fn rest(since: Instant, failed: bool) {
     let shortest = if failed { PACE_OF_FAILURE } else { PACE };
     tokio::time::sleep(shortest.max(since.elapsed() * REST)).await;

@@ -2,7 +2,7 @@
 //! two of them.
 
 use crate::limits::MADE_PER_BATCH;
-use crate::objects::{Servers, Stop, number, options, outcome, rest, target};
+use crate::objects::{Servers, Stop, number, options, outcome, target};
 use crate::{Result, dots};
 use bytes::Bytes;
 use pontoon_client::Client;
@@ -58,7 +58,7 @@ impl Once {
                 (token / MADE_PER_BATCH, Call::Make(token))
             };
             let failed = self.step(&client, process, batch, call).await?;
-            rest(since, failed).await;
+            stop.rest(since, failed).await;
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 //! server.
 
 use crate::limits::{KEYS_AT_ONCE, OPERATIONS_PER_KEY};
-use crate::objects::{Servers, Stop, body, number, options, outcome, rest, target};
+use crate::objects::{Servers, Stop, body, number, options, outcome, target};
 use crate::{Result, dots};
 use pontoon_client::Client;
 use pontoon_history::register::{Answer, Call, Version, check};
@@ -82,7 +82,7 @@ impl Register {
             }
             let failed = !matches!(result, Outcome::Done(_));
             self.recorder.end(ticket, result);
-            rest(since, failed).await;
+            stop.rest(since, failed).await;
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Sets: each element a key of a ConfigMap, added by a patch.
 
 use crate::limits::ELEMENTS_PER_SET;
-use crate::objects::{Servers, Stop, options, outcome, rest, target};
+use crate::objects::{Servers, Stop, options, outcome, target};
 use crate::{Result, dots};
 use bytes::Bytes;
 use pontoon_client::Client;
@@ -59,7 +59,7 @@ impl Set {
                 (element / ELEMENTS_PER_SET, Call::Add(element))
             };
             let failed = self.step(&client, process, set, call).await?;
-            rest(since, failed).await;
+            stop.rest(since, failed).await;
         }
         Ok(())
     }

@@ -2,7 +2,7 @@
 
 use super::{Churn, NAMESPACE, key};
 use crate::limits::{CALL_DEADLINE, PACE, PAGE_ITEMS};
-use crate::objects::{Servers, Stop, number as value_of, rest, target};
+use crate::objects::{Servers, Stop, number as value_of, target};
 use crate::{Dot, DotEnd};
 use pontoon_client::messages::{ListRequest, ListResponse, objects_client::ObjectsClient};
 use pontoon_client::transport::Trace;
@@ -55,7 +55,7 @@ pub(super) async fn list(
         let (from, to) = (list.invoked, churn.now());
         churn.seen().reads.push(Dot { from, to, end });
         churn.seen().lists.push(list);
-        rest(since, end != DotEnd::Done).await;
+        stop.rest(since, end != DotEnd::Done).await;
     }
     Ok(())
 }
