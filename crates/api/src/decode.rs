@@ -37,6 +37,24 @@ pub fn json(body: &[u8]) -> Result<Document, SyntaxError> {
     serde_json::from_slice(body).map_err(|error| SyntaxError(error.to_string()))
 }
 
+/// As `serde_json::from_value`, for large types that are also read from bytes. It goes through the
+/// bytes, so the type needs no second decoder (ADR 24).
+///
+/// # Errors
+/// When the value does not fit the type.
+pub fn typed<T: serde::de::DeserializeOwned>(value: &Value) -> serde_json::Result<T> {
+    serde_json::from_slice(&serde_json::to_vec(value)?)
+}
+
+/// Reads a pod from the JSON that a server stores. The decoder is large: it is compiled here once,
+/// and the crates above share it (ADR 24).
+///
+/// # Errors
+/// When the JSON is not a pod.
+pub fn pod(json: &[u8]) -> serde_json::Result<k8s_openapi::api::core::v1::Pod> {
+    serde_json::from_slice(json)
+}
+
 /// Reads one YAML document.
 ///
 /// # Errors

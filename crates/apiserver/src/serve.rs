@@ -14,6 +14,7 @@ use crate::server::ApiServer;
 use crate::sessions::{self, Connection};
 use crate::{audit, grpc, respond, rest};
 use axum::body::Body;
+use futures::future::BoxFuture;
 use http::header::CONTENT_TYPE;
 use http::{Request, Response};
 use hyper::body::Incoming;
@@ -108,6 +109,26 @@ fn is_grpc(request: &Request<Body>) -> bool {
 /// Serves a listener until `stop` is cancelled, then lets requests that run finish. The client's
 /// certificate says who asks.
 pub async fn serve(
+    server: Arc<ApiServer>,
+    listener: TcpListener,
+    tls: tls::Server,
+    stop: CancellationToken,
+) {
+    accept_boxed(server, listener, tls, stop).await;
+}
+
+/// Boxed, so that the future is compiled in this crate and not in its caller's (ADR 24).
+#[inline(never)]
+fn accept_boxed(
+    server: Arc<ApiServer>,
+    listener: TcpListener,
+    tls: tls::Server,
+    stop: CancellationToken,
+) -> BoxFuture<'static, ()> {
+    Box::pin(accept(server, listener, tls, stop))
+}
+
+async fn accept(
     server: Arc<ApiServer>,
     listener: TcpListener,
     tls: tls::Server,

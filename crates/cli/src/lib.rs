@@ -44,6 +44,7 @@ pub use kubeconfig::finds;
 pub use verbs::UserCommand;
 
 use error::CliError;
+use futures::future::LocalBoxFuture;
 use std::process::ExitCode;
 
 /// Does what was typed. The answer is on the console; the code is for scripts.
@@ -53,8 +54,19 @@ pub async fn run(
     surroundings: &Surroundings,
     console: &mut Console,
 ) -> ExitCode {
-    let done = Box::pin(verbs::dispatch(verb, globals, surroundings, console)).await;
+    let done = dispatch_boxed(verb, globals, surroundings, console).await;
     ExitCode::from(finish(done, console))
+}
+
+/// Boxed, so that the future is compiled in this crate and not in its caller's (ADR 24).
+#[inline(never)]
+fn dispatch_boxed<'a>(
+    verb: UserCommand,
+    globals: Globals,
+    surroundings: &'a Surroundings,
+    console: &'a mut Console,
+) -> LocalBoxFuture<'a, Result<u8, CliError>> {
+    Box::pin(verbs::dispatch(verb, globals, surroundings, console))
 }
 
 /// Tells what went wrong, and gives the code to exit with.

@@ -23,6 +23,7 @@ use crate::transport::{Dialer, Tcp};
 use crate::trim;
 use crate::types::{Raft, TypeConfig};
 use crate::waiters::Waiters;
+use futures::future::BoxFuture;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
 use pontoon_api::{Revision, Term};
@@ -136,6 +137,24 @@ impl Consensus {
     /// # Errors
     /// [`OpenError`]; nothing runs.
     pub async fn open_on(
+        config: Config,
+        disk: Disk,
+        dialer: Arc<dyn Dialer>,
+    ) -> Result<Arc<Self>, OpenError> {
+        Self::start_boxed(config, disk, dialer).await
+    }
+
+    /// Boxed, so that the future is compiled in this crate and not in its caller's (ADR 24).
+    #[inline(never)]
+    fn start_boxed(
+        config: Config,
+        disk: Disk,
+        dialer: Arc<dyn Dialer>,
+    ) -> BoxFuture<'static, Result<Arc<Self>, OpenError>> {
+        Box::pin(Self::start_raft(config, disk, dialer))
+    }
+
+    async fn start_raft(
         config: Config,
         disk: Disk,
         dialer: Arc<dyn Dialer>,

@@ -159,7 +159,7 @@ fn read(object: &Object) -> Result<(OwnerKind, ReplicaSet), PlanError> {
     let mut value = object.value()?;
     value["spec"]["selector"] = json!({"matchLabels": value["spec"]["selector"]});
     let set = json!({"spec": value["spec"], "status": value["status"]});
-    Ok((LEGACY, serde_json::from_value(set)?))
+    Ok((LEGACY, pontoon_api::decode::typed(&set)?))
 }
 
 /// Why the pod must wait for its service account or runtime class, if so. These often come a moment

@@ -12,7 +12,6 @@ use k8s_openapi::api::core::v1::PodTemplateSpec;
 use pontoon_api::deletion::Options;
 use pontoon_api::selector::LabelSelector;
 use pontoon_state::{Key, Object};
-use serde::Deserialize as _;
 use serde_json::json;
 use std::sync::Arc;
 
@@ -39,7 +38,7 @@ impl Revision {
         let value = object.value()?;
         // Anybody may store a revision, with any data.
         let template =
-            PodTemplateSpec::deserialize(&value["data"]["spec"]["template"]).unwrap_or_default();
+            pontoon_api::decode::typed(&value["data"]["spec"]["template"]).unwrap_or_default();
         Ok(Self {
             object: object.clone(),
             template,
