@@ -10,7 +10,7 @@ use crate::probes;
 use crate::published_logs;
 use crate::references::References;
 use crate::termination;
-use crate::view::{Attempt, Place, PodView};
+use crate::view::{Attempt, PodAddresses, PodView};
 use crate::volumes::{self, VolumeError, sub_paths};
 use k8s_openapi::api::core::v1::{Container, Pod, Service};
 use parking_lot::{Mutex, RwLock};
@@ -688,9 +688,9 @@ impl Driver {
     }
 
     /// The pod's place in the network: its own, or the node's.
-    async fn attach(&self, pod: &Pod) -> Result<Place, String> {
+    async fn attach(&self, pod: &Pod) -> Result<PodAddresses, String> {
         if is_host_network(pod) {
-            return Ok(Place {
+            return Ok(PodAddresses {
                 ips: self.context.host_ips(),
                 netns: None,
                 host: true,
@@ -704,7 +704,7 @@ impl Driver {
         let ports = host_ports::bound(pod);
         let bound = self.context.dataplane.bind_ports(&attached.uid, &ports);
         bound.await.map_err(|error| format!("network: {error}"))?;
-        Ok(Place {
+        Ok(PodAddresses {
             ips: vec![attached.ip],
             netns: attached.netns_path,
             host: false,

@@ -11,7 +11,7 @@ use crate::metrics;
 use crate::pod::{Assignment, Message, PodTask};
 use crate::references::References;
 use crate::report::PodRef;
-use crate::view::{Attempt, Place, PodView};
+use crate::view::{Attempt, PodAddresses, PodView};
 use bytes::Bytes;
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::Pod;
@@ -408,10 +408,10 @@ impl Pods {
         (recovered, newest.map(|s| s.id))
     }
 
-    fn place(&self, view: &PodView, pod: &Pod) -> Place {
+    fn place(&self, view: &PodView, pod: &Pod) -> PodAddresses {
         let host_network = pod.spec.as_ref().and_then(|s| s.host_network) == Some(true);
         if host_network {
-            return Place {
+            return PodAddresses {
                 ips: self.context.host_ips(),
                 netns: None,
                 host: true,
@@ -421,7 +421,7 @@ impl Pods {
         let own = attached
             .into_iter()
             .find(|a| a.uid.as_str() == view.pod.uid);
-        own.map_or_else(Place::default, |attached| Place {
+        own.map_or_else(PodAddresses::default, |attached| PodAddresses {
             ips: vec![attached.ip],
             netns: attached.netns_path,
             host: false,

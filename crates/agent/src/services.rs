@@ -302,7 +302,7 @@ impl Services {
                     metrics::rules_changed(world.clock().monotonic().saturating_sub(began));
                     retry = RULES_RETRY_FIRST;
                     if let Some(progress) = taken.progress {
-                        self.settle(|state| state.ruled = progress);
+                        self.note_progress(|state| state.ruled = progress);
                     }
                 }
                 Err(error) => {

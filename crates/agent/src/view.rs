@@ -22,7 +22,7 @@ pub(crate) struct Attempt {
 
 /// A pod's place in the network.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct PodAddresses {
     pub(crate) ips: Vec<IpAddr>,
     pub(crate) netns: Option<PathBuf>,
     /// Whether the pod shares the node's own network.
@@ -54,7 +54,7 @@ pub(crate) struct PodView {
     pub(crate) pod: PodRef,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) logs: PathBuf,
-    pub(crate) place: RwLock<Place>,
+    pub(crate) place: RwLock<PodAddresses>,
     pub(crate) stage: watch::Sender<Stage>,
     pub(crate) kept: Mutex<Kept>,
     containers: watch::Sender<BTreeMap<String, Attempt>>,

@@ -216,8 +216,8 @@ async fn handshake(
         .peer_certificates()
         .and_then(<[_]>::first);
     let identity = certificate.and_then(|certificate| Identity::of_certificate(certificate).ok());
-    let bearer = handshake.shown().cloned();
-    let stream = server.sessions.open(stream, bearer, &address.to_string());
+    let summary = handshake.shown().cloned();
+    let stream = server.sessions.open(stream, summary, &address.to_string());
     Some((stream, identity))
 }
 

@@ -34,7 +34,7 @@ struct Shared {
 }
 
 struct Open {
-    bearer: CertificateSummary,
+    summary: CertificateSummary,
     address: String,
     cut: CancellationToken,
 }
@@ -63,24 +63,24 @@ impl Sessions {
         self.0.refusals.admit(why, now)
     }
 
-    /// A connection whose handshake is over. It is cut when its bearer is revoked; who showed no certificate has nothing to revoke.
+    /// A connection whose handshake is over. It is cut when its holder is revoked; who showed no certificate has nothing to revoke.
     pub(crate) fn open<S>(
         &self,
         stream: S,
-        bearer: Option<CertificateSummary>,
+        summary: Option<CertificateSummary>,
         address: &str,
     ) -> Connection<S> {
         let cut = CancellationToken::new();
-        let number = bearer.map(|bearer| {
+        let number = summary.map(|summary| {
             let number = self.0.next.fetch_add(1, Ordering::Relaxed);
             let open = Open {
-                bearer: bearer.clone(),
+                summary: summary.clone(),
                 address: address.to_owned(),
                 cut: cut.clone(),
             };
             self.0.open.lock().insert(number, open);
             // Between its handshake and its entry here it may have been revoked, and the cutting have passed it by.
-            if self.0.revocations.has(&bearer) {
+            if self.0.revocations.has(&summary) {
                 cut.cancel();
             }
             number
@@ -101,8 +101,8 @@ impl Sessions {
         self.0.revocations.replace(revoked);
         let mut cuts = Vec::new();
         for open in self.0.open.lock().values() {
-            if self.0.revocations.has(&open.bearer) && !open.cut.is_cancelled() {
-                tracing::warn!(bearer = %open.bearer, from = open.address, "a connection is cut: its certificate was revoked");
+            if self.0.revocations.has(&open.summary) && !open.cut.is_cancelled() {
+                tracing::warn!(bearer = %open.summary, from = open.address, "a connection is cut: its certificate was revoked");
                 cuts.push(open.cut.clone());
             }
         }

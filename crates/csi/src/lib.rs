@@ -7,10 +7,14 @@ pub mod notes;
 mod plugin;
 
 pub use call::CallError;
-pub use plugin::{Place, Plugin, Usage, answer_registration};
+pub use plugin::{Plugin, PodMount, Usage, answer_registration};
 
 #[allow(clippy::all, unused_qualifications, reason = "generated")]
 mod messages {
     tonic::include_proto!("csi.v1");
     tonic::include_proto!("pluginregistration");
 }
+
+/// Another name of [`PodMount`], for programs that use it.
+#[deprecated = "use `PodMount`"]
+pub type Place = PodMount;

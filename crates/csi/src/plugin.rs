@@ -23,7 +23,7 @@ pub struct Plugin {
 
 /// Where a volume is mounted for one pod.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct Place {
+pub struct PodMount {
     /// The driver's name for the volume.
     pub handle: String,
     /// The directory that all pods of the node share, if the volume is staged.
@@ -122,7 +122,12 @@ impl Plugin {
     }
 
     /// Makes a volume ready for the node.
-    pub async fn stage(&self, place: &Place, usage: Usage, grant: &Grant) -> Result<(), CallError> {
+    pub async fn stage(
+        &self,
+        place: &PodMount,
+        usage: Usage,
+        grant: &Grant,
+    ) -> Result<(), CallError> {
         let request = messages::NodeStageVolumeRequest {
             volume_id: place.handle.clone(),
             publish_context: grant.attachment.clone().unwrap_or_default(),
@@ -137,7 +142,7 @@ impl Plugin {
     /// Mounts a volume for a pod.
     pub async fn publish(
         &self,
-        place: &Place,
+        place: &PodMount,
         usage: Usage,
         grant: &Grant,
     ) -> Result<(), CallError> {
@@ -159,7 +164,7 @@ impl Plugin {
     /// Grows a published volume, if the driver has anything to do for that on nodes.
     pub async fn expand(
         &self,
-        place: &Place,
+        place: &PodMount,
         usage: Usage,
         grant: &Grant,
         bytes: i64,
@@ -181,7 +186,7 @@ impl Plugin {
     }
 
     /// Undoes [`Plugin::publish`]. A volume that the driver does not know is no error.
-    pub async fn unpublish(&self, place: &Place) -> Result<(), CallError> {
+    pub async fn unpublish(&self, place: &PodMount) -> Result<(), CallError> {
         let request = messages::NodeUnpublishVolumeRequest {
             volume_id: place.handle.clone(),
             target_path: place.target.display().to_string(),
@@ -192,7 +197,7 @@ impl Plugin {
     }
 
     /// Undoes [`Plugin::stage`]. A volume that the driver does not know is no error.
-    pub async fn unstage(&self, place: &Place) -> Result<(), CallError> {
+    pub async fn unstage(&self, place: &PodMount) -> Result<(), CallError> {
         let request = messages::NodeUnstageVolumeRequest {
             volume_id: place.handle.clone(),
             staging_target_path: place.staging_text(),
@@ -237,7 +242,7 @@ impl Plugin {
     }
 }
 
-impl Place {
+impl PodMount {
     fn staging_text(&self) -> String {
         self.staging
             .as_ref()

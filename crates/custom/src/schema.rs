@@ -70,7 +70,7 @@ impl Compiled {
 
     /// Drops what the schema does not know, and gives the paths of it.
     pub(crate) fn prune(&self, object: &mut Value) -> Result<Vec<String>, String> {
-        shape::prune(&self.root, object, shape::Place::Root)
+        shape::prune(&self.root, object, shape::Nesting::Root)
     }
 
     /// Sets defaults.

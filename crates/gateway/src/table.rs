@@ -14,14 +14,14 @@ use std::sync::Arc;
 
 #[derive(Default)]
 pub(crate) struct Table {
-    places: BTreeMap<(u16, Option<IpAddr>), Place>,
+    places: BTreeMap<(u16, Option<IpAddr>), PortSites>,
     certificates: BTreeMap<String, Arc<CertifiedKey>>,
     challenges: Vec<(Challenge, Arc<CertifiedKey>)>,
 }
 
 /// The sites of one port and address.
 #[derive(Default)]
-struct Place {
+struct PortSites {
     plain: Option<Hosts<Arc<Site>>>,
     secure: Option<Hosts<Arc<Site>>>,
 }
@@ -126,7 +126,7 @@ impl Table {
             .collect()
     }
 
-    fn place(&self, client: &Client) -> Option<&Place> {
+    fn place(&self, client: &Client) -> Option<&PortSites> {
         let at = |address| self.places.get(&(client.door.port, address));
         at(Some(client.dialled)).or_else(|| at(None))
     }

@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use rustls_pki_types::CertificateDer;
 use std::fmt;
 
-/// What a certificate says of its bearer.
+/// What a certificate says of its holder.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CertificateSummary {
     /// The common name: a user's name in a client's certificate. Empty when there is none.

@@ -1,4 +1,4 @@
-//! Who a verified certificate says its bearer is.
+//! Who a verified certificate says its holder is.
 //!
 //! Nothing here verifies: the certificate must have come out of a handshake that did.
 
@@ -41,7 +41,7 @@ pub struct Member {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Caller(pub Option<Member>);
 
-/// A certificate does not say who its bearer is.
+/// A certificate does not say who its holder is.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PeerError {

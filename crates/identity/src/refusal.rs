@@ -366,8 +366,8 @@ fn refused_by_server(
 }
 
 /// How whoever has a certificate gets another.
-fn another(bearer: &CertificateSummary) -> String {
-    match (bearer.node(), &bearer.member) {
+fn another(summary: &CertificateSummary) -> String {
+    match (summary.node(), &summary.member) {
         (Some(node), _) => format!(
             "join the node again: `pontoon cluster token create --role agent --node {node}` makes a token, and without \
              enrolment.json in its data directory the agent uses it"

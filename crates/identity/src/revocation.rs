@@ -100,23 +100,23 @@ impl Revoked {
 
     /// Whether a certificate is revoked.
     #[must_use]
-    pub fn has(&self, bearer: &CertificateSummary) -> bool {
+    pub fn has(&self, summary: &CertificateSummary) -> bool {
         if self.targets.is_empty() {
             return false;
         }
         let one = [
-            Target::Serial(bearer.serial.clone()),
-            Target::Fingerprint(bearer.fingerprint.clone()),
+            Target::Serial(summary.serial.clone()),
+            Target::Fingerprint(summary.fingerprint.clone()),
         ];
-        let whose = match bearer.node() {
+        let whose = match summary.node() {
             Some(node) => Target::Node(node.to_owned()),
-            None => Target::User(bearer.user.clone()),
+            None => Target::User(summary.user.clone()),
         };
         one.iter().any(|target| self.targets.contains_key(target))
             || self
                 .targets
                 .get(&whose)
-                .is_some_and(|moment| bearer.issued() <= *moment)
+                .is_some_and(|moment| summary.issued() <= *moment)
     }
 
     /// How many revocations there are.
@@ -144,8 +144,8 @@ impl Revocations {
 
     /// Whether a certificate is revoked.
     #[must_use]
-    pub fn has(&self, bearer: &CertificateSummary) -> bool {
-        self.0.load().has(bearer)
+    pub fn has(&self, summary: &CertificateSummary) -> bool {
+        self.0.load().has(summary)
     }
 }
 
@@ -162,7 +162,7 @@ mod tests {
         "2026-11-23T12:00:00Z".parse().unwrap()
     }
 
-    fn bearer(
+    fn summary(
         issue: impl FnOnce(&Authorities, Timestamp) -> crate::Credentials,
     ) -> CertificateSummary {
         let directory = tempfile::tempdir().unwrap();
@@ -172,14 +172,14 @@ mod tests {
     }
 
     fn node() -> CertificateSummary {
-        bearer(|authorities, now| {
+        summary(|authorities, now| {
             let name = NodeName::new("edge-1");
             authorities.cluster.node(&name, now).unwrap()
         })
     }
 
     fn admin() -> CertificateSummary {
-        bearer(|authorities, now| authorities.cluster.administrator(now).unwrap())
+        summary(|authorities, now| authorities.cluster.administrator(now).unwrap())
     }
 
     fn revoked(target: &str, moment: Timestamp) -> Revoked {

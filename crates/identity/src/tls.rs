@@ -115,8 +115,15 @@ impl Presented {
 
     /// What the shown certificate says.
     #[must_use]
-    pub fn bearer(&self) -> Option<CertificateSummary> {
+    pub fn summary(&self) -> Option<CertificateSummary> {
         CertificateSummary::of(self.certified_key().cert.first()?).ok()
+    }
+
+    /// Another name of [`Self::summary`], for programs that use it.
+    #[deprecated = "use `summary`"]
+    #[must_use]
+    pub fn bearer(&self) -> Option<CertificateSummary> {
+        self.summary()
     }
 
     fn certified_key(&self) -> Arc<CertifiedKey> {
@@ -274,13 +281,13 @@ impl ClientCertVerifier for Verifier {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
-        let bearer =
+        let summary =
             CertificateSummary::of(end_entity).map_err(|_| CertificateError::BadEncoding)?;
-        let bearer = self.shown.get_or_init(|| bearer);
+        let summary = self.shown.get_or_init(|| summary);
         let verified = self
             .inner
             .verify_client_cert(end_entity, intermediates, now)?;
-        if self.revocations.has(bearer) {
+        if self.revocations.has(summary) {
             return Err(CertificateError::Revoked.into());
         }
         Ok(verified)

@@ -65,14 +65,14 @@ impl Login {
 #[derive(Clone, Debug, Default)]
 pub struct Logins {
     /// The most exact place first.
-    entries: Vec<(Place, Login)>,
+    entries: Vec<(ImagePattern, Login)>,
     /// A program that the file names instead of logins.
-    helpers: Vec<(Option<Place>, String)>,
+    helpers: Vec<(Option<ImagePattern>, String)>,
 }
 
 /// For which images a login is: `*.example.com:5000/team`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
+struct ImagePattern {
     host: String,
     path: String,
 }
@@ -133,14 +133,14 @@ impl Logins {
         let mut logins = Self::default();
         for (address, entry) in file.auths.unwrap_or_default() {
             if let Some(login) = read(&address, entry, owner)? {
-                logins.entries.push((Place::of(&address), login));
+                logins.entries.push((ImagePattern::of(&address), login));
             }
         }
         logins
             .entries
             .sort_by(|(one, _), (other, _)| other.cmp(one));
         let helpers = file.cred_helpers.unwrap_or_default().into_iter();
-        let helpers = helpers.map(|(address, helper)| (Some(Place::of(&address)), helper));
+        let helpers = helpers.map(|(address, helper)| (Some(ImagePattern::of(&address)), helper));
         let store = file.creds_store.map(|store| (None, store));
         logins.helpers = helpers.chain(store).collect();
         Ok(logins)
@@ -148,7 +148,7 @@ impl Logins {
 
     /// The logins for a repository with its host, such as `docker.io/library/redis`.
     pub fn matching(&self, repository: &str) -> impl Iterator<Item = &Login> {
-        let wanted = Place::of(repository);
+        let wanted = ImagePattern::of(repository);
         let entries = self.entries.iter();
         entries.filter_map(move |(place, login)| place.covers(&wanted).then_some(login))
     }
@@ -156,8 +156,9 @@ impl Logins {
     /// The program that would know a login for a repository. It is not run.
     #[must_use]
     pub fn helper(&self, repository: &str) -> Option<&str> {
-        let wanted = Place::of(repository);
-        let fits = |place: &Option<Place>| place.as_ref().is_none_or(|place| place.covers(&wanted));
+        let wanted = ImagePattern::of(repository);
+        let fits =
+            |place: &Option<ImagePattern>| place.as_ref().is_none_or(|place| place.covers(&wanted));
         let found = self.helpers.iter().find(|(place, _)| fits(place));
         found.map(|(_, helper)| helper.as_str())
     }
@@ -197,7 +198,7 @@ fn decode(auth: &str) -> Option<(String, String)> {
     Some((user.to_owned(), password.trim_end_matches('\0').to_owned()))
 }
 
-impl Place {
+impl ImagePattern {
     /// Docker's own registry has several names, and old entries name the version of its API.
     fn of(address: &str) -> Self {
         let address = address.split_once("://").map_or(address, |(_, rest)| rest);

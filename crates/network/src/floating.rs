@@ -11,7 +11,7 @@ mod links;
 use crate::limits::{FLOAT_SURVEY_TICKS, FLOAT_TICK, MACHINE_LEASE_SECONDS, PROCESS_LEASE_SECONDS};
 use crate::linux::netlink::{self, Netlink};
 use election::Seat;
-use links::{Links, Place, Wire};
+use links::{Interface, Links, Wire};
 use parking_lot::Mutex;
 use std::collections::{BTreeMap, btree_map::Entry};
 use std::io;
@@ -43,7 +43,7 @@ struct State {
     home: Option<IpAddr>,
     claims: Claims,
     floats: BTreeMap<IpAddr, Float>,
-    /// By [`Place::wire`].
+    /// By [`Interface::wire`].
     wires: BTreeMap<(u32, bool), Wire>,
     own_macs: Vec<frames::Mac>,
     is_ticking: bool,
@@ -51,7 +51,7 @@ struct State {
 
 #[derive(Debug)]
 struct Float {
-    place: Place,
+    place: Interface,
     seat: Seat,
     renewed: Option<Instant>,
 }

@@ -142,8 +142,8 @@ impl Certificates {
                 "peers" => "peer-authority",
                 _ => "cluster-authority",
             };
-            let bearer = CertificateSummary::of(certificate).ok()?;
-            Some((name, bearer.validity))
+            let summary = CertificateSummary::of(certificate).ok()?;
+            Some((name, summary.validity))
         });
         named.into_iter().flatten()
     }

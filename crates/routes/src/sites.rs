@@ -8,7 +8,7 @@ use std::net::IpAddr;
 
 /// Where a site is.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Place {
+pub(crate) struct SiteAddress {
     pub(crate) address: Option<IpAddr>,
     pub(crate) port: u16,
     pub(crate) host: String,
@@ -34,7 +34,7 @@ struct Draft {
 
 #[derive(Default)]
 pub(crate) struct Sites {
-    drafts: BTreeMap<Place, Draft>,
+    drafts: BTreeMap<SiteAddress, Draft>,
     /// Whether a port has TLS, and who decided that.
     ports: BTreeMap<(Option<IpAddr>, u16), (bool, Name)>,
     bytes_by_source: BTreeMap<String, usize>,
@@ -44,7 +44,7 @@ impl Sites {
     /// A port has TLS for all hosts or for none.
     pub(crate) fn claim_port(
         &mut self,
-        place: &Place,
+        place: &SiteAddress,
         encrypted: bool,
         by: &Name,
     ) -> Result<(), String> {
@@ -59,7 +59,7 @@ impl Sites {
     }
 
     /// Makes a site, or joins one that treats TLS in the same way.
-    pub(crate) fn open(&mut self, place: &Place, tls: Tls, by: &Name) -> Result<(), String> {
+    pub(crate) fn open(&mut self, place: &SiteAddress, tls: Tls, by: &Name) -> Result<(), String> {
         self.claim_port(place, tls != Tls::None, by)?;
         let draft = self.drafts.entry(place.clone()).or_insert_with(|| Draft {
             opener: by.clone(),
@@ -78,14 +78,14 @@ impl Sites {
         }
     }
 
-    pub(crate) fn opener(&self, place: &Place) -> Option<&Name> {
+    pub(crate) fn opener(&self, place: &SiteAddress) -> Option<&Name> {
         self.drafts.get(place).map(|draft| &draft.opener)
     }
 
     /// Adds a rule to a site, if that is open.
     pub(crate) fn add(
         &mut self,
-        place: &Place,
+        place: &SiteAddress,
         host: &str,
         rank: Rank,
         rule: &Rule,
@@ -118,7 +118,7 @@ impl Sites {
     pub(crate) fn into_entries(self) -> impl Iterator<Item = (String, Entry)> {
         self.drafts.into_iter().map(
             |(
-                Place {
+                SiteAddress {
                     address,
                     port,
                     host,
@@ -148,7 +148,7 @@ impl Sites {
     }
 }
 
-impl Place {
+impl SiteAddress {
     pub(crate) fn shared(port: u16, host: &str) -> Self {
         Self {
             address: None,
@@ -169,7 +169,7 @@ impl Place {
     }
 }
 
-impl std::fmt::Display for Place {
+impl std::fmt::Display for SiteAddress {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let host = if self.host.is_empty() {
             "*"

@@ -8,7 +8,7 @@ use crate::volumes::claims;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::volume;
 use pontoon_csi::notes::{Expansion, Grant, Note};
-use pontoon_csi::{Place, Plugin};
+use pontoon_csi::{Plugin, PodMount};
 use std::io::{self, Error};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -52,7 +52,7 @@ impl<'a> Mount<'a> {
     pub(super) async fn begin(
         context: &'a Context,
         source: &'a Source<'a>,
-        mut place: Place,
+        mut place: PodMount,
     ) -> io::Result<Self> {
         let plugin = context.csi.plugin(source.driver)?;
         let records = Records::of(context).await?;
@@ -110,7 +110,7 @@ impl<'a> Mount<'a> {
     /// Makes the volume ready for the pod's containers.
     pub(super) async fn set_up(&mut self, pod: Arc<Pod>) -> io::Result<()> {
         self.record.proof = None;
-        let Place {
+        let PodMount {
             staging, target, ..
         } = self.record.place.clone();
         let description = self.source.description(self.context.node.as_str());

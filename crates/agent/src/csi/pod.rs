@@ -8,7 +8,7 @@ use crate::driver::{Current, Driver};
 use crate::limits::{CSI_PATIENCE, CSI_REFRESH_PERIOD, CSI_RETRY_FIRST};
 use crate::volumes::VolumeError;
 use futures::future::join_all;
-use pontoon_csi::Place;
+use pontoon_csi::PodMount;
 use pontoon_csi::notes::unique_name;
 use std::io::{self, Error};
 use std::sync::Arc;
@@ -44,7 +44,7 @@ impl Driver {
         Ok(())
     }
 
-    fn csi_place(&self, source: &Source<'_>) -> io::Result<Place> {
+    fn csi_place(&self, source: &Source<'_>) -> io::Result<PodMount> {
         let root = self.context.options.kubelet_dir.as_ref();
         let lacking = || {
             Error::other(

@@ -4,7 +4,7 @@
 use super::blocking;
 use crate::context::Context;
 use parking_lot::Mutex;
-use pontoon_csi::Place;
+use pontoon_csi::PodMount;
 use pontoon_csi::notes::{PodVolume, unique_name};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -32,7 +32,7 @@ pub(super) struct Proof {
 pub(super) struct Record {
     pub(super) owner: PodVolume,
     pub(super) driver: String,
-    pub(super) place: Place,
+    pub(super) place: PodMount,
     pub(super) is_attached: bool,
     pub(super) step: Step,
     /// Set while the pod can use the volume.

@@ -5,7 +5,7 @@ use crate::volumes::claims;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Volume};
 use pontoon_api::volume::{self, local};
 use pontoon_csi::notes::PodVolume;
-use pontoon_csi::{Place, Usage};
+use pontoon_csi::{PodMount, Usage};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use std::path::{Path, PathBuf};
@@ -105,7 +105,7 @@ impl<'a> Source<'a> {
         persistent.unwrap_or(&self.owner.volume)
     }
 
-    pub(super) fn place(&self, root: &Path) -> Place {
+    pub(super) fn place(&self, root: &Path) -> PodMount {
         let (shared, name, uid) = (
             root.join("plugins/kubernetes.io/csi"),
             self.name(),
@@ -121,7 +121,7 @@ impl<'a> Source<'a> {
         } else {
             pod_directory(root, uid).join(name).join("mount")
         };
-        Place {
+        PodMount {
             handle: self.handle.clone(),
             staging: self.bound.map(|_| home.join("globalmount")),
             target,

@@ -5,7 +5,7 @@ use crate::bandwidth;
 use crate::container;
 use crate::privileges;
 use crate::published_logs;
-use crate::view::Place;
+use crate::view::PodAddresses;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::name::PodUid;
 use pontoon_dns::resolv::{self, ClusterDns, HostAlias, PodDnsConfig, Policy, ResolvConf};
@@ -29,7 +29,7 @@ impl Driver {
         }
     }
 
-    async fn try_create(&self, attempt: u32) -> Result<Place, String> {
+    async fn try_create(&self, attempt: u32) -> Result<PodAddresses, String> {
         let pod = self.snapshot().pod;
         if let Some(message) = self.handler_problem(&pod) {
             return Err(message);
@@ -112,7 +112,7 @@ impl Driver {
         }
     }
 
-    fn sandbox_spec(&self, pod: &Pod, attempt: u32, place: &Place) -> SandboxSpec {
+    fn sandbox_spec(&self, pod: &Pod, attempt: u32, place: &PodAddresses) -> SandboxSpec {
         let host_network = is_host_network(pod);
         let hostname = container::hostname(pod);
         SandboxSpec {
@@ -187,7 +187,7 @@ impl Driver {
     }
 
     /// The pod's /etc/hosts. In the node's network it is a copy of the node's.
-    fn hosts(&self, pod: &Pod, hostname: &str, place: &Place) -> String {
+    fn hosts(&self, pod: &Pod, hostname: &str, place: &PodAddresses) -> String {
         let spec = pod.spec.as_ref();
         let aliases = spec
             .into_iter()

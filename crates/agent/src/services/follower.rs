@@ -74,7 +74,7 @@ impl Services {
     }
 
     /// Notes progress of the rules or of the follower.
-    pub(super) fn settle(&self, note: impl FnOnce(&mut State)) {
+    pub(super) fn note_progress(&self, note: impl FnOnce(&mut State)) {
         let mut state = self.state.lock();
         note(&mut state);
         let both = match &state.follower {
@@ -112,7 +112,7 @@ impl Following<'_> {
     }
 
     pub(crate) fn reached(&self, progress: Progress) {
-        self.services.settle(|state| {
+        self.services.note_progress(|state| {
             if let Some(follower) = &mut state.follower {
                 follower.progress = progress;
             }
@@ -122,7 +122,7 @@ impl Following<'_> {
 
 impl Drop for Following<'_> {
     fn drop(&mut self) {
-        self.services.settle(|state| state.follower = None);
+        self.services.note_progress(|state| state.follower = None);
     }
 }
 
@@ -136,7 +136,7 @@ mod tests {
     fn a_node_has_settled_only_as_far_as_both_its_rules_and_its_gateway() {
         let services = Services::new(NodeName::new("a"), std::sync::Arc::new(NoNames));
         let (gateway, settled) = (services.follow(), services.settled());
-        let rules_follow = || services.settle(|state| state.ruled = state.progress);
+        let rules_follow = || services.note_progress(|state| state.ruled = state.progress);
         services.remove("default", "web", 5);
         rules_follow();
         assert_eq!(settled.borrow().revision, 0);

@@ -37,7 +37,7 @@ impl Stage {
         }
     }
 
-    async fn settle(&self) -> Vec<String> {
+    async fn await_endpoints(&self) -> Vec<String> {
         while let Some(taken) = self.services.take() {
             self.services
                 .apply(&*self.dataplane, taken.all, &taken.keys)
@@ -58,13 +58,13 @@ async fn a_service_has_a_rule_over_its_ready_endpoints() {
     let stage = Stage::new();
     stage.services.upsert(service("ClientIP"), slices(true), 1);
     assert_eq!(
-        stage.settle().await,
+        stage.await_endpoints().await,
         ["10.1.0.5:8080 local", "10.1.1.5:8080"]
     );
     let rule = stage.dataplane.services().remove(0);
     assert_eq!(rule.affinity, Some(Duration::from_secs(10_800)));
     stage.services.remove("shop", "web", 2);
-    stage.settle().await;
+    stage.await_endpoints().await;
     assert!(stage.dataplane.services().is_empty());
 }
 
@@ -73,13 +73,13 @@ async fn a_local_pod_leaves_and_joins_before_the_cluster_agrees() {
     let stage = Stage::new();
     stage.services.upsert(service("None"), slices(true), 1);
     stage.services.set_standing("u1", Standing::Unready);
-    assert_eq!(stage.settle().await, ["10.1.1.5:8080"]);
+    assert_eq!(stage.await_endpoints().await, ["10.1.1.5:8080"]);
     stage.services.set_standing("u1", Standing::Ready);
-    assert_eq!(stage.settle().await.len(), 2);
+    assert_eq!(stage.await_endpoints().await.len(), 2);
     stage.services.pod_removed("u1");
-    assert_eq!(stage.settle().await, ["10.1.1.5:8080"]);
+    assert_eq!(stage.await_endpoints().await, ["10.1.1.5:8080"]);
     stage.services.upsert(service("None"), slices(true), 1);
-    assert_eq!(stage.settle().await, ["10.1.1.5:8080"]);
+    assert_eq!(stage.await_endpoints().await, ["10.1.1.5:8080"]);
 }
 
 #[tokio::test]
@@ -87,18 +87,18 @@ async fn a_pod_that_is_about_to_end_serves_only_where_nobody_else_does() {
     let stage = Stage::new();
     stage.services.upsert(service("None"), slices(true), 1);
     stage.services.set_standing("u1", Standing::Leaving);
-    assert_eq!(stage.settle().await, ["10.1.1.5:8080"]);
+    assert_eq!(stage.await_endpoints().await, ["10.1.1.5:8080"]);
     stage.services.upsert(service("None"), slices(false), 1);
-    assert_eq!(stage.settle().await, ["10.1.0.5:8080 local"]);
+    assert_eq!(stage.await_endpoints().await, ["10.1.0.5:8080 local"]);
     stage.services.set_standing("u1", Standing::Unready);
-    assert!(stage.settle().await.is_empty());
+    assert!(stage.await_endpoints().await.is_empty());
     // The cluster knows of a deletion that this node has not heard of.
     let mut told = slices(true);
     let endpoint = &mut told[0].endpoints.as_mut().unwrap()[0];
     endpoint.conditions.as_mut().unwrap().terminating = Some(true);
     stage.services.set_standing("u1", Standing::Ready);
     stage.services.upsert(service("None"), told, 1);
-    assert_eq!(stage.settle().await, ["10.1.1.5:8080"]);
+    assert_eq!(stage.await_endpoints().await, ["10.1.1.5:8080"]);
 }
 
 #[tokio::test]
@@ -135,7 +135,7 @@ async fn what_a_session_does_not_name_is_gone_when_it_is_synced() {
     stage.services.upsert(service("None"), slices(true), 1);
     stage.services.begin_session();
     stage.services.synced(&ledger, 2);
-    assert!(stage.settle().await.is_empty());
+    assert!(stage.await_endpoints().await.is_empty());
     assert!(stage.dataplane.services().is_empty());
 }
 
@@ -145,7 +145,7 @@ async fn headless_services_have_no_rule() {
     let mut headless = service("None");
     headless.spec.as_mut().unwrap().cluster_ip = Some("None".to_owned());
     stage.services.upsert(headless, slices(true), 1);
-    stage.settle().await;
+    stage.await_endpoints().await;
     assert!(stage.dataplane.services().is_empty());
 }
 

@@ -19,15 +19,15 @@ const RENEWAL_PERCENT: i64 = 80;
 const RENEWAL_MAX: SignedDuration = SignedDuration::from_hours(24);
 
 /// Where a token belongs: the volume, and the path in it.
-pub(crate) type Place = (String, String);
+pub(crate) type TokenFile = (String, String);
 
 /// Every token of a pod by its place.
-pub(crate) type Tokens = BTreeMap<Place, String>;
+pub(crate) type Tokens = BTreeMap<TokenFile, String>;
 
 /// A token that a pod asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Wanted {
-    pub(crate) place: Place,
+    pub(crate) place: TokenFile,
     /// Empty for the API itself.
     pub(crate) audience: String,
     pub(crate) seconds: i64,
@@ -52,7 +52,7 @@ pub(crate) fn wanted(pod: &Pod) -> Vec<Wanted> {
 }
 
 /// The token that is in its file. `None` when there is none, or something else.
-pub(crate) fn present(directory: &Path, (volume, path): &Place) -> Option<String> {
+pub(crate) fn present(directory: &Path, (volume, path): &TokenFile) -> Option<String> {
     let token = fs::read_to_string(directory.join(volume).join(path)).ok()?;
     lifetime(&token).map(|_| token)
 }

@@ -3,8 +3,8 @@
 //! Their mutating and validating types differ in a few fields, so the rules are written once, on
 //! JSON. Expressions are compiled during admission, because this crate does not know CEL.
 
+mod cursor;
 mod matching;
-mod place;
 mod policies;
 mod webhooks;
 
@@ -14,10 +14,10 @@ use super::duration::age;
 use super::typed::Definition;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource, Verb};
 use crate::validation::Errors;
+use cursor::Cursor;
 use jiff::Timestamp;
 use k8s_openapi::Resource;
 use k8s_openapi::api::admissionregistration::v1;
-use place::Place;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -63,7 +63,7 @@ macro_rules! shared {
 
         fn validate(object: &$object, errors: &mut Errors) {
             let content = json!(object.$content);
-            $validate(&Place::new(&content, stringify!($content)), $phase, errors);
+            $validate(&Cursor::new(&content, stringify!($content)), $phase, errors);
         }
 
         fn cells(object: &$object, now: Timestamp) -> Vec<Value> {

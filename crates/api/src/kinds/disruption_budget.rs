@@ -44,7 +44,7 @@ impl Definition for DisruptionBudgets {
 
     spec_and_status!();
 
-    fn settle(object: &mut PodDisruptionBudget, _old: Option<&PodDisruptionBudget>) -> Errors {
+    fn complete(object: &mut PodDisruptionBudget, _old: Option<&PodDisruptionBudget>) -> Errors {
         // Clients require the counts, also before the controller has written them.
         let status = object.status.get_or_insert_default();
         for count in [

@@ -42,7 +42,7 @@ impl Definition for Ingresses {
 
     spec_and_status!();
 
-    fn settle(object: &mut Ingress, _old: Option<&Ingress>) -> Errors {
+    fn complete(object: &mut Ingress, _old: Option<&Ingress>) -> Errors {
         object.spec.get_or_insert_default();
         object
             .status

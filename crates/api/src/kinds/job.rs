@@ -89,7 +89,7 @@ impl Definition for Jobs {
     }
 
     /// A Job without labels has those of its pods, the generated ones too.
-    fn settle(object: &mut Job, _old: Option<&Job>) -> Errors {
+    fn complete(object: &mut Job, _old: Option<&Job>) -> Errors {
         if let (None, Some(spec)) = (&object.metadata.labels, &object.spec) {
             object.metadata.labels = workload::labels(&spec.template).cloned();
         }

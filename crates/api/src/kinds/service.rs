@@ -93,9 +93,9 @@ impl Definition for Services {
         };
     }
 
-    fn settle(object: &mut Service, old: Option<&Service>) -> Errors {
+    fn complete(object: &mut Service, old: Option<&Service>) -> Errors {
         let old = old.and_then(|old| old.spec.as_ref());
-        families::settle(object.spec.get_or_insert_default(), old)
+        families::complete(object.spec.get_or_insert_default(), old)
     }
 
     fn validate(object: &Service, errors: &mut Errors) {

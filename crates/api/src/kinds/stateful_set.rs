@@ -75,7 +75,7 @@ impl Definition for StatefulSets {
     }
 
     /// Kubernetes writes this number even when it is zero.
-    fn settle(object: &mut StatefulSet, _old: Option<&StatefulSet>) -> Errors {
+    fn complete(object: &mut StatefulSet, _old: Option<&StatefulSet>) -> Errors {
         object
             .status
             .get_or_insert_default()

@@ -54,8 +54,9 @@ pub(super) trait Definition: Sized + 'static {
     /// Takes from `old` what a write of `part` may not change.
     fn prepare_update(_object: &mut Self::Object, _old: &Self::Object, _part: Part) {}
 
-    /// Settles what depends on the cluster, before anything is validated. What it finds wrong is told alone. Idempotent.
-    fn settle(_object: &mut Self::Object, _old: Option<&Self::Object>) -> Errors {
+    /// Fills in fields that follow from other fields or from the cluster, before validation. If it
+    /// finds errors, only these are reported. Idempotent.
+    fn complete(_object: &mut Self::Object, _old: Option<&Self::Object>) -> Errors {
         Errors::new()
     }
 
@@ -208,9 +209,9 @@ impl<D: Definition> Kind for Typed<D> {
         metadata::prepare_create(object.metadata_mut(), D::GENERATION);
         D::default(&mut object);
         D::prepare_create(&mut object);
-        let unsettled = D::settle(&mut object, None);
-        if !unsettled.is_empty() {
-            return Err(Refusal::Invalid(unsettled));
+        let conflicts = D::complete(&mut object, None);
+        if !conflicts.is_empty() {
+            return Err(Refusal::Invalid(conflicts));
         }
         let mut errors = Self::mistakes(&object, Part::Main);
         D::validate_create(&object, &mut errors);
@@ -229,10 +230,10 @@ impl<D: Definition> Kind for Typed<D> {
         D::default(&mut object);
         D::prepare_update(&mut object, &old, part);
         if part == Part::Main {
-            let mut unsettled = D::settle(&mut object, Some(&old));
-            Self::forgive(&mut unsettled, || D::settle(&mut old.clone(), Some(&old)));
-            if !unsettled.is_empty() {
-                return Err(Refusal::Invalid(unsettled));
+            let mut conflicts = D::complete(&mut object, Some(&old));
+            Self::forgive(&mut conflicts, || D::complete(&mut old.clone(), Some(&old)));
+            if !conflicts.is_empty() {
+                return Err(Refusal::Invalid(conflicts));
             }
         }
         let changed = D::GENERATION && part != Part::Status && D::spec_changed(&object, &old);

@@ -111,12 +111,12 @@ fn known(authorities: &Authorities, now: Timestamp) -> Vec<wire::AuthorityInfo> 
         .certificates()
         .into_iter()
         .filter_map(|(name, certificate)| {
-            let bearer = CertificateSummary::of(certificate).ok()?;
+            let summary = CertificateSummary::of(certificate).ok()?;
             Some(wire::AuthorityInfo {
                 name: name.to_owned(),
-                fingerprint: bearer.fingerprint,
-                expires: bearer.validity.not_after.to_string(),
-                due: bearer.validity.needs_rotation(now),
+                fingerprint: summary.fingerprint,
+                expires: summary.validity.not_after.to_string(),
+                due: summary.validity.needs_rotation(now),
             })
         })
         .collect()

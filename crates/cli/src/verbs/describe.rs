@@ -200,7 +200,8 @@ pub(super) async fn events(session: &Session, found: &Found) -> Result<Vec<Value
         .list(&session.builtin("events"), namespace, &selection)
         .await?;
     let uid = fields::text(&found.value, "/metadata/uid");
-    // Of a name's former bearer nothing is told. A node's events carry its name as uid.
+    // Events of an earlier object with this name are left out.
+    // A node's events carry its name as uid.
     let about = |event: &Value| {
         let other = fields::text(event, "/involvedObject/uid");
         other.is_empty() || other == uid || !found.resource.namespaced

@@ -81,7 +81,7 @@ fn asking(name: &str, address: &str) -> Value {
 }
 
 /// Plans until nothing changes. Gives the addresses of each service, or why it has none.
-fn settle(pools: &Value, services: &mut [Value]) -> Vec<String> {
+fn plan_addresses(pools: &Value, services: &mut [Value]) -> Vec<String> {
     for _ in 0..10 {
         let plan = plan(
             services
@@ -118,10 +118,10 @@ fn a_pool_gives_each_address_once_and_says_when_it_is_empty() {
     let mut services: Vec<Value> = (0..40)
         .map(|n| service(&format!("s{n}"), 80, 99 - n))
         .collect();
-    let first = settle(&pools, &mut services);
+    let first = plan_addresses(&pools, &mut services);
     assert_eq!(first[0], "192.0.2.2", "the node has the first");
     assert!(first[39].contains("pool default has no free"), "{first:?}");
-    let second = settle(&pools, &mut services[1..]);
+    let second = plan_addresses(&pools, &mut services[1..]);
     assert_eq!(second[..38], first[1..39]);
     assert_eq!(second[38], first[0]);
 }
@@ -136,13 +136,16 @@ fn a_service_gets_the_address_that_it_names_when_nobody_has_it() {
     ];
     let refused = "loadBalancerIP 192.0.2.9 belongs to service default/a";
     assert_eq!(
-        settle(&pools, &mut services),
+        plan_addresses(&pools, &mut services),
         ["192.0.2.10", "192.0.2.9", refused]
     );
     services.pop();
     services[0]["spec"]["loadBalancerIP"] = "192.0.2.9".into();
     services[1]["spec"]["loadBalancerIP"] = "192.0.2.10".into();
-    assert_eq!(settle(&pools, &mut services), ["192.0.2.9", "192.0.2.10"]);
+    assert_eq!(
+        plan_addresses(&pools, &mut services),
+        ["192.0.2.9", "192.0.2.10"]
+    );
 }
 
 #[test]
@@ -157,7 +160,7 @@ fn a_service_chooses_its_pool_and_only_the_gateway_gets_ipv6() {
     for gateway in &mut services[1..3] {
         gateway["metadata"]["labels"] = json!({"pontoon/gateway": ""});
     }
-    let given = settle(
+    let given = plan_addresses(
         &pools(json!({"both": "fd00::1,192.0.2.8/29"})),
         &mut services,
     );

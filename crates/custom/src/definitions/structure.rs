@@ -1,7 +1,7 @@
 //! Whether a schema is structural (KEP-2335), and whether its list types and defaults make sense.
 
 use crate::schema::rules::Before;
-use crate::schema::shape::{self, Place};
+use crate::schema::shape::{self, Nesting};
 use crate::schema::{
     Check, EMBEDDED, INT_OR_STRING, JUNCTORS, LIST_KEYS, LIST_TYPE, MAP_TYPE, PRESERVE, RULES,
     list, members, text,
@@ -313,7 +313,7 @@ impl Check<'_> {
         if let Some(default) = node.get("default") {
             let is_metadata = path.to_string().ends_with("[metadata]");
             let path = path.child("default");
-            let unknown = shape::prune(node, &mut default.clone(), Place::Inside);
+            let unknown = shape::prune(node, &mut default.clone(), Nesting::Inside);
             if !is_metadata && !unknown.is_ok_and(|unknown| unknown.is_empty()) {
                 self.report(FieldError::invalid(
                     &path,

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 /// Where a value stands.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum Nesting {
     /// It is the object, with `apiVersion`, `kind` and `metadata`.
     Root,
     /// It is an item of a list that preserves unknown fields.
@@ -18,8 +18,12 @@ pub(crate) enum Place {
 }
 
 /// Drops unknown fields and gives their paths. Fails if metadata cannot be read.
-pub(crate) fn prune(node: &Value, value: &mut Value, place: Place) -> Result<Vec<String>, String> {
-    if place == Place::Root && !value.is_object() {
+pub(crate) fn prune(
+    node: &Value,
+    value: &mut Value,
+    place: Nesting,
+) -> Result<Vec<String>, String> {
+    if place == Nesting::Root && !value.is_object() {
         return Err("the body must be an object".into());
     }
     whole_numbers(value);
@@ -53,21 +57,21 @@ struct Pruning {
 }
 
 impl Pruning {
-    fn value(&mut self, node: &Value, value: &mut Value, place: Place, path: &Path<'_>) {
-        let preserves = place == Place::Preserved || node[PRESERVE] == true;
+    fn value(&mut self, node: &Value, value: &mut Value, place: Nesting, path: &Path<'_>) {
+        let preserves = place == Nesting::Preserved || node[PRESERVE] == true;
         match value {
             Value::Array(items) => {
                 let place = if preserves {
-                    Place::Preserved
+                    Nesting::Preserved
                 } else {
-                    Place::Inside
+                    Nesting::Inside
                 };
                 for (index, item) in items.iter_mut().enumerate() {
                     self.value(&node["items"], item, place, &path.index(index));
                 }
             }
             Value::Object(fields) => {
-                let is_resource = place == Place::Root || node[EMBEDDED] == true;
+                let is_resource = place == Nesting::Root || node[EMBEDDED] == true;
                 fields.retain(|name, value| {
                     let path = path.child(name);
                     match (name.as_str(), field(node, name)) {
@@ -76,7 +80,7 @@ impl Pruning {
                         (_, Some(below)) if is_unset(below, value) => {
                             return !below["default"].is_null();
                         }
-                        (_, Some(below)) => self.value(below, value, Place::Inside, &path),
+                        (_, Some(below)) => self.value(below, value, Nesting::Inside, &path),
                         (_, None) if preserves => {}
                         (_, None) => {
                             self.note(&path);

@@ -1,6 +1,6 @@
 //! The certificate with which a server tells an extension API server who the caller is.
 //!
-//! Its bearer can speak for every user, so it has an authority that signs nothing else. The key of
+//! Its holder can speak for every user, so it has an authority that signs nothing else. The key of
 //! that authority follows from the peer authority's. Every server computes the same certificate
 //! (Ed25519 signs without random numbers), and nothing more is stored or handed over.
 

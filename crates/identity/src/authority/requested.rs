@@ -47,7 +47,7 @@ impl Requested {
         })
     }
 
-    /// Who the bearer of the certificate would be.
+    /// Who the holder of the certificate would be.
     #[must_use]
     pub const fn identity(&self) -> &Identity {
         &self.identity

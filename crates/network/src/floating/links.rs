@@ -18,7 +18,7 @@ pub(super) struct Links {
 
 /// The interface on which an address is announced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct Interface {
     link: LinkAddr,
     pub(super) index: u32,
     pub(super) mac: Mac,
@@ -63,7 +63,7 @@ impl Links {
         &self,
         address: IpAddr,
         home: Option<IpAddr>,
-    ) -> Result<Place, &'static str> {
+    ) -> Result<Interface, &'static str> {
         let fixed = || self.addresses.iter().filter(|found| !found.floats);
         if fixed().any(|found| found.network.addr() == address) {
             return Err("it is an address of this machine already");
@@ -82,7 +82,7 @@ impl Links {
                 .ethernets
                 .iter()
                 .find(|(link, _)| link.ifindex() == source.index as usize)?;
-            Some(Place {
+            Some(Interface {
                 link: *link,
                 index: source.index,
                 mac: link.addr()?,
@@ -94,7 +94,7 @@ impl Links {
     }
 }
 
-impl Place {
+impl Interface {
     /// Places that are equal in this share a socket.
     pub(super) fn wire(&self) -> (u32, bool) {
         (self.index, self.source.is_ipv6())
@@ -102,7 +102,7 @@ impl Place {
 }
 
 impl Wire {
-    pub(super) fn open(place: &Place) -> io::Result<Self> {
+    pub(super) fn open(place: &Interface) -> io::Result<Self> {
         let protocol = if place.source.is_ipv6() {
             frames::IPV6
         } else {

@@ -16,9 +16,9 @@ pub(super) struct Binding {
 }
 
 /// By namespace. The empty one has the ClusterRoleBindings.
-pub(super) struct Bindings(BTreeMap<Arc<str>, Arc<Place>>);
+pub(super) struct Bindings(BTreeMap<Arc<str>, Arc<NamespaceBindings>>);
 
-struct Place {
+struct NamespaceBindings {
     objects: Vec<Arc<Object>>,
     index: OnceLock<Index>,
 }
@@ -57,7 +57,7 @@ impl Bindings {
             (
                 namespace,
                 same.cloned()
-                    .unwrap_or_else(|| Arc::new(Place { objects, index })),
+                    .unwrap_or_else(|| Arc::new(NamespaceBindings { objects, index })),
             )
         });
         Self(places.collect())

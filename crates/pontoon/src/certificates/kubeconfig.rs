@@ -67,7 +67,7 @@ impl AdministratorsFile {
     /// Takes another certificate if this one is due or revoked; says whether it did.
     fn renew(&mut self, api: &ApiServer) -> Result<bool, IssueError> {
         let revoked = CertificateSummary::of(&self.credentials.chain()[0])
-            .is_ok_and(|bearer| api.revocations().has(&bearer));
+            .is_ok_and(|summary| api.revocations().has(&summary));
         let now = self.world.now();
         if !revoked && !self.credentials.validity().needs_rotation(now) {
             return Ok(false);
@@ -77,7 +77,7 @@ impl AdministratorsFile {
         loop {
             let renewed = self.authorities.cluster.administrator(issued)?;
             let refused = CertificateSummary::of(&renewed.chain()[0])
-                .is_ok_and(|bearer| api.revocations().has(&bearer));
+                .is_ok_and(|summary| api.revocations().has(&summary));
             if !refused || issued > now + Duration::from_secs(300) {
                 self.credentials = renewed;
                 return Ok(true);

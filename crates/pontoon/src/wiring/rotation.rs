@@ -232,9 +232,9 @@ async fn watches_and_servers_streams_outlive_every_certificate_they_began_with()
         for at in &servers {
             at.control.certificates.renew();
         }
-        let bearer = shown(&servers[0], &world).await;
-        assert!(!bearer.validity.needs_rotation(world.now()), "{bearer:?}");
-        certificates.push(bearer.serial);
+        let summary = shown(&servers[0], &world).await;
+        assert!(!summary.validity.needs_rotation(world.now()), "{summary:?}");
+        certificates.push(summary.serial);
         let name = format!("after-{rotation}");
         let object = serde_json::json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}});
         let request = CreateRequest {

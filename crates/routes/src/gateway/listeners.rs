@@ -5,7 +5,7 @@ use super::conditions::{Fault, condition};
 use super::grants::Grants;
 use super::spec::{GROUP, GatewaySpec, ListenerSpec, Reference};
 use crate::compile::Compiler;
-use crate::sites::Place;
+use crate::sites::SiteAddress;
 use crate::store::Metadata;
 use crate::{Kind, Name, Tls};
 use serde_json::{Value, json};
@@ -17,7 +17,7 @@ pub(super) struct Listener {
     pub(super) refused: Option<Fault>,
     pub(super) unresolved: Option<Fault>,
     /// Where it is served, if it is.
-    pub(super) place: Option<Place>,
+    pub(super) place: Option<SiteAddress>,
     pub(super) routes: BTreeSet<Name>,
 }
 
@@ -61,7 +61,7 @@ impl Listener {
         let Ok(address) = gateway.address else {
             return listener;
         };
-        let place = Place {
+        let place = SiteAddress {
             address,
             port: spec.port,
             host: spec.hostname.clone(),

@@ -5,7 +5,7 @@ use super::rules::Rules;
 use super::spec::{GROUP, Namespaces, Reference, RouteSpec};
 use super::{Gateway, Gateways};
 use crate::compile::Compiler;
-use crate::sites::Place;
+use crate::sites::SiteAddress;
 use crate::store::Object;
 use crate::{CONTROLLER, Kind, Name, Tls};
 use serde::de::IgnoredAny;
@@ -141,7 +141,7 @@ impl Gateway {
 fn serve(
     compiler: &mut Compiler<'_>,
     gateway: &Name,
-    place: &Place,
+    place: &SiteAddress,
     host: &str,
     rules: &Rules<'_>,
 ) -> Result<(), String> {

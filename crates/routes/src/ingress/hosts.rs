@@ -2,7 +2,7 @@
 
 use super::{Action, Claim, Served};
 use crate::compile::Compiler;
-use crate::sites::{Place, Rank};
+use crate::sites::{Rank, SiteAddress};
 use crate::{Backend, Filter, Match, PathChange, Redirect, Rule, Text, Tls};
 use std::collections::BTreeMap;
 
@@ -129,7 +129,7 @@ impl<'a> Hosts<'a> {
                 _ => Tls::Terminate(certificates),
             };
             for (port, tls) in [(80, Tls::None), (443, tls)] {
-                self.publish_site(compiler, &Place::shared(port, name), tls, host);
+                self.publish_site(compiler, &SiteAddress::shared(port, name), tls, host);
             }
             if let Some((claim, _)) = host.claims.iter().find(|(claim, _)| claim.by.settings.www)
                 && let Err(problem) = self.redirect_www(compiler, claim)
@@ -147,7 +147,13 @@ impl<'a> Hosts<'a> {
             .collect()
     }
 
-    fn publish_site(&self, compiler: &mut Compiler<'_>, place: &Place, tls: Tls, host: &Host<'_>) {
+    fn publish_site(
+        &self,
+        compiler: &mut Compiler<'_>,
+        place: &SiteAddress,
+        tls: Tls,
+        host: &Host<'_>,
+    ) {
         let oldest = &host.claims[0].0.by.name;
         let (plain, passes) = (tls == Tls::None, matches!(tls, Tls::Pass(_)));
         let opened = compiler.sites.open(place, tls, oldest);
@@ -216,7 +222,7 @@ impl<'a> Hosts<'a> {
             (80, Tls::None),
             (443, Tls::Terminate(self.certificate(&other))),
         ] {
-            let place = Place::shared(port, &other);
+            let place = SiteAddress::shared(port, &other);
             compiler.sites.open(&place, tls, &claim.by.name)?;
             compiler.sites.add(&place, &other, Rank::default(), &rule)?;
         }

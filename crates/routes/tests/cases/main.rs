@@ -49,7 +49,7 @@ fn play_case(title: &str, steps: &str) -> Vec<String> {
             ["delete", kind, name] => objects.delete(kind, name),
             ["at", address] => traffic.address = Some(address.parse().unwrap()),
             ["status", kind, name] => seen = objects.status(kind, name),
-            ["shares", url] => seen = traffic.serve(objects.settle()).shares(url),
+            ["shares", url] => seen = traffic.serve(objects.compile_changes()).shares(url),
             [kind, name, yaml @ ..] if facts.is_empty() => objects.write(
                 kind,
                 name,
@@ -57,7 +57,7 @@ fn play_case(title: &str, steps: &str) -> Vec<String> {
             ),
             [method, url, headers @ ..] => {
                 seen = traffic
-                    .serve(objects.settle())
+                    .serve(objects.compile_changes())
                     .request(method, url, headers)
             }
             _ => panic!("{title}: {line}"),

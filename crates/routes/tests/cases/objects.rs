@@ -72,7 +72,7 @@ impl Objects {
         self.all.remove(&named(kind, name)).unwrap();
     }
 
-    pub fn settle(&mut self) -> &Compiled {
+    pub fn compile_changes(&mut self) -> &Compiled {
         let compiled = match self.compiled.take() {
             Some(current) if current.is_current(self) => current,
             earlier => Compiled::of(self, earlier.as_ref()),
@@ -101,7 +101,7 @@ impl Objects {
     pub fn status(&mut self, kind: &str, name: &str) -> Vec<String> {
         let name = named(kind, name);
         let mut lines = self
-            .settle()
+            .compile_changes()
             .reports
             .get(&name)
             .map(|report| report.problems.clone())
@@ -201,7 +201,7 @@ fn a_route_that_multiplies_beyond_the_limit_leaves_room_for_others() {
         );
     }
     let problems: Vec<_> = objects
-        .settle()
+        .compile_changes()
         .reports
         .iter()
         .flat_map(|(name, report)| report.problems.iter().map(|problem| (&*name.name, problem)))

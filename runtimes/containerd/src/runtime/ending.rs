@@ -76,15 +76,15 @@ fn time(at: Option<prost_types::Timestamp>) -> Option<Timestamp> {
     Timestamp::new(at.seconds, at.nanos).ok()
 }
 
-/// As [`settle`], for callers who do not hold the container's gate.
+/// As [`refresh_state`], for callers who do not hold the container's gate.
 pub(super) async fn look(inner: &Arc<Inner>, container: &Arc<Container>) -> Result<(), CallError> {
     let _gate = container.gate.lock().await;
-    settle(inner, container).await
+    refresh_state(inner, container).await
 }
 
 /// Brings a container in memory to what containerd says of it, and buries it when it has ended. The
 /// caller holds its gate.
-pub(super) async fn settle(
+pub(super) async fn refresh_state(
     inner: &Arc<Inner>,
     container: &Arc<Container>,
 ) -> Result<(), CallError> {

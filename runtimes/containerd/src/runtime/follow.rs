@@ -198,7 +198,7 @@ async fn look_at_all(inner: &Arc<Inner>) -> Result<(), CallError> {
         let Ok(_gate) = container.gate.try_lock() else {
             continue;
         };
-        match ending::settle(inner, container).await {
+        match ending::refresh_state(inner, container).await {
             Err(CallError::Gone(why)) => return Err(CallError::Gone(why)),
             Err(error) => {
                 tracing::warn!(container = %container.id, %error, "what a container does is not known");

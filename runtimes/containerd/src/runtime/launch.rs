@@ -53,7 +53,9 @@ pub(super) async fn start(
     }
     let lost = |error: CallError| error.unavailable(&container.id);
     if container.directory.begun().exists() {
-        ending::settle(inner, &container).await.map_err(lost)?;
+        ending::refresh_state(inner, &container)
+            .await
+            .map_err(lost)?;
         return Ok(container.status());
     }
     let sandbox = ready(inner, sandbox)?;

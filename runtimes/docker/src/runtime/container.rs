@@ -137,11 +137,12 @@ impl Container {
 
     /// Brings its state to what Docker says.
     pub(super) async fn look(&self, inner: &Inner) -> Result<(), RuntimeError> {
-        self.settle(inner, &mut *self.gate.lock().await).await
+        self.refresh_state(inner, &mut *self.gate.lock().await)
+            .await
     }
 
     /// As [`Container::look`], for a caller who holds the gate.
-    pub(super) async fn settle(
+    pub(super) async fn refresh_state(
         &self,
         inner: &Inner,
         copier: &mut Copier,

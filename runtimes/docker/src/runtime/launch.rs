@@ -27,13 +27,13 @@ pub(super) async fn start(
         })?;
     let container = enter(inner, &sandbox, spec)?;
     let mut gate = container.gate.lock().await;
-    container.settle(inner, &mut gate).await?;
+    container.refresh_state(inner, &mut gate).await?;
     if !container.is_new() {
         return Ok(container.status());
     }
     let launched = Box::pin(launch(inner, &sandbox, &container, spec, options)).await;
     let Err(error) = launched else {
-        container.settle(inner, &mut gate).await?;
+        container.refresh_state(inner, &mut gate).await?;
         return Ok(container.status());
     };
     let reason = match error {

@@ -49,7 +49,7 @@ pub(super) async fn stop(
 /// Waits for a start that is on its way, and ends an attempt that was never started.
 async fn give_up_start(inner: &Inner, container: &Container) -> Result<(), RuntimeError> {
     let mut gate = container.gate.lock().await;
-    container.settle(inner, &mut gate).await?;
+    container.refresh_state(inner, &mut gate).await?;
     if container.is_new() {
         inner
             .daemon

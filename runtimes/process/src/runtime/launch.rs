@@ -49,13 +49,13 @@ pub(super) async fn start(
     let report = launch(inner, &sandbox, &container, spec, options).await?;
     match report {
         Report::Started | Report::Exists => {
-            recover::settle(inner, &container)
+            recover::refresh_state(inner, &container)
                 .await
                 .map_err(|error| unavailable(&container.id, error))?;
             Ok(container.status())
         }
         Report::Failed(failure) => {
-            recover::settle(inner, &container)
+            recover::refresh_state(inner, &container)
                 .await
                 .map_err(|error| unavailable(&container.id, error))?;
             Err(failure.into())

@@ -101,11 +101,14 @@ async fn recover_container(
         .lock()
         .containers
         .insert(container.id.clone(), container.clone());
-    settle(inner, &container).await
+    refresh_state(inner, &container).await
 }
 
 /// Brings a container in memory to what its directory says, and watches it if it runs.
-pub(super) async fn settle(inner: &Arc<Inner>, container: &Arc<Container>) -> io::Result<()> {
+pub(super) async fn refresh_state(
+    inner: &Arc<Inner>,
+    container: &Arc<Container>,
+) -> io::Result<()> {
     let looks = SHIM_START_SECONDS * 1000 / STARTING_PAUSE_MILLIS;
     for _ in 0..looks {
         match look(&container.directory)? {

@@ -144,7 +144,7 @@ pub(super) fn execute(
 ) -> Result<Infallible, StartFailure> {
     let rights = Rights::bound(identity)?;
     let home = user::become_user(identity)?;
-    rights.settle()?;
+    rights.drop_others()?;
     // After the change of user, which would clear it. A parent that died in between has sent nothing, hence the check;
     // across pid namespaces the parent's number reads 0.
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)

@@ -42,7 +42,7 @@ impl Rights {
     }
 
     /// Lets go of everything else.
-    pub(super) fn settle(self) -> Result<(), StartFailure> {
+    pub(super) fn drop_others(self) -> Result<(), StartFailure> {
         if let Some(wanted) = self.capabilities {
             syscall::keep_capabilities(wanted).map_err(failed("capabilities"))?;
         }

@@ -25,7 +25,7 @@ spec:
 ";
 
 /// A network namespace, and an address in it.
-struct Place(PathBuf, IpAddr);
+struct Host(PathBuf, IpAddr);
 
 pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     ensure!(nix::unistd::Uid::effective().is_root(), "it needs root");
@@ -49,7 +49,7 @@ pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let pods = [one, two];
     between("pods of two nodes, VXLAN", &pods, aim, effort, report)?;
     other.run("nft", "delete table ip cloud");
-    for (machine, Place(_, peer)) in machines.iter().zip(pods.iter().rev()) {
+    for (machine, Host(_, peer)) in machines.iter().zip(pods.iter().rev()) {
         shows(machine, "ip", &format!("route get {peer}"), "dev uplink");
     }
     between(
@@ -73,7 +73,7 @@ pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     .map(drop)
 }
 
-fn shape(machine: &NetworkNamespace, number: u8) -> Place {
+fn shape(machine: &NetworkNamespace, number: u8) -> Host {
     let address = IpAddr::from([192, 168, 77, number]);
     machine.run("ip", &format!("address add {address}/24 dev uplink"));
     machine.run("ip", "link set uplink up");
@@ -81,7 +81,7 @@ fn shape(machine: &NetworkNamespace, number: u8) -> Place {
         "tc",
         "qdisc add dev uplink root tbf rate 1gbit burst 512kb latency 20ms",
     );
-    Place(machine.path(), address)
+    Host(machine.path(), address)
 }
 
 fn apply(servers: &Servers, manifest: &str) -> Result<()> {
@@ -103,7 +103,7 @@ fn node_with_pod(
     servers: &Servers,
     machine: &NetworkNamespace,
     name: &str,
-) -> Result<(AgentProcess, Place)> {
+) -> Result<(AgentProcess, Host)> {
     let joining = [
         "--server",
         "https://192.168.77.1:6443",
@@ -127,14 +127,14 @@ fn node_with_pod(
         .find(|mount| mount.contains("/netns/"));
     Ok((
         agent,
-        Place(network.context("the pod has no network")?.into(), address),
+        Host(network.context("the pod has no network")?.into(), address),
     ))
 }
 
 /// Returns the throughput.
 fn between(
     name: &str,
-    places: &[Place; 2],
+    places: &[Host; 2],
     aim: Option<f64>,
     effort: Effort,
     report: &mut Report,
@@ -156,7 +156,7 @@ fn between(
     Ok(figure.values.median())
 }
 
-fn connect([from, to]: &[Place; 2]) -> Result<[TcpStream; 2]> {
+fn connect([from, to]: &[Host; 2]) -> Result<[TcpStream; 2]> {
     let both = || {
         setns(std::fs::File::open(&to.0)?, CloneFlags::CLONE_NEWNET)?;
         let listener = TcpListener::bind((to.1, 0))?;

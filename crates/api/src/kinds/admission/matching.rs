@@ -1,6 +1,6 @@
 //! The fields that choose requests: rules, selectors and match conditions.
 
-use super::{Place, fill};
+use super::{Cursor, fill};
 use crate::kinds::label_selector;
 use crate::limits::MATCH_CONDITIONS;
 use crate::validation::{Errors, format};
@@ -25,7 +25,7 @@ pub(super) fn default(matching: &mut Value) {
     }
 }
 
-pub(super) fn validate(matching: &Place<'_>, errors: &mut Errors) {
+pub(super) fn validate(matching: &Cursor<'_>, errors: &mut Errors) {
     matching
         .at("matchPolicy")
         .require_one_of(&["Equivalent", "Exact"], errors);
@@ -36,13 +36,13 @@ pub(super) fn validate(matching: &Place<'_>, errors: &mut Errors) {
     }
 }
 
-pub(super) fn selector(selector: &Place<'_>, errors: &mut Errors) {
+pub(super) fn selector(selector: &Cursor<'_>, errors: &mut Errors) {
     if let Ok(typed) = serde_json::from_value(selector.value.clone()) {
         label_selector::validate(&typed, &selector.path(), errors);
     }
 }
 
-pub(super) fn conditions(conditions: &Place<'_>, errors: &mut Errors) {
+pub(super) fn conditions(conditions: &Cursor<'_>, errors: &mut Errors) {
     conditions.at_most(MATCH_CONDITIONS, errors);
     conditions.distinct(Some("name"), errors);
     for condition in conditions.items() {
@@ -53,7 +53,7 @@ pub(super) fn conditions(conditions: &Place<'_>, errors: &mut Errors) {
     }
 }
 
-fn rule(rule: &Place<'_>, errors: &mut Errors) {
+fn rule(rule: &Cursor<'_>, errors: &mut Errors) {
     for (field, all) in [
         ("operations", "*"),
         ("apiGroups", "*"),

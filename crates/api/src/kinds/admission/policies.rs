@@ -1,6 +1,6 @@
 //! The specs of admission policies and of their bindings.
 
-use super::{Phase, Place, fill, matching};
+use super::{Cursor, Phase, fill, matching};
 use crate::limits::AUDIT_ANNOTATIONS;
 use crate::validation::{Errors, FieldError, format};
 use serde_json::{Value, json};
@@ -20,7 +20,7 @@ pub(super) fn default_binding(spec: &mut Value, _: Phase) {
     }
 }
 
-pub(super) fn validate(spec: &Place<'_>, phase: Phase, errors: &mut Errors) {
+pub(super) fn validate(spec: &Cursor<'_>, phase: Phase, errors: &mut Errors) {
     spec.at("failurePolicy")
         .require_one_of(&["Fail", "Ignore"], errors);
     let (params, constraints) = (spec.at("paramKind"), spec.at("matchConstraints"));
@@ -53,7 +53,7 @@ pub(super) fn validate(spec: &Place<'_>, phase: Phase, errors: &mut Errors) {
     }
 }
 
-pub(super) fn validate_binding(spec: &Place<'_>, phase: Phase, errors: &mut Errors) {
+pub(super) fn validate_binding(spec: &Cursor<'_>, phase: Phase, errors: &mut Errors) {
     spec.at("policyName")
         .require_format(format::dns_subdomain, errors);
     let (params, resources) = (spec.at("paramRef"), spec.at("matchResources"));
@@ -115,7 +115,7 @@ pub(super) fn binding_cells(spec: &Value) -> [Value; 2] {
     [spec["policyName"].clone(), shown.into()]
 }
 
-fn validations(spec: &Place<'_>, errors: &mut Errors) {
+fn validations(spec: &Cursor<'_>, errors: &mut Errors) {
     let (validations, annotations) = (spec.at("validations"), spec.at("auditAnnotations"));
     if !validations.is_set() && !annotations.is_set() {
         let detail = "validations or auditAnnotations must contain at least one item";
@@ -143,7 +143,7 @@ fn validations(spec: &Place<'_>, errors: &mut Errors) {
     }
 }
 
-fn mutations(spec: &Place<'_>, errors: &mut Errors) {
+fn mutations(spec: &Cursor<'_>, errors: &mut Errors) {
     let rules = spec.at("matchConstraints").at("resourceRules");
     if rules
         .items()

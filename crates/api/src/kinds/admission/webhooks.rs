@@ -1,12 +1,12 @@
 //! The webhooks of a MutatingWebhookConfiguration or a ValidatingWebhookConfiguration.
 
-use super::{Phase, Place, fill, matching};
+use super::{Cursor, Phase, fill, matching};
 use crate::validation::{Errors, FieldError, Path, format};
 use serde_json::{Value, json};
 
 /// Finds the mistakes in a `WebhookClientConfig`.
 pub fn client_config(config: &Value, path: &Path<'_>, errors: &mut Errors) {
-    let config = Place::new(config, path.to_string());
+    let config = Cursor::new(config, path.to_string());
     let (url, service) = (config.at("url"), config.at("service"));
     if url.value.is_null() == service.value.is_null() {
         errors.push(FieldError::required(
@@ -48,7 +48,7 @@ pub(super) fn default(webhooks: &mut Value, phase: Phase) {
     }
 }
 
-pub(super) fn validate(webhooks: &Place<'_>, phase: Phase, errors: &mut Errors) {
+pub(super) fn validate(webhooks: &Cursor<'_>, phase: Phase, errors: &mut Errors) {
     webhooks.distinct(Some("name"), errors);
     for webhook in webhooks.items() {
         let name = webhook.at("name");

@@ -17,7 +17,7 @@ const PREFER: &str = "PreferDualStack";
 const REQUIRE: &str = "RequireDualStack";
 
 /// Fills in the policy and the families, and finds what this cluster cannot give.
-pub(super) fn settle(spec: &mut ServiceSpec, old: Option<&ServiceSpec>) -> Errors {
+pub(super) fn complete(spec: &mut ServiceSpec, old: Option<&ServiceSpec>) -> Errors {
     let mut errors = Errors::new();
     if !has_cluster_ip(spec) || old.is_some_and(|old| is_left_dual(spec, old)) {
         return errors;

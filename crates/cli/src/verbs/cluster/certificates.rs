@@ -82,9 +82,9 @@ impl RevokeOneArgs {
     async fn run(self, session: &Session, console: &mut Console) -> Result<u8, CliError> {
         let (target, expires) = match (&self.serial, &self.filename) {
             (_, Some(file)) => {
-                let bearer = bearer(file)?;
-                let expires = bearer.validity.not_after.to_string();
-                (format!("serial/{}", bearer.serial), expires)
+                let summary = summary(file)?;
+                let expires = summary.validity.not_after.to_string();
+                (format!("serial/{}", summary.serial), expires)
             }
             (Some(serial), None) if serial.contains('/') => (serial.clone(), String::new()),
             (Some(serial), None) => (format!("serial/{serial}"), String::new()),
@@ -192,25 +192,25 @@ fn authority_row(authority: &AuthorityInfo) -> Vec<String> {
 }
 
 fn show(args: &ShowArgs, console: &mut Console) -> Result<(), CliError> {
-    let bearer = bearer(&args.file)?;
+    let summary = summary(&args.file)?;
     if args.output.is_some() {
         let shown = json!({
-            "subject": bearer.user,
-            "serial": bearer.serial,
-            "sha256": bearer.fingerprint,
-            "notBefore": bearer.validity.not_before.to_string(),
-            "notAfter": bearer.validity.not_after.to_string(),
-            "issuer": bearer.issuer,
+            "subject": summary.user,
+            "serial": summary.serial,
+            "sha256": summary.fingerprint,
+            "notBefore": summary.validity.not_before.to_string(),
+            "notAfter": summary.validity.not_after.to_string(),
+            "issuer": summary.issuer,
         });
         return Ok(console.print(&json::pretty(&shown))?);
     }
     for (name, text) in [
-        ("Subject", bearer.user),
-        ("Serial", bearer.serial),
-        ("SHA-256", bearer.fingerprint),
-        ("Valid from", bearer.validity.not_before.to_string()),
-        ("Valid until", bearer.validity.not_after.to_string()),
-        ("Signed by", bearer.issuer),
+        ("Subject", summary.user),
+        ("Serial", summary.serial),
+        ("SHA-256", summary.fingerprint),
+        ("Valid from", summary.validity.not_before.to_string()),
+        ("Valid until", summary.validity.not_after.to_string()),
+        ("Signed by", summary.issuer),
     ] {
         console.line(&format!("{:<13} {text}", format!("{name}:")))?;
     }
@@ -218,7 +218,7 @@ fn show(args: &ShowArgs, console: &mut Console) -> Result<(), CliError> {
 }
 
 /// Whose the client's certificate of a kubeconfig is, or the first of a PEM file.
-fn bearer(file: &Path) -> Result<CertificateSummary, CliError> {
+fn summary(file: &Path) -> Result<CertificateSummary, CliError> {
     let origin = file.display().to_string();
     let bytes = files::bytes(file)?;
     let text = files::text(&origin, &bytes)?;
@@ -270,7 +270,7 @@ mod tests {
         );
         let authorities = Authorities::open(directory.path(), &world).unwrap();
         let issued = authorities.cluster.administrator(world.now()).unwrap();
-        let bearer = CertificateSummary::of(&issued.chain()[0]).unwrap();
+        let summary = CertificateSummary::of(&issued.chain()[0]).unwrap();
         let file = directory.path().join("leaked.kubeconfig");
         let server = "https://127.0.0.1:1";
         Kubeconfig::write(
@@ -288,17 +288,17 @@ mod tests {
             .await
             .fine();
         assert!(
-            told.contains("pontoon-admin") && told.contains(&bearer.serial),
+            told.contains("pontoon-admin") && told.contains(&summary.serial),
             "{told}"
         );
 
         let line = format!("cluster certificates revoke -f {file} --reason 'left on a train'");
         let told = at.run(&line).await.fine();
-        assert_eq!(told, format!("serial/{} revoked\n", bearer.serial));
+        assert_eq!(told, format!("serial/{} revoked\n", summary.serial));
         let listed = at.run("cluster certificates list -o json").await.fine();
         let listed: Value = serde_json::from_str(&listed).unwrap();
         // Clocks may be wrong by a day.
-        let until = bearer.validity.not_after + jiff::SignedDuration::from_hours(24);
+        let until = summary.validity.not_after + jiff::SignedDuration::from_hours(24);
         assert_eq!(listed["revocations"][0]["until"], until.to_string());
 
         let done = at.run("cluster revoke node/edge-1").await;

@@ -4,12 +4,12 @@ use crate::validation::{self, Errors, FieldError, Path};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-pub(super) struct Place<'a> {
+pub(super) struct Cursor<'a> {
     pub(super) value: &'a Value,
     path: String,
 }
 
-impl<'a> Place<'a> {
+impl<'a> Cursor<'a> {
     pub(super) fn new(value: &'a Value, path: impl Into<String>) -> Self {
         Self {
             value,
