@@ -17,6 +17,7 @@ data:
       if [ "$POD" = "$(cat /config/primary)" ]; then
         echo "$PGPASSWORD" >/tmp/password
         initdb -D /data/new --pwfile /tmp/password --auth scram-sha-256 --encoding UTF8 --locale C
+        rm /tmp/password
         printf 'host %s all all scram-sha-256\n' all replication >>/data/new/pg_hba.conf
         echo "synchronous_standby_names = '*'" >>/data/new/postgresql.conf
       else

@@ -33,7 +33,7 @@ unpack() {
     dpkg-deb --fsys-tarfile "$package"_*.deb | tar --extract --keep-directory-symlink --directory "$1" \
       --exclude=./usr/share/{doc,locale,man} --exclude={bitcode,gconv}
   done
-  for command in cat ls sh wget; do ln -s busybox "$1/bin/$command"; done
+  for command in cat ls rm sh wget; do ln -s busybox "$1/bin/$command"; done
   chmod 1777 "$1/tmp"
   printf 'root:x:0:0::/:/bin/sh\nshop:x:1000:1000::/tmp:/bin/sh\n' >"$1/etc/passwd"
   printf 'root:x:0:\nshop:x:1000:\n' >"$1/etc/group"
