@@ -46,15 +46,6 @@ pub fn typed<T: serde::de::DeserializeOwned>(value: &Value) -> serde_json::Resul
     serde_json::from_slice(&serde_json::to_vec(value)?)
 }
 
-/// Reads a pod from the JSON that a server stores. The decoder is large: it is compiled here once,
-/// and the crates above share it (ADR 24).
-///
-/// # Errors
-/// When the JSON is not a pod.
-pub fn pod(json: &[u8]) -> serde_json::Result<k8s_openapi::api::core::v1::Pod> {
-    serde_json::from_slice(json)
-}
-
 /// Reads one YAML document.
 ///
 /// # Errors
