@@ -16,7 +16,7 @@ pub fn of(pod: &Pod) -> impl Iterator<Item = &EphemeralContainer> {
 #[must_use]
 pub fn as_container(ephemeral: &EphemeralContainer) -> Container {
     serde_json::to_value(ephemeral)
-        .and_then(|value| pontoon_api::decode::typed(&value))
+        .and_then(serde_json::from_value)
         .expect("both types have the same fields")
 }
 

@@ -37,8 +37,9 @@ pub(super) fn validate(review: &Review<'_>, claim: Option<&Value>) -> Result<(),
     if !review.writes("", CLAIMS) {
         return Ok(());
     }
-    let read =
-        |claim: Option<&Value>| pontoon_api::decode::typed::<PersistentVolumeClaim>(claim?).ok();
+    let read = |claim: Option<&Value>| {
+        serde_json::from_value::<PersistentVolumeClaim>(claim?.clone()).ok()
+    };
     let (Some(new), Some(old)) = (read(claim), read(review.old)) else {
         return Ok(());
     };
