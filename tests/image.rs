@@ -1,4 +1,4 @@
-//! The container image has all that a node needs.
+//! The container image runs pods and services.
 
 use pontoon_tests::{Engines, binary, root, testdata};
 use std::process::Command;

@@ -63,7 +63,8 @@ impl Sessions {
         self.0.refusals.admit(why, now)
     }
 
-    /// A connection whose handshake is over. It is cut when its holder is revoked; who showed no certificate has nothing to revoke.
+    /// Registers a connection after its handshake. If the client showed a certificate, revoking
+    /// that certificate closes the connection.
     pub(crate) fn open<S>(
         &self,
         stream: S,
