@@ -2,7 +2,7 @@
 
 use crate::limits::{PLACEMENTS_BYTES, PLACEMENTS_PER_PROPOSAL};
 use crate::transaction::{self, seconds};
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::PodStatus;
 use pontoon_api::Term;
 use pontoon_controllers::scheduling::Placement;
 use pontoon_controllers::{EventNote, EventType, Intent};
@@ -126,7 +126,11 @@ fn note(pod: &Arc<Object>, kind: EventType, reason: &str, message: String) -> Ev
 
 /// The PodScheduled condition that says why a pod waits; nothing when it says so already.
 fn waiting(base: &Arc<Object>, message: &str, world: &World) -> Option<Intent> {
-    let pod: Pod = base.decode().ok()?;
+    #[derive(serde::Deserialize)]
+    struct StatusOnly {
+        status: Option<PodStatus>,
+    }
+    let pod: StatusOnly = base.decode().ok()?;
     let told = pod.status.and_then(|status| status.conditions);
     let is_told = told.iter().flatten().any(|condition| {
         condition.type_ == "PodScheduled"

@@ -1,10 +1,14 @@
 //! A serde deserializer over a JSON value that behaves as Go's JSON decoder does for Kubernetes'
 //! types: it notes the paths of fields that no type asked for, reads null as the zero value,
 //! puts quantities in canonical form, and reports a wrong type in Go's words.
+//!
+//! Generic functions are compiled for each of several hundred types, so they leave their work to
+//! functions that are not generic.
 
 use crate::quantity::Quantity;
 use serde::de::{self, DeserializeSeed, MapAccess, SeqAccess, Visitor, value::StrDeserializer};
 use serde_json::Value;
+use std::any::type_name;
 use std::cell::RefCell;
 use std::fmt;
 
@@ -130,9 +134,8 @@ fn has_microseconds(text: &str) -> bool {
 
 /// Go's name for the items of a list or map, told from the name of the visitor that reads it. Names of types are
 /// not stable, so this only ever words a message.
-fn go_type<V>() -> String {
-    let name = std::any::type_name::<V>();
-    let inside = name.rsplit_once('<').map_or("", |(_, inside)| inside);
+fn go_type(visitor: &str) -> String {
+    let inside = visitor.rsplit_once('<').map_or("", |(_, inside)| inside);
     let item = inside
         .trim_end_matches('>')
         .rsplit([',', ' '])
@@ -149,7 +152,31 @@ fn go_type<V>() -> String {
     }
 }
 
-impl Reader<'_, '_> {
+impl<'de, 'a> Reader<'de, 'a> {
+    #[inline(never)]
+    fn fields_of(self, name: &'static str) -> Result<Entries<'de, 'a>, ReadError> {
+        static NOTHING: std::sync::LazyLock<serde_json::Map<String, Value>> =
+            std::sync::LazyLock::new(serde_json::Map::new);
+        let entries = match self.value {
+            Value::Object(entries) => entries,
+            Value::Null => &*NOTHING,
+            _ => return Err(self.mismatch(&format!("v1.{name}"))),
+        };
+        Ok(Entries {
+            reader: self,
+            entries: entries.iter(),
+            value: None,
+            owner: Some(name),
+            unset: (name == "Condition" && self.value[CHANGED].is_null()).then_some(CHANGED),
+        })
+    }
+
+    #[cold]
+    fn no_collection(&self, prefix: &str, visitor: &str) -> ReadError {
+        self.mismatch(&format!("{prefix}{}", go_type(visitor)))
+    }
+
+    #[cold]
     fn mismatch(&self, wanted: &str) -> ReadError {
         let found = match self.value {
             Value::Null => "null".to_owned(),
@@ -323,7 +350,7 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
                 items,
                 next: 0,
             }),
-            _ => Err(self.mismatch(&format!("[]{}", go_type::<V>()))),
+            _ => Err(self.no_collection("[]", type_name::<V>())),
         }
     }
 
@@ -353,30 +380,18 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
                 owner: None,
                 unset: None,
             }),
-            _ => Err(self.mismatch(&format!("map[string]{}", go_type::<V>()))),
+            _ => Err(self.no_collection("map[string]", type_name::<V>())),
         }
     }
 
+    #[inline(never)]
     fn deserialize_struct<V: Visitor<'de>>(
         self,
         name: &'static str,
         _: &'static [&'static str],
         visitor: V,
     ) -> Result<V::Value, ReadError> {
-        static NOTHING: std::sync::LazyLock<serde_json::Map<String, Value>> =
-            std::sync::LazyLock::new(serde_json::Map::new);
-        let entries = match self.value {
-            Value::Object(entries) => entries,
-            Value::Null => &*NOTHING,
-            _ => return Err(self.mismatch(&format!("v1.{name}"))),
-        };
-        visitor.visit_map(Entries {
-            reader: self,
-            entries: entries.iter(),
-            value: None,
-            owner: Some(name),
-            unset: (name == "Condition" && self.value[CHANGED].is_null()).then_some(CHANGED),
-        })
+        visitor.visit_map(self.fields_of(name)?)
     }
 
     fn deserialize_enum<V: Visitor<'de>>(
@@ -448,26 +463,20 @@ const CHANGED: &str = "lastTransitionTime";
 static ZERO_TIME: std::sync::LazyLock<Value> =
     std::sync::LazyLock::new(|| "0001-01-01T00:00:00Z".into());
 
-impl<'de> MapAccess<'de> for Entries<'de, '_> {
-    type Error = ReadError;
-
-    fn next_key_seed<K: DeserializeSeed<'de>>(
-        &mut self,
-        seed: K,
-    ) -> Result<Option<K::Value>, ReadError> {
+impl<'de> Entries<'de, '_> {
+    #[inline(never)]
+    fn key(&mut self) -> Option<&'de str> {
         let unset = self.unset;
         let sent = self
             .entries
             .find(|(key, _)| Some(key.as_str()) != unset)
             .map(|(key, value)| (key.as_str(), value));
-        let Some((key, value)) = sent.or_else(|| Some((self.unset.take()?, &*ZERO_TIME))) else {
-            return Ok(None);
-        };
-        self.value = Some((key, value));
-        seed.deserialize(StrDeserializer::new(key)).map(Some)
+        self.value = sent.or_else(|| Some((self.unset.take()?, &*ZERO_TIME)));
+        self.value.map(|(key, _)| key)
     }
 
-    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, ReadError> {
+    #[inline(never)]
+    fn value(&mut self) -> Reader<'de, '_> {
         let (name, value) = self
             .value
             .take()
@@ -481,11 +490,29 @@ impl<'de> MapAccess<'de> for Entries<'de, '_> {
             },
             None => Trail::Key { parent, key: name },
         };
-        seed.deserialize(Reader {
+        Reader {
             value,
             trail,
             unknown: self.reader.unknown,
-        })
+        }
+    }
+}
+
+impl<'de> MapAccess<'de> for Entries<'de, '_> {
+    type Error = ReadError;
+
+    fn next_key_seed<K: DeserializeSeed<'de>>(
+        &mut self,
+        seed: K,
+    ) -> Result<Option<K::Value>, ReadError> {
+        match self.key() {
+            Some(key) => Ok(Some(seed.deserialize(StrDeserializer::new(key))?)),
+            None => Ok(None),
+        }
+    }
+
+    fn next_value_seed<V: DeserializeSeed<'de>>(&mut self, seed: V) -> Result<V::Value, ReadError> {
+        seed.deserialize(self.value())
     }
 }
 
