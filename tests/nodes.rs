@@ -1,4 +1,5 @@
-//! Three machines on one network: pods reach each other by address and by name, whichever machine they are on.
+//! Three machines on one network: pods reach each other by address and by name, whichever machine
+//! they are on.
 
 use pontoon_tests::{AgentProcess, NetworkNamespace, Servers, eventually};
 

@@ -1,4 +1,5 @@
-//! Logs, commands and forwarded ports beside everything else: readers that stop, nodes that go, and kubectl's own streams.
+//! Logs, commands and forwarded ports beside everything else: readers that stop, nodes that go, and
+//! kubectl's own streams.
 
 use pontoon_tests::{AgentProcess, Caller, ProxyProcess, Servers, client_program, eventually};
 use std::io::{BufRead as _, Read as _, Write as _};
@@ -8,7 +9,8 @@ use std::process::{Child, Stdio};
 const TALKER: &str = "apiVersion: v1\nkind: Pod\nmetadata: {name: talker}\nspec:\n  containers:\n  - name: main\n    image: host\n    \
      command: [sh, -c, 'yes \"many words, and nobody who reads them\" | head -n 300000; echo done; exec sleep 1000']\n";
 
-/// Two servers and a node that has its session with one of them; the pod is ready, and has said everything.
+/// Two servers and a node that has its session with one of them; the pod is ready, and has said
+/// everything.
 fn talking() -> (Servers, AgentProcess) {
     let servers = Servers::of(2);
     let token = servers.token(1, "agent");
@@ -38,7 +40,8 @@ struct Stopped(Vec<Child>);
 impl Stopped {
     fn new(callers: &[Caller], count: usize) -> Self {
         let mut readers = Self(Vec::new());
-        // kubectl gives up when it is not answered soon, and each one takes a processor for a while: a few at a time.
+        // kubectl gives up when it is not answered soon, and each one takes a processor for a
+        // while: a few at a time.
         while readers.0.len() < count {
             let begun = readers.0.len();
             for number in begun..(begun + AT_ONCE).min(count) {

@@ -37,7 +37,8 @@ impl AgentProcess {
         program.clone_into(&mut self.program);
     }
 
-    /// Starts an agent with its own data directory and `more` flags, and waits until it says that it has joined.
+    /// Starts an agent with its own data directory and `more` flags, and waits until it says that
+    /// it has joined.
     #[must_use]
     pub fn start(servers: &Servers, name: &str, more: &[&str]) -> Self {
         let mut agent = Self::new(servers, name);

@@ -1,4 +1,5 @@
-//! A `pontoon proxy` in the network of a cluster's servers, and programs that are run beside either.
+//! A `pontoon proxy` in the network of a cluster's servers, and programs that are run beside
+//! either.
 
 use crate::cluster::{code, finish};
 use crate::{Output, Servers, binary, client_program, eventually};
@@ -9,7 +10,8 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-/// Runs programs in the servers' network with one kubeconfig; unlike [`Servers`] a clone of it may go to another thread.
+/// Runs programs in the servers' network with one kubeconfig; unlike [`Servers`] a clone of it may
+/// go to another thread.
 #[derive(Debug, Clone)]
 pub struct Caller {
     network: PathBuf,

@@ -1,4 +1,5 @@
-//! A cluster of several real servers on addresses of one namespace's loopback, and the clients that talk to it.
+//! A cluster of several real servers on addresses of one namespace's loopback, and the clients that
+//! talk to it.
 
 use crate::cluster::{code, end_everything, finish};
 use crate::netns::{NetworkNamespace, command_in};
@@ -11,7 +12,8 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-/// Servers by the number that a story gives them, which is not their member's id. Number 2 is at 127.0.1.2.
+/// Servers by the number that a story gives them, which is not their member's id. Number 2 is at
+/// 127.0.1.2.
 #[derive(Debug)]
 pub struct Servers {
     namespace: NetworkNamespace,
@@ -50,7 +52,8 @@ impl Servers {
         }
     }
 
-    /// Founds a cluster with server 1, and joins it with as many others as make `count`; each is ready.
+    /// Founds a cluster with server 1, and joins it with as many others as make `count`; each is
+    /// ready.
     #[must_use]
     pub fn of(count: u8) -> Self {
         let mut servers = Self::new();

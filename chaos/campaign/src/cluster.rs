@@ -76,7 +76,8 @@ impl Drop for Readers {
 }
 
 impl Cluster {
-    /// Starts `count` servers and waits until all of them are members. The calling thread is in the clients' network from then on.
+    /// Starts `count` servers and waits until all of them are members. The calling thread is in the
+    /// clients' network from then on.
     pub(crate) fn found(ground: &Path, count: usize, seed: u64, program: PathBuf) -> Result<Self> {
         let machines = Machines::new(ground, "campaign", count, seed)?;
         machines.enter_clients()?;
@@ -252,7 +253,8 @@ impl Cluster {
     pub(crate) fn replace(&mut self, number: usize) -> Result<()> {
         self.remove_members(number)?;
         self.machines.machine_mut(number).kill()?;
-        // One that was damaged may have had itself replaced meanwhile: nobody stays behind who votes and is not there.
+        // One that was damaged may have had itself replaced meanwhile: nobody stays behind who
+        // votes and is not there.
         self.remove_members(number)?;
         self.machines.machine_mut(number).exchange_disk()?;
         self.join(number)
@@ -309,7 +311,8 @@ impl Cluster {
         Ok(())
     }
 
-    /// Runs a verb of the program as the administrator, which is safe to repeat, until it succeeds; gives what it wrote.
+    /// Runs a verb of the program as the administrator, which is safe to repeat, until it succeeds;
+    /// gives what it wrote.
     pub(crate) fn administer(&mut self, words: &[&str]) -> Result<String> {
         self.administer_but(usize::MAX, words)
     }
@@ -341,7 +344,8 @@ impl Cluster {
         Ok(told)
     }
 
-    /// Starts clients that follow all ConfigMaps and read nothing of it: their pipes fill, and then their connections.
+    /// Starts clients that follow all ConfigMaps and read nothing of it: their pipes fill, and then
+    /// their connections.
     pub(crate) fn start_readers(&mut self, count: usize) -> Result<()> {
         for _ in 0..count {
             let mut command = Command::new(&self.program);
@@ -469,7 +473,8 @@ impl Cluster {
         }
     }
 
-    /// Whether every server answers a linearizable read (all have caught up and read what is current), and the nodes are there.
+    /// Whether every server answers a linearizable read (all have caught up and read what is
+    /// current), and the nodes are there.
     pub(crate) fn all_caught_up(&self) -> Result<(), String> {
         (0..self.machines.count()).try_for_each(|number| self.reads(number))?;
         self.nodes_have_joined()

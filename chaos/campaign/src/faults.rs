@@ -64,7 +64,8 @@ enum Sign {
 
 use Sign::{Calls, Clock, Deed, Ended, Frames, Stopped};
 
-/// Each kind: its name, the fewest servers that can have it and come back without loss, and its sign.
+/// Each kind: its name, the fewest servers that can have it and come back without loss, and its
+/// sign.
 const KINDS: [(Kind, &str, usize, Sign); 31] = [
     (Kind::Kill, "kill", 1, Ended),
     (Kind::KillMajority, "kill-majority", 3, Ended),
@@ -163,8 +164,9 @@ impl Kind {
         )
     }
 
-    /// Whether `second` may come on top of it, and the cluster be expected to come back all the same. Whoever changes members needs a majority that hears
-    /// itself, and a disk fails only under a server that writes.
+    /// Whether `second` may come on top of it, and the cluster be expected to come back all the
+    /// same. Whoever changes members needs a majority that hears itself, and a disk fails only
+    /// under a server that writes.
     pub(crate) fn goes_with(self, second: Self) -> bool {
         let crash = matches!(
             second,

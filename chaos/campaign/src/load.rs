@@ -47,8 +47,8 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    /// Starts them. The calling thread's network is theirs. Each client begins at most one operation
-    /// in each `period`, which may be zero.
+    /// Starts them. The calling thread's network is theirs. Each client begins at most one
+    /// operation in each `period`, which may be zero.
     pub(crate) fn start(
         servers: Servers,
         seed: u64,
@@ -144,7 +144,8 @@ impl Load {
             .spawn(async move { Box::pin(controllers.witness(&servers, seed, &stop)).await });
     }
 
-    /// One client of each workload that has its clients' histories judged. Each begins with another server.
+    /// One client of each workload that has its clients' histories judged. Each begins with another
+    /// server.
     fn spawn_process(&mut self, process: u32, seed: u64) {
         let (servers, stop) = (&self.servers, &self.stop);
         let own = || (servers.clone(), stop.clone());
@@ -178,8 +179,9 @@ impl Load {
         });
     }
 
-    /// Lets clients go on a little, stops them, and judges. Nodes were taken away at the times `excused`. Gives what went wrong with the clients
-    /// themselves, and the length of time in which they were busy, too.
+    /// Lets clients go on a little, stops them, and judges. Nodes were taken away at the times
+    /// `excused`. Gives what went wrong with the clients themselves, and the length of time in
+    /// which they were busy, too.
     pub(crate) fn finish(
         mut self,
         excused: &[(f64, f64)],

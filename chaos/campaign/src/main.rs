@@ -59,7 +59,8 @@ struct Arguments {
     /// cuts of power.
     #[arg(long)]
     dense: bool,
-    /// Breaks nothing, and watches what servers take of memory and disk: growth is judged from twenty minutes on. An hour is 3600 seconds.
+    /// Breaks nothing, and watches what servers take of memory and disk: growth is judged from
+    /// twenty minutes on. An hour is 3600 seconds.
     #[arg(long, conflicts_with_all = ["rounds", "faults", "dense"])]
     steady: bool,
     /// The program under test; the one beside this when not given.

@@ -1,7 +1,8 @@
 //! A steady run: clients work at a fixed rate, nothing is broken, and memory and disk are watched.
 //!
-//! The key that stored data is sealed with is replaced now and then. At the end all servers are ended and started: with keys forgotten and the
-//! log purged meanwhile, they must find all that they need.
+//! The key that stored data is sealed with is replaced now and then. At the end all servers are
+//! ended and started: with keys forgotten and the log purged meanwhile, they must find all that
+//! they need.
 
 use crate::cluster::Cluster;
 use crate::limits::{RECOVERY_PATIENCE, ROTATION_PERIOD, USAGE_PERIOD};

@@ -1,7 +1,7 @@
 //! What servers take of memory and disk while a run lasts, and whether that has an end.
 //!
-//! Growth is judged between the second and the last quarter of a steady run: caches fill and logs reach their size before that. A short run is
-//! held against the ceilings alone.
+//! Growth is judged between the second and the last quarter of a steady run: caches fill and logs
+//! reach their size before that. A short run is held against the ceilings alone.
 
 use crate::cluster::Cluster;
 use crate::limits::{

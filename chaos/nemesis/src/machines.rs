@@ -1,5 +1,5 @@
-//! Machines: a network namespace, a disk and a clock each, with one program on it. Two more ports of the switch are for those who talk
-//! to them: clients, and nodes that run pods.
+//! Machines: a network namespace, a disk and a clock each, with one program on it. Two more ports
+//! of the switch are for those who talk to them: clients, and nodes that run pods.
 
 use crate::disk::{Cut, Disk};
 use crate::ground::{Ground, namespace_file};
@@ -94,7 +94,8 @@ impl Machines {
         format!("10.77.0.{}", number + 1)
     }
 
-    /// The switch between them. Clients have the port after the last machine's, nodes the one after that.
+    /// The switch between them. Clients have the port after the last machine's, nodes the one after
+    /// that.
     #[must_use]
     pub fn switch(&self) -> &Switch {
         &self.switch
@@ -140,7 +141,8 @@ impl Machines {
         setns(file, CloneFlags::CLONE_NEWNET).context("enter the clients' network namespace")
     }
 
-    /// Cuts the power of these machines at one moment: programs end, and what was not synced is lost or torn.
+    /// Cuts the power of these machines at one moment: programs end, and what was not synced is
+    /// lost or torn.
     ///
     /// # Errors
     /// When a file system cannot be brought back.
@@ -161,7 +163,8 @@ impl Machines {
     }
 }
 
-/// A command that enters a network namespace. What it starts ends with the thread that started it, so that nothing outlives a killed run.
+/// A command that enters a network namespace. What it starts ends with the thread that started it,
+/// so that nothing outlives a killed run.
 fn inside(namespace: &str) -> Command {
     let mut command = Command::new("nsenter");
     command
@@ -191,7 +194,8 @@ impl Machine {
         self.disk.exchange()
     }
 
-    /// Forgets what the kernel keeps of its disk's files, after they were changed underneath. No program may use it.
+    /// Forgets what the kernel keeps of its disk's files, after they were changed underneath. No
+    /// program may use it.
     ///
     /// # Errors
     /// When it cannot be unmounted or mounted.

@@ -1,5 +1,5 @@
-//! Clients of the verb layer. Each has one deed on its way, at some member, and goes from member to member; watchers resume
-//! at one member what another delivered.
+//! Clients of the verb layer. Each has one deed on its way, at some member, and goes from member to
+//! member; watchers resume at one member what another delivered.
 
 mod deeds;
 mod story;

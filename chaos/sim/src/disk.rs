@@ -1,4 +1,5 @@
-//! A member's simulated disk: what is synced on it outlives every crash, the rest as the crash likes.
+//! A member's simulated disk: what is synced on it outlives every crash, the rest as the crash
+//! likes.
 
 mod log;
 mod snapshot;
@@ -68,7 +69,8 @@ pub enum Loss {
     Unsynced,
 }
 
-/// The keyring of every member. What is sealed differs from run to run, and nothing that a run decides depends on it.
+/// The keyring of every member. What is sealed differs from run to run, and nothing that a run
+/// decides depends on it.
 fn vault() -> Arc<Vault> {
     let keyring = Keyring::single(KeyId::new(1 << 32), Secret::new([7; 32]));
     Arc::new(Vault::in_memory(keyring).expect("the system gives random numbers"))
@@ -144,7 +146,8 @@ impl SimDisk {
         })
     }
 
-    /// The member's life ends. To be called before it is dropped: what it writes from here on is lost.
+    /// The member's life ends. To be called before it is dropped: what it writes from here on is
+    /// lost.
     pub fn crash(&self, loss: Loss) {
         let living = std::mem::take(&mut *self.shared.living.lock());
         if let Some(log) = living.upgrade() {
@@ -166,7 +169,8 @@ impl SimDisk {
         }
     }
 
-    /// Forgets the keys that nothing in the log's files is sealed with. The state is a model, and not sealed.
+    /// Forgets the keys that nothing in the log's files is sealed with. The state is a model, and
+    /// not sealed.
     pub fn forget_keys(&self) {
         let living = self.shared.living.lock().upgrade();
         if let Some(oldest) = living.and_then(|log| log.oldest_key())
@@ -177,11 +181,13 @@ impl SimDisk {
         }
     }
 
-    /// A bit of the log's files turns, where they have been written to; `false` when they are empty. Which bit depends on where
-    /// that ends, by the sector: what is sealed differs from run to run.
+    /// A bit of the log's files turns, where they have been written to; `false` when they are
+    /// empty. Which bit depends on where that ends, by the sector: what is sealed differs from run
+    /// to run.
     ///
-    /// What was synced more than a second ago: until the log's mark is synced, a bit that turns in the tail *and* a power failure
-    /// cannot be told from a tail that never was (`storage::limits::MARK_SYNC_MILLISECONDS`).
+    /// What was synced more than a second ago: until the log's mark is synced, a bit that turns in
+    /// the tail *and* a power failure cannot be told from a tail that never was
+    /// (`storage::limits::MARK_SYNC_MILLISECONDS`).
     pub fn rot(&self) -> bool {
         let (files, chance) = (self.shared.files.lock(), &self.shared.chance);
         let mark = files.open(Path::new("/synced"));

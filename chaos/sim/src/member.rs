@@ -1,7 +1,7 @@
 //! One simulated member: a disk that stays, and lives that come and go.
 //!
-//! A life is a runtime of its own on this thread, with paused time: it runs for one turn after the other, and is dropped
-//! where it stands when the member dies.
+//! A life is a runtime of its own on this thread, with paused time: it runs for one turn after the
+//! other, and is dropped where it stands when the member dies.
 
 use crate::chance::Chance;
 use crate::disk::{Loss, SimDisk};

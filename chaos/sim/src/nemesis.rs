@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// How long everything takes in one direction between members that are far from each other, at most: half of the longest round trip that servers
-/// adapt to.
+/// How long everything takes in one direction between members that are far from each other, at
+/// most: half of the longest round trip that servers adapt to.
 const MOST_DISTANT_MILLIS: u64 = 150;
 
 /// How far apart the directions of a partition come back, at most: a few elections.
@@ -66,7 +66,8 @@ pub enum Kind {
     Remove,
     /// A bit of a member's log turns. The member may go on, and be replaced when it does not.
     BitRot,
-    /// The key that stored data is sealed with is replaced, and keys that nothing on a member's disk needs are forgotten.
+    /// The key that stored data is sealed with is replaced, and keys that nothing on a member's
+    /// disk needs are forgotten.
     Rotate,
     /// All members are far from each other.
     Distance,
@@ -291,7 +292,8 @@ impl Nemesis {
         self.cures.push((until, cure));
     }
 
-    /// A partition ends at once, or each direction on its own: then one hears what was held up while nobody hears it yet.
+    /// A partition ends at once, or each direction on its own: then one hears what was held up
+    /// while nobody hears it yet.
     fn mend(&mut self, now: Duration, links: Vec<(u64, u64)>) {
         if self.chance.percent(50) {
             return self.last(now, Cure::Mend(links));
@@ -491,8 +493,8 @@ fn far(members: &BTreeMap<u64, Member>, setting: &Setting, one_way: Duration) {
     }
 }
 
-/// Has a member rotate the key, when every member has forgotten those that it needs no more: ten minutes after the last need in a server, which
-/// no run has.
+/// Has a member rotate the key, when every member has forgotten those that it needs no more: ten
+/// minutes after the last need in a server, which no run has.
 fn rotate(member: &Member, members: &BTreeMap<u64, Member>) {
     for other in members.values() {
         other.disk.forget_keys();

@@ -2,8 +2,8 @@
 
 use parking_lot::Mutex;
 
-/// Assertions of openraft's that released programs do not have, and without which it does no harm: `Raft` in `consensus/src/types.rs` says why.
-/// Where they are checked, the member's life ends.
+/// Assertions of openraft's that released programs do not have, and without which it does no harm:
+/// `Raft` in `consensus/src/types.rs` says why. Where they are checked, the member's life ends.
 const NOT_RELEASED: [&str; 2] = [
     "read_log_entries received reversed range",
     "< new_submitted:",

@@ -1,4 +1,5 @@
-//! Lists that transactions append to: read at one revision, written together on the condition that nothing read has changed.
+//! Lists that transactions append to: read at one revision, written together on the condition that
+//! nothing read has changed.
 
 use crate::limits::{LISTS_AT_ONCE, TRANSACTIONS_PER_LIST_SET};
 use crate::objects::{Servers, Stop, body, options, outcome, target, text};
@@ -58,8 +59,9 @@ impl Append {
         while !stop.said() {
             let since = Instant::now();
             let count = self.count.fetch_add(1, Ordering::Relaxed);
-            // A transaction keeps to one set of lists, and after a while all go on to the next: lists stay short, and each set can be
-            // judged alone, since what is linearizable for each of them is so for all.
+            // A transaction keeps to one set of lists, and after a while all go on to the next:
+            // lists stay short, and each set can be judged alone, since what is linearizable for
+            // each of them is so for all.
             let set = count / TRANSACTIONS_PER_LIST_SET;
             let call = transaction(set, count, &mut random);
             let failed = self.step(&client, process, set, call).await?;
@@ -68,7 +70,8 @@ impl Append {
         Ok(())
     }
 
-    /// Reads all lists of every set, when all is quiet again: whatever was appended last has to be there.
+    /// Reads all lists of every set, when all is quiet again: whatever was appended last has to be
+    /// there.
     ///
     /// # Errors
     /// As [`client`](Self::client).

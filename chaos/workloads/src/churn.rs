@@ -1,4 +1,5 @@
-//! Objects that come, change and go, several in one transaction; watchers that follow them through cut streams; lists read page by page.
+//! Objects that come, change and go, several in one transaction; watchers that follow them through
+//! cut streams; lists read page by page.
 
 mod follow;
 mod pages;
@@ -35,7 +36,8 @@ pub struct Churn {
     count: AtomicU64,
     /// The greatest revision that a write was acknowledged with.
     latest: AtomicU64,
-    /// The revision of the last write, which every watcher has to see, and when it was acknowledged.
+    /// The revision of the last write, which every watcher has to see, and when it was
+    /// acknowledged.
     last: OnceLock<(u64, Instant)>,
     seen: Mutex<Seen>,
 }
@@ -142,7 +144,8 @@ impl Churn {
         Ok(())
     }
 
-    /// Writes to all objects, when all is quiet again, until that is acknowledged: watchers end when they have seen it.
+    /// Writes to all objects, when all is quiet again, until that is acknowledged: watchers end
+    /// when they have seen it.
     ///
     /// # Errors
     /// When a client cannot be made, or no server acknowledges it.
@@ -165,7 +168,8 @@ impl Churn {
         }
     }
 
-    /// Deletes an object. The answer says which version that ended, not at which revision; a lost one nothing.
+    /// Deletes an object. The answer says which version that ended, not at which revision; a lost
+    /// one nothing.
     async fn delete(&self, client: &Client, key: u64) -> std::result::Result<(), ClientError> {
         let after = self.latest.load(Ordering::SeqCst);
         let named = target(NAMESPACE, &name(key));

@@ -1,11 +1,13 @@
-//! Deployments that are rolled, rolled back and scaled while servers die, and what a watcher sees of their pods.
+//! Deployments that are rolled, rolled back and scaled while servers die, and what a watcher sees
+//! of their pods.
 //!
-//! Nodes are hollow: whatever happens to a pod is the control plane's doing, but for when the nodes themselves are killed, which is said
-//! ([`Kubernetes::judge`]). Pods are watched through one stream after another; where history was compacted away in between, what exists stands
-//! for what was missed.
+//! Nodes are hollow: whatever happens to a pod is the control plane's doing, but for when the nodes
+//! themselves are killed, which is said ([`Kubernetes::judge`]). Pods are watched through one
+//! stream after another; where history was compacted away in between, what exists stands for what
+//! was missed.
 //!
-//! What each deployment is asked to be is a register besides: one writes it, others read it through every server, and its generation is
-//! the register's revision.
+//! What each deployment is asked to be is a register besides: one writes it, others read it through
+//! every server, and its generation is the register's revision.
 
 mod witness;
 
@@ -77,8 +79,8 @@ const PROMISES: [Promise; 4] = [
 /// How many deployments there are: each has one who changes it.
 pub const DEPLOYMENTS: u32 = 4;
 
-/// `progressDeadlineSeconds` of a deployment that nobody has changed. Each change makes it a second more: that tells the changes apart, and
-/// rolls nothing.
+/// `progressDeadlineSeconds` of a deployment that nobody has changed. Each change makes it a second
+/// more: that tells the changes apart, and rolls nothing.
 const FIRST_DEADLINE: u64 = 600;
 
 /// The workload while it runs.
@@ -102,14 +104,16 @@ impl Promise {
         self.replicas.start().saturating_sub(self.unavailable) as usize
     }
 
-    /// More than one ReplicaSet ever asks for; where all stay at one size none has more pods than that.
+    /// More than one ReplicaSet ever asks for; where all stay at one size none has more pods than
+    /// that.
     fn of_one_set(&self) -> usize {
         let scaled = self.replicas.start() != self.replicas.end();
         (self.replicas.end() + if scaled { self.surge } else { 0 }) as usize
     }
 
-    /// What all its ReplicaSets have. They go by what the others were asked for, not by what these have got to, as Kubernetes' do: for a
-    /// moment there may be what the old one is about to delete, and what the next was given in its place.
+    /// What all its ReplicaSets have. They go by what the others were asked for, not by what these
+    /// have got to, as Kubernetes' do: for a moment there may be what the old one is about to
+    /// delete, and what the next was given in its place.
     fn of_all_sets(&self) -> usize {
         if self.recreate {
             return 1;
@@ -277,7 +281,8 @@ impl Kubernetes {
         Ok(())
     }
 
-    /// Looks until every deployment is as it was asked to be, when nobody asks for anything any more.
+    /// Looks until every deployment is as it was asked to be, when nobody asks for anything any
+    /// more.
     ///
     /// # Errors
     /// When a client cannot be made.

@@ -1,4 +1,5 @@
-//! Locks whose token is the revision of the transaction that took them, and writes that show the token.
+//! Locks whose token is the revision of the transaction that took them, and writes that show the
+//! token.
 
 use crate::limits::{DALLY, LOCKS};
 use crate::objects::{Servers, Stop, body, options, target};
@@ -170,7 +171,8 @@ async fn take(client: &Client, lock: u64, holder: u64) -> std::result::Result<u6
     Ok(written.object.map_or(0, |object| object.revision))
 }
 
-/// One transaction: the guarded write, and the lock on the condition that its revision is still the token.
+/// One transaction: the guarded write, and the lock on the condition that its revision is still the
+/// token.
 async fn write(
     client: &Client,
     lock: u64,

@@ -100,7 +100,8 @@ impl Servers {
         Ok(Client::new(&self.transport(number)?).with_deadline(CALL_DEADLINE))
     }
 
-    /// A client of all servers, which begins with one of them and moves to another when its own goes, as users' clients do.
+    /// A client of all servers, which begins with one of them and moves to another when its own
+    /// goes, as users' clients do.
     ///
     /// # Errors
     /// As [`transport`](Self::transport).

@@ -1,5 +1,5 @@
-//! ConfigMaps under names that the cluster chooses, made by clients that move between servers: a request that reaches the store twice makes
-//! two of them.
+//! ConfigMaps under names that the cluster chooses, made by clients that move between servers: a
+//! request that reaches the store twice makes two of them.
 
 use crate::limits::MADE_PER_BATCH;
 use crate::objects::{Servers, Stop, number, options, outcome, target};

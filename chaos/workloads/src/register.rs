@@ -1,5 +1,5 @@
-//! Registers with compare-and-set: reads, unconditional and conditional writes of a few keys by several clients, each through its own
-//! server.
+//! Registers with compare-and-set: reads, unconditional and conditional writes of a few keys by
+//! several clients, each through its own server.
 
 use crate::limits::{KEYS_AT_ONCE, OPERATIONS_PER_KEY};
 use crate::objects::{Servers, Stop, body, number, options, outcome, target};

@@ -64,7 +64,8 @@ pub struct Config {
 /// Whether an agent finds again what it knew.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Memory {
-    /// Pods, services and settings are kept under the agent's directory: with every server down, the next agent goes on.
+    /// Pods, services and settings are kept under the agent's directory: with every server down,
+    /// the next agent goes on.
     Kept,
     /// Nothing is: for nodes that are only played, whose pods end with the process.
     None,
@@ -101,8 +102,8 @@ impl std::fmt::Debug for Agent {
 }
 
 impl Agent {
-    /// Starts the agent: reads its ledger, finds what runs, goes on with it, and dials a server. Returns once the pods of
-    /// the ledger are driven, whether or not a server is there.
+    /// Starts the agent: reads its ledger, finds what runs, goes on with it, and dials a server.
+    /// Returns once the pods of the ledger are driven, whether or not a server is there.
     ///
     /// # Errors
     /// See [`StartError`].
@@ -110,8 +111,8 @@ impl Agent {
         Self::start_with_logs(config, None).await
     }
 
-    /// As [`Agent::start`]. With an absolute `log_root` such as /var/log, the logs of containers are
-    /// in `pods/` and `containers/` below it.
+    /// As [`Agent::start`]. With an absolute `log_root` such as /var/log, the logs of containers
+    /// are in `pods/` and `containers/` below it.
     ///
     /// # Errors
     /// See [`StartError`].
@@ -201,14 +202,15 @@ impl Agent {
         self.pods.shut_down(grace).await;
     }
 
-    /// Ends the agent and nothing else: everything on the node goes on, and the next agent finds it.
+    /// Ends the agent and nothing else: everything on the node goes on, and the next agent finds
+    /// it.
     pub async fn leave(self) {
         self.pods.let_go().await;
         self.end().await;
     }
 
-    /// Ends the agent and all pods: each is stopped within `grace`, or at once when `hurry` becomes true, and removed from the node.
-    /// Nothing of that is reported: the objects stay as they are.
+    /// Ends the agent and all pods: each is stopped within `grace`, or at once when `hurry` becomes
+    /// true, and removed from the node. Nothing of that is reported: the objects stay as they are.
     pub async fn clear(self, grace: Duration, hurry: &watch::Receiver<bool>) {
         self.pods.discard(grace, hurry).await;
         let context = Arc::clone(&self.context);

@@ -1,4 +1,5 @@
-//! From a container of a pod to what a runtime is asked for. Pure but for the volumes' paths and the node's own name.
+//! From a container of a pod to what a runtime is asked for. Pure but for the volumes' paths and
+//! the node's own name.
 
 use crate::environment::{self, ConfigError, Facts};
 use crate::privileges;
@@ -9,7 +10,8 @@ use pontoon_lifecycle::qos;
 use pontoon_runtime::{ContainerSpec, ImageUser, PullPolicy, ResourceLimits, RunAs};
 use std::path::{Path, PathBuf};
 
-/// The hostname of a pod: its own, or its name, cut to what a kernel takes. A pod in the node's network has the node's.
+/// The hostname of a pod: its own, or its name, cut to what a kernel takes. A pod in the node's
+/// network has the node's.
 pub(crate) fn hostname(pod: &Pod) -> String {
     let spec = pod.spec.as_ref();
     if spec.and_then(|s| s.host_network) == Some(true)
@@ -80,7 +82,8 @@ pub(crate) fn pod_limits(pod: &Pod) -> ResourceLimits {
             .map(of)
             .try_fold(0_u64, |sum, one| Some(sum.saturating_add(one?)))
     };
-    // Init containers run before the others and may be larger: a bound that they exceed would be wrong.
+    // Init containers run before the others and may be larger: a bound that they exceed would be
+    // wrong.
     let init = spec.is_some_and(|s| s.init_containers.iter().flatten().count() > 0);
     ResourceLimits {
         cpu_request_millis: sum(|l| Some(l.cpu_request_millis.unwrap_or(0))).filter(|n| *n > 0),

@@ -29,7 +29,8 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// The longest sleep on a timer of the wall clock: an operator may set the clock, and then timers move.
+/// The longest sleep on a timer of the wall clock: an operator may set the clock, and then timers
+/// move.
 const SLEEP_MAX: Duration = Duration::from_secs(60);
 
 /// The shortest: a timer that stays due must not spin.
@@ -110,7 +111,8 @@ impl Context {
             .join(format!("{namespace}_{name}_{uid}"))
     }
 
-    /// Sleeps until about `at`, for ever without one. It may return early: whoever calls looks again.
+    /// Sleeps until about `at`, for ever without one. It may return early: whoever calls looks
+    /// again.
     pub(crate) async fn sleep_until(&self, at: Option<Timestamp>) {
         let Some(at) = at else {
             return std::future::pending().await;

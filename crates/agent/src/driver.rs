@@ -1,5 +1,5 @@
-//! Carries out what a pod's machine asks for, and answers it. Each action is its own future: those that do not depend on
-//! each other run side by side.
+//! Carries out what a pod's machine asks for, and answers it. Each action is its own future: those
+//! that do not depend on each other run side by side.
 
 use crate::container::{self, Places};
 use crate::context::Context;

@@ -1,8 +1,8 @@
-//! How a node comes into a cluster: it joins once with a token, keeps its certificate fresh from then on, and learns its part of the
-//! pods' network before its own is set up.
+//! How a node comes into a cluster: it joins once with a token, keeps its certificate fresh from
+//! then on, and learns its part of the pods' network before its own is set up.
 //!
-//! The key is made here and never leaves. What is known is kept ([`Enrolment`]) before it is used, so that a restart at any point goes
-//! on where it was and needs no token.
+//! The key is made here and never leaves. What is known is kept ([`Enrolment`]) before it is used,
+//! so that a restart at any point goes on where it was and needs no token.
 
 use crate::limits::{
     ENROL_RETRY_FIRST, ENROL_RETRY_MAX, RENEW_PERIOD, RENEW_TIMEOUT, WELCOME_TIMEOUT,
@@ -147,8 +147,9 @@ impl Applicant<'_> {
         Ok(Some(kept))
     }
 
-    /// Joins with a token. Repeated after whatever went wrong it is the same request, so that a token is good until it succeeded. It is
-    /// tried again for as long as no server can be asked, and `patience` lasts.
+    /// Joins with a token. Repeated after whatever went wrong it is the same request, so that a
+    /// token is good until it succeeded. It is tried again for as long as no server can be asked,
+    /// and `patience` lasts.
     ///
     /// # Errors
     /// See [`EnrolError`].
@@ -268,8 +269,8 @@ impl Member {
         self.enrolment.lock().clone()
     }
 
-    /// The node's part of the pods' network: as it was, or as a server gives it, for which the node is made known to the
-    /// cluster. Tried for as long as `patience` lasts.
+    /// The node's part of the pods' network: as it was, or as a server gives it, for which the node
+    /// is made known to the cluster. Tried for as long as `patience` lasts.
     ///
     /// # Errors
     /// See [`EnrolError`].
@@ -291,7 +292,8 @@ impl Member {
         Ok(range)
     }
 
-    /// Keeps the certificate fresh for as long as the agent lives. Open connections go on; new ones show the new one.
+    /// Keeps the certificate fresh for as long as the agent lives. Open connections go on; new ones
+    /// show the new one.
     pub async fn stay_fresh(self: Arc<Self>) {
         loop {
             if self.presented.validity().needs_rotation(self.world.now()) {
@@ -382,7 +384,8 @@ async fn greeted(connection: Connection, node: &NodeName) -> Result<String, Enro
             topics: Vec::new(),
         })),
     };
-    // What is sent is followed by silence, not by the end: the server would take that for the session's.
+    // What is sent is followed by silence, not by the end: the server would take that for the
+    // session's.
     let (sender, requests) = tokio::sync::mpsc::channel(1);
     let _ = sender.try_send(hello);
     let mut client = NodesClient::new(connection);

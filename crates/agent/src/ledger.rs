@@ -1,9 +1,10 @@
-//! What the node knows by itself: its pods with what they refer to and their last status, the services, and what the
-//! server said of the cluster. With it a restarted agent goes on with every server down.
+//! What the node knows by itself: its pods with what they refer to and their last status, the
+//! services, and what the server said of the cluster. With it a restarted agent goes on with every
+//! server down.
 //!
-//! Each entry is one file, replaced by a rename. An assignment is fsynced before its file is renamed; statuses and
-//! services are not, since losing the latest of them costs nothing but a repetition. Files hold Secrets and are readable
-//! by the owner only.
+//! Each entry is one file, replaced by a rename. An assignment is fsynced before its file is
+//! renamed; statuses and services are not, since losing the latest of them costs nothing but a
+//! repetition. Files hold Secrets and are readable by the owner only.
 
 use crate::limits::LEDGER_RETRY;
 use crate::metrics;
@@ -102,7 +103,8 @@ struct Queue {
     writing: bool,
 }
 
-/// The node's ledger. Writes are handed over and happen in order of arrival per file, the latest one wins.
+/// The node's ledger. Writes are handed over and happen in order of arrival per file, the latest
+/// one wins.
 #[derive(Debug)]
 pub struct Ledger {
     /// Without one nothing is kept.
@@ -125,8 +127,9 @@ impl PodEntry {
 }
 
 impl Ledger {
-    /// Opens or makes the directory and reads what is in it. Blocks. A file that cannot be read as what it should be is
-    /// put aside as `NAME.broken` and warned about: one bad file must not keep the others' pods down.
+    /// Opens or makes the directory and reads what is in it. Blocks. A file that cannot be read as
+    /// what it should be is put aside as `NAME.broken` and warned about: one bad file must not keep
+    /// the others' pods down.
     ///
     /// # Errors
     /// [`LedgerError`].
@@ -291,7 +294,8 @@ impl Ledger {
         Some(std::mem::take(&mut queue.waiting))
     }
 
-    /// Returns once everything handed over before is on the disk. Needs [`Ledger::run`] to be running.
+    /// Returns once everything handed over before is on the disk. Needs [`Ledger::run`] to be
+    /// running.
     pub(crate) async fn flush(&self) {
         loop {
             let idle = self.idle.notified();
@@ -308,8 +312,9 @@ impl Ledger {
     }
 }
 
-/// Makes the folders, and has every name on the way to them survive a power cut: an assignment on the disk that no name leads to is lost.
-/// What lies on another file system, or may not be read, was there before Pontoon.
+/// Makes the folders, and has every name on the way to them survive a power cut: an assignment on
+/// the disk that no name leads to is lost. What lies on another file system, or may not be read,
+/// was there before Pontoon.
 fn make_folders(root: &Path) -> io::Result<()> {
     for folder in ["pods", "services"] {
         fs::create_dir_all(root.join(folder))?;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// How often the clock is compared with a server's, and from which difference on it counts as wrong.
-/// NTP keeps clocks far closer.
+/// How often the clock is compared with a server's, and from which difference on it counts as
+/// wrong. NTP keeps clocks far closer.
 pub(crate) const CLOCK_PERIOD: Duration = Duration::from_secs(60);
 pub(crate) const CLOCK_SKEW_SECONDS: i64 = 5;
 
@@ -20,18 +20,19 @@ pub const SHUTDOWN_LAST_PRIORITY: i32 = 2_000_000_000;
 /// Pods a node offers to run unless configured: kubelet's `maxPods`.
 pub const PODS_DEFAULT_COUNT: usize = 110;
 
-/// Inputs waiting for one pod's machine. Each answers an action or is one runtime event of the pod, so a pod with a
-/// dozen containers stays far below; a full queue makes the sender wait.
+/// Inputs waiting for one pod's machine. Each answers an action or is one runtime event of the pod,
+/// so a pod with a dozen containers stays far below; a full queue makes the sender wait.
 pub const POD_INPUTS_COUNT: usize = 256;
 
-/// Messages waiting to go up the session. The server takes them as fast as it commits; a full queue makes reports wait
-/// where the latest of each pod wins.
+/// Messages waiting to go up the session. The server takes them as fast as it commits; a full queue
+/// makes reports wait where the latest of each pod wins.
 pub const SESSION_UP_COUNT: usize = 64;
 
 /// Pod reports in one message: about 2 KiB each, far below the largest gRPC message.
 pub const REPORTS_PER_BATCH_COUNT: usize = 256;
 
-/// Events waiting for a server. When full the oldest are dropped and counted: events are a courtesy.
+/// Events waiting for a server. When full the oldest are dropped and counted: events are a
+/// courtesy.
 pub const EVENTS_WAITING_COUNT: usize = 1_000;
 
 /// Events in one message.
@@ -40,7 +41,8 @@ pub const EVENTS_PER_BATCH_COUNT: usize = 128;
 /// Distinct events remembered for counting repetitions: kubelet's event correlator remembers 4,096.
 pub const EVENTS_REMEMBERED_COUNT: usize = 4_096;
 
-/// How long a report that changes neither readiness nor phase waits for a later one of the same pod.
+/// How long a report that changes neither readiness nor phase waits for a later one of the same
+/// pod.
 pub const REPORT_DELAY: Duration = Duration::from_millis(50);
 
 /// Pods remembered after their removal, so that a late assignment does not start them again.
@@ -49,8 +51,8 @@ pub const TOMBSTONES_COUNT: usize = 4_096;
 /// First wait before a lost session is dialled again; it doubles and is jittered.
 pub const RECONNECT_FIRST: Duration = Duration::from_millis(100);
 
-/// A session that lasted this long was a good one: when it is lost another server is dialled after [`RECONNECT_FIRST`].
-/// Shorter ones are refusals, and the wait goes on doubling.
+/// A session that lasted this long was a good one: when it is lost another server is dialled after
+/// [`RECONNECT_FIRST`]. Shorter ones are refusals, and the wait goes on doubling.
 pub const SESSION_STOOD: Duration = Duration::from_secs(2);
 
 /// Longest wait before a lost session is dialled again.
@@ -98,7 +100,8 @@ pub const TUNNEL_END_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a port-forward may take to connect.
 pub const FORWARD_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The most a volume made of ConfigMaps and Secrets may hold, in bytes: each of them is at most 1 MiB.
+/// The most a volume made of ConfigMaps and Secrets may hold, in bytes: each of them is at most 1
+/// MiB.
 pub const VOLUME_PAYLOAD_BYTES: usize = 16 << 20;
 
 /// How often disks and the files of pods are measured unless configured: as often as kubelet's
@@ -126,7 +129,8 @@ pub const EVICTION_WAIT: Duration = Duration::from_secs(30);
 /// One pod gets at most the node's process ids divided by this, so a fork bomb leaves most of them.
 pub const POD_PIDS_SHARE: u64 = 4;
 
-/// Periods of housekeeping for which an image stays after a pod asked for it: kubelet's two minutes.
+/// Periods of housekeeping for which an image stays after a pod asked for it: kubelet's two
+/// minutes.
 pub const IMAGE_IDLE_PERIODS: u32 = 12;
 
 /// Periods of housekeeping for which metrics show one measurement of files: kubelet's minute.
@@ -141,7 +145,8 @@ pub const BALLAST_BYTES: u64 = 2 << 20;
 /// How long that room is withheld while an evicted pod seems to run: a few times its grace.
 pub const BALLAST_WAIT: Duration = Duration::from_secs(5);
 
-/// How many changes of services are gathered into one change of rules: what is waiting when the last one is done.
+/// How many changes of services are gathered into one change of rules: what is waiting when the
+/// last one is done.
 pub const SERVICES_PER_CHANGE_COUNT: usize = 1_024;
 
 /// How long a new pod waits for its network policies. Then an event says why, and it tries again.
@@ -166,20 +171,23 @@ pub const HEALTH_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long services are gathered before they are written to the disk.
 pub const SERVICES_SAVE_DELAY: Duration = Duration::from_millis(500);
 
-/// The longest message read from a container's termination message file, in bytes: kubelet's `MaxContainerTerminationMessageLength`.
+/// The longest message read from a container's termination message file, in bytes: kubelet's
+/// `MaxContainerTerminationMessageLength`.
 pub const TERMINATION_MESSAGE_BYTES: usize = 4_096;
 
-/// The most that the messages of a pod's containers have together, in bytes, shared equally: kubelet's
-/// `MaxPodTerminationMessageLogLength`.
+/// The most that the messages of a pod's containers have together, in bytes, shared equally:
+/// kubelet's `MaxPodTerminationMessageLogLength`.
 pub const TERMINATION_POD_BYTES: usize = 12 * 1_024;
 
-/// The longest message taken from the end of a container's log, in bytes: kubelet's `MaxContainerTerminationMessageLogLength`.
+/// The longest message taken from the end of a container's log, in bytes: kubelet's
+/// `MaxContainerTerminationMessageLogLength`.
 pub const TERMINATION_LOG_BYTES: usize = 2_048;
 
 /// The most lines of it: kubelet's `MaxContainerTerminationMessageLogLines`.
 pub const TERMINATION_LOG_LINES: usize = 80;
 
-/// First wait before a cluster that could not be asked is asked again by a node that joins; it doubles.
+/// First wait before a cluster that could not be asked is asked again by a node that joins; it
+/// doubles.
 pub const ENROL_RETRY_FIRST: Duration = Duration::from_millis(200);
 
 /// Longest wait before it is asked again.
@@ -188,17 +196,20 @@ pub const ENROL_RETRY_MAX: Duration = Duration::from_secs(10);
 /// Time for the answer to one renewal: a signature, and a server that may be busy.
 pub const RENEW_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// For a server to issue a token of a service account: a read of its store and a signature. A pod that starts waits as long for a
-/// session.
+/// For a server to issue a token of a service account: a read of its store and a signature. A pod
+/// that starts waits as long for a session.
 pub const TOKEN_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How often it is looked whether a pod has its first token. Until its renewal is due, some minutes are left.
+/// How often it is looked whether a pod has its first token. Until its renewal is due, some minutes
+/// are left.
 pub const TOKEN_LOOK_PERIOD: Duration = Duration::from_secs(60);
 
-/// After a renewal, how long until the next one at the earliest. A fifth of a token's life is left to try again.
+/// After a renewal, how long until the next one at the earliest. A fifth of a token's life is left
+/// to try again.
 pub const TOKEN_RETRY: Duration = Duration::from_secs(30);
 
-/// How often the certificate is looked at for renewal. It lives for months, and a third of its life is left when it is due.
+/// How often the certificate is looked at for renewal. It lives for months, and a third of its life
+/// is left when it is due.
 pub const RENEW_PERIOD: Duration = Duration::from_secs(3_600);
 
 /// Longest wait for other nodes before a pod is told to end. They change their rules within

@@ -1,5 +1,5 @@
-//! The node's copy of where the other nodes' pods are. It outlives the agent, so that pods of different nodes reach each other
-//! while every server is away.
+//! The node's copy of where the other nodes' pods are. It outlives the agent, so that pods of
+//! different nodes reach each other while every server is away.
 
 use crate::ledger::Ledger;
 use crate::limits::{RULES_RETRY_FIRST, RULES_RETRY_MAX};

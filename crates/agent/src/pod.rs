@@ -273,7 +273,8 @@ impl PodTask {
         }
     }
 
-    /// Reports the status again where the cluster has another, and none is on its way: it was restored from before it was told.
+    /// Reports the status again where the cluster has another, and none is on its way: it was
+    /// restored from before it was told.
     fn tell_again(&self, stored: Option<&PodStatus>) {
         let pod = &self.driver.view.pod;
         if let Some(own) = self.machine.reported()
@@ -329,7 +330,8 @@ impl PodTask {
         });
     }
 
-    /// An answer of an action; the end of a container whose start it answers may have been seen before.
+    /// An answer of an action; the end of a container whose start it answers may have been seen
+    /// before.
     fn answer(&mut self, input: Input) {
         let started = match &input {
             Input::ContainerStarted {

@@ -1,4 +1,5 @@
-//! All pods of the node: who drives which, what runtimes have that nobody claimed, and what is to go.
+//! All pods of the node: who drives which, what runtimes have that nobody claimed, and what is to
+//! go.
 
 use crate::container;
 use crate::context::Context;
@@ -53,7 +54,8 @@ struct Driven {
 #[derive(Default)]
 struct State {
     driven: BTreeMap<String, Driven>,
-    /// What runtimes had when the agent started, until somebody is told to drive it or the session says that nobody is.
+    /// What runtimes had when the agent started, until somebody is told to drive it or the session
+    /// says that nobody is.
     unclaimed: BTreeMap<String, Found>,
     /// Pods that were removed; what the server still sends of them is an echo.
     tombstones: BTreeSet<String>,
@@ -77,7 +79,8 @@ impl Pods {
         &self.context
     }
 
-    /// Asks every runtime what it has, and waits until each has answered: without that a container could be started twice.
+    /// Asks every runtime what it has, and waits until each has answered: without that a container
+    /// could be started twice.
     pub(crate) async fn begin(context: Arc<Context>) -> Arc<Self> {
         let mut unclaimed: BTreeMap<String, Found> = BTreeMap::new();
         for (handler, runtime) in &context.runtimes {
@@ -147,7 +150,8 @@ impl Pods {
             let mut state = self.state.lock();
             state.named.insert(uid.clone());
             if state.tombstones.contains(&uid) {
-                // A pod that was removed here had been deleted. One that is to run is of a cluster restored from before that.
+                // A pod that was removed here had been deleted. One that is to run is of a cluster
+                // restored from before that.
                 if assignment.pod.metadata.deletion_timestamp.is_some() {
                     self.repeat_removal(&assignment.pod);
                     return;
@@ -158,7 +162,8 @@ impl Pods {
             state.driven.get(&uid).map(|driven| driven.messages.clone())
         };
         match sender {
-            // A task that has just ended leaves the message unread: the pod is removed, and its last report says so.
+            // A task that has just ended leaves the message unread: the pod is removed, and its
+            // last report says so.
             Some(sender) => drop(sender.send(Message::Assign(Box::new(assignment))).await),
             None => self.admit(uid, assignment),
         }

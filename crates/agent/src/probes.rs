@@ -231,8 +231,8 @@ fn path(action: &HTTPGetAction) -> String {
     }
 }
 
-/// Makes one GET request. As with kubelet, a status from 200 to 399 is good and certificates are not
-/// verified. It follows redirects to the same host only.
+/// Makes one GET request. As with kubelet, a status from 200 to 399 is good and certificates are
+/// not verified. It follows redirects to the same host only.
 pub(crate) async fn http_get(
     action: &HTTPGetAction,
     container: Option<&Container>,

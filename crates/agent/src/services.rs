@@ -1,7 +1,8 @@
 //! The node's copy of services: what the data plane and the name server are told of them.
 //!
-//! A service's rules are made of the Service, its EndpointSlices, and what this node itself knows of its own pods: a local
-//! pod that turns unready, or begins to end, leaves its services at once, long before the cluster has agreed on it.
+//! A service's rules are made of the Service, its EndpointSlices, and what this node itself knows
+//! of its own pods: a local pod that turns unready, or begins to end, leaves its services at once,
+//! long before the cluster has agreed on it.
 
 use crate::ledger::{Ledger, ServiceEntry};
 use crate::limits::{RULES_RETRY_FIRST, RULES_RETRY_MAX, SERVICES_PER_CHANGE_COUNT};
@@ -43,8 +44,8 @@ pub trait Names: Send + Sync + fmt::Debug + 'static {
     fn pod_joined(&self, ip: IpAddr, searches: &[String]);
     /// An address is no pod's any more.
     fn pod_left(&self, ip: IpAddr);
-    /// The node's own resolver configuration at this moment. With `None`, the agent uses the one that
-    /// it was started with.
+    /// The node's own resolver configuration at this moment. With `None`, the agent uses the one
+    /// that it was started with.
     fn node_resolv_conf(&self) -> Option<Arc<ResolvConf>> {
         None
     }
@@ -150,7 +151,8 @@ impl Services {
         }
     }
 
-    /// Begins with what the ledger holds: rules and names are the same before the first server is reached.
+    /// Begins with what the ledger holds: rules and names are the same before the first server is
+    /// reached.
     pub(crate) fn restore(&self, entries: &[ServiceEntry]) {
         for entry in entries {
             let service = serde_json::from_str(entry.service.get());
@@ -286,8 +288,8 @@ impl Services {
         visible.cloned().collect()
     }
 
-    /// Tells the data plane of every change; run it as a task for as long as the agent lives. Changes that arrive while
-    /// one is under way go out together as the next.
+    /// Tells the data plane of every change; run it as a task for as long as the agent lives.
+    /// Changes that arrive while one is under way go out together as the next.
     pub(crate) async fn run(self: Arc<Self>, dataplane: Arc<dyn Dataplane>, world: World) {
         let mut retry = RULES_RETRY_FIRST;
         loop {

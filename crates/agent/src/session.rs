@@ -1,8 +1,10 @@
-//! The node's session with a server: assignments and services come down, statuses, events and heartbeats go up.
+//! The node's session with a server: assignments and services come down, statuses, events and
+//! heartbeats go up.
 //!
-//! It is dialled again whenever it is lost, at another server: at once when the session had stood, with a wait that doubles
-//! when servers refuse. Meanwhile everything on the node goes on, and no report is lost: what was not acknowledged is sent
-//! again. The session has a connection of its own: the bytes of logs and commands travel on another one (see `tunnel`).
+//! It is dialled again whenever it is lost, at another server: at once when the session had stood,
+//! with a wait that doubles when servers refuse. Meanwhile everything on the node goes on, and no
+//! report is lost: what was not acknowledged is sent again. The session has a connection of its
+//! own: the bytes of logs and commands travel on another one (see `tunnel`).
 
 use crate::context::Context;
 use crate::ledger::{ServiceEntry, Settings};
@@ -34,10 +36,12 @@ pub use pontoon_client::transport::Connection;
 
 /// How servers are reached.
 pub trait Dial: Send + Sync {
-    /// A connection of its own, made when first used: to the server that was reached last, or else to another.
+    /// A connection of its own, made when first used: to the server that was reached last, or else
+    /// to another.
     fn connection(&self) -> Connection;
 
-    /// The server that was reached last is of no use at present: the next connection begins with another.
+    /// The server that was reached last is of no use at present: the next connection begins with
+    /// another.
     fn turn_away(&self);
 
     /// Where the cluster says its servers are.
@@ -86,7 +90,8 @@ pub(crate) struct Session {
     pub(crate) tunnels: Arc<Tunnels>,
     pub(crate) dial: Arc<dyn Dial>,
     pub(crate) labels: BTreeMap<String, String>,
-    /// Whether a session is up and everything has been named: for readiness of the node and for tests.
+    /// Whether a session is up and everything has been named: for readiness of the node and for
+    /// tests.
     pub(crate) synced: watch::Sender<bool>,
 }
 

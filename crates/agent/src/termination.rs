@@ -1,7 +1,7 @@
 //! Termination messages: the file at a container's `terminationMessagePath`, or the end of its log.
 //!
-//! Each attempt has a file of its own in the pod's directory, which is mounted into the container. The
-//! agent reads it when the container has ended.
+//! Each attempt has a file of its own in the pod's directory, which is mounted into the container.
+//! The agent reads it when the container has ended.
 
 use crate::limits::{
     TERMINATION_LOG_BYTES, TERMINATION_LOG_LINES, TERMINATION_MESSAGE_BYTES, TERMINATION_POD_BYTES,
@@ -49,7 +49,8 @@ pub(crate) fn message(file: &Path, log: &Path, container: &Container, exit_code:
     if !said.is_empty() || exit_code == 0 || policy != Some("FallbackToLogsOnError") {
         return String::from_utf8_lossy(&said).into_owned();
     }
-    // An entry begins with its time, stream and tag, some 40 bytes; short lines make the text the smaller part.
+    // An entry begins with its time, stream and tag, some 40 bytes; short lines make the text the
+    // smaller part.
     let tail = end_of(log, TERMINATION_LOG_BYTES * 8).unwrap_or_default();
     last_lines(&tail)
 }

@@ -1,7 +1,9 @@
-//! Logs, exec and port-forward: a server asks on the session, the agent opens a stream of its own and carries the bytes.
+//! Logs, exec and port-forward: a server asks on the session, the agent opens a stream of its own
+//! and carries the bytes.
 //!
-//! Tunnels share a connection that the session does not use, so that their bytes never delay a heartbeat. Each tunnel ends with a
-//! frame that says how: an exit code, or an error. A server that gets neither knows that the stream broke.
+//! Tunnels share a connection that the session does not use, so that their bytes never delay a
+//! heartbeat. Each tunnel ends with a frame that says how: an exit code, or an error. A server that
+//! gets neither knows that the stream broke.
 
 mod node;
 
@@ -68,7 +70,8 @@ impl Lines {
         let apart = self.tunnels.get_or_init(|| self.dial.connection());
         match connect(id, apart.clone()).await {
             Ok(tunnel) => Ok(tunnel),
-            // A load balancer may have led to another server than the session's. The session's own connection cannot miss it.
+            // A load balancer may have led to another server than the session's. The session's own
+            // connection cannot miss it.
             Err(status) => {
                 tracing::debug!(%status, "a tunnel is opened on the session's connection");
                 connect(id, self.session.clone()).await
@@ -92,8 +95,8 @@ async fn send(up: &mpsc::Sender<TunnelFrame>, frame: Frame) -> Result<(), Gone> 
 }
 
 impl Tunnel {
-    /// Ends this side and waits for the other's end: to drop the stream sooner would cancel it, and lose what is on its
-    /// way.
+    /// Ends this side and waits for the other's end: to drop the stream sooner would cancel it, and
+    /// lose what is on its way.
     async fn finish(self) {
         let Self { up, mut down } = self;
         drop(up);
@@ -244,8 +247,8 @@ async fn serve_exec(
     }
 }
 
-/// Carries out an order for images. An archive comes as input; one that breaks off is an error of its
-/// reader.
+/// Carries out an order for images. An archive comes as input; one that breaks off is an error of
+/// its reader.
 async fn serve_images(
     context: &Context,
     request: ImagesTunnel,
@@ -285,8 +288,8 @@ async fn serve_images(
     }
 }
 
-/// Carries input down and output up, each at its own pace: a command may write before it reads on. Dropping the session, when the other
-/// side is gone, kills the command.
+/// Carries input down and output up, each at its own pace: a command may write before it reads on.
+/// Dropping the session, when the other side is gone, kills the command.
 async fn carry_exec(session: ExecSession, tunnel: &mut Tunnel) -> Result<Frame, Gone> {
     let ExecSession {
         input,
@@ -319,7 +322,8 @@ async fn carry_exec(session: ExecSession, tunnel: &mut Tunnel) -> Result<Frame, 
     tokio::select! {
         last = outward => last,
         gone = inward => Err(gone),
-        // A command that does not read keeps its input waiting, and with it the end of the other half.
+        // A command that does not read keeps its input waiting, and with it the end of the other
+        // half.
         () = up.closed() => Err(Gone),
     }
 }
@@ -365,7 +369,8 @@ const LOOPBACKS: [IpAddr; 2] = [
     IpAddr::V6(Ipv6Addr::LOCALHOST),
 ];
 
-/// Connects to a port of the pod as seen from inside it: on either loopback address first, then on the pod's own.
+/// Connects to a port of the pod as seen from inside it: on either loopback address first, then on
+/// the pod's own.
 async fn dial_pod(view: &PodView, port: u16) -> Result<TcpStream, String> {
     let place = view.place.read().clone();
     if let Some(netns) = place.netns {
@@ -388,7 +393,8 @@ async fn dial_pod(view: &PodView, port: u16) -> Result<TcpStream, String> {
         .map_err(|error| format!("failed to connect to {address} inside the pod: {error}"))
 }
 
-/// Dials from a thread that has entered the pod's network namespace and ends right after: no other work may run in it.
+/// Dials from a thread that has entered the pod's network namespace and ends right after: no other
+/// work may run in it.
 fn dial_inside(netns: &std::path::Path, port: u16) -> io::Result<std::net::TcpStream> {
     let netns = std::fs::File::open(netns)?;
     let thread = std::thread::Builder::new().name("forward".to_owned());
@@ -418,8 +424,8 @@ fn dial_loopback(port: u16) -> io::Result<std::net::TcpStream> {
     Err(refusal)
 }
 
-/// Carries a connection, each way at its own pace. One that breaks on either side is reset on the other: a mere end would look as if
-/// everything had been said.
+/// Carries a connection, each way at its own pace. One that breaks on either side is reset on the
+/// other: a mere end would look as if everything had been said.
 async fn carry_bytes(mut stream: TcpStream, tunnel: &mut Tunnel) -> Result<Frame, Gone> {
     let ended = carry_stream(&mut stream, tunnel).await;
     if ended.is_err() {
@@ -452,7 +458,8 @@ async fn carry_stream(
     };
     let inward = async {
         while let Ok(Some(frame)) = down.message().await {
-            // A pod that takes no more may still have something to say, or an error: reading finds either.
+            // A pod that takes no more may still have something to say, or an error: reading finds
+            // either.
             let _ = match frame.frame {
                 Some(Frame::Stdin(bytes)) => write.write_all(&bytes).await,
                 Some(Frame::StdinClosed(true)) => write.shutdown().await,

@@ -1,4 +1,5 @@
-//! What others than a pod's own task may know of it: where its containers are, and whether they run.
+//! What others than a pod's own task may know of it: where its containers are, and whether they
+//! run.
 
 use crate::report::PodRef;
 use parking_lot::{Mutex, RwLock};

@@ -1,8 +1,10 @@
-//! A pod's volumes on the node's disk: emptyDir, hostPath, and directories made of ConfigMaps, Secrets, tokens and the downward
-//! API, which change as a whole when what they are made of changes.
+//! A pod's volumes on the node's disk: emptyDir, hostPath, and directories made of ConfigMaps,
+//! Secrets, tokens and the downward API, which change as a whole when what they are made of
+//! changes.
 //!
 //! The runtime mounts the directories into the containers. `claims.rs` has the persistent volumes.
-//! An emptyDir of medium `Memory` is a tmpfs if the agent may mount one. Otherwise it is on the disk, and an event says so.
+//! An emptyDir of medium `Memory` is a tmpfs if the agent may mount one. Otherwise it is on the
+//! disk, and an event says so.
 //!
 //! Everything here blocks; call it where blocking is allowed.
 
@@ -69,8 +71,8 @@ fn disk(what: impl Into<String>) -> impl FnOnce(io::Error) -> Problem {
 /// Files of one volume: path in the volume, content, mode.
 pub(crate) type Payload = BTreeMap<PathBuf, (Vec<u8>, u32)>;
 
-/// Brings every volume of the pod up to date under `directory`, with the `tokens` that it asks for, and returns what is otherwise than asked for, a sentence each.
-/// Idempotent.
+/// Brings every volume of the pod up to date under `directory`, with the `tokens` that it asks for,
+/// and returns what is otherwise than asked for, a sentence each. Idempotent.
 ///
 /// # Errors
 /// The first volume that could not be.
@@ -162,7 +164,8 @@ fn fs_group(facts: &Facts<'_>) -> Option<u32> {
     u32::try_from(group).ok()
 }
 
-/// Makes an empty directory, in memory if that is asked for and permitted; a sentence when it is asked for and not.
+/// Makes an empty directory, in memory if that is asked for and permitted; a sentence when it is
+/// asked for and not.
 fn empty_dir(
     path: &Path,
     fs_group: Option<u32>,
@@ -199,7 +202,8 @@ fn empty_dir(
     Ok(note)
 }
 
-/// How much a volume in memory may hold: its own limit or that of the pod's memory, whichever is less, as for kubelet.
+/// How much a volume in memory may hold: its own limit or that of the pod's memory, whichever is
+/// less, as for kubelet.
 fn memory_bytes(pod: &Pod, source: &EmptyDirVolumeSource) -> Option<u64> {
     let own = source
         .size_limit
@@ -431,8 +435,8 @@ fn put(payload: &mut Payload, path: &str, content: Vec<u8>, mode: i32) -> Result
     Ok(())
 }
 
-/// What a container sees of the pod's volumes, outer paths before inner ones. `variables` is its environment, for
-/// `subPathExpr`.
+/// What a container sees of the pod's volumes, outer paths before inner ones. `variables` is its
+/// environment, for `subPathExpr`.
 ///
 /// # Errors
 /// [`ConfigError`] for a mount whose volume or part of a volume cannot be shown.

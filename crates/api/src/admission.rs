@@ -1,7 +1,7 @@
 //! What Kubernetes' built-in admission plug-ins write into objects before defaulting.
 //!
-//! Pods: DefaultTolerationSeconds, Priority, RuntimeClass and ServiceAccount. Pods get it however they are made: by a
-//! client or by a controller. Nodes: TaintNodesByCondition.
+//! Pods: DefaultTolerationSeconds, Priority, RuntimeClass and ServiceAccount. Pods get it however
+//! they are made: by a client or by a controller. Nodes: TaintNodesByCondition.
 
 use crate::quantity::Quantity;
 use k8s_openapi::api::core::v1::Toleration;
@@ -39,15 +39,17 @@ pub const TOKEN_VOLUME: &str = "kube-api-access-";
 /// Where every client library looks for the token.
 const TOKEN_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-/// How long the token lasts. Kubernetes asks for these seven seconds more than an hour to tell its own requests from others'.
+/// How long the token lasts. Kubernetes asks for these seven seconds more than an hour to tell its
+/// own requests from others'.
 const TOKEN_SECONDS: i64 = 3_607;
 
 /// Marks pods that a node runs by itself. They cannot have what only a server gives.
 const MIRROR: &str = "kubernetes.io/config.mirror";
 
-/// Admits a pod of `namespace` for its service account: it pulls images as the account does, and gets the account's token in a
-/// volume unless the pod or the account does not want it. `find` finds an account by its name. `default` is taken for granted:
-/// it may come a moment later than the namespace. `suffix` makes the volume's name the pod's own; without it there is no volume,
+/// Admits a pod of `namespace` for its service account: it pulls images as the account does, and
+/// gets the account's token in a volume unless the pod or the account does not want it. `find`
+/// finds an account by its name. `default` is taken for granted: it may come a moment later than
+/// the namespace. `suffix` makes the volume's name the pod's own; without it there is no volume,
 /// because the cluster has no tokens.
 ///
 /// # Errors
@@ -149,8 +151,8 @@ fn token_source() -> Value {
     })
 }
 
-/// Takes the tokens out of the volumes that admission gave a pod: for a node whose agent cannot fill them. The other files stay.
-/// False when there were none.
+/// Takes the tokens out of the volumes that admission gave a pod: for a node whose agent cannot
+/// fill them. The other files stay. False when there were none.
 pub fn without_tokens(pod: &mut Value) -> bool {
     let volumes = pod["spec"]["volumes"].as_array_mut();
     let mut found = false;
@@ -179,8 +181,8 @@ fn account(spec: &Map<String, Value>) -> &str {
         .unwrap_or(ACCOUNT)
 }
 
-/// Admits a pod that is about to be created. `runtime_class` finds a RuntimeClass by its name. A pod without the shape of one
-/// is left for its kind to refuse.
+/// Admits a pod that is about to be created. `runtime_class` finds a RuntimeClass by its name. A
+/// pod without the shape of one is left for its kind to refuse.
 ///
 /// # Errors
 /// Kubernetes' words for why it is forbidden.
@@ -246,8 +248,8 @@ pub fn update(pod: &mut Value, old: &Value) {
     default_tolerations(spec);
 }
 
-/// Taints a node that is about to be created as not ready: no pod comes to it before the node controller has seen it ready
-/// (Kubernetes' plug-in TaintNodesByCondition).
+/// Taints a node that is about to be created as not ready: no pod comes to it before the node
+/// controller has seen it ready (Kubernetes' plug-in TaintNodesByCondition).
 pub fn create_node(node: &mut Value) {
     let Some(node) = node.as_object_mut() else {
         return;

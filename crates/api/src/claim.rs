@@ -1,7 +1,8 @@
 //! What an object holds alone in the cluster: service addresses and node ports.
 //!
-//! Each claim is a record of its own in the store, written and removed in the same transaction as its holder and
-//! required absent before, so that two services can never get one address, whoever wrote them.
+//! Each claim is a record of its own in the store, written and removed in the same transaction as
+//! its holder and required absent before, so that two services can never get one address, whoever
+//! wrote them.
 
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -9,7 +10,8 @@ use std::collections::BTreeSet;
 /// The resource that claims are stored under. It is not served.
 pub const RESOURCE: &str = "claims.pontoon";
 
-/// The names of the claims that an object of `kind` holds, such as `service-ip.10.96.0.1` and `node-port.30080`.
+/// The names of the claims that an object of `kind` holds, such as `service-ip.10.96.0.1` and
+/// `node-port.30080`.
 #[must_use]
 pub fn of(kind: &str, object: &Value) -> BTreeSet<String> {
     if kind != "Service" {

@@ -1,7 +1,8 @@
-//! Reading request bodies and manifests: JSON, YAML and protobuf into one value, telling duplicate fields by path.
+//! Reading request bodies and manifests: JSON, YAML and protobuf into one value, telling duplicate
+//! fields by path.
 //!
-//! Bounded: size by the caller, depth by the parsers, YAML aliases by a budget, so that no small body becomes a
-//! large value.
+//! Bounded: size by the caller, depth by the parsers, YAML aliases by a budget, so that no small
+//! body becomes a large value.
 
 mod protobuf;
 
@@ -70,8 +71,9 @@ pub fn repeated_key(body: &[u8]) -> Option<String> {
     }
 }
 
-/// Reads every document of a file: of a YAML stream, or of JSON values one behind the other. Empty documents are left out.
-/// A file may have as many documents as its bytes hold; each has the limits of [`yaml`], but for its number of fields.
+/// Reads every document of a file: of a YAML stream, or of JSON values one behind the other. Empty
+/// documents are left out. A file may have as many documents as its bytes hold; each has the limits
+/// of [`yaml`], but for its number of fields.
 ///
 /// # Errors
 /// As [`yaml`].
@@ -96,8 +98,8 @@ pub fn documents(text: &str) -> Result<Vec<Document>, SyntaxError> {
         .map_err(|error| SyntaxError(error.to_string()))
 }
 
-/// Kubernetes reads YAML 1.1's octals (`0644`), which file modes in manifests rely on. Aliases may repeat what was
-/// written, not multiply it.
+/// Kubernetes reads YAML 1.1's octals (`0644`), which file modes in manifests rely on. Aliases may
+/// repeat what was written, not multiply it.
 fn yaml_options() -> serde_saphyr::Options {
     serde_saphyr::options! {
         duplicate_keys: serde_saphyr::DuplicateKeyPolicy::PassThrough,
@@ -237,7 +239,8 @@ impl<'de> Visitor<'de> for Recorder<'_> {
     }
 }
 
-/// A map's key. YAML may write `8080: web` or `true: x`: they are taken as text, as `sigs.k8s.io/yaml` does.
+/// A map's key. YAML may write `8080: web` or `true: x`: they are taken as text, as
+/// `sigs.k8s.io/yaml` does.
 struct FieldName;
 
 impl<'de> DeserializeSeed<'de> for FieldName {

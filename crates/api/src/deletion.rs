@@ -1,7 +1,7 @@
 //! What deleting an object means: gone at once, or marked and waiting for finalizers or a node.
 //!
-//! Follows Kubernetes' `rest.BeforeDelete` and the garbage collector's finalizers (API concepts: "Deletion",
-//! "Finalizers", "Use cascading deletion").
+//! Follows Kubernetes' `rest.BeforeDelete` and the garbage collector's finalizers (API concepts:
+//! "Deletion", "Finalizers", "Use cascading deletion").
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
@@ -97,7 +97,8 @@ pub fn ended(pod: &Value, now: Timestamp) -> Value {
     pod
 }
 
-/// Whether a marked object has nothing left that holds it, so that an update that reaches this state removes it.
+/// Whether a marked object has nothing left that holds it, so that an update that reaches this
+/// state removes it.
 #[must_use]
 pub fn is_released(kind: &str, object: &Value) -> bool {
     let deleting = object.pointer("/metadata/deletionTimestamp").is_some();
@@ -147,8 +148,8 @@ fn set_propagation(object: &mut Value, propagation: Option<Propagation>) {
     }
 }
 
-/// Seconds a pod gets. One that never started, or has ended, needs none. A deletion that runs can be hurried, by who names a
-/// time, and not slowed.
+/// Seconds a pod gets. One that never started, or has ended, needs none. A deletion that runs can
+/// be hurried, by who names a time, and not slowed.
 fn pod_grace(pod: &Value, asked: Option<i64>) -> i64 {
     let text = |path: &str| pod.pointer(path).and_then(Value::as_str).unwrap_or("");
     let number = |path: &str| pod.pointer(path).and_then(Value::as_i64);
@@ -201,8 +202,9 @@ fn mark(kind: &str, object: &mut Value, grace: i64, now: Timestamp) {
     }
 }
 
-/// The end of a deletion that was to end at `end`, `given` seconds after its beginning, and now has `grace` seconds. Where those
-/// are over it ends now, and the node still has a second to say that it did.
+/// The end of a deletion that was to end at `end`, `given` seconds after its beginning, and now has
+/// `grace` seconds. Where those are over it ends now, and the node still has a second to say that
+/// it did.
 fn hurried(end: Timestamp, given: i64, grace: i64, now: Timestamp) -> (Timestamp, i64) {
     let end = after(end, grace - given);
     if end < now {

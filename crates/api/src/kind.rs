@@ -272,7 +272,8 @@ pub enum Refusal {
     Invalid(Vec<FieldError>),
 }
 
-/// What makes a kind's objects another form of those of another kind: one and the same object under two names.
+/// What makes a kind's objects another form of those of another kind: one and the same object under
+/// two names.
 #[derive(Debug, Clone, Copy)]
 pub struct Form {
     /// The name they are stored under, such as `events`.
@@ -391,8 +392,9 @@ pub trait Kind: std::any::Any + Send + Sync {
         Schema::built_in(&descriptor.api_version(), descriptor.kind).unwrap_or_else(Schema::untyped)
     }
 
-    /// Set where its objects are another form of another kind's. Then [`Kind::create`] and [`Kind::update`] give the stored form
-    /// and take `current` in it, and [`Kind::fields`] reads it; bodies and [`Kind::cells`] are in the kind's own.
+    /// Set where its objects are another form of another kind's. Then [`Kind::create`] and
+    /// [`Kind::update`] give the stored form and take `current` in it, and [`Kind::fields`] reads
+    /// it; bodies and [`Kind::cells`] are in the kind's own.
     fn form(&self) -> Option<Form> {
         None
     }
@@ -437,8 +439,9 @@ pub trait Kind: std::any::Any + Send + Sync {
     /// See [`Refusal`].
     fn create(&self, body: Value) -> Result<Admitted, Refusal>;
 
-    /// Defaults and validates a change of `current` to `body`, limited to `part`. Bumps `generation` when the
-    /// spec changed. Identity (uid, creationTimestamp, ...) is carried over from `current`.
+    /// Defaults and validates a change of `current` to `body`, limited to `part`. Bumps
+    /// `generation` when the spec changed. Identity (uid, creationTimestamp, ...) is carried over
+    /// from `current`.
     ///
     /// # Errors
     /// See [`Refusal`].
@@ -453,7 +456,7 @@ pub trait Kind: std::any::Any + Send + Sync {
     /// The Table cells of one object, in the order of the descriptor's columns.
     fn cells(&self, object: &Value, now: Timestamp) -> Vec<Value>;
 
-    /// Adds the schemas of its objects and their lists. Gives the name of the first, such as `io.k8s.api.core.v1.Pod`; the
-    /// second's ends in `List`.
+    /// Adds the schemas of its objects and their lists. Gives the name of the first, such as
+    /// `io.k8s.api.core.v1.Pod`; the second's ends in `List`.
     fn define(&self, definitions: &mut Definitions) -> String;
 }

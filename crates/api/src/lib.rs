@@ -5,7 +5,8 @@
 //! and generated names. This crate does not know how an object is stored or sent.
 //!
 //! Invariants:
-//! - [`kinds`] is the only list of stored kinds, and [`reviews`] of the others: other code finds kinds there;
+//! - [`kinds`] is the only list of stored kinds, and [`reviews`] of the others: other code finds
+//!   kinds there;
 //! - setting defaults twice gives the same result as once;
 //! - validation reports all errors at once.
 

@@ -1,5 +1,5 @@
-//! Changing an object by a patch: JSON patch (RFC 6902), JSON merge patch (RFC 7396) and Kubernetes' strategic merge
-//! patch.
+//! Changing an object by a patch: JSON patch (RFC 6902), JSON merge patch (RFC 7396) and
+//! Kubernetes' strategic merge patch.
 
 mod json;
 mod merge;
@@ -36,7 +36,8 @@ pub enum PatchError {
     DoesNotApply(String),
 }
 
-/// Applies `patch` to `object`, an object of `kind` (such as `Deployment`: strategic merging depends on it).
+/// Applies `patch` to `object`, an object of `kind` (such as `Deployment`: strategic merging
+/// depends on it).
 ///
 /// # Errors
 /// [`PatchError`]; the object is untouched.

@@ -1,9 +1,12 @@
-//! How often what happens again is told: the rules of Kubernetes' event recorder (client-go `tools/record/events_cache.go`).
+//! How often what happens again is told: the rules of Kubernetes' event recorder (client-go
+//! `tools/record/events_cache.go`).
 //!
-//! Events of one object that differ in their message alone are combined into one after the tenth within ten minutes. One source
-//! may tell 25 events of one type about an object at once, and then one in five minutes; the rest is dropped.
+//! Events of one object that differ in their message alone are combined into one after the tenth
+//! within ten minutes. One source may tell 25 events of one type about an object at once, and then
+//! one in five minutes; the rest is dropped.
 //!
-//! Whoever uses it keeps one for as long as it runs, and writes what repeats as one object with a count.
+//! Whoever uses it keeps one for as long as it runs, and writes what repeats as one object with a
+//! count.
 
 use jiff::{SignedDuration, Timestamp};
 use lru::LruCache;
@@ -48,7 +51,8 @@ pub struct Occurrence<'a> {
 pub enum Telling {
     /// As it is. The same message again counts up the same event.
     Single,
-    /// Together with all others of its object and reason: they count up one event, which gets this message.
+    /// Together with all others of its object and reason: they count up one event, which gets this
+    /// message.
     Combined(String),
     /// Not at all.
     Dropped,

@@ -1,9 +1,9 @@
-//! Text files as editors, shells and spreadsheets save them: the one reader of manifests, variables, kubeconfigs and
-//! settings.
+//! Text files as editors, shells and spreadsheets save them: the one reader of manifests,
+//! variables, kubeconfigs and settings.
 //!
-//! UTF-8 is read with and without a byte-order mark, and UTF-16 and UTF-32 in both orders of bytes. A file in
-//! another encoding does not say which, so that it is refused and not guessed at. Request bodies are not files: they
-//! are UTF-8 or wrong.
+//! UTF-8 is read with and without a byte-order mark, and UTF-16 and UTF-32 in both orders of bytes.
+//! A file in another encoding does not say which, so that it is refused and not guessed at. Request
+//! bodies are not files: they are UTF-8 or wrong.
 
 use chardetng::{EncodingDetector, Iso2022JpDetection, Utf8Detection};
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
@@ -72,7 +72,8 @@ enum Wide {
     Utf32(&'static str, fn([u8; 4]) -> u32),
 }
 
-/// Tells UTF-16 and UTF-32 by the first bytes: a byte-order mark, or one ASCII character (YAML 1.2.2, section 5.2).
+/// Tells UTF-16 and UTF-32 by the first bytes: a byte-order mark, or one ASCII character (YAML
+/// 1.2.2, section 5.2).
 fn wide(bytes: &[u8]) -> Option<Wide> {
     match *bytes {
         [0xff, 0xfe, 0, 0, ..] => Some(Wide::Utf32("UTF-32LE", u32::from_le_bytes)),
@@ -136,8 +137,8 @@ fn utf32(
     }
 }
 
-/// Takes byte-order marks away: the first, and those at the beginning of later lines, which files have that were joined by
-/// `cat` or `copy`.
+/// Takes byte-order marks away: the first, and those at the beginning of later lines, which files
+/// have that were joined by `cat` or `copy`.
 fn unmarked(text: Cow<'_, str>) -> Cow<'_, str> {
     let joined = |text: &str| text.contains("\n\u{feff}");
     match text {

@@ -61,8 +61,9 @@ pub const AUDIT_FILE_BYTES: u64 = 100 << 20;
 /// Older files of the audit log that are kept, so that all take 1 GiB at most.
 pub const AUDIT_OLD_FILES: u32 = 9;
 
-/// Requests served at once, watches and streams aside: twice Kubernetes' 400 readers and 200 writers together, so that a
-/// thousand clients who write at once share syncs and are not sent away. Further ones get 429.
+/// Requests served at once, watches and streams aside: twice Kubernetes' 400 readers and 200
+/// writers together, so that a thousand clients who write at once share syncs and are not sent
+/// away. Further ones get 429.
 pub const CONCURRENT_REQUESTS: usize = 1_200;
 
 /// A draft that takes longer is costly. A usual one takes less than a millisecond.
@@ -93,24 +94,29 @@ pub const RETRY_AFTER: Duration = Duration::from_secs(1);
 /// `--http2-max-streams-per-connection` of 250 holds back informers of large programs.
 pub const HTTP2_STREAMS: u32 = 1_000;
 
-/// Calls of one exchange that are done at once: as many as a connection may have streams. Further ones are not read yet.
+/// Calls of one exchange that are done at once: as many as a connection may have streams. Further
+/// ones are not read yet.
 pub const EXCHANGE_CALLS: usize = HTTP2_STREAMS as usize;
 
 /// Bytes of answers that go in one message of an exchange, before the last of them.
 pub const EXCHANGE_BYTES: usize = 256 << 10;
 
-/// Bytes that a client may send on one stream before they are read: a body of the common size at once. Fixed: hyper's adaptive
-/// window asks for the round trip's time with nearly every small request, and each of those is a frame and a system call on both sides.
+/// Bytes that a client may send on one stream before they are read: a body of the common size at
+/// once. Fixed: hyper's adaptive window asks for the round trip's time with nearly every small
+/// request, and each of those is a frame and a system call on both sides.
 pub const HTTP2_STREAM_WINDOW_BYTES: u32 = 1 << 20;
 
-/// The same of a whole connection: as much as all its streams may send. A stream that nobody reads fills its own window, and must not
-/// take what the others need, such as an agent's heartbeats. Kubernetes' API server sizes its connections by the same rule.
+/// The same of a whole connection: as much as all its streams may send. A stream that nobody reads
+/// fills its own window, and must not take what the others need, such as an agent's heartbeats.
+/// Kubernetes' API server sizes its connections by the same rule.
 pub const HTTP2_CONNECTION_WINDOW_BYTES: u32 = HTTP2_STREAMS * HTTP2_STREAM_WINDOW_BYTES;
 
-/// Streams a client may reset before they are accepted (CVE-2023-44487, rapid reset): h2's own default.
+/// Streams a client may reset before they are accepted (CVE-2023-44487, rapid reset): h2's own
+/// default.
 pub const HTTP2_PENDING_RESETS: usize = 20;
 
-/// Streams we reset because of the client's errors before the connection ends (CVE-2024-2758): h2's own default.
+/// Streams we reset because of the client's errors before the connection ends (CVE-2024-2758): h2's
+/// own default.
 pub const HTTP2_LOCAL_RESETS: usize = 1_024;
 
 /// Bytes of one request's headers.
@@ -122,20 +128,23 @@ pub const HEADER_TIMEOUT: Duration = Duration::from_secs(30);
 /// A TLS handshake that takes longer is given up.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Refused connections that are told in the log in each [`REFUSALS_PERIOD`]: enough to see who knocks, too few to fill a disk.
+/// Refused connections that are told in the log in each [`REFUSALS_PERIOD`]: enough to see who
+/// knocks, too few to fill a disk.
 pub const REFUSALS_LOGGED: u32 = 10;
 
 /// See [`REFUSALS_LOGGED`].
 pub const REFUSALS_PERIOD: Duration = Duration::from_secs(60);
 
-/// Between a revocation and the end of the connections it concerns: long enough for the answer to whoever revokes themselves.
+/// Between a revocation and the end of the connections it concerns: long enough for the answer to
+/// whoever revokes themselves.
 pub const CUT_DELAY: Duration = Duration::from_millis(200);
 
-/// Revocations kept at once: a cluster's whole fleet of nodes, and as many people. Each is looked up in a set, and read anew when another
-/// one comes.
+/// Revocations kept at once: a cluster's whole fleet of nodes, and as many people. Each is looked
+/// up in a set, and read anew when another one comes.
 pub const REVOCATIONS: usize = 10_000;
 
-/// How long a revocation is kept: the longest life of a client's certificate, and a day for clocks that are wrong.
+/// How long a revocation is kept: the longest life of a client's certificate, and a day for clocks
+/// that are wrong.
 pub const REVOCATION_TTL: Duration =
     pontoon_identity::lifetime::ADMINISTRATOR.saturating_add(Duration::from_secs(24 * 3_600));
 
@@ -174,12 +183,12 @@ pub const LIST_CHUNK_BYTES: usize = 64 << 10;
 /// `defaultBookmarkFrequency`.
 pub const BOOKMARK_PERIOD: Duration = Duration::from_secs(60);
 
-/// Shortest life of a watch without `timeoutSeconds`; up to twice this, so that they do not all return
-/// together. Kubernetes' `--min-request-timeout`.
+/// Shortest life of a watch without `timeoutSeconds`; up to twice this, so that they do not all
+/// return together. Kubernetes' `--min-request-timeout`.
 pub const WATCH_LIFETIME: Duration = Duration::from_secs(1_800);
 
-/// Change sets of one resource kept at hand for its watchers: a second of writes at full speed, more than a watcher
-/// that keeps up ever lags. A slower one reads the feed.
+/// Change sets of one resource kept at hand for its watchers: a second of writes at full speed,
+/// more than a watcher that keeps up ever lags. A slower one reads the feed.
 pub const FANOUT_REVISIONS: usize = 4_096;
 
 /// Bytes of objects those may hold for one resource.
@@ -200,7 +209,8 @@ pub const WEBHOOK_CONNECTIONS_KEPT: usize = 64;
 /// How long such a connection is kept: less than the minute after which proxies drop it.
 pub const WEBHOOK_IDLE: Duration = Duration::from_secs(30);
 
-/// Between the last bytes of an HTTP body that breaks off and its abort: an abort discards what is not sent yet.
+/// Between the last bytes of an HTTP body that breaks off and its abort: an abort discards what is
+/// not sent yet.
 pub const ABORT_DELAY: Duration = Duration::from_millis(100);
 
 /// Bytes of one message of a WebSocket client: kubectl sends 32 KiB at once.
@@ -218,18 +228,20 @@ pub const TUNNEL_OPEN: Duration = Duration::from_secs(10);
 /// Messages that wait for one agent's session: a slower agent waits on its stream, not here.
 pub const SESSION_MESSAGES: usize = 256;
 
-/// Heartbeats of agents: a tenth of what Kubernetes' node controller grants before it doubts a node.
+/// Heartbeats of agents: a tenth of what Kubernetes' node controller grants before it doubts a
+/// node.
 pub const HEARTBEAT: Duration = Duration::from_secs(4);
 
-/// How often a server tells the leader which nodes it has heard of: a fraction of their grace, and cheap, since it is one message
-/// for all nodes.
+/// How often a server tells the leader which nodes it has heard of: a fraction of their grace, and
+/// cheap, since it is one message for all nodes.
 pub const SIGNS_PERIOD: Duration = Duration::from_secs(1);
 
 /// For the leader's answer to that.
 pub const SIGNS_DEADLINE: Duration = Duration::from_secs(2);
 
-/// How long a server may reach no leader before it sends its agents away: longer than an election takes, and short
-/// enough that an agent is heard of elsewhere long before its node's grace (50 s) is over.
+/// How long a server may reach no leader before it sends its agents away: longer than an election
+/// takes, and short enough that an agent is heard of elsewhere long before its node's grace (50 s)
+/// is over.
 pub const CUT_OFF: Duration = Duration::from_secs(6);
 
 /// For another server to say whether a node has its session there. It looks into a map.
@@ -249,22 +261,23 @@ pub const DELETE_CONCURRENCY: usize = 16;
 /// all objects together are limited by [`pontoon_state::limits::TRANSACTION_BYTES`].
 pub const APPLY_OBJECTS: usize = 10_000;
 
-/// An `Apply` of more objects than this waits for its turn: only one is worked on at a time, because
-/// the largest take a hundred megabytes of memory.
+/// An `Apply` of more objects than this waits for its turn: only one is worked on at a time,
+/// because the largest take a hundred megabytes of memory.
 pub const APPLY_OBJECTS_BESIDE_OTHERS: usize = 1_000;
 
 /// The same for the bytes of its objects.
 pub const APPLY_BYTES_BESIDE_OTHERS: usize = 2 << 20;
 
-/// Forecasts of plans made at once, each on a thread of its own; further ones wait. One leaves the other processors to
-/// requests.
+/// Forecasts of plans made at once, each on a thread of its own; further ones wait. One leaves the
+/// other processors to requests.
 pub const FORECASTS: usize = 1;
 
-/// How often it is looked whether the cluster's own objects are there: as often as Kubernetes does for its service.
+/// How often it is looked whether the cluster's own objects are there: as often as Kubernetes does
+/// for its service.
 pub const BOOTSTRAP_PERIOD: Duration = Duration::from_secs(10);
 
-/// A server that the leader has not heard for this long, in milliseconds, gets no requests of pods: as long as Kubernetes' API
-/// servers keep an endpoint that is not renewed.
+/// A server that the leader has not heard for this long, in milliseconds, gets no requests of pods:
+/// as long as Kubernetes' API servers keep an endpoint that is not renewed.
 pub const SILENT_MS: u64 = 15_000;
 
 /// How long a join token lasts that is asked no other time for: a working day and a night.
@@ -282,7 +295,8 @@ pub const MEMBERS: usize = 7;
 /// Letters kept of why a member was replaced: the path of a file and what is wrong with it.
 pub const REASON_BYTES: usize = 1_024;
 
-/// How long a request waits for the membership to become as it wishes: below a client's patience (the CLI's is 30 s).
+/// How long a request waits for the membership to become as it wishes: below a client's patience
+/// (the CLI's is 30 s).
 pub const MEMBERSHIP_WAIT: Duration = Duration::from_secs(20);
 
 /// How often it looks.

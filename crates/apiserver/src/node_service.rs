@@ -1,13 +1,14 @@
 //! The agents' side of the server: one session for each node, and tunnels into its pods.
 //!
-//! The agent dials. Its session brings down the pods bound to the node with what they refer to, and every
-//! service with its endpoints; up come heartbeats, pod statuses and events. Logs, exec and port-forward go through
-//! tunnels that the agent opens when its session says so.
+//! The agent dials. Its session brings down the pods bound to the node with what they refer to, and
+//! every service with its endpoints; up come heartbeats, pod statuses and events. Logs, exec and
+//! port-forward go through tunnels that the agent opens when its session says so.
 //!
 //! Invariants:
 //! - a session writes only to its own Node and CSINode, and to the pods, claims and volumes on it;
 //! - a node has one session on a server: a newer one ends the older;
-//! - liveness is soft state: heartbeats are not written, and reach the leader from whichever server has the session;
+//! - liveness is soft state: heartbeats are not written, and reach the leader from whichever server
+//!   has the session;
 //! - any server reaches any connected node.
 
 mod clock;
@@ -85,7 +86,8 @@ struct Inner {
 struct Handle {
     down: mpsc::Sender<Result<wire::Down, tonic::Status>>,
     ended: CancellationToken,
-    /// Up to which revision the node has the changes of services. `None` when its agent does not say.
+    /// Up to which revision the node has the changes of services. `None` when its agent does not
+    /// say.
     settled: Option<watch::Receiver<u64>>,
 }
 

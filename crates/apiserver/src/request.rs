@@ -19,7 +19,8 @@ use std::time::Duration;
 pub struct Caller {
     /// The certificate's names.
     pub identity: Identity,
-    /// The request's id, if its sender gave it one: its write is done once, however often it is sent.
+    /// The request's id, if its sender gave it one: its write is done once, however often it is
+    /// sent.
     pub request: Option<RequestId>,
 }
 
@@ -40,7 +41,8 @@ pub fn user_of(identity: &Identity) -> User {
     }
 }
 
-/// The header (gRPC: metadata) with which a client gives a write an id of its own: 128 random bits in hexadecimal.
+/// The header (gRPC: metadata) with which a client gives a write an id of its own: 128 random bits
+/// in hexadecimal.
 pub const REQUEST_ID: &str = "pontoon-request-id";
 
 /// Reads a request's id.

@@ -1,7 +1,7 @@
 //! The REST front: Kubernetes' API over HTTP.
 //!
-//! It parses requests strictly, negotiates what the answer looks like, and leaves everything else to the verb
-//! layer. The one entrance is [`handle`].
+//! It parses requests strictly, negotiates what the answer looks like, and leaves everything else
+//! to the verb layer. The one entrance is [`handle`].
 
 mod answer;
 mod body;

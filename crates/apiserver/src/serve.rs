@@ -1,6 +1,8 @@
-//! One port for everything: TLS with ALPN, HTTP/2 and HTTP/1.1, REST and gRPC told apart by content type.
+//! One port for everything: TLS with ALPN, HTTP/2 and HTTP/1.1, REST and gRPC told apart by content
+//! type.
 //!
-//! Every limit of the protocols is set here and comes from [`crate::limits`], none is left to a library's default.
+//! Every limit of the protocols is set here and comes from [`crate::limits`], none is left to a
+//! library's default.
 
 use crate::authenticate::Identity;
 
@@ -56,7 +58,8 @@ impl Service {
         }
     }
 
-    /// Answers one request, which carries the sender's [`Identity`] in its extensions if it has one.
+    /// Answers one request, which carries the sender's [`Identity`] in its extensions if it has
+    /// one.
     pub async fn answer(&self, request: Request<Body>) -> Response<Body> {
         let span = span(&request);
         match audit::Entry::open(&self.server, &request, self.from) {
@@ -70,7 +73,8 @@ impl Service {
 
     async fn answer_in_span(&self, mut request: Request<Body>) -> Response<Body> {
         if !is_grpc(&request) {
-            // Apart, so that a call of the other front does not make room for all that this one may have to remember.
+            // Apart, so that a call of the other front does not make room for all that this one may
+            // have to remember.
             return Box::pin(rest::handle(self.server.clone(), request)).await;
         }
         if let Err(error) = grpc::door::enter(&self.server, &mut request).await {
@@ -221,7 +225,8 @@ async fn handshake(
     Some((stream, identity))
 }
 
-/// Counts a handshake that came to nothing, and says why in the log, unless much of that is said already.
+/// Counts a handshake that came to nothing, and says why in the log, unless much of that is said
+/// already.
 fn refuse(server: &ApiServer, address: &SocketAddr, label: &'static str, detail: &str) {
     handshake_refused(label);
     if label == "gone" {
@@ -290,7 +295,8 @@ where
     builder.serve_connection_with_upgrades(TokioIo::new(stream), service_fn(answer))
 }
 
-/// Serves one stream that needs no TLS (a pipe in tests, a tunnel that is already one) as `identity`.
+/// Serves one stream that needs no TLS (a pipe in tests, a tunnel that is already one) as
+/// `identity`.
 pub async fn serve_stream<S>(service: Service, stream: S, identity: Option<Identity>)
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,

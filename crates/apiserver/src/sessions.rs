@@ -1,7 +1,8 @@
-//! Connections that are open, by whose they are: whoever is revoked is refused at the next handshake, and loses what is open.
+//! Connections that are open, by whose they are: whoever is revoked is refused at the next
+//! handshake, and loses what is open.
 //!
-//! What is revoked is read from the records whenever they change, once for everybody; a handshake looks it up, and a request costs
-//! nothing.
+//! What is revoked is read from the records whenever they change, once for everybody; a handshake
+//! looks it up, and a request costs nothing.
 
 use crate::fanout::Ended;
 use crate::limits::{CUT_DELAY, REFUSALS_LOGGED, REFUSALS_PERIOD};
@@ -80,7 +81,8 @@ impl Sessions {
                 cut: cut.clone(),
             };
             self.0.open.lock().insert(number, open);
-            // Between its handshake and its entry here it may have been revoked, and the cutting have passed it by.
+            // Between its handshake and its entry here it may have been revoked, and the cutting
+            // have passed it by.
             if self.0.revocations.has(&summary) {
                 cut.cancel();
             }
@@ -97,7 +99,8 @@ impl Sessions {
         }
     }
 
-    /// Takes up what is revoked, and cuts whom it concerns: a moment later, so that the answer to whoever revoked themselves is sent.
+    /// Takes up what is revoked, and cuts whom it concerns: a moment later, so that the answer to
+    /// whoever revoked themselves is sent.
     fn apply(&self, revoked: Revoked) {
         self.0.revocations.replace(revoked);
         let mut cuts = Vec::new();
@@ -171,7 +174,8 @@ impl Drop for Registration {
     }
 }
 
-/// An open connection, which breaks when it is cut: also what was made of it (an upgrade to another protocol).
+/// An open connection, which breaks when it is cut: also what was made of it (an upgrade to another
+/// protocol).
 pub(crate) struct Connection<S> {
     stream: S,
     ended: Pin<Box<WaitForCancellationFutureOwned>>,

@@ -1,7 +1,7 @@
 //! The verb layer: what each request does, whichever front it came through.
 //!
-//! A verb authorizes its caller, and then reads a view or drafts a write ([`pontoon_objects::write`]).
-//! Reads are linearizable unless the client asks for less.
+//! A verb authorizes its caller, and then reads a view or drafts a write
+//! ([`pontoon_objects::write`]). Reads are linearizable unless the client asks for less.
 
 mod apply;
 mod binding;

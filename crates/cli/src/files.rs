@@ -1,4 +1,5 @@
-//! The files that a command is given: read whole, up to a limit, and in whichever encoding they mark.
+//! The files that a command is given: read whole, up to a limit, and in whichever encoding they
+//! mark.
 
 use crate::{error::CliError, limits};
 use pontoon_api::text;

@@ -1,5 +1,5 @@
-//! Where the kubeconfig is looked for: `--kubeconfig`, then the files of KUBECONFIG, then the one that `pontoon dev`
-//! writes, then kubectl's.
+//! Where the kubeconfig is looked for: `--kubeconfig`, then the files of KUBECONFIG, then the one
+//! that `pontoon dev` writes, then kubectl's.
 
 use crate::{
     error::CliError,

@@ -1,7 +1,8 @@
 //! The verbs of the `pontoon` command and the format of its output. Verbs, flags and output are
 //! those of kubectl where kubectl has them. `why` and `plan` are Pontoon's own.
 //!
-//! [`UserCommand`] is what clap parses. The program adds its own commands to it. [`run`] executes a verb.
+//! [`UserCommand`] is what clap parses. The program adds its own commands to it. [`run`] executes a
+//! verb.
 //!
 //! This crate does not run servers or nodes. Requests go through `pontoon.v1`, and output goes
 //! through a [`Console`], so that a test sees every byte.

@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
-/// Of everything that one command reads of manifests, in bytes: ten thousand large objects, and little for any machine.
+/// Of everything that one command reads of manifests, in bytes: ten thousand large objects, and
+/// little for any machine.
 pub const MANIFEST_BYTES: usize = 64 << 20;
 
-/// Of the objects that one request applies, in bytes: half of what a transaction carries, for defaults are added to them.
+/// Of the objects that one request applies, in bytes: half of what a transaction carries, for
+/// defaults are added to them.
 pub const APPLY_BYTES: usize = 4 << 20;
 
-/// Objects that one command reads at a time: enough that the way to the server does not count, few enough for a busy one.
+/// Objects that one command reads at a time: enough that the way to the server does not count, few
+/// enough for a busy one.
 pub const READS: usize = 32;
 
 /// Most directories below one given to `-R`: a link that leads to itself must end.
@@ -17,7 +20,8 @@ pub const DIRECTORY_DEPTH: usize = 32;
 /// How many containers' logs are followed at once: kubectl's `--max-log-requests`.
 pub const LOG_STREAMS: usize = 5;
 
-/// Of one line of a log that gets a prefix, in bytes: a longer one is cut, so that nothing is kept without bound.
+/// Of one line of a log that gets a prefix, in bytes: a longer one is cut, so that nothing is kept
+/// without bound.
 pub const LOG_LINE_BYTES: usize = 1 << 20;
 
 /// Lines of each container's log where a selector chose it: kubectl's default.

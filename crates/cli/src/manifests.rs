@@ -1,5 +1,5 @@
-//! Objects from files, directories and standard input: YAML or JSON, many documents each. The items of lists count as
-//! objects of their own.
+//! Objects from files, directories and standard input: YAML or JSON, many documents each. The items
+//! of lists count as objects of their own.
 
 mod sources;
 

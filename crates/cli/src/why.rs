@@ -1,4 +1,5 @@
-//! Why an object waits, fails or sits where it does, in words. Pure: told from objects fetched before.
+//! Why an object waits, fails or sits where it does, in words. Pure: told from objects fetched
+//! before.
 
 mod batch;
 mod pod;

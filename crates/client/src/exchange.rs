@@ -1,10 +1,12 @@
-//! Calls that share one stream of a connection (`Objects.Exchange`): those that are made at the same time go in one message.
+//! Calls that share one stream of a connection (`Objects.Exchange`): those that are made at the
+//! same time go in one message.
 //!
-//! The stream is opened with the first call, and again after it ended. Nothing waits for company: a call goes as soon as the
-//! connection takes it, with whatever else is there by then. A server that does not know the exchange is asked for one thing at a
-//! time.
+//! The stream is opened with the first call, and again after it ended. Nothing waits for company: a
+//! call goes as soon as the connection takes it, with whatever else is there by then. A server that
+//! does not know the exchange is asked for one thing at a time.
 //!
-//! Not here: which failures are worth another try (`failover`). A call whose stream breaks fails as if it had been alone.
+//! Not here: which failures are worth another try (`failover`). A call whose stream breaks fails as
+//! if it had been alone.
 
 use crate::{error::STATUS_TRAILER, limits::EXCHANGE_BYTES, transport::Connection};
 use futures::{Stream, stream};

@@ -1,11 +1,14 @@
-//! The way to a server through a web proxy that the environment names: `HTTPS_PROXY` and `NO_PROXY`, or the same in lower case.
+//! The way to a server through a web proxy that the environment names: `HTTPS_PROXY` and
+//! `NO_PROXY`, or the same in lower case.
 //!
-//! They mean what they mean to kubectl: the rules are those of Go's `golang.org/x/net/http/httpproxy`. A proxy is an HTTP or a SOCKS 5
-//! proxy. This machine's own loopback is never asked for through one.
+//! They mean what they mean to kubectl: the rules are those of Go's
+//! `golang.org/x/net/http/httpproxy`. A proxy is an HTTP or a SOCKS 5 proxy. This machine's own
+//! loopback is never asked for through one.
 //!
-//! People's programs take the proxy whenever the environment says so. Nodes and servers ([`ProxySettings::direct_first`]) take it only
-//! where there is no direct way: on many machines the variables stand there for downloads, and a cluster that works must not begin to
-//! depend on them.
+//! People's programs take the proxy whenever the environment says so. Nodes and servers
+//! ([`ProxySettings::direct_first`]) take it only where there is no direct way: on many machines
+//! the variables stand there for downloads, and a cluster that works must not begin to depend on
+//! them.
 //!
 //! Not here: proxies that are themselves reached over TLS.
 
@@ -153,7 +156,8 @@ impl ProxySettings {
 }
 
 impl Proxy {
-    /// Reads `[SCHEME://][USER[:PASSWORD]@]HOST[:PORT]`. What cannot be read counts as nothing, as it does for Go.
+    /// Reads `[SCHEME://][USER[:PASSWORD]@]HOST[:PORT]`. What cannot be read counts as nothing, as
+    /// it does for Go.
     fn parse(text: &str) -> Option<Self> {
         let (scheme, rest) = text
             .trim()

@@ -51,11 +51,12 @@ pub const BACKOFF_FIRST: Duration = Duration::from_millis(100);
 /// The watcher's longest wait: kube-rs' and client-go's reflectors wait up to 30 s.
 pub const BACKOFF_LONGEST: Duration = Duration::from_secs(30);
 
-/// Servers that are tried in turn: the largest cluster has five or seven, and a few were given besides.
+/// Servers that are tried in turn: the largest cluster has five or seven, and a few were given
+/// besides.
 pub const SERVERS_COUNT: usize = 16;
 
-/// For how long a call that certainly did nothing is tried again at other servers: a lost leader is replaced within a second,
-/// and a cluster that is down should be told soon to whoever waits.
+/// For how long a call that certainly did nothing is tried again at other servers: a lost leader is
+/// replaced within a second, and a cluster that is down should be told soon to whoever waits.
 pub const FAILOVER_PATIENCE: Duration = Duration::from_secs(10);
 
 /// The first pause between two tries; it doubles.
@@ -64,10 +65,12 @@ pub const FAILOVER_PAUSE: Duration = Duration::from_millis(50);
 /// The longest pause between two tries: a server that comes back is found soon.
 pub const FAILOVER_PAUSE_LONGEST: Duration = Duration::from_secs(1);
 
-/// How long the first server is given to answer a call that may be made again, before another is asked; the next twice as long, and so
-/// on. A server that hangs (paused, or cut off without a word) is so left long before its connection is known to be dead, and one
-/// that is only slow gets its time.
+/// How long the first server is given to answer a call that may be made again, before another is
+/// asked; the next twice as long, and so on. A server that hangs (paused, or cut off without a
+/// word) is so left long before its connection is known to be dead, and one that is only slow gets
+/// its time.
 pub const ATTEMPT_PATIENCE: Duration = Duration::from_secs(4);
 
-/// Of one message of calls that share a stream, in bytes, before the last of them: far below what a server takes.
+/// Of one message of calls that share a stream, in bytes, before the last of them: far below what a
+/// server takes.
 pub const EXCHANGE_BYTES: usize = 256 << 10;

@@ -1,12 +1,14 @@
 //! One HTTP/2 connection to whichever server answers.
 //!
 //! It is made when first needed and again after it was lost. Each time the servers are tried in
-//! turn, the last good one first; a server counts as good when TLS is done with it. One that answers and is of no use (it is
-//! cut off from the others, or about to end) is left by [`Transport::leave`]. TLS is not
-//! tonic's but our own configuration, so that certificates can be replaced while it lives.
+//! turn, the last good one first; a server counts as good when TLS is done with it. One that
+//! answers and is of no use (it is cut off from the others, or about to end) is left by
+//! [`Transport::leave`]. TLS is not tonic's but our own configuration, so that certificates can be
+//! replaced while it lives.
 //!
-//! The servers are those it was made with and those the cluster has said since ([`Transport::learn`]). A web proxy that the environment
-//! names may lie between: see [`http_proxy`](crate::http_proxy).
+//! The servers are those it was made with and those the cluster has said since
+//! ([`Transport::learn`]). A web proxy that the environment names may lie between: see
+//! [`http_proxy`](crate::http_proxy).
 
 use crate::{
     exchange::Exchange,
@@ -123,8 +125,8 @@ impl Interceptor for Trace {
 }
 
 impl Transport {
-    /// To any of the configured servers, for a node or a server: a web proxy is used only where there is no direct way. Nothing is
-    /// dialled before the first call.
+    /// To any of the configured servers, for a node or a server: a web proxy is used only where
+    /// there is no direct way. Nothing is dialled before the first call.
     ///
     /// Call it inside a tokio runtime.
     ///
@@ -174,7 +176,8 @@ impl Transport {
         })))
     }
 
-    /// To the servers of a kubeconfig, as the user it names, and through a web proxy if the environment says so.
+    /// To the servers of a kubeconfig, as the user it names, and through a web proxy if the
+    /// environment says so.
     ///
     /// # Errors
     /// See [`ConfigError`].
@@ -209,8 +212,8 @@ impl Transport {
         lazy(&self.0.endpoint, &self.0.servers)
     }
 
-    /// The server behind this line is of no use at present: the next one is tried from here on. Streams that are open go on. Nothing
-    /// happens when another caller has left it already.
+    /// The server behind this line is of no use at present: the next one is tried from here on.
+    /// Streams that are open go on. Nothing happens when another caller has left it already.
     pub fn leave(&self, line: &Line) {
         let mut current = self.0.current.write();
         if current.number == line.number {
@@ -219,13 +222,14 @@ impl Transport {
         }
     }
 
-    /// The server that was reached last is of no use at present: whoever dials next begins with another.
+    /// The server that was reached last is of no use at present: whoever dials next begins with
+    /// another.
     pub fn turn_away(&self) {
         self.0.servers.next();
     }
 
-    /// What the cluster says its servers are. They are tried before those that the transport was made with; a URL that is none is
-    /// passed over.
+    /// What the cluster says its servers are. They are tried before those that the transport was
+    /// made with; a URL that is none is passed over.
     pub fn learn(&self, urls: &[String]) {
         self.0.servers.learn(urls);
     }
@@ -317,7 +321,8 @@ impl std::fmt::Debug for Servers {
 }
 
 impl Turn {
-    /// The list with what was learned, beginning with the same server as before if it is still there.
+    /// The list with what was learned, beginning with the same server as before if it is still
+    /// there.
     fn learn(&mut self, learned: Vec<Server>, given: &[Server]) {
         let good = self.list.get(self.first).cloned();
         let mut list: Vec<Server> = Vec::new();

@@ -1,9 +1,9 @@
-//! Replicas compare what they hold, all the time: the leader names a revision, each member tells its digest at it, and what
-//! a majority of the voters holds is right.
+//! Replicas compare what they hold, all the time: the leader names a revision, each member tells
+//! its digest at it, and what a majority of the voters holds is right.
 //!
-//! A replica that holds something else has met a bug or a bad disk. It takes no further part (no vote, no leadership, no read, no
-//! proposal, no watch) and stays up to say so. Where no majority holds one digest nobody can tell who is right: all
-//! go on, and say that they are in doubt.
+//! A replica that holds something else has met a bug or a bad disk. It takes no further part (no
+//! vote, no leadership, no read, no proposal, no watch) and stays up to say so. Where no majority
+//! holds one digest nobody can tell who is right: all go on, and say that they are in doubt.
 
 mod judge;
 
@@ -206,7 +206,8 @@ impl Consensus {
         (verdict == Verdict::Agreed && told.len() == members.len()).then_some((revision, members))
     }
 
-    /// What a diverged replica does: it hands over what it leads, and ends its watches. It stands in no election either (`timing`).
+    /// What a diverged replica does: it hands over what it leads, and ends its watches. It stands
+    /// in no election either (`timing`).
     async fn withdraw(&self) {
         if self.agreement.diverged().is_none() {
             return;

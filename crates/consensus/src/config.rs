@@ -36,15 +36,18 @@ pub struct Config {
 pub struct Tuning {
     /// Between two heartbeats of a leader.
     pub heartbeat: Duration,
-    /// How long a candidate waits for votes before it stands again, without the network's delay ([`crate::limits::MAX_ROUND_TRIP`]).
+    /// How long a candidate waits for votes before it stands again, without the network's delay
+    /// ([`crate::limits::MAX_ROUND_TRIP`]).
     pub election_min: Duration,
-    /// Time without a leader before an election, without the network's delay; also the leader's lease.
+    /// Time without a leader before an election, without the network's delay; also the leader's
+    /// lease.
     pub election_max: Duration,
     /// Log entries between two snapshots.
     pub snapshot_entries: u64,
     /// Log entries kept behind a snapshot: followers that lag less get the log.
     pub kept_entries: u64,
-    /// Bytes by which the log may grow between two snapshots, however few entries that are, and that stay behind one.
+    /// Bytes by which the log may grow between two snapshots, however few entries that are, and
+    /// that stay behind one.
     pub log_bytes: u64,
     /// Between two comparisons of what the members hold.
     pub compare: Duration,
@@ -76,16 +79,19 @@ impl Config {
         let lease = milliseconds(tuning.election_max);
         openraft::Config {
             cluster_name: self.cluster.clone(),
-            // Heartbeats and elections have timers of their own (`timing`). Of these only the last matters as what it is called: the lease, in
-            // which a member that hears its leader gives nobody else its vote. The first is how long a heartbeat may take, the second how long
-            // a request for a vote may. openraft demands that each is longer than the one before.
+            // Heartbeats and elections have timers of their own (`timing`). Of these only the last
+            // matters as what it is called: the lease, in which a member that hears its leader
+            // gives nobody else its vote. The first is how long a heartbeat may take, the second
+            // how long a request for a vote may. openraft demands that each is longer than the one
+            // before.
             enable_tick: false,
             heartbeat_interval: lease.saturating_sub(2),
             election_timeout_min: lease.saturating_sub(1),
             election_timeout_max: lease,
             enable_pre_vote: Some(true),
-            // As in the paper: who led starts as a follower. Restored as the leader of its old term it would not know what
-            // it had committed in it, and read-index would name too early an index: a stale read.
+            // As in the paper: who led starts as a follower. Restored as the leader of its old term
+            // it would not know what it had committed in it, and read-index would name too early an
+            // index: a stale read.
             enable_leader_restore: Some(seeded::makes(Bug::LeaderRestored)),
             snapshot_policy: openraft::SnapshotPolicy::LogsSinceLast(tuning.snapshot_entries),
             max_in_snapshot_log_to_keep: tuning.kept_entries,

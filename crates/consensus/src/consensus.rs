@@ -65,8 +65,9 @@ pub enum OpenError {
 }
 
 impl OpenError {
-    /// What is wrong with what is stored, when it is not what was written: the replica must not take part with it, and opening it again
-    /// does not help. `None` for whatever else keeps it from being opened.
+    /// What is wrong with what is stored, when it is not what was written: the replica must not
+    /// take part with it, and opening it again does not help. `None` for whatever else keeps it
+    /// from being opened.
     #[must_use]
     pub fn damage(&self) -> Option<String> {
         match self {
@@ -84,7 +85,8 @@ pub struct Consensus {
     pub(crate) peers: Arc<Peers>,
     pub(crate) waiters: Arc<Waiters>,
     pub(crate) progress: watch::Receiver<Progress>,
-    /// The term of the last entry applied. Apart from `progress`, since every proposal waits for it to change.
+    /// The term of the last entry applied. Apart from `progress`, since every proposal waits for it
+    /// to change.
     pub(crate) term: watch::Receiver<u64>,
     pub(crate) leadership: watch::Receiver<Leadership>,
     /// To the task that brings proposals to the leader.
@@ -118,8 +120,8 @@ impl std::fmt::Debug for Consensus {
 }
 
 impl Consensus {
-    /// Opens the data directory and takes part in the cluster. A sole member leads when this returns or shortly after:
-    /// wait with [`Replica::leadership_changed`].
+    /// Opens the data directory and takes part in the cluster. A sole member leads when this
+    /// returns or shortly after: wait with [`Replica::leadership_changed`].
     ///
     /// # Errors
     /// [`OpenError`]; nothing runs.
@@ -132,7 +134,8 @@ impl Consensus {
         Self::open_on(config, disk, Arc::new(Tcp)).await
     }
 
-    /// As [`Consensus::open`], on a given disk and network. The configuration's directory is not looked at.
+    /// As [`Consensus::open`], on a given disk and network. The configuration's directory is not
+    /// looked at.
     ///
     /// # Errors
     /// [`OpenError`]; nothing runs.
@@ -295,8 +298,9 @@ impl Consensus {
         self.store.clone()
     }
 
-    /// Waits until the replica failed for good, and says why. The process must then exit: after a failed sync
-    /// nothing in it can be believed. Never ends for a replica that is shut down in order.
+    /// Waits until the replica failed for good, and says why. The process must then exit: after a
+    /// failed sync nothing in it can be believed. Never ends for a replica that is shut down in
+    /// order.
     pub async fn fatal(&self) -> String {
         let mut fatal = self.fatal.clone();
         let reason = fatal
@@ -333,7 +337,8 @@ impl Consensus {
         self.store.close();
     }
 
-    /// Makes a snapshot now, beside those that the log's growth brings about; does nothing while one is being made.
+    /// Makes a snapshot now, beside those that the log's growth brings about; does nothing while
+    /// one is being made.
     ///
     /// # Errors
     /// The reason why Raft has stopped.
@@ -407,7 +412,8 @@ async fn observe(
         }
         let goes_on = tokio::select! {
             changed = server.changed() => changed.is_ok(),
-            // Where applying ends with an error Raft ends, too. After a panic it would notice with the next entry.
+            // Where applying ends with an error Raft ends, too. After a panic it would notice with
+            // the next entry.
             changed = applied.changed() => changed.is_ok(),
         };
         if !goes_on {

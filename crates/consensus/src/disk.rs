@@ -1,7 +1,7 @@
 //! What a replica needs of a disk: a log, a state with snapshots of it, and room.
 //!
-//! `storage` fulfils it on a data directory ([`Disk::open`]); the simulation, in memory. Calls are coarse, so that what
-//! lies behind them may be a `dyn` at no price that shows.
+//! `storage` fulfils it on a data directory ([`Disk::open`]); the simulation, in memory. Calls are
+//! coarse, so that what lies behind them may be a `dyn` at no price that shows.
 
 mod directory;
 
@@ -36,7 +36,8 @@ pub trait RaftLog: Debug + Send + Sync + 'static {
     /// The last entry, or the purge point when there is none.
     fn last(&self) -> Option<Position>;
 
-    /// Appends entries that follow the last one. They can be read on return; `flushed` is called once they are durable.
+    /// Appends entries that follow the last one. They can be read on return; `flushed` is called
+    /// once they are durable.
     ///
     /// # Errors
     /// [`StorageError`]; `flushed` is not called.
@@ -54,7 +55,8 @@ pub trait RaftLog: Debug + Send + Sync + 'static {
     /// [`StorageError`].
     fn purge(&self, upto: Position) -> Result<(), StorageError>;
 
-    /// The entries of a range, as far as they are there, ending behind the one with which `limit` bytes are reached.
+    /// The entries of a range, as far as they are there, ending behind the one with which `limit`
+    /// bytes are reached.
     ///
     /// # Errors
     /// [`StorageError`].
@@ -63,8 +65,9 @@ pub trait RaftLog: Debug + Send + Sync + 'static {
     /// How many bytes the entries behind `index` take, about.
     fn bytes_behind(&self, index: u64) -> u64;
 
-    /// The oldest key that anything in the log's files is sealed with, purged entries included; `None` when nothing is. No key from this one
-    /// on is forgotten. A log that cannot tell needs them all.
+    /// The oldest key that anything in the log's files is sealed with, purged entries included;
+    /// `None` when nothing is. No key from this one on is forgotten. A log that cannot tell needs
+    /// them all.
     fn oldest_key(&self) -> Option<u64> {
         Some(0)
     }
@@ -99,10 +102,12 @@ pub trait RaftLog: Debug + Send + Sync + 'static {
     }
 }
 
-/// The applied state, and snapshots of it. An error is final, but for those of a snapshot being received.
+/// The applied state, and snapshots of it. An error is final, but for those of a snapshot being
+/// received.
 pub trait StateDisk: Kv + Debug {
-    /// Takes this instant's state, to be finished as a snapshot while the state goes on; `applied` is what it says it
-    /// has applied. All of it is durable in the state as well when the snapshot is finished.
+    /// Takes this instant's state, to be finished as a snapshot while the state goes on; `applied`
+    /// is what it says it has applied. All of it is durable in the state as well when the snapshot
+    /// is finished.
     ///
     /// # Errors
     /// [`StorageError`].
@@ -114,14 +119,15 @@ pub trait StateDisk: Kv + Debug {
     /// [`StorageError::Corrupt`] when the manifest makes no sense.
     fn receive(&self, manifest: Manifest) -> Result<Box<dyn Incoming>, StorageError>;
 
-    /// Replaces the state by a snapshot's in one step, and makes the snapshot the current one under a `name` that sorts
-    /// as snapshots follow each other.
+    /// Replaces the state by a snapshot's in one step, and makes the snapshot the current one under
+    /// a `name` that sorts as snapshots follow each other.
     ///
     /// # Errors
     /// [`StorageError`].
     fn install(&self, snapshot: &dyn SnapshotFiles, name: &str) -> Result<(), StorageError>;
 
-    /// Seals anew, with the newest key, those of the next few values from `from` on that are sealed with an older one.
+    /// Seals anew, with the newest key, those of the next few values from `from` on that are sealed
+    /// with an older one.
     ///
     /// # Errors
     /// [`StorageError`].
@@ -162,7 +168,8 @@ pub trait Incoming: Debug + Send {
     /// Takes the next bytes of a file. Files come in the order of the manifest.
     ///
     /// # Errors
-    /// [`StorageError::Corrupt`] when they are not the next, or a file ends up other than the manifest says.
+    /// [`StorageError::Corrupt`] when they are not the next, or a file ends up other than the
+    /// manifest says.
     fn write(
         &mut self,
         name: &str,

@@ -1,9 +1,11 @@
 //! The order in which a leader's appends and snapshots reach Raft.
 //!
-//! When openraft takes a snapshot, it forgets the entries that the snapshot covers at once. A command of an earlier append may still wait for
-//! the disk then, and so hold up the snapshot's. openraft goes on to apply what it has of the log, finds those entries gone, and panics
-//! (its issue 2116). So a snapshot is handed over alone: when every append before it is answered, which means that nothing of it waits,
-//! and before the next one. That next one need not wait for the installation, only until Raft has taken the snapshot in.
+//! When openraft takes a snapshot, it forgets the entries that the snapshot covers at once. A
+//! command of an earlier append may still wait for the disk then, and so hold up the snapshot's.
+//! openraft goes on to apply what it has of the log, finds those entries gone, and panics (its
+//! issue 2116). So a snapshot is handed over alone: when every append before it is answered, which
+//! means that nothing of it waits, and before the next one. That next one need not wait for the
+//! installation, only until Raft has taken the snapshot in.
 //!
 //! Snapshots made here need no such care: they end with an entry that is applied.
 
@@ -67,8 +69,8 @@ impl Intake {
         Ok(installed.ok_or(IntakeError::Busy)??)
     }
 
-    /// Does `install` when all appends are answered, and holds up the next ones until `taken` says yes or it is done. `None` when that takes
-    /// too long; nothing was begun then.
+    /// Does `install` when all appends are answered, and holds up the next ones until `taken` says
+    /// yes or it is done. `None` when that takes too long; nothing was begun then.
     async fn alone<T, E, F>(
         &self,
         install: impl Future<Output = Result<T, E>>,

@@ -1,12 +1,14 @@
 //! The keyring among the members, and what a new key brings about on this one.
 //!
-//! What members send each other is not sealed (the connection is), but for the files of a snapshot; those go with the sender's keyring,
-//! which the receiver makes its own, durably, before it takes the first file. So a member can seal with a new key as soon as it has
-//! it, in whatever order members hear of it, and no member that was away is ever left with something it cannot read. The rest only
-//! makes them all seal with the same: who rotates tells everybody, and whoever leads asks around.
+//! What members send each other is not sealed (the connection is), but for the files of a snapshot;
+//! those go with the sender's keyring, which the receiver makes its own, durably, before it takes
+//! the first file. So a member can seal with a new key as soon as it has it, in whatever order
+//! members hear of it, and no member that was away is ever left with something it cannot read. The
+//! rest only makes them all seal with the same: who rotates tells everybody, and whoever leads asks
+//! around.
 //!
-//! Values sealed with older keys are sealed anew, a few at a time. An older key is forgotten when nothing on this server can need it
-//! any more:
+//! Values sealed with older keys are sealed anew, a few at a time. An older key is forgotten when
+//! nothing on this server can need it any more:
 //! - no value: a whole pass has found none, and a snapshot from after it has made that durable;
 //! - no entry in the log's files, purged ones included: a start reads whole files;
 //! - no snapshot that is on disk, on its way to a follower, or arriving from a leader.
@@ -69,7 +71,8 @@ struct Stored {
     oldest_in_log: Option<u64>,
 }
 
-/// A snapshot that arrives. No key is forgotten meanwhile: its values may be sealed with keys that nothing here needed before.
+/// A snapshot that arrives. No key is forgotten meanwhile: its values may be sealed with keys that
+/// nothing here needed before.
 #[derive(Debug)]
 pub(crate) struct Arrival(Arc<OwnKeys>);
 
@@ -171,7 +174,8 @@ impl OwnKeys {
         }
     }
 
-    /// Seals anew what is sealed with older keys, until a whole pass finds nothing. Ends early when the newest key is another.
+    /// Seals anew what is sealed with older keys, until a whole pass finds nothing. Ends early when
+    /// the newest key is another.
     async fn reseal_all(
         &self,
         state: &Arc<dyn StateDisk>,
@@ -222,7 +226,8 @@ impl OwnKeys {
         Ok(())
     }
 
-    /// Forgets older keys when nothing has needed them for as long as a snapshot may take to be sent.
+    /// Forgets older keys when nothing has needed them for as long as a snapshot may take to be
+    /// sent.
     fn retire(&self, stored: Stored, now: Instant) -> Result<(), VaultError> {
         // Held to the end: a snapshot that begins to arrive waits, and brings its keys behind this.
         let mut work = self.work.lock();
@@ -414,7 +419,8 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
 
-    /// Keys after a rotation from the first to the second, and a pass that found nothing to seal anew when the log ended with entry 50.
+    /// Keys after a rotation from the first to the second, and a pass that found nothing to seal
+    /// anew when the log ended with entry 50.
     fn rotated() -> (Arc<OwnKeys>, KeyId, KeyId) {
         let vault = Arc::new(Vault::in_memory(Keyring::generate().unwrap()).unwrap());
         let first = vault.newest();

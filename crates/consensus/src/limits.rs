@@ -15,48 +15,55 @@ pub const WAITING_READS: usize = 16_384;
 /// Reads that share one confirmation: all that wait.
 pub const READS_PER_ROUND: usize = WAITING_READS;
 
-/// Proposals on their way to the leader in one message, and those that wait for the next one; more wait for room.
+/// Proposals on their way to the leader in one message, and those that wait for the next one; more
+/// wait for room.
 pub const FORWARD_PROPOSALS: usize = 1_024;
 
-/// Messages with proposals that are under way to a leader at once: enough that the way does not count, few enough that
-/// under load each carries many.
+/// Messages with proposals that are under way to a leader at once: enough that the way does not
+/// count, few enough that under load each carries many.
 pub const FORWARDS: usize = 8;
 
-/// Digests kept for comparison: a follower that applied fewer revisions than this since the one asked for still knows
-/// it. 40 bytes each.
+/// Digests kept for comparison: a follower that applied fewer revisions than this since the one
+/// asked for still knows it. 40 bytes each.
 pub const DIGESTS: usize = 4_096;
 
-/// How long a member may take to apply what it is asked the digest of; one that lags more is compared the next time.
+/// How long a member may take to apply what it is asked the digest of; one that lags more is
+/// compared the next time.
 pub const COMPARE_DEADLINE: Duration = Duration::from_secs(2);
 
 /// Pause before asking again when there is no leader and nothing announced one.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-/// Time to connect to a peer: TCP and TLS take two of the longest round trips, and a busy machine some time.
+/// Time to connect to a peer: TCP and TLS take two of the longest round trips, and a busy machine
+/// some time.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_millis(1_000);
 
-/// Time to connect to a peer at the first try, for what is urgent; each further try has twice as long, up to [`CONNECT_TIMEOUT`]. So a peer
-/// that could not be reached for a moment is found again soon: the system itself would try again only after a second.
+/// Time to connect to a peer at the first try, for what is urgent; each further try has twice as
+/// long, up to [`CONNECT_TIMEOUT`]. So a peer that could not be reached for a moment is found again
+/// soon: the system itself would try again only after a second.
 pub const FIRST_CONNECT_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// Longest round trip between members that elections and heartbeats adapt to: half around the world, and some more.
+/// Longest round trip between members that elections and heartbeats adapt to: half around the
+/// world, and some more.
 pub const MAX_ROUND_TRIP: Duration = Duration::from_millis(300);
 
-/// How often a member measures the round trips to the others. A message a second costs nothing that shows.
+/// How often a member measures the round trips to the others. A message a second costs nothing that
+/// shows.
 pub const PROBE_PERIOD: Duration = Duration::from_secs(1);
 
 /// How long the answer may take: several of the longest round trips, with a connection to be made.
 pub const PROBE_DEADLINE: Duration = Duration::from_secs(3);
 
-/// Answers of a member that its round trip is taken from: with three, one fast answer among slow ones is enough, and a network that has
-/// changed is known after three seconds.
+/// Answers of a member that its round trip is taken from: with three, one fast answer among slow
+/// ones is enough, and a network that has changed is known after three seconds.
 pub const ROUND_TRIP_SAMPLES: usize = 3;
 
-/// Pause before a member asks again whether others hear no leader either, on a network without delay. They heard the last heartbeat some
-/// milliseconds later or earlier than it did.
+/// Pause before a member asks again whether others hear no leader either, on a network without
+/// delay. They heard the last heartbeat some milliseconds later or earlier than it did.
 pub const RETRY_ELECTION: Duration = Duration::from_millis(50);
 
-/// How long a leader may take to confirm a read: two of the longest round trips, since a heartbeat may be on its way, and some more.
+/// How long a leader may take to confirm a read: two of the longest round trips, since a heartbeat
+/// may be on its way, and some more.
 pub const CONFIRM_TIMEOUT: Duration = Duration::from_millis(1_000);
 
 /// Time a peer may take to answer an append on a stream before the stream is given up.
@@ -68,21 +75,23 @@ pub const KEEPALIVE: Duration = Duration::from_secs(2);
 /// Bytes on one stream between two members before they are read: an append and the next one.
 pub const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 
-/// The same of a whole connection: the most that HTTP/2 allows, which is enough for 511 streams that nobody reads. Logs that a client
-/// stopped reading travel beside what members tell each other of nodes, and must not hold it up.
+/// The same of a whole connection: the most that HTTP/2 allows, which is enough for 511 streams
+/// that nobody reads. Logs that a client stopped reading travel beside what members tell each other
+/// of nodes, and must not hold it up.
 pub const CONNECTION_WINDOW_BYTES: u32 = (1 << 31) - 1;
 
 /// Time for a whole snapshot: at 10 MB/s this is 6 GB.
 pub const SNAPSHOT_DEADLINE: Duration = Duration::from_mins(10);
 
-/// Bytes of entries in one append: well below the largest message, above the largest transaction's need only
-/// in that one entry may exceed it.
+/// Bytes of entries in one append: well below the largest message, above the largest transaction's
+/// need only in that one entry may exceed it.
 pub const APPEND_BYTES: usize = 2 << 20;
 
 /// Entries applied in one batch of the state.
 pub const APPLY_ENTRIES: usize = 1_024;
 
-/// How long a snapshot that was received waits for the answers to earlier appends: a slow disk's sync. It is sent again afterwards.
+/// How long a snapshot that was received waits for the answers to earlier appends: a slow disk's
+/// sync. It is sent again afterwards.
 pub const HANDOVER_DEADLINE: Duration = Duration::from_secs(10);
 
 /// How often it is looked whether Raft has taken a snapshot in. Appends wait meanwhile.
@@ -91,15 +100,16 @@ pub const HANDOVER_POLL: Duration = Duration::from_millis(1);
 /// Frames of a snapshot read ahead of the network.
 pub const SNAPSHOT_FRAMES: usize = 2;
 
-/// Proposals of this replica that may wait for their outcome at once: beyond it, proposing is refused
-/// as unavailable. Raft's own queue has the same order of size.
+/// Proposals of this replica that may wait for their outcome at once: beyond it, proposing is
+/// refused as unavailable. Raft's own queue has the same order of size.
 pub const WAITING_PROPOSALS: usize = 65_536;
 
-/// Connections of replicas that may be in their handshake, or accepted and not yet served, at once. A cluster
-/// has five servers with three connections each.
+/// Connections of replicas that may be in their handshake, or accepted and not yet served, at once.
+/// A cluster has five servers with three connections each.
 pub const ACCEPTING: usize = 32;
 
-/// Refused connections that are told in the log in each [`REFUSALS_PERIOD`]: enough to see who knocks, too few to fill a disk.
+/// Refused connections that are told in the log in each [`REFUSALS_PERIOD`]: enough to see who
+/// knocks, too few to fill a disk.
 pub const REFUSALS_LOGGED: u32 = 10;
 
 /// See [`REFUSALS_LOGGED`].
@@ -108,7 +118,8 @@ pub const REFUSALS_PERIOD: Duration = Duration::from_secs(60);
 /// Time for a TLS handshake.
 pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long Raft may take to say why it ends when applying has ended: it is told at once, unless that was a panic.
+/// How long Raft may take to say why it ends when applying has ended: it is told at once, unless
+/// that was a panic.
 pub const LAST_WORDS: Duration = Duration::from_secs(1);
 
 /// How long shutting down waits for Raft's tasks: they are past their last await, and then some.
@@ -117,57 +128,67 @@ pub const TASK_END: Duration = Duration::from_secs(5);
 /// How often it looks whether they have ended: they have nothing to tell it with.
 pub const TASK_END_POLL: Duration = Duration::from_millis(2);
 
-/// Space that proposals leave on the data directory's file system, in bytes: for what is on its way already,
-/// for flushes and compactions, and for the log's and snapshots' own housekeeping.
+/// Space that proposals leave on the data directory's file system, in bytes: for what is on its way
+/// already, for flushes and compactions, and for the log's and snapshots' own housekeeping.
 pub const RESERVED_BYTES: u64 = 64 << 20;
 
-/// Space below which a follower takes no entries, in bytes: for a segment of the log, a flush of the state, and what is committed and
-/// not applied yet. Above it, it acknowledges on a disk on which it would not lead.
+/// Space below which a follower takes no entries, in bytes: for a segment of the log, a flush of
+/// the state, and what is committed and not applied yet. Above it, it acknowledges on a disk on
+/// which it would not lead.
 pub const FLOOR_BYTES: u64 = 32 << 20;
 
-/// Space that a member must have to be handed leadership by one that has none, in bytes: so much more than the reserve that it
-/// does not come back at once.
+/// Space that a member must have to be handed leadership by one that has none, in bytes: so much
+/// more than the reserve that it does not come back at once.
 pub const ROOMY_BYTES: u64 = 2 * RESERVED_BYTES;
 
-/// How often a replica looks after its disk: with the asking and handing over, a leader without room is gone within two elections.
+/// How often a replica looks after its disk: with the asking and handing over, a leader without
+/// room is gone within two elections.
 pub const HEALTH_PERIOD: Duration = Duration::from_millis(500);
 
-/// Looks in a row at which a member must not have been heard to be told as silent in the log: two seconds.
+/// Looks in a row at which a member must not have been heard to be told as silent in the log: two
+/// seconds.
 pub const SILENT_LOOKS: u32 = 4;
 
 /// How long the others may take to say what their disks are like.
 pub const ASK_DISK: Duration = Duration::from_secs(1);
 
-/// How much of the last ten seconds may go into slow syncs before another is to lead: a disk that hiccups once stays.
+/// How much of the last ten seconds may go into slow syncs before another is to lead: a disk that
+/// hiccups once stays.
 pub const SLOW_SHARE: Duration = Duration::from_secs(5);
 
-/// How long after handing over for lack of room a member does so again, or asks again when nobody was better off.
+/// How long after handing over for lack of room a member does so again, or asks again when nobody
+/// was better off.
 pub const FULL_PAUSE: Duration = Duration::from_secs(10);
 
-/// How long after handing over for a slow disk a member does so again: leadership must not wander when all disks are slow in turn.
+/// How long after handing over for a slow disk a member does so again: leadership must not wander
+/// when all disks are slow in turn.
 pub const SLOW_PAUSE: Duration = Duration::from_mins(5);
 
-/// How long an answer about free space is good for. At the speed of a fast disk the reserve lasts longer.
+/// How long an answer about free space is good for. At the speed of a fast disk the reserve lasts
+/// longer.
 pub const SPACE_CHECK: Duration = Duration::from_millis(200);
 
-/// How many times [`crate::Tuning::log_bytes`] the log may have while a snapshot is on its way to a follower, which needs what is behind it: a
-/// gigabyte.
+/// How many times [`crate::Tuning::log_bytes`] the log may have while a snapshot is on its way to a
+/// follower, which needs what is behind it: a gigabyte.
 pub const HELD_LOGS: u64 = 16;
 
 /// How often the log's size is looked at: a fast disk takes some hundred megabytes in this time.
 pub const TRIM_PERIOD: Duration = Duration::from_secs(1);
 
-/// How often the membership is compared with the records while they differ, and at most when the store changes.
+/// How often the membership is compared with the records while they differ, and at most when the
+/// store changes.
 pub const MEMBERSHIP_PERIOD: Duration = Duration::from_millis(200);
 
-/// How long one step of the membership may take before it is looked at again: a step needs a majority, and goes on by itself.
+/// How long one step of the membership may take before it is looked at again: a step needs a
+/// majority, and goes on by itself.
 pub const MEMBERSHIP_DEADLINE: Duration = Duration::from_secs(10);
 
-/// How far behind the leader a member may be and count as caught up, in log entries: the work of a fraction of a second.
+/// How far behind the leader a member may be and count as caught up, in log entries: the work of a
+/// fraction of a second.
 pub const CAUGHT_UP_ENTRIES: u64 = 1_000;
 
-/// How long ago a member may have been heard and count as there, in milliseconds: many heartbeats, and less than a person
-/// notices.
+/// How long ago a member may have been heard and count as there, in milliseconds: many heartbeats,
+/// and less than a person notices.
 pub const HEARD_RECENTLY: u64 = 2_000;
 
 /// How long a successor may take to be elected. It needs one round of votes.
@@ -176,11 +197,12 @@ pub const TRANSFER_DEADLINE: Duration = Duration::from_secs(5);
 /// How long another member may take to answer a question about the membership.
 pub const ASK_DEADLINE: Duration = Duration::from_secs(3);
 
-/// How often the leader compares keys with the other members. Who rotates tells them at once; this is for those who were away.
+/// How often the leader compares keys with the other members. Who rotates tells them at once; this
+/// is for those who were away.
 pub const KEYS_PERIOD: Duration = Duration::from_secs(10);
 
-/// Pause between two steps of sealing values anew, each of a megabyte at most: a tenth of what a disk can do, and gigabytes in
-/// minutes.
+/// Pause between two steps of sealing values anew, each of a megabyte at most: a tenth of what a
+/// disk can do, and gigabytes in minutes.
 pub const RESEAL_PAUSE: Duration = Duration::from_millis(20);
 
 /// How long a member is without a leader before it asks whether it still is one: several elections.

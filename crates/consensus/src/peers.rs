@@ -48,8 +48,8 @@ pub(crate) enum Lane {
 }
 
 impl Lane {
-    /// How long the first try to connect may take. A heartbeat or a vote must not wait for a packet that was lost when the connection was
-    /// cut; what takes long anyway can.
+    /// How long the first try to connect may take. A heartbeat or a vote must not wait for a packet
+    /// that was lost when the connection was cut; what takes long anyway can.
     const fn first_timeout(self) -> Duration {
         match self {
             Self::Log | Self::Control => FIRST_CONNECT_TIMEOUT,
@@ -58,8 +58,8 @@ impl Lane {
     }
 }
 
-/// A connection to a peer, open or about to be. It is made by a task of its own: a call that gives up earlier, as a heartbeat does, leaves it to
-/// the next one.
+/// A connection to a peer, open or about to be. It is made by a task of its own: a call that gives
+/// up earlier, as a heartbeat does, leaves it to the next one.
 struct Line {
     address: String,
     /// How long connecting may take.

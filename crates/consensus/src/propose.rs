@@ -1,8 +1,9 @@
 //! Proposing: here where this replica leads, else through the leader.
 //!
-//! A proposal is sent again only when it was certainly not done. Where its fate is not known, the log tells: only the
-//! leader of one term may take it, its entry is applied here too if it was committed, and is not to come any more once an
-//! entry of a later term is applied. If neither is seen in time, the outcome is indeterminate.
+//! A proposal is sent again only when it was certainly not done. Where its fate is not known, the
+//! log tells: only the leader of one term may take it, its entry is applied here too if it was
+//! committed, and is not to come any more once an entry of a later term is applied. If neither is
+//! seen in time, the outcome is indeterminate.
 
 use crate::consensus::Consensus;
 use crate::durable::At;
@@ -236,8 +237,8 @@ impl Consensus {
             .unwrap_or_else(|_| Err(AskError::Lost(closing())))
     }
 
-    /// The proposal is entry `at`, which is committed: its outcome is told when it is applied here, unless a snapshot
-    /// brings it.
+    /// The proposal is entry `at`, which is committed: its outcome is told when it is applied here,
+    /// unless a snapshot brings it.
     async fn committed(&self, at: At, waiter: &mut Waiter, deadline: Instant) -> Attempt {
         let mut progress = self.progress.clone();
         let applied = progress.wait_for(|progress| progress.index >= at.index);
@@ -249,10 +250,11 @@ impl Consensus {
         }
     }
 
-    /// Waits for the log to tell what became of a proposal that only the leader of `term` could take.
+    /// Waits for the log to tell what became of a proposal that only the leader of `term` could
+    /// take.
     ///
-    /// Terms never go down along the log: once an entry of a later one is applied here, what the leader of `term`
-    /// appended is either applied here as well, or never will be anywhere.
+    /// Terms never go down along the log: once an entry of a later one is applied here, what the
+    /// leader of `term` appended is either applied here as well, or never will be anywhere.
     async fn find_in_log(
         &self,
         waiter: &mut Waiter,

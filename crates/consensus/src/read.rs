@@ -1,7 +1,7 @@
 //! Linearizable reads by read-index (Raft dissertation, section 6.4): no clock is trusted.
 //!
-//! The leader confirms with a majority that it still leads, and names the index that a read must have seen. Reads
-//! that wait at the same time share one confirmation.
+//! The leader confirms with a majority that it still leads, and names the index that a read must
+//! have seen. Reads that wait at the same time share one confirmation.
 
 use crate::consensus::Consensus;
 use crate::limits::{CONFIRM_TIMEOUT, READ_DEADLINE, READS_PER_ROUND, RETRY_PAUSE};
@@ -33,12 +33,14 @@ pub(crate) async fn index(raft: &Raft) -> Result<u64, String> {
 /// A read that waits for the index it must have seen.
 pub(crate) type Waiting = oneshot::Sender<Result<u64, String>>;
 
-/// Confirms for all reads that wait at once: each gets a confirmation that began after the read did. Ends with the replica.
+/// Confirms for all reads that wait at once: each gets a confirmation that began after the read
+/// did. Ends with the replica.
 pub(crate) async fn confirm(replica: Weak<Consensus>, mut reads: mpsc::Receiver<Waiting>) {
     let mut round = Vec::new();
     while reads.recv_many(&mut round, READS_PER_ROUND).await > 0 {
-        // A confirmation costs every member some work. Whoever has come but not been heard yet shares it: nobody waits for that on an
-        // idle server, and on a busy one it is done for many.
+        // A confirmation costs every member some work. Whoever has come but not been heard yet
+        // shares it: nobody waits for that on an idle server, and on a busy one it is done for
+        // many.
         tokio::task::yield_now().await;
         round.extend(std::iter::from_fn(|| reads.try_recv().ok()).take(READS_PER_ROUND));
         let Some(replica) = replica.upgrade() else {
@@ -63,7 +65,8 @@ impl Consensus {
             if let Some(trouble) = self.agreement.diverged() {
                 break Err(ReadError(trouble));
             }
-            // Without room a follower applies nothing: it would wait in vain for what it is to have seen.
+            // Without room a follower applies nothing: it would wait in vain for what it is to have
+            // seen.
             if !self.leads()
                 && let Err(full) = self.space.check_follower(self.node(), 0)
             {

@@ -20,8 +20,8 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
 
-/// Serves `service`, and what is beside it, to the other replicas until `stop` ends. Without `tls` nobody is known by more than their word:
-/// for tests alone.
+/// Serves `service`, and what is beside it, to the other replicas until `stop` ends. Without `tls`
+/// nobody is known by more than their word: for tests alone.
 ///
 /// # Errors
 /// The listener's, or the server's.
@@ -32,7 +32,8 @@ pub async fn serve(
     stop: impl Future<Output = ()>,
 ) -> Result<(), tonic::transport::Error> {
     let (accepted, connections) = mpsc::channel(ACCEPTING);
-    // Both end when this future does, however it ends: the port is free, and no connection outlives its server.
+    // Both end when this future does, however it ends: the port is free, and no connection outlives
+    // its server.
     let (_serving, served) = watch::channel(());
     let mut accepting = JoinSet::new();
     accepting.spawn(accept(

@@ -1,7 +1,7 @@
 //! `raft.v1` as a replica serves it.
 //!
-//! Every message is checked: it must name this cluster and this member, and over TLS its sender must be the member
-//! whose certificate the connection showed.
+//! Every message is checked: it must name this cluster and this member, and over TLS its sender
+//! must be the member whose certificate the connection showed.
 
 use crate::agreement::Agreement;
 use crate::disk::{RaftLog, SnapshotData, StateDisk};
@@ -277,8 +277,9 @@ impl Service {
     }
 }
 
-/// Appends from an append stream, until one is not acceptable; that one's status is left in `refusal`. A follower without room takes
-/// no entries, and the leader comes back with them: heartbeats, which have none, it goes on answering.
+/// Appends from an append stream, until one is not acceptable; that one's status is left in
+/// `refusal`. A follower without room takes no entries, and the leader comes back with them:
+/// heartbeats, which have none, it goes on answering.
 fn requests(
     service: Service,
     sender: Option<Member>,

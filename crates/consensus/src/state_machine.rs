@@ -1,7 +1,7 @@
 //! openraft's state machine over `state`'s machine and `storage`'s snapshots.
 //!
-//! Objects, last applied position and membership are written in one batch. What is applied is published
-//! before anyone is told its outcome.
+//! Objects, last applied position and membership are written in one batch. What is applied is
+//! published before anyone is told its outcome.
 
 use crate::agreement::Agreement;
 use crate::disk::{SnapshotData, State, StateDisk, Taken};
@@ -89,7 +89,8 @@ impl Decoded {
         Ok(decoded)
     }
 
-    /// Compaction reads the store, and so must find in it what came before, with the mark of how far that is.
+    /// Compaction reads the store, and so must find in it what came before, with the mark of how
+    /// far that is.
     const fn stands_alone(&self) -> bool {
         matches!(self.command, Some(Command::Compact(_)))
     }
@@ -218,7 +219,8 @@ impl StateMachine {
                 responder.send(Response(outcome));
             }
         }
-        // Behind the answers: who sees that a later leadership's entries are applied has its own answer, or none.
+        // Behind the answers: who sees that a later leadership's entries are applied has its own
+        // answer, or none.
         self.report();
         Ok(())
     }
@@ -236,8 +238,8 @@ impl StateMachine {
     }
 }
 
-/// One span for each entry whose write is traced, to be ended when the batch is applied. Most writes of a cluster that exports no
-/// traces have none.
+/// One span for each entry whose write is traced, to be ended when the batch is applied. Most
+/// writes of a cluster that exports no traces have none.
 fn spans(entries: &[Entry]) -> Vec<tracing::Span> {
     let traced = |entry: &Entry| match &entry.command {
         Some(Command::Transact(transaction)) if !transaction.trace.is_empty() => {
@@ -329,7 +331,8 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
-        // The checkpoint is taken here, between two batches; only summing its files runs beside apply.
+        // The checkpoint is taken here, between two batches; only summing its files runs beside
+        // apply.
         let mut last = self.last;
         if seeded::makes(Bug::SnapshotBehind)
             && let Some(at) = &mut last

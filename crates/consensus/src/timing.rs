@@ -1,10 +1,12 @@
 //! When a leader sends heartbeats, and when the others hold an election.
 //!
-//! openraft's own timers cannot be changed while it runs, and what suits a rack does not suit two continents: with a round trip of 100 ms the
-//! limits of a fast network replace a leader every second. So openraft's timers are off, and these tasks take their place. Their limits
-//! follow the round trips that this member measures, up to [`MAX_ROUND_TRIP`].
+//! openraft's own timers cannot be changed while it runs, and what suits a rack does not suit two
+//! continents: with a round trip of 100 ms the limits of a fast network replace a leader every
+//! second. So openraft's timers are off, and these tasks take their place. Their limits follow the
+//! round trips that this member measures, up to [`MAX_ROUND_TRIP`].
 //!
-//! Only liveness depends on them. An election begins with a round of pre-votes, which openraft refuses while a leader is heard.
+//! Only liveness depends on them. An election begins with a round of pre-votes, which openraft
+//! refuses while a leader is heard.
 
 use crate::config::Tuning;
 use crate::consensus::Consensus;
@@ -46,7 +48,8 @@ impl RoundTrips {
         self.0.lock().retain(|member, _| members.contains(member));
     }
 
-    /// The round trip to the farthest member. Of a member's last answers the fastest counts: the others waited for more than the network.
+    /// The round trip to the farthest member. Of a member's last answers the fastest counts: the
+    /// others waited for more than the network.
     pub(crate) fn longest(&self) -> Duration {
         let members = self.0.lock();
         let trips = members.values().filter_map(|samples| samples.iter().min());
@@ -57,7 +60,8 @@ impl RoundTrips {
 /// Limits for one round trip.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Limits {
-    /// How long a leader may be silent before an election, and a majority before its leader is silent.
+    /// How long a leader may be silent before an election, and a majority before its leader is
+    /// silent.
     silence: Duration,
     /// How much later some members begin an election than others.
     spread: Duration,
@@ -68,7 +72,8 @@ struct Limits {
 }
 
 impl Limits {
-    /// A heartbeat that is lost is repeated by TCP after about two round trips, and takes another half to arrive.
+    /// A heartbeat that is lost is repeated by TCP after about two round trips, and takes another
+    /// half to arrive.
     fn new(tuning: &Tuning, round_trip: Duration) -> Self {
         Self {
             silence: tuning.election_max + 3 * round_trip,
@@ -78,8 +83,8 @@ impl Limits {
         }
     }
 
-    /// Whether a leader that a majority has not answered for `unheard` keeps silent, so that those who hear it may elect another (openraft
-    /// issue 2080). In between it tries again.
+    /// Whether a leader that a majority has not answered for `unheard` keeps silent, so that those
+    /// who hear it may elect another (openraft issue 2080). In between it tries again.
     fn is_mute(&self, unheard: Duration) -> bool {
         let Some(more) = unheard.checked_sub(self.silence) else {
             return false;
@@ -101,7 +106,8 @@ impl Consensus {
         Limits::new(tuning, self.round_trips.longest())
     }
 
-    /// Sends heartbeats, unless a majority has not answered for too long. This member leads since `since`.
+    /// Sends heartbeats, unless a majority has not answered for too long. This member leads since
+    /// `since`.
     async fn beat(&self, tuning: &Tuning, since: Instant) {
         let (is_majority, acked) = {
             let metrics = self.raft.metrics();
@@ -117,7 +123,8 @@ impl Consensus {
         }
     }
 
-    /// How long ago this member heard a leader, or gave somebody its vote; `None` when neither happened since it started.
+    /// How long ago this member heard a leader, or gave somebody its vote; `None` when neither
+    /// happened since it started.
     async fn unled_for(&self) -> Option<Duration> {
         let heard = self.raft.with_raft_state(|state| {
             // A cluster that is being founded has a vote of term 0, which is nobody's.
@@ -128,8 +135,8 @@ impl Consensus {
         heard.await.ok().flatten()
     }
 
-    /// Begins an election if it is time, for a member that begins so much `later` than it might. Gives how long to wait then, and whether
-    /// there was one.
+    /// Begins an election if it is time, for a member that begins so much `later` than it might.
+    /// Gives how long to wait then, and whether there was one.
     async fn elect(
         &self,
         tuning: &Tuning,
@@ -203,7 +210,8 @@ pub(crate) async fn measure(replica: Weak<Consensus>) {
 
 /// Sends heartbeats while this member leads. Ends with the replica.
 pub(crate) async fn beat(replica: Weak<Consensus>, tuning: Tuning) {
-    // One for all turns: a fresh one has always seen nothing yet, and nobody would ever wait for it.
+    // One for all turns: a fresh one has always seen nothing yet, and nobody would ever wait for
+    // it.
     let server = replica.upgrade().map(|held| held.raft.server_metrics());
     let Some(mut server) = server else {
         return;
@@ -243,7 +251,8 @@ pub(crate) async fn elect(replica: Weak<Consensus>, tuning: Tuning, world: World
         return;
     };
     let begun = Instant::now();
-    // How much later than it might this member begins: drawn anew for each election, so that members do not begin at once.
+    // How much later than it might this member begins: drawn anew for each election, so that
+    // members do not begin at once.
     let mut later = part(tuning.heartbeat, &world);
     loop {
         let Some(held) = replica.upgrade() else {

@@ -1,7 +1,9 @@
-//! Keeps the log within a size. openraft counts entries, and one may have 300 bytes or two megabytes.
+//! Keeps the log within a size. openraft counts entries, and one may have 300 bytes or two
+//! megabytes.
 //!
-//! A snapshot is made when the log has grown by [`Tuning::log_bytes`] since the last one, and what makes the log larger than twice that is
-//! purged. At least [`Tuning::log_bytes`] stay for followers that lag.
+//! A snapshot is made when the log has grown by [`Tuning::log_bytes`] since the last one, and what
+//! makes the log larger than twice that is purged. At least [`Tuning::log_bytes`] stay for
+//! followers that lag.
 //!
 //! [`Tuning::log_bytes`]: crate::Tuning::log_bytes
 
@@ -19,8 +21,8 @@ struct Due {
     purge: Option<u64>,
 }
 
-/// What is due to a log that is purged up to `purged`, with a snapshot up to `snapshot`. `behind` says how many bytes the entries behind an
-/// index have.
+/// What is due to a log that is purged up to `purged`, with a snapshot up to `snapshot`. `behind`
+/// says how many bytes the entries behind an index have.
 fn due(purged: u64, snapshot: u64, bytes: u64, behind: impl Fn(u64) -> u64) -> Due {
     let purge = (behind(purged) > bytes.saturating_mul(2)).then(|| {
         // The last one behind which enough is left.

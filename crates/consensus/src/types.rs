@@ -18,14 +18,18 @@ openraft::declare_raft_types!(
 
 /// A running Raft node.
 ///
-/// openraft checks itself by assertions that only debug builds have. Two of them fail where no harm is done. They are tolerated: a released
-/// program goes on, and the simulation gives the member another life.
-/// - "read_log_entries received reversed range": a follower's log was longer under an earlier term. The leader then asks its own log for
-///   entries up to an end that lies before their beginning. It finds none, sends nothing, and goes on.
-/// - "< new_submitted:": a follower is sent a snapshot that ends before its log does. How far writes were submitted then goes back. Other
-///   members are told only how far writes are durable, and that does not go back.
+/// openraft checks itself by assertions that only debug builds have. Two of them fail where no harm
+/// is done. They are tolerated: a released program goes on, and the simulation gives the member
+/// another life.
+/// - "read_log_entries received reversed range": a follower's log was longer under an earlier term.
+///   The leader then asks its own log for entries up to an end that lies before their beginning. It
+///   finds none, sends nothing, and goes on.
+/// - "< new_submitted:": a follower is sent a snapshot that ends before its log does. How far
+///   writes were submitted then goes back. Other members are told only how far writes are durable,
+///   and that does not go back.
 ///
-/// A third one is heeded: a leader whose removal is committed must not change the membership again. The next leader does (`membership`).
+/// A third one is heeded: a leader whose removal is committed must not change the membership again.
+/// The next leader does (`membership`).
 pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
 pub(crate) type LogId = openraft::type_config::alias::LogIdOf<TypeConfig>;
 pub(crate) type Vote = openraft::type_config::alias::VoteOf<TypeConfig>;

@@ -1,4 +1,5 @@
-//! Members near and far from each other: a leader that is heard stays, and one that is lost is replaced.
+//! Members near and far from each other: a leader that is heard stays, and one that is lost is
+//! replaced.
 #![allow(clippy::unwrap_used)]
 #![allow(
     dead_code,
@@ -23,7 +24,8 @@ async fn written(members: &Members, at: u64, name: &str) {
     tokio::time::timeout(LIMIT, done).await.unwrap();
 }
 
-/// Members this far apart keep their leader while they write and read through each of them, and find another when it is lost.
+/// Members this far apart keep their leader while they write and read through each of them, and
+/// find another when it is lost.
 async fn keep_their_leader(round_trip: Duration) {
     let mut members = Members::distant(&[1, 2, 3], brisk(), round_trip).await;
     members.leader().await;

@@ -45,7 +45,8 @@ pub fn of_cluster(root_certificate: String) -> Vec<Box<dyn Controller>> {
     controllers
 }
 
-/// Every controller that needs to know nothing but the store, in the order they are told of changes.
+/// Every controller that needs to know nothing but the store, in the order they are told of
+/// changes.
 #[must_use]
 pub fn all() -> Vec<Box<dyn Controller>> {
     vec![

@@ -12,11 +12,13 @@ use std::time::Duration;
 
 /// A control decision maker. Stateless: everything it knows is in the view and the context.
 pub trait Controller: Send + Sync + 'static {
-    /// Its name in logs, metrics and the `reportingComponent` of events, such as `deployment-controller`.
+    /// Its name in logs, metrics and the `reportingComponent` of events, such as
+    /// `deployment-controller`.
     fn name(&self) -> &'static str;
 
-    /// The keys to look at again because of `change`; `view` is the present that has it. Costs must be in the size
-    /// of the answer. Waking too much is waste, waking too little is a bug that the full pass reports.
+    /// The keys to look at again because of `change`; `view` is the present that has it. Costs must
+    /// be in the size of the answer. Waking too much is waste, waking too little is a bug that the
+    /// full pass reports.
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key));
 
     /// Every key it is responsible for: what the full pass looks at.
@@ -25,7 +27,8 @@ pub trait Controller: Send + Sync + 'static {
     /// What to do about `key`. Must be empty when the world is as it should be.
     ///
     /// # Errors
-    /// [`PlanError`] when the view holds something that cannot be read; the key is parked with back-off.
+    /// [`PlanError`] when the view holds something that cannot be read; the key is parked with
+    /// back-off.
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError>;
 
     /// What to do when admission has refused the plan for `key`, such as a condition that says so.
@@ -51,7 +54,8 @@ pub trait Controller: Send + Sync + 'static {
 pub struct Context<'a> {
     /// The time, chosen once for the plan.
     pub now: Timestamp,
-    /// How many plans for this key in a row were committed: lets creation start slowly (1, 2, 4, ...).
+    /// How many plans for this key in a row were committed: lets creation start slowly (1, 2, 4,
+    /// ...).
     pub successes: u32,
     /// When nodes were last heard of.
     pub liveness: &'a dyn Liveness,
@@ -61,7 +65,8 @@ pub struct Context<'a> {
 
 /// Soft state of the leader: when nodes were last heard of.
 pub trait Liveness: Send + Sync {
-    /// When a node was last heard of by this leadership; `None` when not yet: its grace starts with the leadership.
+    /// When a node was last heard of by this leadership; `None` when not yet: its grace starts with
+    /// the leadership.
     fn last_heard(&self, node: &str) -> Option<Timestamp>;
 
     /// When this leadership began.
@@ -135,7 +140,8 @@ impl Plan {
         });
     }
 
-    /// Has what the plan writes, if anything, written only while `base` is as it was: what the plan went by, and who it is for.
+    /// Has what the plan writes, if anything, written only while `base` is as it was: what the plan
+    /// went by, and who it is for.
     #[must_use]
     pub(crate) fn only_while(mut self, base: &Arc<Object>) -> Self {
         if !self.writes.is_empty() {
@@ -158,8 +164,8 @@ pub enum Requeue {
 /// One write of a plan.
 #[derive(Debug, Clone)]
 pub enum Intent {
-    /// A new object. `metadata.name`, or `metadata.generateName` for a name chosen at proposal; uid and times are
-    /// filled in at proposal, defaults too.
+    /// A new object. `metadata.name`, or `metadata.generateName` for a name chosen at proposal; uid
+    /// and times are filled in at proposal, defaults too.
     Create(Value),
     /// A changed object, written only if it is still at `base`'s revision.
     Update {
@@ -170,8 +176,8 @@ pub enum Intent {
         /// Which part of it counts.
         part: Part,
     },
-    /// One condition of an object's status, in the place of the one of its type, done only if the object is still at `base`'s
-    /// revision. Nothing else of it changes.
+    /// One condition of an object's status, in the place of the one of its type, done only if the
+    /// object is still at `base`'s revision. Nothing else of it changes.
     Condition {
         /// What it was planned from.
         base: Arc<Object>,
@@ -185,7 +191,8 @@ pub enum Intent {
         /// Grace and propagation.
         options: Options,
     },
-    /// A pod's deletion, told in a condition of it beforehand, done only if it is still at `base`'s revision.
+    /// A pod's deletion, told in a condition of it beforehand, done only if it is still at `base`'s
+    /// revision.
     Evict {
         /// What it was planned from.
         base: Arc<Object>,
@@ -196,8 +203,8 @@ pub enum Intent {
     },
     /// Requires that an object has not changed since the plan, without writing it.
     Unchanged(Arc<Object>),
-    /// The end of an object that nothing holds any more, done only if it is still at `base`'s revision. Grace and
-    /// finalizers are not asked again.
+    /// The end of an object that nothing holds any more, done only if it is still at `base`'s
+    /// revision. Grace and finalizers are not asked again.
     Remove(Arc<Object>),
     /// A pod's binding to a node: the one change of `spec` that the loop may make.
     Bind {
@@ -219,7 +226,8 @@ pub struct EventNote {
     pub reason: String,
     /// A sentence.
     pub message: String,
-    /// The write of the plan that makes an object whose name, known only once it is proposed, ends the message.
+    /// The write of the plan that makes an object whose name, known only once it is proposed, ends
+    /// the message.
     pub made: Option<usize>,
 }
 

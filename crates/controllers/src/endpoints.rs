@@ -1,7 +1,8 @@
 //! Which pods are behind a service: EndpointSlices and, for older clients, Endpoints.
 //!
-//! Follows Kubernetes' endpoint, endpoint slice and endpoint slice mirroring controllers. Services without a selector are left to
-//! whoever writes their endpoints; what they write as Endpoints is mirrored into slices.
+//! Follows Kubernetes' endpoint, endpoint slice and endpoint slice mirroring controllers. Services
+//! without a selector are left to whoever writes their endpoints; what they write as Endpoints is
+//! mirrored into slices.
 
 mod legacy;
 mod members;
@@ -22,7 +23,8 @@ pub use slices::EndpointSliceController;
 pub(crate) const SERVICES: &str = "services";
 const PODS: &str = "pods";
 
-/// Wakes the services that a changed service or pod concerns. For a pod, each service of its namespace is asked.
+/// Wakes the services that a changed service or pod concerns. For a pod, each service of its
+/// namespace is asked.
 fn wake_services(change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
     let object = change.object();
     match &*object.key.resource {

@@ -1,7 +1,8 @@
 //! Namespace deletion: everything in it goes, then the namespace.
 //!
-//! Pods go first, so that what they end with (their ConfigMaps, Secrets and services) is there until they have ended (KEP-5080). What holds
-//! a deletion up is told in the namespace's conditions, in Kubernetes' words.
+//! Pods go first, so that what they end with (their ConfigMaps, Secrets and services) is there
+//! until they have ended (KEP-5080). What holds a deletion up is told in the namespace's
+//! conditions, in Kubernetes' words.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::PLAN_BYTES;
@@ -163,7 +164,8 @@ fn set(
             return false;
         }
     }
-    // Also where only the message is new: it says when the namespace was last looked at, and the next look waits from then on.
+    // Also where only the message is new: it says when the namespace was last looked at, and the
+    // next look waits from then on.
     condition.last_transition_time =
         Some(Time(Timestamp::from_second(now.as_second()).unwrap_or(now)));
     match found {
@@ -173,7 +175,8 @@ fn set(
     true
 }
 
-/// What is left, by resource and by finalizer, in the order and the words of Kubernetes' namespace controller.
+/// What is left, by resource and by finalizer, in the order and the words of Kubernetes' namespace
+/// controller.
 fn remaining(view: &View, namespace: &str, resources: &[Arc<str>]) -> [Told; 5] {
     let mut held: BTreeMap<Arc<str>, usize> = BTreeMap::new();
     for object in resources
@@ -187,7 +190,8 @@ fn remaining(view: &View, namespace: &str, resources: &[Arc<str>]) -> [Told; 5] 
     let left: Vec<String> = resources
         .iter()
         .map(|resource| {
-            // Kubernetes writes resource and group with a point between them, also where there is no group.
+            // Kubernetes writes resource and group with a point between them, also where there is
+            // no group.
             let point = if resource.contains('.') { "" } else { "." };
             let count = view.count(resource, Some(namespace));
             format!("{resource}{point} has {count} resource instances")

@@ -1,8 +1,10 @@
-//! Nodes that fall silent or are not Ready: their conditions, their taints, and the pods that leave them.
+//! Nodes that fall silent or are not Ready: their conditions, their taints, and the pods that leave
+//! them.
 //!
-//! Follows Kubernetes' node lifecycle controller. After a grace without a sign of life the node's conditions become Unknown.
-//! Taints follow the conditions. The pods of a silent node are not Ready, and leave once they no longer tolerate its taint.
-//! When most nodes vanish at once ([`Survey`]), the control plane was probably the one cut off: then nodes are tainted against
+//! Follows Kubernetes' node lifecycle controller. After a grace without a sign of life the node's
+//! conditions become Unknown. Taints follow the conditions. The pods of a silent node are not
+//! Ready, and leave once they no longer tolerate its taint. When most nodes vanish at once
+//! ([`Survey`]), the control plane was probably the one cut off: then nodes are tainted against
 //! further pods only, until most are back.
 
 mod eviction;
@@ -27,7 +29,8 @@ pub use survey::Survey;
 const RESOURCE: &str = "nodes";
 const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 
-/// Silence after which a node is Unknown: kube-controller-manager's `--node-monitor-grace-period` (40 s until 1.31, 50 s since).
+/// Silence after which a node is Unknown: kube-controller-manager's `--node-monitor-grace-period`
+/// (40 s until 1.31, 50 s since).
 pub const GRACE: Duration = Duration::from_secs(50);
 
 /// The same for a node that has not said yet whether it is ready: `--node-startup-grace-period`.
@@ -52,7 +55,8 @@ impl Controller for NodeHealthController {
         let object = change.object();
         match &*object.key.resource {
             RESOURCE => wake(object.key.clone()),
-            // A pod that comes to a tainted node has its own time to leave, and new tolerations may change it.
+            // A pod that comes to a tainted node has its own time to leave, and new tolerations may
+            // change it.
             "pods" => {
                 let is_as_before = |before: &Arc<Object>| {
                     before.meta.node == object.meta.node
@@ -196,8 +200,8 @@ fn mark_unknown(
     Ok(())
 }
 
-/// Has the pods of a node that fell silent leave their services. Once, when the node is given up: whoever tells of them again is
-/// alive.
+/// Has the pods of a node that fell silent leave their services. Once, when the node is given up:
+/// whoever tells of them again is alive.
 fn unready_pods(
     plan: &mut Plan,
     view: &View,

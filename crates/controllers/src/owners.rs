@@ -1,8 +1,9 @@
 //! Garbage collection: what an object owned goes when the object goes.
 //!
-//! Follows Kubernetes' collector. Background: a dependent whose owners are all gone is deleted. Foreground: dependents
-//! that block go first. Orphan: dependents lose the reference first. An owner is gone only when the present has no object
-//! of its kind, name and uid; one that nobody can look for is taken to exist.
+//! Follows Kubernetes' collector. Background: a dependent whose owners are all gone is deleted.
+//! Foreground: dependents that block go first. Orphan: dependents lose the reference first. An
+//! owner is gone only when the present has no object of its kind, name and uid; one that nobody can
+//! look for is taken to exist.
 //!
 //! What another living owner still has stays, whichever way the first one goes.
 
@@ -42,7 +43,8 @@ impl Controller for GarbageCollector {
         if let Some(object) = change.after.as_ref().filter(|object| concerns(object)) {
             wake(object.key.clone());
         }
-        // An owner that waits for its dependents looks again when one of them changes, goes, or is let go.
+        // An owner that waits for its dependents looks again when one of them changes, goes, or is
+        // let go.
         for object in change.before.iter().chain(&change.after) {
             for owner in &object.meta.owners {
                 if let Some(owner) = owner_key(view, object, owner)
@@ -94,8 +96,9 @@ pub(crate) fn has_finalizer(object: &Object, name: &str) -> bool {
         .any(|finalizer| &**finalizer == name)
 }
 
-/// Where an owner is stored: in the dependent's namespace or in none. `None` when it cannot be looked for: its kind is not
-/// served, or it is in a namespace and the dependent, being in none, does not say in which.
+/// Where an owner is stored: in the dependent's namespace or in none. `None` when it cannot be
+/// looked for: its kind is not served, or it is in a namespace and the dependent, being in none,
+/// does not say in which.
 pub(crate) fn owner_key(view: &View, dependent: &Object, owner: &Owner) -> Option<Key> {
     let kind = Catalogue::of(view).by_reference(&owner.api_version, &owner.kind)?;
     let namespace = match kind.descriptor().scope {
@@ -186,8 +189,8 @@ fn delete_dependents(plan: &mut Plan, view: &View, owner: &Arc<Object>) -> Resul
     Ok(())
 }
 
-/// Whether somebody else than `owner` keeps a dependent: another owner that exists, or that cannot be looked for, and that is
-/// not itself waiting for its dependents to go.
+/// Whether somebody else than `owner` keeps a dependent: another owner that exists, or that cannot
+/// be looked for, and that is not itself waiting for its dependents to go.
 fn has_another_owner(view: &View, dependent: &Object, owner: &Object) -> bool {
     let mut others = dependent
         .meta
@@ -205,8 +208,8 @@ fn has_another_owner(view: &View, dependent: &Object, owner: &Object) -> bool {
     })
 }
 
-/// Whether a dependent that is to go first waits itself for `owner` to go, over however many others: of those who wait in a
-/// circle nobody would ever go.
+/// Whether a dependent that is to go first waits itself for `owner` to go, over however many
+/// others: of those who wait in a circle nobody would ever go.
 fn waits_for(view: &View, dependent: &Object, owner: &Arc<Object>) -> bool {
     if !(dependent.meta.deleting && has_finalizer(dependent, FOREGROUND)) {
         return false;
@@ -238,7 +241,8 @@ fn without_owners(object: &Arc<Object>, drops: impl Fn(&str) -> bool) -> Result<
     })
 }
 
-/// Deletes a dependent whose owners are all gone; drops the references to gone ones if some are left.
+/// Deletes a dependent whose owners are all gone; drops the references to gone ones if some are
+/// left.
 fn judge(plan: &mut Plan, view: &View, object: &Arc<Object>) -> Result<(), PlanError> {
     let mut gone = Vec::new();
     let mut left = 0;

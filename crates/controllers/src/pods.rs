@@ -1,8 +1,9 @@
-//! Pods that nobody will finish: their node is gone from the cluster, or somebody says that it is out of service.
+//! Pods that nobody will finish: their node is gone from the cluster, or somebody says that it is
+//! out of service.
 //!
-//! Follows Kubernetes' pod garbage collector, which waits 40 seconds before it believes that a node is gone. The wait begins when this
-//! leadership saw the node go, or when the pod came to a node that was never there. Finalizers are honoured: only the node is not
-//! waited for.
+//! Follows Kubernetes' pod garbage collector, which waits 40 seconds before it believes that a node
+//! is gone. The wait begins when this leadership saw the node go, or when the pod came to a node
+//! that was never there. Finalizers are honoured: only the node is not waited for.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::glance::mentions;
@@ -97,8 +98,8 @@ impl Controller for PodCleanup {
     }
 }
 
-/// Whether a pod may be one to look at: its node is gone or out of service. Costs no parsing, for this is asked of every change of every
-/// pod.
+/// Whether a pod may be one to look at: its node is gone or out of service. Costs no parsing, for
+/// this is asked of every change of every pod.
 fn is_left(view: &View, pod: &Object) -> bool {
     let Some(node) = &pod.meta.node else {
         return false;

@@ -1,8 +1,9 @@
 //! ReplicaSets and ReplicationControllers: as many active pods as asked for.
 //!
-//! Follows Kubernetes' ReplicaSet controller: adoption and release by selector, creation that starts slowly (1, 2, 4, ...
-//! as plans succeed), and deletion of the pods that are missed least first. A template whose pods would not be admitted makes none:
-//! the condition ReplicaFailure says why.
+//! Follows Kubernetes' ReplicaSet controller: adoption and release by selector, creation that
+//! starts slowly (1, 2, 4, ... as plans succeed), and deletion of the pods that are missed least
+//! first. A template whose pods would not be admitted makes none: the condition ReplicaFailure says
+//! why.
 
 use crate::controller::{
     Context, Controller, EventNote, EventType, Intent, Plan, PlanError, Requeue,
@@ -146,7 +147,8 @@ fn plan(
         // Whoever asked for another size meanwhile goes by the pods that there were.
         return Ok(plan.only_while(object));
     }
-    // The status follows once the pods are as many as they should be, or nothing else is to be done.
+    // The status follows once the pods are as many as they should be, or nothing else is to be
+    // done.
     update_status(&mut plan, object, &set, &pods, failure, context.now)?;
     Ok(plan)
 }
@@ -207,8 +209,8 @@ pub(crate) fn delete_surplus(
     Ok(())
 }
 
-/// How many active pods of the same service each node has: those of the set, and of the others that its own controller has. During a
-/// rollout, old pods go first from where new ones are.
+/// How many active pods of the same service each node has: those of the set, and of the others that
+/// its own controller has. During a rollout, old pods go first from where new ones are.
 fn neighbours(view: &View, set: &Object) -> Result<BTreeMap<Arc<str>, usize>, PlanError> {
     let siblings: Vec<&Arc<Object>> = match set.controller() {
         Some(owner) => view

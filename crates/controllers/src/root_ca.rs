@@ -1,4 +1,5 @@
-//! Every namespace has a ConfigMap with the certificate of the cluster's authority, by which pods know the API server.
+//! Every namespace has a ConfigMap with the certificate of the cluster's authority, by which pods
+//! know the API server.
 //!
 //! Follows Kubernetes' root-ca-cert-publisher: what somebody deletes or changes is put back.
 

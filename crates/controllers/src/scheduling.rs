@@ -1,4 +1,5 @@
-//! Feeds the scheduler from the change feed, and turns its decisions into bindings and explanations.
+//! Feeds the scheduler from the change feed, and turns its decisions into bindings and
+//! explanations.
 
 mod preemption;
 
@@ -68,8 +69,8 @@ impl Scheduling {
         }
     }
 
-    /// Takes in a binding of its own that is written: what most changes are while many pods start, and told without reading the pod.
-    /// A binding changes nothing else that placement looks at.
+    /// Takes in a binding of its own that is written: what most changes are while many pods start,
+    /// and told without reading the pod. A binding changes nothing else that placement looks at.
     fn is_own_binding(&mut self, change: &Change) -> bool {
         let (Some(before), Some(after)) = (&change.before, &change.after) else {
             return false;
@@ -149,8 +150,8 @@ impl Scheduling {
         self.queue.len()
     }
 
-    /// Places the pods whose turn it is, by priority and then by age. Each placement is assumed until
-    /// [`Scheduling::observe`] confirms it or [`Scheduling::refused`] takes it back.
+    /// Places the pods whose turn it is, by priority and then by age. Each placement is assumed
+    /// until [`Scheduling::observe`] confirms it or [`Scheduling::refused`] takes it back.
     pub fn round(&mut self) -> Vec<Placement> {
         let batch = self.queue.take(PODS_PER_ROUND);
         let decisions = self.decide(batch);
@@ -207,6 +208,7 @@ fn key(path: &str) -> Key {
 }
 
 fn read<T: serde::de::DeserializeOwned>(object: &Object) -> Option<T> {
-    // Everything in the store passed its kind's decoding: what cannot be read is not one of these kinds.
+    // Everything in the store passed its kind's decoding: what cannot be read is not one of these
+    // kinds.
     object.decode().ok()
 }

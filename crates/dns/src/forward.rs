@@ -1,8 +1,9 @@
 //! Questions about the outside world, asked of the node's own name servers.
 //!
-//! Each question goes out from a socket of its own (a fresh source port) under a random id, and only an answer that repeats both and the
-//! question is taken (RFC 5452). Answers are remembered for a short while. When there is no server, or too many questions are under
-//! way, the question fails at once: the asker's own time-out is worth more than ours.
+//! Each question goes out from a socket of its own (a fresh source port) under a random id, and
+//! only an answer that repeats both and the question is taken (RFC 5452). Answers are remembered
+//! for a short while. When there is no server, or too many questions are under way, the question
+//! fails at once: the asker's own time-out is worth more than ours.
 
 use std::collections::{HashMap, VecDeque};
 use std::fmt;
@@ -63,7 +64,8 @@ pub enum ForwardError {
     Network(#[source] io::Error),
 }
 
-/// Who knows the upstream servers of each moment. Asked before every question, so it answers at once.
+/// Who knows the upstream servers of each moment. Asked before every question, so it answers at
+/// once.
 pub trait Upstreams: fmt::Debug + Send + Sync + 'static {
     /// The servers, the first of which is asked first.
     fn upstreams(&self) -> Vec<SocketAddr>;
@@ -114,7 +116,8 @@ impl Forwarder {
             .collect()
     }
 
-    /// Changes the servers, as when the node moves to another network. What was remembered is forgotten.
+    /// Changes the servers, as when the node moves to another network. What was remembered is
+    /// forgotten.
     pub fn set_upstreams(&self, mut upstreams: Vec<SocketAddr>) {
         upstreams.truncate(UPSTREAMS_COUNT);
         self.upstreams.store(Arc::new(upstreams));
@@ -174,7 +177,8 @@ impl Forwarder {
         {
             let started = Instant::now();
             match timeout(UPSTREAM_TIMEOUT, self.ask(*upstream, name, kind)).await {
-                // A server that will not or cannot answer is no better than none, while there is another to ask.
+                // A server that will not or cannot answer is no better than none, while there is
+                // another to ask.
                 Ok(Ok(answer))
                     if matches!(answer.code, ResponseCode::ServFail | ResponseCode::Refused) =>
                 {
@@ -225,7 +229,8 @@ impl Forwarder {
         })
     }
 
-    /// An id that an attacker cannot guess: a keyed hash (SipHash), whose key the system's randomness made.
+    /// An id that an attacker cannot guess: a keyed hash (SipHash), whose key the system's
+    /// randomness made.
     fn random_id(&self) -> u16 {
         let word = self
             .random
@@ -354,7 +359,8 @@ fn sections(answer: &mut Answer) -> impl Iterator<Item = &mut Record> {
         .chain(&mut answer.additionals)
 }
 
-/// How long an answer may be remembered: the least of its records' lifetimes, or what the zone says of absence (RFC 2308).
+/// How long an answer may be remembered: the least of its records' lifetimes, or what the zone says
+/// of absence (RFC 2308).
 fn lifetime(answer: &Answer) -> Option<Duration> {
     let seconds = match answer.code {
         ResponseCode::NoError if !answer.answers.is_empty() => {

@@ -7,7 +7,8 @@ fn name() -> Name {
     Name::from_ascii("www.example.com.").unwrap()
 }
 
-/// An upstream server on a port of its own that answers with what `make` makes of each question, and counts them.
+/// An upstream server on a port of its own that answers with what `make` makes of each question,
+/// and counts them.
 async fn upstream(
     make: impl Fn(&Message) -> Vec<Message> + Send + 'static,
 ) -> (SocketAddr, Arc<AtomicUsize>) {

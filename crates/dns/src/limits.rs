@@ -2,20 +2,25 @@
 
 use std::time::Duration;
 
-/// How long clients may keep a record of the zone, in seconds: CoreDNS' default for its kubernetes plug-in.
+/// How long clients may keep a record of the zone, in seconds: CoreDNS' default for its kubernetes
+/// plug-in.
 pub const TTL_SECONDS: u32 = 5;
 
-/// The largest UDP answer in bytes, whatever a client offers: what passes every path unfragmented (DNS flag day 2020).
+/// The largest UDP answer in bytes, whatever a client offers: what passes every path unfragmented
+/// (DNS flag day 2020).
 pub const UDP_ANSWER_BYTES: u16 = 1_232;
 
-/// How many queries may be with upstream servers at once: CoreDNS' advised `max_concurrent`. Further ones fail at once.
+/// How many queries may be with upstream servers at once: CoreDNS' advised `max_concurrent`.
+/// Further ones fail at once.
 pub const FORWARDS_COUNT: usize = 1_000;
 
-/// How long one upstream server may take. A client's resolver gives up after 5 s (resolv.conf(5)), so two fit.
+/// How long one upstream server may take. A client's resolver gives up after 5 s (resolv.conf(5)),
+/// so two fit.
 pub const UPSTREAM_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long an upstream server may take where a search list is walked for a pod. It waits for names of its own cluster behind it, such as that of a
-/// pod that is not there yet; a resolver on the other side of the world answers within this time.
+/// How long an upstream server may take where a search list is walked for a pod. It waits for names
+/// of its own cluster behind it, such as that of a pod that is not there yet; a resolver on the
+/// other side of the world answers within this time.
 pub const WALK_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// How many times servers are asked before a query fails, in total.

@@ -1,7 +1,8 @@
 //! The node's own resolver configuration, read again when its files change.
 //!
-//! Machines with systemd-resolved name a loopback address in /etc/resolv.conf. A pod with a network of its own cannot ask it, so the
-//! servers that systemd-resolved itself asks take its place. They stand in a second file (systemd-resolved.service(8)).
+//! Machines with systemd-resolved name a loopback address in /etc/resolv.conf. A pod with a network
+//! of its own cannot ask it, so the servers that systemd-resolved itself asks take its place. They
+//! stand in a second file (systemd-resolved.service(8)).
 
 use std::fs;
 use std::net::{IpAddr, SocketAddr};
@@ -22,8 +23,9 @@ const RESOLV_CONF: &str = "/etc/resolv.conf";
 /// The servers that systemd-resolved asks.
 const SYSTEMD_RESOLV_CONF: &str = "/run/systemd/resolve/resolv.conf";
 
-/// The configuration that pods and the forwarder use: the node's own, in which systemd-resolved's servers stand for loopback
-/// addresses. Without systemd-resolved a loopback address stays, because nobody knows what is behind it.
+/// The configuration that pods and the forwarder use: the node's own, in which systemd-resolved's
+/// servers stand for loopback addresses. Without systemd-resolved a loopback address stays, because
+/// nobody knows what is behind it.
 #[must_use]
 pub fn conf(own: &str, systemd: Option<&str>) -> ResolvConf {
     let mut conf = ResolvConf::parse(own);
@@ -43,7 +45,8 @@ pub fn conf(own: &str, systemd: Option<&str>) -> ResolvConf {
     conf
 }
 
-/// What tells one state of a file from another: device, inode, time of change in seconds and nanoseconds, size.
+/// What tells one state of a file from another: device, inode, time of change in seconds and
+/// nanoseconds, size.
 type Stamp = Option<(u64, u64, i64, i64, u64)>;
 
 #[derive(Debug)]
@@ -53,8 +56,8 @@ struct State {
     conf: Arc<ResolvConf>,
 }
 
-/// The node's resolver configuration as it is at each moment. The files are looked at when somebody asks, and once in
-/// [`RESOLVER_LOOK_PERIOD`] at most.
+/// The node's resolver configuration as it is at each moment. The files are looked at when somebody
+/// asks, and once in [`RESOLVER_LOOK_PERIOD`] at most.
 #[derive(Debug)]
 pub struct NodeResolver {
     files: [PathBuf; 2],
@@ -105,7 +108,8 @@ impl NodeResolver {
     fn take(&self, state: &mut State, stamps: [Stamp; 2]) {
         let conf = read(&self.files);
         if conf.nameservers.is_empty() && !state.conf.nameservers.is_empty() {
-            // Whoever writes a file anew empties it first. Until it names a server again, the last ones are better than none.
+            // Whoever writes a file anew empties it first. Until it names a server again, the last
+            // ones are better than none.
             return;
         }
         state.stamps = stamps;

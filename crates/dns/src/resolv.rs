@@ -1,4 +1,5 @@
-//! What a pod's `/etc/resolv.conf` and `/etc/hosts` say, as the kubelet writes them, and how the node's own resolv.conf is read. Pure.
+//! What a pod's `/etc/resolv.conf` and `/etc/hosts` say, as the kubelet writes them, and how the
+//! node's own resolv.conf is read. Pure.
 
 use std::fmt::Write as _;
 use std::net::IpAddr;
@@ -28,8 +29,9 @@ pub enum Policy {
 }
 
 impl Policy {
-    /// Reads a pod's `spec.dnsPolicy`. A pod in the node's own network gets the node's configuration unless it asks for
-    /// `ClusterFirstWithHostNet`; an absent or unknown policy is `ClusterFirst`.
+    /// Reads a pod's `spec.dnsPolicy`. A pod in the node's own network gets the node's
+    /// configuration unless it asks for `ClusterFirstWithHostNet`; an absent or unknown policy is
+    /// `ClusterFirst`.
     #[must_use]
     pub fn of(text: Option<&str>, host_network: bool) -> Self {
         match text {
@@ -62,7 +64,8 @@ pub struct ClusterDns {
     pub domain: String,
 }
 
-/// How many dots a name must have to be tried as it is before the search list: the kubelet's choice for `ClusterFirst`.
+/// How many dots a name must have to be tried as it is before the search list: the kubelet's choice
+/// for `ClusterFirst`.
 const NDOTS: &str = "ndots:5";
 
 impl ResolvConf {
@@ -126,8 +129,8 @@ impl ResolvConf {
         conf
     }
 
-    /// Takes out servers at loopback addresses, which are other programs in a network of its own. If no server is left, `instead` is
-    /// asked: one that asks them.
+    /// Takes out servers at loopback addresses, which are other programs in a network of its own.
+    /// If no server is left, `instead` is asked: one that asks them.
     pub fn replace_loopback(&mut self, instead: IpAddr) {
         let before = self.nameservers.len();
         self.nameservers.retain(|server| !server.is_loopback());
@@ -187,7 +190,8 @@ impl ResolvConf {
     }
 }
 
-/// A search domain without its last dot. The root, which systemd-resolved writes where there is no domain, is none.
+/// A search domain without its last dot. The root, which systemd-resolved writes where there is no
+/// domain, is none.
 fn domain(word: &str) -> Option<String> {
     let domain = word.strip_suffix('.').unwrap_or(word);
     (!domain.is_empty()).then(|| domain.to_owned())
@@ -202,8 +206,8 @@ pub struct HostAlias {
     pub hostnames: Vec<String>,
 }
 
-/// The text of a pod's `/etc/hosts`. `host` is the pod's host name, and its domain where it has a subdomain
-/// (`web-0` and `web.shop.svc.cluster.local`).
+/// The text of a pod's `/etc/hosts`. `host` is the pod's host name, and its domain where it has a
+/// subdomain (`web-0` and `web.shop.svc.cluster.local`).
 #[must_use]
 pub fn hosts(
     addresses: &[IpAddr],
@@ -230,7 +234,8 @@ pub fn hosts(
     text
 }
 
-/// The text of /etc/hosts for a pod in the node's own network that adds names to it. `node` is the node's.
+/// The text of /etc/hosts for a pod in the node's own network that adds names to it. `node` is the
+/// node's.
 #[must_use]
 pub fn hosts_of_node(node: &str, aliases: &[HostAlias]) -> String {
     let mut text = format!("# Kubernetes-managed hosts file (host network).\n{node}");

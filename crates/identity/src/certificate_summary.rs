@@ -1,4 +1,5 @@
-//! What a certificate says of whoever shows it: for words to people, and to find it among what was revoked.
+//! What a certificate says of whoever shows it: for words to people, and to find it among what was
+//! revoked.
 //!
 //! Nothing here verifies: a certificate that was refused is described as well as one that was not.
 

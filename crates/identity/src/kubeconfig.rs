@@ -1,11 +1,12 @@
 //! Kubeconfig files: what kubectl and our CLI read to find the server and say who they are.
 //!
-//! A kubeconfig that Pontoon writes has everything inline, so that it can be copied. One that it reads may come from
-//! elsewhere: what Pontoon's client does not support (bearer tokens, exec plug-ins, proxies, skipped verification) is
-//! refused by name.
+//! A kubeconfig that Pontoon writes has everything inline, so that it can be copied. One that it
+//! reads may come from elsewhere: what Pontoon's client does not support (bearer tokens, exec
+//! plug-ins, proxies, skipped verification) is refused by name.
 //!
-//! Several files are merged by kubectl's rules: of two entries with one name, that of the first file holds, whole; the
-//! current context is that of the first file that has one; paths are relative to the file that has them.
+//! Several files are merged by kubectl's rules: of two entries with one name, that of the first
+//! file holds, whole; the current context is that of the first file that has one; paths are
+//! relative to the file that has them.
 
 pub mod contexts;
 
@@ -37,7 +38,8 @@ const FILE_BYTES: usize = 8 << 20;
 pub struct Kubeconfig {
     /// `https://HOST:PORT`.
     pub server: String,
-    /// The cluster's other servers, which kubectl does not know of: Pontoon's clients try them when the first is away.
+    /// The cluster's other servers, which kubectl does not know of: Pontoon's clients try them when
+    /// the first is away.
     pub others: Vec<String>,
     /// The name to demand of the server's certificate, when not the URL's host.
     pub server_name: Option<String>,
@@ -111,7 +113,8 @@ impl Kubeconfig {
         Self::read_merged(&[path], context)
     }
 
-    /// Reads several files as one, by the rules above. Files that do not exist are passed over, unless none exists.
+    /// Reads several files as one, by the rules above. Files that do not exist are passed over,
+    /// unless none exists.
     ///
     /// # Errors
     /// See [`KubeconfigError`].
@@ -140,8 +143,8 @@ impl Kubeconfig {
         Merged(vec![(path, Document::parse(path, text)?)]).kubeconfig(context)
     }
 
-    /// Writes a file with one context, that only its owner may read. kubectl uses the first server; the others stand in an
-    /// extension, which it leaves alone.
+    /// Writes a file with one context, that only its owner may read. kubectl uses the first server;
+    /// the others stand in an extension, which it leaves alone.
     ///
     /// # Errors
     /// [`FileError`].

@@ -36,8 +36,8 @@ pub struct Member {
     pub id: u64,
 }
 
-/// Who is at the other end of a connection, as requests on the peers' port carry it. `None` where nobody is known by more than
-/// their word: in tests alone.
+/// Who is at the other end of a connection, as requests on the peers' port carry it. `None` where
+/// nobody is known by more than their word: in tests alone.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Caller(pub Option<Member>);
 

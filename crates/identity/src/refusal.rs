@@ -1,8 +1,9 @@
-//! Why a TLS handshake came to nothing, in words for whoever reads them: what is wrong, and what to do about it.
+//! Why a TLS handshake came to nothing, in words for whoever reads them: what is wrong, and what to
+//! do about it.
 //!
-//! Pure. TLS tells the side that is refused one word (an alert); what its own certificate says, and which port was dialled, make a
-//! sentence of it. In TLS 1.3 a client learns that its certificate is refused only after its own part of the handshake, with
-//! the first bytes it reads.
+//! Pure. TLS tells the side that is refused one word (an alert); what its own certificate says, and
+//! which port was dialled, make a sentence of it. In TLS 1.3 a client learns that its certificate
+//! is refused only after its own part of the handshake, with the first bytes it reads.
 
 use crate::certificate_summary::CertificateSummary;
 use jiff::Timestamp;
@@ -55,14 +56,15 @@ impl Refusal {
         Self { label, detail }
     }
 
-    /// Whether an error came of one, also when it passed through layers that keep no more than kind and text.
+    /// Whether an error came of one, also when it passed through layers that keep no more than kind
+    /// and text.
     #[must_use]
     pub fn is(error: &io::Error) -> bool {
         error.kind() == KIND
     }
 
-    /// As the side tells it that was dialled on `port`. `shown` is what the other side's certificate says, if it showed one; `now` is
-    /// our time.
+    /// As the side tells it that was dialled on `port`. `shown` is what the other side's
+    /// certificate says, if it showed one; `now` is our time.
     #[must_use]
     pub fn answering(
         error: &io::Error,
@@ -92,8 +94,8 @@ impl Refusal {
         }
     }
 
-    /// As the side tells it that dialled `port`; `None` when it was no matter of certificates. `own` is what its own certificate
-    /// says, if it has one; `now` is its time.
+    /// As the side tells it that dialled `port`; `None` when it was no matter of certificates.
+    /// `own` is what its own certificate says, if it has one; `now` is its time.
     #[must_use]
     pub fn dialling(
         error: &io::Error,

@@ -1,10 +1,10 @@
 //! What is not believed any more although it was signed and has not expired.
 //!
-//! The API server keeps a [`Revoked`] from the cluster's records and puts it where every handshake looks ([`Revocations`]): a
-//! look-up, whatever the number of revocations.
+//! The API server keeps a [`Revoked`] from the cluster's records and puts it where every handshake
+//! looks ([`Revocations`]): a look-up, whatever the number of revocations.
 //!
-//! Invariant: a revocation of a node or user ends what was issued up to its moment and nothing that is issued later, so that
-//! whoever was revoked can be given another certificate.
+//! Invariant: a revocation of a node or user ends what was issued up to its moment and nothing that
+//! is issued later, so that whoever was revoked can be given another certificate.
 
 use crate::{authority::NODE_PREFIX, certificate_summary::CertificateSummary};
 use arc_swap::ArcSwap;
@@ -32,8 +32,8 @@ pub enum Target {
 pub struct BadTarget(String);
 
 impl Target {
-    /// Reads its [`Display`](fmt::Display) form. Serials and fingerprints may be in upper case and have colons, as other programs
-    /// print them.
+    /// Reads its [`Display`](fmt::Display) form. Serials and fingerprints may be in upper case and
+    /// have colons, as other programs print them.
     ///
     /// # Errors
     /// [`BadTarget`].

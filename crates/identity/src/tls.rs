@@ -147,8 +147,8 @@ impl ResolvesClientCert for Presented {
     }
 }
 
-/// The server's side: shows `presented`, and trusts clients whose certificate comes from `roots` and is not among what was
-/// revoked.
+/// The server's side: shows `presented`, and trusts clients whose certificate comes from `roots`
+/// and is not among what was revoked.
 ///
 /// # Errors
 /// See [`TlsError`].
@@ -253,7 +253,8 @@ impl Handshake {
     }
 }
 
-/// Verifies a client's certificate, remembers what it says also when it is refused, and refuses what was revoked.
+/// Verifies a client's certificate, remembers what it says also when it is refused, and refuses
+/// what was revoked.
 #[derive(Debug)]
 struct Verifier {
     inner: Arc<dyn ClientCertVerifier>,
@@ -270,7 +271,8 @@ impl ClientCertVerifier for Verifier {
         self.inner.client_auth_mandatory()
     }
 
-    /// None are named: a client whose certificate is of another authority would show none, and be told less.
+    /// None are named: a client whose certificate is of another authority would show none, and be
+    /// told less.
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]
     }
@@ -349,8 +351,8 @@ pub fn own(config: &ClientConfig) -> Option<CertificateSummary> {
     CertificateSummary::of(shown.cert.first()?).ok()
 }
 
-/// The side of who joins: it knows nothing of the cluster but `pin`, the hash of its authority, which the server must
-/// show behind its own certificate.
+/// The side of who joins: it knows nothing of the cluster but `pin`, the hash of its authority,
+/// which the server must show behind its own certificate.
 ///
 /// # Errors
 /// See [`TlsError`].

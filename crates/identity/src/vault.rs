@@ -1,7 +1,9 @@
 //! The keyring of one server: on disk, and at work.
 //!
-//! The file is `{"format":1,"cluster":"ID","keyring":{…}}` with the keyring in the clear, or, when a key was given to wrap it,
-//! `{"format":1,"cluster":"ID","wrappedBy":"FINGERPRINT","wrapped":"BASE64"}`. Either way its mode is 0600 and it is replaced whole.
+//! The file is `{"format":1,"cluster":"ID","keyring":{…}}` with the keyring in the clear, or, when
+//! a key was given to wrap it,
+//! `{"format":1,"cluster":"ID","wrappedBy":"FINGERPRINT","wrapped":"BASE64"}`. Either way its mode
+//! is 0600 and it is replaced whole.
 //!
 //! What the vault seals is `key's id (8) | sealed message` ([`crate::seal`]).
 //!
@@ -333,7 +335,8 @@ impl Vault {
         })
     }
 
-    /// Opens the keyring of a member of `cluster`. One that is wrapped by the old key, or not at all, is wrapped anew.
+    /// Opens the keyring of a member of `cluster`. One that is wrapped by the old key, or not at
+    /// all, is wrapped anew.
     ///
     /// # Errors
     /// [`VaultError`]; the file is as before.
@@ -424,8 +427,8 @@ impl Vault {
         split(sealed).map(|(id, _)| id)
     }
 
-    /// Makes a key newer than all, and seals with it from here on. Where the newest is newer than `known` already, it is left at that: so
-    /// that a call can be repeated.
+    /// Makes a key newer than all, and seals with it from here on. Where the newest is newer than
+    /// `known` already, it is left at that: so that a call can be repeated.
     ///
     /// # Errors
     /// [`VaultError`]; nothing has changed.

@@ -10,10 +10,11 @@ use std::time::Duration;
 /// Something that happened to the pod, or the answer to an [`Action`](crate::Action).
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// The pod object, again: changed metadata, conditions set by others, a changed image, or a deletion timestamp
-    /// (which begins the shutdown as [`Input::Delete`] does).
+    /// The pod object, again: changed metadata, conditions set by others, a changed image, or a
+    /// deletion timestamp (which begins the shutdown as [`Input::Delete`] does).
     Updated(Box<Pod>),
-    /// Something the pod refers to (ConfigMap, Secret, a service's environment) changed: what waits for it is tried now.
+    /// Something the pod refers to (ConfigMap, Secret, a service's environment) changed: what waits
+    /// for it is tried now.
     ReferencesChanged,
     /// The pod is to end within this time.
     Delete {
@@ -123,7 +124,8 @@ pub enum Input {
         /// How.
         exit: Exit,
     },
-    /// Answers `StopContainer` when the container could not be made to end. (Its end is a `ContainerExited`.)
+    /// Answers `StopContainer` when the container could not be made to end. (Its end is a
+    /// `ContainerExited`.)
     StopFailed {
         /// The container.
         container: String,
@@ -152,7 +154,8 @@ pub enum Input {
         /// What it found.
         outcome: ProbeOutcome,
     },
-    /// The time that [`Machine::poll_timeout`](crate::Machine::poll_timeout) named has come. Harmless at any time.
+    /// The time that [`Machine::poll_timeout`](crate::Machine::poll_timeout) named has come.
+    /// Harmless at any time.
     Tick,
 }
 
@@ -213,20 +216,22 @@ pub struct Exit {
 /// Why an attempt did not start.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StartFailure {
-    /// What the container needs is not there (`CreateContainerConfigError`). The attempt was not used.
+    /// What the container needs is not there (`CreateContainerConfigError`). The attempt was not
+    /// used.
     Config {
         /// For example `configmap "settings" not found`.
         message: String,
     },
-    /// The runtime refused it for good, or could not be reached (`CreateContainerError`, `RunContainerError`). The
-    /// attempt was not used.
+    /// The runtime refused it for good, or could not be reached (`CreateContainerError`,
+    /// `RunContainerError`). The attempt was not used.
     Refused {
         /// Kubernetes' word.
         reason: String,
         /// Why.
         message: String,
     },
-    /// It was made and its program could not be run: the attempt is used up and has ended like this.
+    /// It was made and its program could not be run: the attempt is used up and has ended like
+    /// this.
     Ended {
         /// The `containerID` of the pod status.
         id: String,
@@ -245,7 +250,8 @@ pub struct NodeFacts {
 /// What a runtime already has of a pod when its machine begins: after a restart of the agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recovered {
-    /// The newest sandbox: its attempt, whether containers can be started in it, and the pod's addresses.
+    /// The newest sandbox: its attempt, whether containers can be started in it, and the pod's
+    /// addresses.
     pub sandbox: Option<(u32, bool, Vec<IpAddr>)>,
     /// Every attempt the runtime knows.
     pub containers: Vec<RecoveredContainer>,

@@ -1,8 +1,8 @@
 //! The machine: its state, what each input changes, and when it wants to be woken.
 //!
-//! Inputs only note facts; what follows from them is decided in one place per direction: `bring_up` while the pod is to
-//! run, `shutdown` once it is to end. Both look at the whole state and ask for whatever is missing and not under way, so
-//! an input that arrives twice or late changes nothing.
+//! Inputs only note facts; what follows from them is decided in one place per direction: `bring_up`
+//! while the pod is to run, `shutdown` once it is to end. Both look at the whole state and ask for
+//! whatever is missing and not under way, so an input that arrives twice or late changes nothing.
 
 use crate::action::{Action, Event, EventType};
 use crate::conditions::TERMINATING;
@@ -130,8 +130,9 @@ pub(crate) fn cut(mut message: String) -> String {
 }
 
 impl Machine {
-    /// A machine for a pod that is bound to this node. `recovered` is what its runtime already has of it, and the pod's
-    /// own status what was last said of it; call [`Machine::handle`] with [`Input::Tick`] to begin.
+    /// A machine for a pod that is bound to this node. `recovered` is what its runtime already has
+    /// of it, and the pod's own status what was last said of it; call [`Machine::handle`] with
+    /// [`Input::Tick`] to begin.
     #[must_use]
     pub fn new(pod: Pod, node: NodeFacts, recovered: Recovered, now: Timestamp) -> Self {
         let spec = pod.spec.clone().unwrap_or_default();

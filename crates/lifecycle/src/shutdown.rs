@@ -1,4 +1,5 @@
-//! How a pod ends: regular containers together, then sidecars in reverse order, then what they stood on.
+//! How a pod ends: regular containers together, then sidecars in reverse order, then what they
+//! stood on.
 
 use crate::action::{Action, EventType};
 use crate::fit::Refusal;
@@ -10,7 +11,8 @@ use jiff::Timestamp;
 use std::time::Duration;
 
 impl Machine {
-    /// Decides that the pod is to end. A later decision can only hasten it, and a deletion stays one.
+    /// Decides that the pod is to end. A later decision can only hasten it, and a deletion stays
+    /// one.
     pub(crate) fn begin_end(&mut self, why: Why, grace: Duration, now: Timestamp) {
         let deadline = later(now, grace.max(GRACE_MIN));
         self.end = Some(match self.end {
@@ -112,7 +114,8 @@ impl Machine {
         self.stop_container(&name, grace, now);
     }
 
-    /// Repeats stops that failed while the pod is to run (after a probe's verdict or a changed image).
+    /// Repeats stops that failed while the pod is to run (after a probe's verdict or a changed
+    /// image).
     pub(crate) fn retry_stops(&mut self, now: Timestamp) {
         let due: Vec<(String, Duration)> = self
             .slots

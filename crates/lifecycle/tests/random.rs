@@ -1,5 +1,5 @@
-//! Random lives: whatever arrives in whatever order, the machine's invariants hold (it asserts them itself), and a model
-//! runtime never sees two live attempts of one container.
+//! Random lives: whatever arrives in whatever order, the machine's invariants hold (it asserts them
+//! itself), and a model runtime never sees two live attempts of one container.
 #![allow(clippy::unwrap_used, missing_docs)]
 
 use jiff::Timestamp;
@@ -240,7 +240,8 @@ impl World {
                 grace: Duration::from_secs(u64::from(step.answer)),
             }),
             5..=8 => {
-                // Everything alive in the sandbox dies with it; starts that are under way are answered as they come.
+                // Everything alive in the sandbox dies with it; starts that are under way are
+                // answered as they come.
                 if !self
                     .open
                     .iter()

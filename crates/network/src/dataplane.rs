@@ -1,7 +1,8 @@
-//! The port an agent speaks to: addresses for pods, rules for services, and words about what isolation that gives.
+//! The port an agent speaks to: addresses for pods, rules for services, and words about what
+//! isolation that gives.
 //!
-//! The types here are plain: the caller turns Pods, Services and EndpointSlices into them. Every operation is idempotent,
-//! so an agent may repeat whatever it is unsure about after a restart.
+//! The types here are plain: the caller turns Pods, Services and EndpointSlices into them. Every
+//! operation is idempotent, so an agent may repeat whatever it is unsure about after a restart.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -89,7 +90,8 @@ pub struct Attached {
     pub name: String,
     /// Its address: `status.podIP`.
     pub ip: IpAddr,
-    /// A file that names its network namespace, to be entered by `setns`; `None` when the pod shares the node's network.
+    /// A file that names its network namespace, to be entered by `setns`; `None` when the pod
+    /// shares the node's network.
     pub netns_path: Option<PathBuf>,
 }
 
@@ -152,7 +154,8 @@ pub struct ServicePort {
     pub endpoints: Vec<Endpoint>,
 }
 
-/// A service as the data plane sees it. Headless and ExternalName services have no rule: they are DNS's affair.
+/// A service as the data plane sees it. Headless and ExternalName services have no rule: they are
+/// DNS's affair.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServiceRule {
     /// Namespace and name.
@@ -162,7 +165,8 @@ pub struct ServiceRule {
     pub cluster_ips: Vec<IpAddr>,
     /// The ports. At most [`crate::limits::PORTS_PER_OBJECT_COUNT`].
     pub ports: Vec<ServicePort>,
-    /// With `sessionAffinity: ClientIP`, how long after its last connection a client goes back to the same endpoint.
+    /// With `sessionAffinity: ClientIP`, how long after its last connection a client goes back to
+    /// the same endpoint.
     pub affinity: Option<Duration>,
     /// Which endpoints serve.
     pub internal_traffic: InternalTraffic,
@@ -285,11 +289,12 @@ pub enum DataplaneError {
 /// The network of one node.
 #[async_trait]
 pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
-    /// Gives the pod a network namespace and an address, or finds those it has. Idempotent per uid; the address is durable
-    /// before the namespace exists.
+    /// Gives the pod a network namespace and an address, or finds those it has. Idempotent per uid;
+    /// the address is durable before the namespace exists.
     ///
     /// # Errors
-    /// [`DataplaneError::AddressesExhausted`] when the node's pod network is full; otherwise what the kernel said.
+    /// [`DataplaneError::AddressesExhausted`] when the node's pod network is full; otherwise what
+    /// the kernel said.
     async fn attach(&self, pod: &PodAttachment) -> Result<Attached, DataplaneError>;
 
     /// Moves an attached pod into an empty network namespace that a runtime has made. The pod keeps
@@ -334,8 +339,9 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
     /// Every attached pod, in order of uid: what a restarted agent begins with.
     fn attached(&self) -> Vec<Attached>;
 
-    /// Changes some services' rules in one transaction. After a start, [`Dataplane::replace_services`] comes first: until a data plane has been
-    /// told everything, it takes what an earlier process left for unwanted.
+    /// Changes some services' rules in one transaction. After a start,
+    /// [`Dataplane::replace_services`] comes first: until a data plane has been told everything, it
+    /// takes what an earlier process left for unwanted.
     ///
     /// # Errors
     /// The rules are then as before.
@@ -386,8 +392,9 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
         false
     }
 
-    /// Has the pods of exactly these nodes reached from here, and theirs answered. What is as it was is not touched, so nobody's
-    /// connections break. A data plane that routes nothing itself does nothing.
+    /// Has the pods of exactly these nodes reached from here, and theirs answered. What is as it
+    /// was is not touched, so nobody's connections break. A data plane that routes nothing itself
+    /// does nothing.
     ///
     /// # Errors
     /// What the kernel said; the call may be repeated.
@@ -396,17 +403,19 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
         Ok(())
     }
 
-    /// The node's address as pods and services see it: `status.hostIP` and the endpoint of what listens on the node.
+    /// The node's address as pods and services see it: `status.hostIP` and the endpoint of what
+    /// listens on the node.
     fn node_address(&self) -> IpAddr;
 
-    /// The address of the node's DNS server: it is local to this node, so that a server can be bound to it, and pods have it in
-    /// their /etc/resolv.conf.
+    /// The address of the node's DNS server: it is local to this node, so that a server can be
+    /// bound to it, and pods have it in their /etc/resolv.conf.
     fn dns_address(&self) -> IpAddr;
 
     /// What isolation pods have, in words.
     fn describe(&self) -> Description;
 
-    /// Sees to what other programs may have changed meanwhile: a firewall that was started or reloaded. To be called now and then.
+    /// Sees to what other programs may have changed meanwhile: a firewall that was started or
+    /// reloaded. To be called now and then.
     async fn tend(&self) {}
 
     /// Removes everything: pods' namespaces, addresses, rules, and the ledger.

@@ -32,7 +32,8 @@ struct State {
 }
 
 impl FakeDataplane {
-    /// A fake whose pods get addresses of `pods`; the node takes the first, and DNS is said to be at `dns_address`.
+    /// A fake whose pods get addresses of `pods`; the node takes the first, and DNS is said to be
+    /// at `dns_address`.
     #[must_use]
     pub fn new(pods: Ipv4Net, dns_address: Ipv4Addr) -> Self {
         let state = State {
@@ -47,7 +48,8 @@ impl FakeDataplane {
         }
     }
 
-    /// Makes the next attach, detach or change of services fail with `error`. Several calls queue up.
+    /// Makes the next attach, detach or change of services fail with `error`. Several calls queue
+    /// up.
     pub fn fail_next(&self, error: DataplaneError) {
         self.state.lock().failures.push_back(error);
     }

@@ -1,7 +1,8 @@
-//! The data plane of a node that is only played: addresses are given out of the node's range, and no packet ever travels.
+//! The data plane of a node that is only played: addresses are given out of the node's range, and
+//! no packet ever travels.
 //!
-//! Nothing is asked of the kernel and nothing is written. Services are checked and forgotten: thousands of nodes in one
-//! process would each keep all of them, and nobody reads them.
+//! Nothing is asked of the kernel and nothing is written. Services are checked and forgotten:
+//! thousands of nodes in one process would each keep all of them, and nobody reads them.
 
 use crate::dataplane::{
     Attached, Dataplane, DataplaneError, Description, PodAttachment, ServiceDelta, ServiceRule,
@@ -25,8 +26,8 @@ pub struct HollowDataplane {
 }
 
 impl HollowDataplane {
-    /// A data plane whose pods get addresses of `pods`, the node itself the first of them. `dns_address` is what pods would have as their
-    /// resolver.
+    /// A data plane whose pods get addresses of `pods`, the node itself the first of them.
+    /// `dns_address` is what pods would have as their resolver.
     #[must_use]
     pub fn new(pods: Ipv4Net, dns_address: Ipv4Addr) -> Self {
         Self {

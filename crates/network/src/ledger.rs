@@ -1,8 +1,9 @@
 //! The address ledger: which pod holds which address, on disk so that a restarted agent finds it.
 //!
-//! The file is rewritten whole and renamed into place, so that a killed process leaves the old ledger or the new one. It is
-//! not fsynced: a namespace does not outlive the machine's power, so after a power cut there is nothing to find again.
-//! A ledger that cannot be parsed is set aside under the name `*.corrupt`, not deleted.
+//! The file is rewritten whole and renamed into place, so that a killed process leaves the old
+//! ledger or the new one. It is not fsynced: a namespace does not outlive the machine's power, so
+//! after a power cut there is nothing to find again. A ledger that cannot be parsed is set aside
+//! under the name `*.corrupt`, not deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -71,8 +72,8 @@ impl Ledger {
         }
     }
 
-    /// Reads the ledger at `path`, or starts one. Leases outside `network` (it was configured differently once) are
-    /// dropped: their pods get another address.
+    /// Reads the ledger at `path`, or starts one. Leases outside `network` (it was configured
+    /// differently once) are dropped: their pods get another address.
     ///
     /// # Errors
     /// [`DataplaneError::Ledger`] when the file can neither be read nor be set aside.
@@ -134,11 +135,13 @@ impl Ledger {
         })
     }
 
-    /// The pod's address, given now if it has none; written to disk before it is returned. The search goes round the
-    /// network, so that a freed address is the last to be used again: peers may remember connections to it.
+    /// The pod's address, given now if it has none; written to disk before it is returned. The
+    /// search goes round the network, so that a freed address is the last to be used again: peers
+    /// may remember connections to it.
     ///
     /// # Errors
-    /// [`DataplaneError::AddressesExhausted`], or [`DataplaneError::Ledger`] when the file cannot be written.
+    /// [`DataplaneError::AddressesExhausted`], or [`DataplaneError::Ledger`] when the file cannot
+    /// be written.
     pub fn lease(
         &mut self,
         uid: &str,

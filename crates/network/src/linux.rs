@@ -1,16 +1,20 @@
-//! The data plane of a Linux node that may change its network namespace: as root, or as root of a user namespace.
+//! The data plane of a Linux node that may change its network namespace: as root, or as root of a
+//! user namespace.
 //!
-//! - A pod has a network namespace of its own, named by a bind mount under the state directory, and a veth pair to the node. It is
-//!   routed, not bridged: the pod has its address with 32 bits and a default route by way of 169.254.1.1, whose
-//!   hardware address is a permanent neighbour. No ARP, no bridge tables, nothing that goes stale.
-//! - A service address is an element of one verdict map, keyed by address, protocol and port. The whole service network is *local*
-//!   to the node (a route of type local, as for AnyIP), so the node can connect without a default route, the DNS server can be
-//!   bound to its service address, and what no rule translates arrives at the input hook, where it is refused at once.
-//! - Chains of other programs that drop what is forwarded accept pods' packets by rules of ours (`openings.rs`).
+//! - A pod has a network namespace of its own, named by a bind mount under the state directory, and
+//!   a veth pair to the node. It is routed, not bridged: the pod has its address with 32 bits and a
+//!   default route by way of 169.254.1.1, whose hardware address is a permanent neighbour. No ARP,
+//!   no bridge tables, nothing that goes stale.
+//! - A service address is an element of one verdict map, keyed by address, protocol and port. The
+//!   whole service network is *local* to the node (a route of type local, as for AnyIP), so the
+//!   node can connect without a default route, the DNS server can be bound to its service address,
+//!   and what no rule translates arrives at the input hook, where it is refused at once.
+//! - Chains of other programs that drop what is forwarded accept pods' packets by rules of ours
+//!   (`openings.rs`).
 //! - Names carry the instance. Two clusters on one machine need distinct pod and service networks.
 //!
-//! The process must stay in one network and one mount namespace: the socket, the programs it runs and the files it mounts all
-//! belong to those of the thread that called [`LinuxDataplane::start`].
+//! The process must stay in one network and one mount namespace: the socket, the programs it runs
+//! and the files it mounts all belong to those of the thread that called [`LinuxDataplane::start`].
 
 mod filter;
 mod mtu;
@@ -77,7 +81,8 @@ pub struct Config {
     pub dns_address: Ipv4Addr,
     /// The node's own address; `None` takes the first of `pods`.
     pub node_address: Option<Ipv4Addr>,
-    /// The largest packet of a pod's link, in bytes; `None` takes that of the interface that has the node's address.
+    /// The largest packet of a pod's link, in bytes; `None` takes that of the interface that has
+    /// the node's address.
     pub mtu: Option<u32>,
     /// What the surroundings lack (no way out, say), a sentence each: passed on by `describe`.
     pub lacks: Vec<String>,
@@ -100,22 +105,26 @@ pub struct LinuxDataplane {
     openings: Openings,
     remotes: Mutex<Remotes>,
     mtu: u32,
-    /// Other programs' chains that drop forwarded packets and accept pods' by rules of ours, or why that cannot be had.
+    /// Other programs' chains that drop forwarded packets and accept pods' by rules of ours, or why
+    /// that cannot be had.
     opened: Mutex<Result<BTreeSet<String>, String>>,
 }
 
-/// How a file in the state directory remembers that forwarding was off before us, and in which kernel instance that was.
+/// How a file in the state directory remembers that forwarding was off before us, and in which
+/// kernel instance that was.
 const FORWARDING_MARK: &str = "forwarding-was-off";
 const FORWARDING: &str = "/proc/sys/net/ipv4/ip_forward";
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
 impl LinuxDataplane {
-    /// Takes hold of the namespace it is called in: finds what an earlier process left, sweeps what the ledger does not know, and
-    /// prepares addresses, routes and the rules' table. A table that is there already goes on serving until the first change.
+    /// Takes hold of the namespace it is called in: finds what an earlier process left, sweeps what
+    /// the ledger does not know, and prepares addresses, routes and the rules' table. A table that
+    /// is there already goes on serving until the first change.
     ///
     /// # Errors
-    /// [`DataplaneError::NotPermitted`] without the right to change the network, [`DataplaneError::ProgramMissing`] without `nft`,
-    /// [`DataplaneError::Config`] for a configuration that cannot work, otherwise what the kernel said.
+    /// [`DataplaneError::NotPermitted`] without the right to change the network,
+    /// [`DataplaneError::ProgramMissing`] without `nft`, [`DataplaneError::Config`] for a
+    /// configuration that cannot work, otherwise what the kernel said.
     pub async fn start(config: Config) -> Result<Self, DataplaneError> {
         let names = Names::new(&config.instance, &config.state_dir)?;
         check(&config)?;
@@ -184,8 +193,8 @@ impl LinuxDataplane {
         Ok(plane)
     }
 
-    /// Refuses to serve what another data plane on this machine serves. Both would answer for the same addresses, and the first to end would
-    /// take them from the other.
+    /// Refuses to serve what another data plane on this machine serves. Both would answer for the
+    /// same addresses, and the first to end would take them from the other.
     async fn meet_others(&self) -> Result<(), DataplaneError> {
         let own = self.names.table();
         for table in self.nft.tables().await? {
@@ -206,8 +215,8 @@ impl LinuxDataplane {
         Ok(())
     }
 
-    /// Has other programs' chains accept what pods send and get. That a firewall stays shut keeps nothing else from working, so it is told
-    /// and not an error.
+    /// Has other programs' chains accept what pods send and get. That a firewall stays shut keeps
+    /// nothing else from working, so it is told and not an error.
     async fn open_others(&self) {
         let opened = self.openings.ensure(&self.nft).await;
         let opened = opened.map_err(|error| error.to_string());
@@ -229,7 +238,8 @@ impl LinuxDataplane {
         *known = opened;
     }
 
-    /// Tries which near nodes are reached without a tunnel, and has pods keep their addresses on the way to those.
+    /// Tries which near nodes are reached without a tunnel, and has pods keep their addresses on
+    /// the way to those.
     async fn try_plain_routes(&self) -> Result<(), DataplaneError> {
         let near = self.remotes.lock().near()?;
         let source = self.config.pods.network();
@@ -269,7 +279,8 @@ impl LinuxDataplane {
         first_host(self.config.pods)
     }
 
-    /// Addresses, the service network's route, and forwarding. These are a handful of system calls, each some microseconds.
+    /// Addresses, the service network's route, and forwarding. These are a handful of system calls,
+    /// each some microseconds.
     fn prepare_node(&self) -> Result<(), DataplaneError> {
         let mut node = self.node.lock();
         let links = node
@@ -289,8 +300,9 @@ impl LinuxDataplane {
         self.turn_forwarding_on()
     }
 
-    /// Turns forwarding on and remembers it. What is remembered from before the machine was restarted is forgotten: forwarding that is on
-    /// since then is somebody else's, and stays on at the end.
+    /// Turns forwarding on and remembers it. What is remembered from before the machine was
+    /// restarted is forgotten: forwarding that is on since then is somebody else's, and stays on at
+    /// the end.
     fn turn_forwarding_on(&self) -> Result<(), DataplaneError> {
         let forwarding = std::fs::read_to_string(FORWARDING)
             .map_err(|error| failed("read the forwarding setting", error))?;
@@ -440,7 +452,8 @@ impl LinuxDataplane {
         }
     }
 
-    /// Takes a pod's link and namespace away without holding up the runtime's threads or other pods.
+    /// Takes a pod's link and namespace away without holding up the runtime's threads or other
+    /// pods.
     async fn demolish(
         &self,
         netns: PathBuf,
@@ -448,7 +461,8 @@ impl LinuxDataplane {
         turn: Turn,
     ) -> Result<Turn, DataplaneError> {
         let work = move || {
-            // A socket of its own: the kernel answers only when no packet holds on to the link, some 30 ms later.
+            // A socket of its own: the kernel answers only when no packet holds on to the link,
+            // some 30 ms later.
             let node = Netlink::open().map_err(|error| failed("open the routing socket", error))?;
             plumbing::demolish(&netns, &link, &Mutex::new(node)).map(|()| turn)
         };
@@ -768,7 +782,8 @@ impl Dataplane for LinuxDataplane {
 }
 
 impl LinuxDataplane {
-    /// Turns forwarding off again if we turned it on and no other instance on this machine relies on it.
+    /// Turns forwarding off again if we turned it on and no other instance on this machine relies
+    /// on it.
     async fn restore_forwarding(&self, table: &Table) -> Result<(), DataplaneError> {
         let mark = self.config.state_dir.join(FORWARDING_MARK);
         if !mark.exists() {

@@ -1,7 +1,9 @@
-//! The Linux data plane on a real kernel, each test in network and mount namespaces of its own: nothing is added to the machine's.
+//! The Linux data plane on a real kernel, each test in network and mount namespaces of its own:
+//! nothing is added to the machine's.
 //!
-//! As root the namespaces are plain ones; an ordinary user's tests also get a user namespace. The program `unshare` (util-linux)
-//! makes them, and `nft` (nftables) and `conntrack` must be installed.
+//! As root the namespaces are plain ones; an ordinary user's tests also get a user namespace. The
+//! program `unshare` (util-linux) makes them, and `nft` (nftables) and `conntrack` must be
+//! installed.
 #![allow(clippy::unwrap_used)]
 
 #[path = "linux/bandwidth.rs"]

@@ -1,7 +1,8 @@
-//! A node in namespaces of its own, as an ordinary user and as root: entered, killed, entered again, dissolved.
+//! A node in namespaces of its own, as an ordinary user and as root: entered, killed, entered
+//! again, dissolved.
 //!
-//! The test plays all parts: started without a part it directs the others. When it is root it also runs everything as user 65534
-//! (`nobody`), from a directory which that user may write.
+//! The test plays all parts: started without a part it directs the others. When it is root it also
+//! runs everything as user 65534 (`nobody`), from a directory which that user may write.
 #![allow(clippy::unwrap_used)]
 
 use std::ffi::OsString;
@@ -114,7 +115,8 @@ fn all(dir: &Path) {
     limit_of_namespaces_is_told(dir);
 }
 
-/// Where namespaces are forbidden, the error says so. A limit inside a namespace of our own stands for the machine's.
+/// Where namespaces are forbidden, the error says so. A limit inside a namespace of our own stands
+/// for the machine's.
 fn limit_of_namespaces_is_told(dir: &Path) {
     let script = format!(
         "echo 0 > /proc/sys/user/max_user_namespaces && exec {} __node {} forbidden",
@@ -352,7 +354,8 @@ fn way_out(outbound: &Outbound, netns: &Path) {
             let answered = std::thread::spawn(move || {
                 setns(netns, CloneFlags::CLONE_NEWNET).unwrap();
                 let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
-                // A query for the root's name servers; any answer, even a refusal, has been outside and back.
+                // A query for the root's name servers; any answer, even a refusal, has been outside
+                // and back.
                 let query = [0, 7, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 1];
                 socket.set_read_timeout(Some(PATIENCE)).unwrap();
                 socket.connect(resolver).unwrap();

@@ -1,7 +1,8 @@
 //! `pontoon agent`: a node of a cluster whose servers are elsewhere.
 //!
-//! It joins once with a token, and needs none after that. Its pods outlive it: an agent that is ended, upgraded or killed touches
-//! none of them, unless they are hollow or the machine shuts down.
+//! It joins once with a token, and needs none after that. Its pods outlive it: an agent that is
+//! ended, upgraded or killed touches none of them, unless they are hollow or the machine shuts
+//! down.
 
 mod address;
 mod housekeeping;

@@ -1,5 +1,6 @@
-//! The certificates that a server shows and hands out on its own machine, renewed before they expire: connections go on, and those that
-//! begin later show the new one. A server signs them itself.
+//! The certificates that a server shows and hands out on its own machine, renewed before they
+//! expire: connections go on, and those that begin later show the new one. A server signs them
+//! itself.
 
 mod kubeconfig;
 
@@ -21,7 +22,8 @@ use tokio_util::sync::CancellationToken;
 
 pub(crate) use kubeconfig::AdministratorsFile;
 
-/// When each certificate expires, as seconds since 1970, by `certificate`: what alerts compare with the time.
+/// When each certificate expires, as seconds since 1970, by `certificate`: what alerts compare with
+/// the time.
 const EXPIRY: &str = "pontoon_identity_expiry_timestamp_seconds";
 
 /// Whose certificate it is.
@@ -148,7 +150,8 @@ impl Certificates {
         named.into_iter().flatten()
     }
 
-    /// What is to be told of the authorities: none is renewed by itself, and a server does not start with one that has expired.
+    /// What is to be told of the authorities: none is renewed by itself, and a server does not
+    /// start with one that has expired.
     fn warning(&self, now: Timestamp) -> Option<String> {
         let due: Vec<String> = self
             .authorities()
@@ -158,8 +161,8 @@ impl Certificates {
         (!due.is_empty()).then(|| due.join(", "))
     }
 
-    /// Has `/readyz?verbose` tell of authorities of which less than a third is left. It fails for none: a server that is taken out of
-    /// service serves nobody better.
+    /// Has `/readyz?verbose` tell of authorities of which less than a third is left. It fails for
+    /// none: a server that is taken out of service serves nobody better.
     pub(crate) fn tell(self: &Arc<Self>, health: &Health) {
         let certificates = self.clone();
         health.add_note("authorities", move || {

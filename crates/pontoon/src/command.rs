@@ -105,7 +105,8 @@ pub(crate) fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-/// Where a command keeps everything unless told otherwise: the XDG base directory specification's data home.
+/// Where a command keeps everything unless told otherwise: the XDG base directory specification's
+/// data home.
 fn default_data_dir(command: &str) -> PathBuf {
     let home = variable("XDG_DATA_HOME")
         .map(PathBuf::from)
@@ -117,7 +118,8 @@ fn default_data_dir(command: &str) -> PathBuf {
         .join(command)
 }
 
-/// Runs a command with its settings. `place` is where it keeps things by default: dev's, or the agent's.
+/// Runs a command with its settings. `place` is where it keeps things by default: dev's, or the
+/// agent's.
 fn with_config(
     matches: &ArgMatches,
     place: &str,
@@ -185,7 +187,8 @@ fn verb(matches: &ArgMatches) -> ExitCode {
         &surroundings,
         &mut Console::standard(),
     ));
-    // Reading standard input blocks a thread that cannot be stopped: the answer is out, do not wait for it.
+    // Reading standard input blocks a thread that cannot be stopped: the answer is out, do not wait
+    // for it.
     runtime.shutdown_background();
     code
 }

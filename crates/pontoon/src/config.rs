@@ -1,5 +1,5 @@
-//! Settings: each value, checked, and where it came from. A flag wins over the environment, which wins over the file, which
-//! wins over the default.
+//! Settings: each value, checked, and where it came from. A flag wins over the environment, which
+//! wins over the file, which wins over the default.
 
 mod access;
 mod address;
@@ -382,8 +382,8 @@ fn text(value: &Value) -> String {
     }
 }
 
-/// The network that `text` names, such as `10.96.0.0/16`, without host bits. One of fewer than four addresses
-/// is refused: it has no room for anybody.
+/// The network that `text` names, such as `10.96.0.0/16`, without host bits. One of fewer than four
+/// addresses is refused: it has no room for anybody.
 pub(crate) fn ipv4_network(text: &str) -> Option<Ipv4Net> {
     let network: Ipv4Net = text.parse().ok()?;
     (network.prefix_len() <= 30).then(|| network.trunc())

@@ -1,8 +1,9 @@
 //! `pontoon dev`: a whole cluster in this process.
 //!
-//! With root the node is the machine itself. Without, it lies in namespaces of our own: they are entered before any thread
-//! exists, after the API's listener was bound outside, so that it is reached from outside all the same (see
-//! `pontoon_network::rootless`). Where that is forbidden, pods share the machine's network, and we say what that costs.
+//! With root the node is the machine itself. Without, it lies in namespaces of our own: they are
+//! entered before any thread exists, after the API's listener was bound outside, so that it is
+//! reached from outside all the same (see `pontoon_network::rootless`). Where that is forbidden,
+//! pods share the machine's network, and we say what that costs.
 
 use crate::config::Config;
 use crate::limits::{END_TIMEOUT, SILENT_END};

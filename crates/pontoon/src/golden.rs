@@ -1,11 +1,14 @@
-//! Data directories of earlier versions stay readable: one of each is kept in `testdata/data-directories`, as the version made it, and is opened,
-//! read, written to and opened again.
+//! Data directories of earlier versions stay readable: one of each is kept in
+//! `testdata/data-directories`, as the version made it, and is opened, read, written to and opened
+//! again.
 //!
-//! Each is a server's after several lives, with a snapshot, a log that was purged, and entries that the state has not applied yet, as a power cut leaves them.
-//! There is no secret in it: the certificate authorities are left out and made anew, and the keyring, which seals nothing but what
-//! stands below, is wrapped with [`KEY`].
+//! Each is a server's after several lives, with a snapshot, a log that was purged, and entries that
+//! the state has not applied yet, as a power cut leaves them. There is no secret in it: the
+//! certificate authorities are left out and made anew, and the keyring, which seals nothing but
+//! what stands below, is wrapped with [`KEY`].
 //!
-//! Another version or format needs a directory of its own, made before the release by the program that is released, and never again:
+//! Another version or format needs a directory of its own, made before the release by the program
+//! that is released, and never again:
 //!
 //! ```sh
 //! PONTOON_GOLDEN=1 cargo test -p pontoon golden

@@ -1,7 +1,7 @@
 //! `pontoon server --join`: how a server gets its place from a cluster that exists.
 //!
-//! It may be interrupted at any point, and goes on where it was: the attempt is kept before it is told to anybody, and what the
-//! cluster answered before it is acted on.
+//! It may be interrupted at any point, and goes on where it was: the attempt is kept before it is
+//! told to anybody, and what the cluster answered before it is acted on.
 
 use crate::limits::{JOIN_PATIENCE, JOIN_PAUSE};
 use crate::sealing;

@@ -26,8 +26,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// Where pods see the token of their service account. An empty directory on the node lets them see it there and share all else
-/// in `/run` with the node.
+/// Where pods see the token of their service account. An empty directory on the node lets them see
+/// it there and share all else in `/run` with the node.
 const ACCOUNT_FILES: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
 /// What a node calls itself where it asks.
@@ -60,8 +60,8 @@ pub(crate) struct Ground {
     pub(crate) cluster_cidr: String,
     /// Addresses of this node's pods.
     pub(crate) pod_cidr: String,
-    /// The machine's own address: where other nodes reach this one. Without it, nobody does, and the node has the first address of
-    /// its pods' network.
+    /// The machine's own address: where other nodes reach this one. Without it, nobody does, and
+    /// the node has the first address of its pods' network.
     pub(crate) address: Option<Ipv4Addr>,
     /// Where pods are when they share the machine's network.
     pub(crate) shared: IpAddr,
@@ -70,7 +70,8 @@ pub(crate) struct Ground {
 }
 
 impl Ground {
-    /// The node of `pontoon dev`: the only one, so it has the first part of the pods' network, as a server gives it.
+    /// The node of `pontoon dev`: the only one, so it has the first part of the pods' network, as a
+    /// server gives it.
     pub(crate) fn of_dev(config: &Config) -> anyhow::Result<Self> {
         Ok(Self {
             node: NodeName::new(&config.node_name),
@@ -177,7 +178,8 @@ impl Network {
         gone.is_ok()
     }
 
-    /// Where the node and its pods reach an API served at `port`; `None` when that is where everybody does.
+    /// Where the node and its pods reach an API served at `port`; `None` when that is where
+    /// everybody does.
     pub(crate) fn api_address(&self, port: u16) -> Option<SocketAddr> {
         let own = !matches!(self.place, NetworkHome::Shared(_));
         own.then(|| (self.plane.node_address(), port).into())
@@ -358,7 +360,8 @@ impl Node {
 
     /// Waits until that is so.
     pub(crate) async fn joined(&self) {
-        // The sender lives as long as the agent: a closed channel is an agent that ended, and no reason to wait.
+        // The sender lives as long as the agent: a closed channel is an agent that ended, and no
+        // reason to wait.
         let _ = self.synced().wait_for(|synced| *synced).await;
     }
 
@@ -381,7 +384,8 @@ impl Node {
     }
 }
 
-/// What tells this cluster's names in the kernel from another's: eight letters of the data directory's hash (FNV-1a).
+/// What tells this cluster's names in the kernel from another's: eight letters of the data
+/// directory's hash (FNV-1a).
 fn instance(data_dir: &Path) -> String {
     use std::os::unix::ffi::OsStrExt as _;
     let bytes = data_dir.as_os_str().as_bytes();

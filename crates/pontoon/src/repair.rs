@@ -1,12 +1,14 @@
 //! How a server whose log or state is damaged comes back, without a person.
 //!
-//! It may have acknowledged what it has no longer, so it must not vote under its old id, whatever it is given back
-//! (docs/adr/0010). The others give it another place in exchange for the old one; what was damaged is set aside, and the server
-//! joins as any other does: it gets the log, and votes when it has caught up.
+//! It may have acknowledged what it has no longer, so it must not vote under its old id, whatever
+//! it is given back (docs/adr/0010). The others give it another place in exchange for the old one;
+//! what was damaged is set aside, and the server joins as any other does: it gets the log, and
+//! votes when it has caught up.
 //!
-//! Steps, each of which may be the last for now and is done again: the attempt is kept, the cluster asked, what is damaged set aside,
-//! the new place kept, the attempt forgotten. Nothing is moved before the cluster has said yes, which it does not without a working
-//! majority: until then what is here may be the last copy.
+//! Steps, each of which may be the last for now and is done again: the attempt is kept, the cluster
+//! asked, what is damaged set aside, the new place kept, the attempt forgotten. Nothing is moved
+//! before the cluster has said yes, which it does not without a working majority: until then what
+//! is here may be the last copy.
 
 use crate::certificates::Certificates;
 use crate::joining::{self, Addresses, described};
@@ -48,7 +50,8 @@ pub(crate) fn permitted(automatic: bool, place: &ServerRecord, damage: &str) -> 
     Ok(())
 }
 
-/// Has the other servers give this one another place, for as long as that takes, and makes it so on disk.
+/// Has the other servers give this one another place, for as long as that takes, and makes it so on
+/// disk.
 pub(crate) async fn replace(
     place: &ServerRecord,
     repair: &Repair,
@@ -146,8 +149,8 @@ async fn ask(
     }
 }
 
-/// Whether asking again would not help. A cluster without a working majority may have one later; a server of an older version may be
-/// replaced by a newer one.
+/// Whether asking again would not help. A cluster without a working majority may have one later; a
+/// server of an older version may be replaced by a newer one.
 const fn is_final(code: Code) -> bool {
     matches!(
         code,

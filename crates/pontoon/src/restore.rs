@@ -1,7 +1,8 @@
 //! `pontoon cluster restore`: a cluster of one, made of a backup.
 //!
-//! The archive is read to its end before anything is written. Then the store is made by proposals, as any store is, in a directory
-//! that no server takes for its own, and gets its name when it is whole: after a crash there is a restored server or none.
+//! The archive is read to its end before anything is written. Then the store is made by proposals,
+//! as any store is, in a directory that no server takes for its own, and gets its name when it is
+//! whole: after a crash there is a restored server or none.
 
 #[cfg(test)]
 mod tests;
@@ -245,7 +246,8 @@ impl Plan {
     }
 }
 
-/// Makes the directory, if there is nothing in it that a restore could harm; gives its absolute path.
+/// Makes the directory, if there is nothing in it that a restore could harm; gives its absolute
+/// path.
 fn make_vacant(path: &Path) -> anyhow::Result<PathBuf> {
     if path.exists() {
         check_vacant(path)?;

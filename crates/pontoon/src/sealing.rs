@@ -15,10 +15,12 @@ pub(crate) fn open(
     place: &ServerRecord,
     wrapping: &Wrapping,
 ) -> anyhow::Result<Arc<Vault>> {
-    // Whether this program can read the directory at all is the better thing to say of one from before there were keyrings.
+    // Whether this program can read the directory at all is the better thing to say of one from
+    // before there were keyrings.
     DataDir::identity(directory).context("the store cannot be opened")?;
     let (path, cluster) = (directory.join(FILE), place.cluster.as_str());
-    // It is made before anything is sealed: one that is there was made by a start that went no further.
+    // It is made before anything is sealed: one that is there was made by a start that went no
+    // further.
     let vault = if place.founding && !path.exists() {
         Vault::create(&path, cluster, wrapping, Keyring::generate()?)
     } else {
@@ -27,8 +29,8 @@ pub(crate) fn open(
     Ok(Arc::new(vault.context("the keyring cannot be opened")?))
 }
 
-/// Keeps a copy of the keyring in `aside`, with the damaged files that were sealed with it. The cluster's keyring, which takes its place,
-/// may have forgotten their keys.
+/// Keeps a copy of the keyring in `aside`, with the damaged files that were sealed with it. The
+/// cluster's keyring, which takes its place, may have forgotten their keys.
 pub(crate) fn keep_with(directory: &Path, aside: &Path) -> anyhow::Result<()> {
     Vault::copy(&directory.join(FILE), &aside.join(FILE))
         .context("the keyring cannot be kept with what is damaged")

@@ -90,7 +90,8 @@ async fn serve(
     ended
 }
 
-/// Waits until the disk has room to start on: a server that only fails again, and is started again, helps nobody.
+/// Waits until the disk has room to start on: a server that only fails again, and is started again,
+/// helps nobody.
 async fn room(data_dir: &Path) {
     let mut told: Option<Instant> = None;
     // Where the system does not say, a write will.
@@ -109,7 +110,8 @@ async fn room(data_dir: &Path) {
     }
 }
 
-/// Opens the store. What is found damaged is replaced from the other servers first, under another place.
+/// Opens the store. What is found damaged is replaced from the other servers first, under another
+/// place.
 async fn start(
     config: &Config,
     process: &Process,
@@ -237,7 +239,8 @@ fn host_of(address: SocketAddr, config: &Config, flag: &str) -> anyhow::Result<S
         let rest = url.strip_prefix("https://")?;
         Some(rest.split('/').next()?.to_owned())
     });
-    // Connecting a datagram socket sends nothing: it only asks the routes. The fallback is a documentation address (RFC 5737).
+    // Connecting a datagram socket sends nothing: it only asks the routes. The fallback is a
+    // documentation address (RFC 5737).
     let towards = towards
         .filter(|to| to.contains(':'))
         .unwrap_or_else(|| "192.0.2.1:9".into());

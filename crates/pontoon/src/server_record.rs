@@ -1,9 +1,10 @@
 //! A server's place in a cluster, as it is kept on disk.
 //!
-//! Under `server/` of the data directory: `cluster-id`, `member-id`, `peers.json` (where the others were last), `settings.json`
-//! (what every server must be set to alike), `pki/`, `joining` while joining is under way, and `repairing` while a damaged log or state is
-//! being replaced. `member-id` is written last: with it the server is a member, and joins or founds nothing any more. A server whose id is
-//! there and whose log is not has lost its log.
+//! Under `server/` of the data directory: `cluster-id`, `member-id`, `peers.json` (where the others
+//! were last), `settings.json` (what every server must be set to alike), `pki/`, `joining` while
+//! joining is under way, and `repairing` while a damaged log or state is being replaced.
+//! `member-id` is written last: with it the server is a member, and joins or founds nothing any
+//! more. A server whose id is there and whose log is not has lost its log.
 
 use crate::config::Config;
 use anyhow::{Context as _, anyhow, bail};
@@ -61,8 +62,9 @@ pub(crate) enum Found {
     Nothing,
 }
 
-/// A repair that is under way: who this server was, and what makes all its attempts one. It holds from before the cluster is first asked
-/// until the server is another member on disk; with it, what is stored is not looked at any more.
+/// A repair that is under way: who this server was, and what makes all its attempts one. It holds
+/// from before the cluster is first asked until the server is another member on disk; with it, what
+/// is stored is not looked at any more.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Repair {
@@ -120,7 +122,8 @@ pub(crate) fn restoring(directory: &Path) -> PathBuf {
     directory.with_file_name(RESTORING)
 }
 
-/// Where the others were last. It is only ever a hint, which the log knows better: a server whose hint is damaged starts without.
+/// Where the others were last. It is only ever a hint, which the log knows better: a server whose
+/// hint is damaged starts without.
 fn peers(directory: &Path) -> BTreeMap<u64, String> {
     let text = read(directory, "peers.json");
     let found = text.and_then(|text| {
@@ -166,8 +169,9 @@ pub(crate) fn begin(directory: &Path, world: &World) -> anyhow::Result<String> {
 }
 
 impl ServerRecord {
-    /// The place of a restored cluster's first member: of another cluster than the one that was backed up, so that no server of
-    /// that one takes it for its own. It founds, and is to be [confirmed](ServerRecord::confirm) when the store is whole.
+    /// The place of a restored cluster's first member: of another cluster than the one that was
+    /// backed up, so that no server of that one takes it for its own. It founds, and is to be
+    /// [confirmed](ServerRecord::confirm) when the store is whole.
     pub(crate) fn restored(
         directory: &Path,
         member: u64,
@@ -317,10 +321,11 @@ fn write(directory: &Path, name: &str, content: &str) -> anyhow::Result<()> {
     write().with_context(|| format!("{} cannot be written", path.display()))
 }
 
-/// Makes a directory, and has its name and those above it survive a power cut: a server whose directory is gone founds another cluster.
+/// Makes a directory, and has its name and those above it survive a power cut: a server whose
+/// directory is gone founds another cluster.
 ///
-/// The names are synced whether or not they are made here, as whoever made them may have been ended before. What lies on another file system
-/// or may not be read was there before Pontoon.
+/// The names are synced whether or not they are made here, as whoever made them may have been ended
+/// before. What lies on another file system or may not be read was there before Pontoon.
 fn make_durably(directory: &Path) -> std::io::Result<()> {
     fs::create_dir_all(directory)?;
     let directory = directory.canonicalize()?;

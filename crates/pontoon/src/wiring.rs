@@ -49,8 +49,8 @@ use tonic::transport::Channel;
 /// This program's version.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// Whether this process, and those it starts, get huge pages of memory unasked. Ours touch little of each: an idle server held a third more
-/// with them (docs/benchmarks.md).
+/// Whether this process, and those it starts, get huge pages of memory unasked. Ours touch little
+/// of each: an idle server held a third more with them (docs/benchmarks.md).
 pub(crate) fn huge_pages(given: bool) {
     if let Err(error) = nix::sys::prctl::set_thp_disable(!given) {
         tracing::debug!(%error, "huge pages stay as they are");
@@ -156,8 +156,8 @@ pub(crate) struct ControlPlane {
 }
 
 impl ControlPlane {
-    /// Opens the store and starts everything but the listeners. `inside` is where pods and nodes reach the API, if
-    /// they can.
+    /// Opens the store and starts everything but the listeners. `inside` is where pods and nodes
+    /// reach the API, if they can.
     pub(crate) async fn start(
         config: &Config,
         process: &Process,
@@ -302,7 +302,8 @@ impl ControlPlane {
         }
     }
 
-    /// Answers the other servers, if this one may take part: who lost its log or was removed may not.
+    /// Answers the other servers, if this one may take part: who lost its log or was removed may
+    /// not.
     pub(crate) async fn serve_peers(&mut self, listener: TcpListener) -> anyhow::Result<()> {
         self.admission().await?;
         let listener = tokio::net::TcpListener::from_std(listener)
@@ -352,8 +353,8 @@ impl ControlPlane {
         Ok(())
     }
 
-    /// Waits until the store answers, makes what every cluster has, and writes the administrator's kubeconfig: from then on
-    /// the cluster is usable.
+    /// Waits until the store answers, makes what every cluster has, and writes the administrator's
+    /// kubeconfig: from then on the cluster is usable.
     pub(crate) async fn bootstrap(&mut self) -> anyhow::Result<()> {
         let mut told = Instant::now();
         while let Err(why) = self.consensus.read().await {
@@ -593,7 +594,8 @@ impl Others for OtherServers {
     }
 }
 
-/// When nodes were last heard of, as the controllers ask it: a new leadership gives every node its whole grace again.
+/// When nodes were last heard of, as the controllers ask it: a new leadership gives every node its
+/// whole grace again.
 struct LeaderLiveness {
     nodes: NodeLiveness,
     replica: Arc<dyn Replica>,

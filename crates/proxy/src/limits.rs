@@ -5,8 +5,8 @@ use std::time::Duration;
 /// For TCP and TLS to one server: it is alive within a few round trips, or the next one is tried.
 pub const CONNECT: Duration = Duration::from_secs(1);
 
-/// How long the first server is given to answer; the next twice as long, and so on: one that hangs is left before a person
-/// notices, and one that is only slow gets its time.
+/// How long the first server is given to answer; the next twice as long, and so on: one that hangs
+/// is left before a person notices, and one that is only slow gets its time.
 pub const ATTEMPT: Duration = Duration::from_secs(2);
 
 /// The longest that one server is given, so that an answer that takes long still comes.
@@ -21,7 +21,8 @@ pub const PAUSE: Duration = Duration::from_millis(50);
 /// The longest such pause: an election takes about a second.
 pub const PAUSE_LONGEST: Duration = Duration::from_millis(500);
 
-/// How long a server that failed is asked last: about as long as a new leader takes, and short enough that it is soon back.
+/// How long a server that failed is asked last: about as long as a new leader takes, and short
+/// enough that it is soon back.
 pub const DOWN: Duration = Duration::from_secs(2);
 
 /// How often each server is asked whether it is ready.
@@ -30,13 +31,15 @@ pub const HEALTH_PERIOD: Duration = Duration::from_secs(1);
 /// For its answer: it looks at what it has in memory.
 pub const HEALTH_PATIENCE: Duration = Duration::from_millis(1_500);
 
-/// Failures in a row after which watches leave a server: one may be bad luck, and a watch is moved at some cost.
+/// Failures in a row after which watches leave a server: one may be bad luck, and a watch is moved
+/// at some cost.
 pub const HEALTH_FAILURES: u32 = 2;
 
 /// How often the cluster is asked who its servers are, and the kubeconfig is looked at.
 pub const LEARN_PERIOD: Duration = Duration::from_secs(10);
 
-/// Between two pings on a connection: a server that vanished without a word is noticed so, watches or none.
+/// Between two pings on a connection: a server that vanished without a word is noticed so, watches
+/// or none.
 pub const KEEP_ALIVE: Duration = Duration::from_secs(1);
 
 /// For the answer to a ping.
@@ -48,8 +51,8 @@ pub const STREAMS: u32 = 1_000;
 /// Bytes of one stream on their way before they are read: some chunks of a list or a log.
 pub const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 
-/// The same of a whole connection: as much as all its streams may send. All local clients share one connection to a server, and one
-/// that stops reading must hold up itself alone.
+/// The same of a whole connection: as much as all its streams may send. All local clients share one
+/// connection to a server, and one that stops reading must hold up itself alone.
 pub const CONNECTION_WINDOW_BYTES: u32 = STREAMS * STREAM_WINDOW_BYTES;
 
 /// Servers kept: the largest cluster has seven, and a few were given besides.
@@ -67,11 +70,12 @@ pub const REQUESTS: usize = 128;
 /// Bytes of a request's body: above what a server takes (3 MiB), so that it may say so itself.
 pub const BODY_BYTES: usize = 4 << 20;
 
-/// Bytes of an answer that are held until it is whole, so that it can be asked again if it breaks off. Of a larger one the rest is
-/// passed on as it comes.
+/// Bytes of an answer that are held until it is whole, so that it can be asked again if it breaks
+/// off. Of a larger one the rest is passed on as it comes.
 pub const ANSWER_BYTES: usize = 16 << 20;
 
-/// Bytes of one event of a watch: the largest object (1.5 MiB) as a row of a table, several times over.
+/// Bytes of one event of a watch: the largest object (1.5 MiB) as a row of a table, several times
+/// over.
 pub const EVENT_BYTES: usize = 8 << 20;
 
 /// How long a stopping proxy waits for requests that run.

@@ -1,4 +1,5 @@
-//! What the proxy shows and demands at its own end: an authority of its own, kept in a directory, and a kubeconfig made with it.
+//! What the proxy shows and demands at its own end: an authority of its own, kept in a directory,
+//! and a kubeconfig made with it.
 //!
 //! Who has the kubeconfig (its owner alone can read it) gets in; no other user of the machine does.
 

@@ -1,6 +1,7 @@
 //! The cluster's servers: who they are, who is worth asking, and one HTTP/2 connection to each.
 //!
-//! A server that fails is asked last for a while; one that says, or shows by silence, that it is not ready is left by its watches too.
+//! A server that fails is asked last for a while; one that says, or shows by silence, that it is
+//! not ready is left by its watches too.
 
 use crate::body::Outgoing;
 use crate::limits::{
@@ -33,7 +34,8 @@ const DEFAULT_PORT: u16 = 6443;
 pub(crate) struct Failure {
     pub server: String,
     pub why: String,
-    /// Whether it was a matter of certificates: the request was not looked at, and time alone mends nothing.
+    /// Whether it was a matter of certificates: the request was not looked at, and time alone mends
+    /// nothing.
     pub refused: bool,
 }
 
@@ -52,7 +54,8 @@ pub(crate) struct Server {
     connection: tokio::sync::Mutex<Option<Shared>>,
 }
 
-/// The connection that requests share. Its telling is its own: what became of another says nothing of what was asked here.
+/// The connection that requests share. Its telling is its own: what became of another says nothing
+/// of what was asked here.
 #[derive(Debug, Clone)]
 struct Shared {
     sender: http2::SendRequest<Outgoing>,
@@ -98,7 +101,8 @@ impl Server {
         }
     }
 
-    /// That a connection broke. HTTP may be told of a refusal before it has asked anything, and knows only that the connection is gone.
+    /// That a connection broke. HTTP may be told of a refusal before it has asked anything, and
+    /// knows only that the connection is gone.
     fn lost(&self, error: &hyper::Error, telling: &Telling) -> Failure {
         match telling.last() {
             Some(words) => Failure {
@@ -269,7 +273,8 @@ impl Servers {
         Ok(())
     }
 
-    /// Takes what the cluster says its servers are; those that were given stay. A URL that is none is passed over.
+    /// Takes what the cluster says its servers are; those that were given stay. A URL that is none
+    /// is passed over.
     pub(crate) fn learn(&self, urls: &[String]) {
         let mut list = self.list.write();
         let mut next: Vec<Arc<Server>> = Vec::new();
@@ -290,7 +295,8 @@ impl Servers {
         list.iter().map(|server| server.authority.clone()).collect()
     }
 
-    /// Whom to ask: the first that is not down, of all behind `after` in turn. `None` when all are down.
+    /// Whom to ask: the first that is not down, of all behind `after` in turn. `None` when all are
+    /// down.
     pub(crate) fn next(&self, after: Option<&Server>) -> Option<Arc<Server>> {
         self.in_turn(after)
             .into_iter()

@@ -1,7 +1,8 @@
 //! The ceiling of all events: when they hold too much memory, the oldest go.
 //!
-//! It counts what is in the store, whoever wrote it: controllers, agents or clients. Events are kept in the order in which they were last
-//! written, so that a look at a change, and finding the oldest, cost the same however many there are.
+//! It counts what is in the store, whoever wrote it: controllers, agents or clients. Events are
+//! kept in the order in which they were last written, so that a look at a change, and finding the
+//! oldest, cost the same however many there are.
 //!
 //! Soft state of the leader, made from the store when its leadership begins.
 
@@ -12,7 +13,8 @@ use std::collections::BTreeMap;
 
 const EVENTS: &str = "events";
 
-/// Share of the ceiling, in percent, that is left after events were removed: so that not each new one removes another.
+/// Share of the ceiling, in percent, that is left after events were removed: so that not each new
+/// one removes another.
 const LEFT_PERCENT: usize = 95;
 
 /// All events of the store by age.
@@ -64,7 +66,8 @@ impl Ceiling {
         self.bytes > EVENTS_BYTES && !self.removes
     }
 
-    /// Removes the oldest events, as far as one transaction may. The next follows when this one has [ended](Self::ended).
+    /// Removes the oldest events, as far as one transaction may. The next follows when this one has
+    /// [ended](Self::ended).
     pub(crate) fn remove_oldest(&mut self, term: Term) -> Transaction {
         self.removes = true;
         let mut left = self.bytes;

@@ -98,7 +98,8 @@ impl Reconciler {
                 }
                 let now = self.replica.leadership();
                 if now == known {
-                    // The feed ended under us (a snapshot was installed): start over on the same leadership.
+                    // The feed ended under us (a snapshot was installed): start over on the same
+                    // leadership.
                     continue;
                 }
                 tracing::info!(term = known.term.0, "controllers stop: leadership changed");
@@ -160,7 +161,8 @@ struct Leading<'a> {
     /// Why the other pods wait, and when that may next be written.
     untold: Untold,
     tells_at: Duration,
-    /// The trace of the change that last woke a key: its plan goes on with it. Empty when no traces are made.
+    /// The trace of the change that last woke a key: its plan goes on with it. Empty when no traces
+    /// are made.
     traces: HashMap<Work, Arc<str>>,
     /// When which revision was the present: what compaction goes by.
     past: VecDeque<(Duration, Revision)>,
@@ -242,7 +244,8 @@ impl<'a> Leading<'a> {
         }
     }
 
-    /// Waits for what is in flight, so that whoever starts over sees it: a binding that is not seen takes no room.
+    /// Waits for what is in flight, so that whoever starts over sees it: a binding that is not seen
+    /// takes no room.
     async fn await_proposals(&mut self) {
         while self.proposals.join_next().await.is_some() {}
     }
@@ -406,7 +409,8 @@ impl<'a> Leading<'a> {
         }
     }
 
-    /// Each pod's reservation is a transaction of its own, because pods may ask for the same volume.
+    /// Each pod's reservation is a transaction of its own, because pods may ask for the same
+    /// volume.
     fn reserve_volumes(&mut self, view: &View) {
         while self.has_room()
             && let Some((pod, writes)) = self.scheduling.reservation(view)
@@ -446,7 +450,8 @@ impl<'a> Leading<'a> {
         }
     }
 
-    /// Proposes as many placements as one transaction takes. It belongs to one trace, so those that it places do too.
+    /// Proposes as many placements as one transaction takes. It belongs to one trace, so those that
+    /// it places do too.
     fn propose_placements(&mut self, view: &View) {
         let mut batch = Batch::new(self.term);
         let mut trace: Option<Arc<str>> = None;
@@ -498,7 +503,8 @@ impl<'a> Leading<'a> {
                     }
                 }
             }
-            // They may be written yet, and take their room then: the same is asked for until it is known.
+            // They may be written yet, and take their room then: the same is asked for until it is
+            // known.
             Err(ProposeError::Indeterminate(_)) => {
                 for Placed { placement, .. } in placed.into_iter().rev() {
                     match placement.node {
@@ -531,7 +537,8 @@ impl<'a> Leading<'a> {
         let (purpose, result) = match proposed {
             Ok(proposed) => proposed,
             Err(error) => {
-                // Only a panic inside the replica's own code comes here; it ends the process elsewhere.
+                // Only a panic inside the replica's own code comes here; it ends the process
+                // elsewhere.
                 tracing::error!(%error, "a proposal's task died");
                 return;
             }

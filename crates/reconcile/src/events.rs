@@ -1,4 +1,5 @@
-//! Events for the user: what repeats becomes one object with a count, by the rules of [`pontoon_api::recorder`].
+//! Events for the user: what repeats becomes one object with a count, by the rules of
+//! [`pontoon_api::recorder`].
 
 use crate::limits::{EVENT_SERIES, EVENTS_PAUSE, EVENTS_PER_PROPOSAL, EVENTS_WAITING};
 use crate::metrics;
@@ -45,7 +46,8 @@ impl Events {
     }
 }
 
-/// What is told as one event: the object, who tells, the reason, and the message unless events are combined.
+/// What is told as one event: the object, who tells, the reason, and the message unless events are
+/// combined.
 type Series = (Arc<str>, &'static str, String, Option<String>);
 
 struct Teller {
@@ -86,7 +88,8 @@ impl Teller {
         }
     }
 
-    /// Adds an event to those that are about to be written, or counts up the one that tells of the same.
+    /// Adds an event to those that are about to be written, or counts up the one that tells of the
+    /// same.
     fn take(
         &mut self,
         component: &'static str,

@@ -1,9 +1,11 @@
-//! What the loop would do about a transaction, tried on a fork of the present that nobody else sees.
+//! What the loop would do about a transaction, tried on a fork of the present that nobody else
+//! sees.
 //!
-//! The same controllers and the same scheduler work here, one key after the other, on the state machine itself over an empty store in
-//! memory. Time stands still while there is work, and jumps to when a controller next wants to look. Nodes are played by `nodes`:
-//! every pod they get turns ready at once and every pod that is to go is gone at once, so that a rollout comes to its end. So do those
-//! that are starting today.
+//! The same controllers and the same scheduler work here, one key after the other, on the state
+//! machine itself over an empty store in memory. Time stands still while there is work, and jumps
+//! to when a controller next wants to look. Nodes are played by `nodes`: every pod they get turns
+//! ready at once and every pod that is to go is gone at once, so that a rollout comes to its end.
+//! So do those that are starting today.
 //!
 //! It depends on its arguments alone, apart from [`Foresight::in_time`].
 
@@ -57,8 +59,8 @@ impl std::fmt::Debug for Foresight<'_> {
 }
 
 impl Foresight<'_> {
-    /// Follows `transaction` to where the cluster would settle. Cost: a pass over pods and nodes, then what the controllers' own
-    /// plans cost.
+    /// Follows `transaction` to where the cluster would settle. Cost: a pass over pods and nodes,
+    /// then what the controllers' own plans cost.
     #[must_use]
     pub fn forecast(&self, transaction: Transaction) -> Forecast {
         let mut trial = Trial::new(self);
@@ -168,7 +170,8 @@ impl<'a> Trial<'a> {
                     .insert(format!("{}: {}", work.1, note.message));
             }
         }
-        // Later runs of a CronJob are no part of a change, and a Job's pods never end in a forecast.
+        // Later runs of a CronJob are no part of a change, and a Job's pods never end in a
+        // forecast.
         if let Requeue::After(wait) = plan.requeue
             && !work.1.resource.ends_with(".batch")
         {
@@ -224,7 +227,8 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Lets time pass until somebody wants to look again; false when nobody does within the horizon.
+    /// Lets time pass until somebody wants to look again; false when nobody does within the
+    /// horizon.
     fn wait(&mut self) -> bool {
         let Some((due, work)) = self.due.pop_first() else {
             return false;

@@ -1,8 +1,9 @@
 //! Signs of life that nodes give through the API.
 //!
-//! A Pontoon agent has a session, and [`Liveness`] knows of it. Other nodes (a kubelet, virtual-kubelet, KWOK, a person who
-//! writes the status) renew a Lease and write their Ready condition. Both carry times of the node's own clock, so
-//! those are only compared with each other: what counts is when this leader saw them change, as in Kubernetes.
+//! A Pontoon agent has a session, and [`Liveness`] knows of it. Other nodes (a kubelet,
+//! virtual-kubelet, KWOK, a person who writes the status) renew a Lease and write their Ready
+//! condition. Both carry times of the node's own clock, so those are only compared with each other:
+//! what counts is when this leader saw them change, as in Kubernetes.
 //!
 //! Soft state of one leadership. At its start every node gets its whole grace again.
 
@@ -144,8 +145,8 @@ fn ready(node: &Object) -> Option<Condition> {
         .find(|condition| condition.kind == "Ready")
 }
 
-/// Whether somebody wrote the node's Ready condition anew. The node controller writes it too, but only as Unknown and with the
-/// heartbeat that it had.
+/// Whether somebody wrote the node's Ready condition anew. The node controller writes it too, but
+/// only as Unknown and with the heartbeat that it had.
 fn is_heartbeat(before: Option<&Object>, after: &Object) -> bool {
     let Some(before) = before else {
         return true;

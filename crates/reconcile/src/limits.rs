@@ -3,14 +3,15 @@
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
-/// Proposals in flight at once. Enough to fill the group commit of a slow disk; few enough that a new leader is not
-/// flooded by one that was cut off.
+/// Proposals in flight at once. Enough to fill the group commit of a slow disk; few enough that a
+/// new leader is not flooded by one that was cut off.
 pub const PROPOSALS_IN_FLIGHT: usize = 256;
 
 /// Keys planned between two looks at the change feed, so that planning never starves waking.
 pub const PLANS_PER_TURN: usize = 128;
 
-/// First wait after a failed plan or proposal; doubles with each further one (client-go's rate limiter starts at 5 ms).
+/// First wait after a failed plan or proposal; doubles with each further one (client-go's rate
+/// limiter starts at 5 ms).
 pub const BACKOFF_FIRST: Duration = Duration::from_millis(10);
 
 /// Longest wait after failures. client-go allows 1000 s; a person waits for this.
@@ -19,34 +20,39 @@ pub const BACKOFF_LONGEST: Duration = Duration::from_secs(60);
 /// Longest wait after refusals once something has changed, such as the template that was refused.
 pub const BACKOFF_WOKEN: Duration = Duration::from_secs(2);
 
-/// How often every key is looked at though nothing changed. Kubernetes' controllers resync every ten minutes or more.
+/// How often every key is looked at though nothing changed. Kubernetes' controllers resync every
+/// ten minutes or more.
 pub const FULL_PASS: Duration = Duration::from_secs(300);
 
-/// How long history is kept for watchers to resume from, unless somebody says otherwise: Kubernetes' etcd compaction interval.
+/// How long history is kept for watchers to resume from, unless somebody says otherwise:
+/// Kubernetes' etcd compaction interval.
 pub const HISTORY_KEPT: Duration = Duration::from_secs(300);
 
 /// How often old history is compacted, at least.
 pub const COMPACTION_PERIOD: Duration = Duration::from_secs(30);
 
-/// Events waiting to be written; more are dropped and counted: they are advice, not state. Each keeps a version of an object, some
-/// 3 kB.
+/// Events waiting to be written; more are dropped and counted: they are advice, not state. Each
+/// keeps a version of an object, some 3 kB.
 pub const EVENTS_WAITING: usize = 8_192;
 
-/// Series of equal events remembered, so that a repetition raises a count instead of making an object: as many as client-go
-/// remembers. The one that was told longest ago is forgotten first.
+/// Series of equal events remembered, so that a repetition raises a count instead of making an
+/// object: as many as client-go remembers. The one that was told longest ago is forgotten first.
 pub const EVENT_SERIES: NonZeroUsize = NonZeroUsize::new(4_096).expect("not zero");
 
-/// Bytes of memory that all events may hold. The oldest go first. Some 15,000 events of the usual size: an hour of a busy cluster's.
+/// Bytes of memory that all events may hold. The oldest go first. Some 15,000 events of the usual
+/// size: an hour of a busy cluster's.
 pub const EVENTS_BYTES: usize = 20 << 20;
 
-/// Events removed in one transaction: few enough that others do not wait for it, more than any one transaction adds.
+/// Events removed in one transaction: few enough that others do not wait for it, more than any one
+/// transaction adds.
 pub const EVENTS_REMOVED: usize = 1_000;
 
-/// Keys whose trace is remembered until they are planned; a further one's plan begins a trace of its own.
+/// Keys whose trace is remembered until they are planned; a further one's plan begins a trace of
+/// its own.
 pub const TRACES: usize = 16_384;
 
-/// Pods that are bound in one transaction: beyond this the fsync that they share costs next to nothing, and a conflict on
-/// one of them has more written again.
+/// Pods that are bound in one transaction: beyond this the fsync that they share costs next to
+/// nothing, and a conflict on one of them has more written again.
 pub const PLACEMENTS_PER_PROPOSAL: usize = 256;
 
 /// Bytes of pods after which a transaction of bindings takes no more: far below what one may have.
@@ -55,28 +61,30 @@ pub const PLACEMENTS_BYTES: usize = 512 << 10;
 /// Events written in one transaction: what piled up while the last one was written.
 pub const EVENTS_PER_PROPOSAL: usize = 256;
 
-/// How long the writer of events rests after a transaction: what they tell of goes before them. With [`EVENTS_PER_PROPOSAL`], 2,560 a
-/// second; kube-scheduler's own limit is 50.
+/// How long the writer of events rests after a transaction: what they tell of goes before them.
+/// With [`EVENTS_PER_PROPOSAL`], 2,560 a second; kube-scheduler's own limit is 50.
 pub const EVENTS_PAUSE: Duration = Duration::from_millis(100);
 
-/// How long it rests between two transactions that say why pods wait, with [`PLACEMENTS_PER_PROPOSAL`] in each. A pod that is placed
-/// meanwhile costs none.
+/// How long it rests between two transactions that say why pods wait, with
+/// [`PLACEMENTS_PER_PROPOSAL`] in each. A pod that is placed meanwhile costs none.
 pub const REASONS_PAUSE: Duration = Duration::from_millis(250);
 
 /// Longest `generateName` that is kept: 63 less five letters, as in Kubernetes.
 pub const GENERATE_PREFIX_BYTES: usize = pontoon_objects::limits::GENERATE_PREFIX_BYTES;
 
-/// Steps of one forecast: plans and rounds of the scheduler. A rollout of a thousand pods takes about five thousand.
+/// Steps of one forecast: plans and rounds of the scheduler. A rollout of a thousand pods takes
+/// about five thousand.
 pub const FORECAST_STEPS: usize = 50_000;
 
 /// How long one forecast may take: within the deadline of a client's call, with room to answer.
 pub const FORECAST_TIME: Duration = Duration::from_secs(5);
 
-/// How long a pod may take to start before a forecast no longer counts on it: the default progress deadline of a Deployment.
+/// How long a pod may take to start before a forecast no longer counts on it: the default progress
+/// deadline of a Deployment.
 pub const START_TIME: Duration = Duration::from_mins(10);
 
-/// How far time may jump in a forecast: past the default progress deadline of ten minutes, and past the longest minReadySeconds
-/// in use.
+/// How far time may jump in a forecast: past the default progress deadline of ten minutes, and past
+/// the longest minReadySeconds in use.
 pub const FORECAST_HORIZON: Duration = Duration::from_secs(3_600);
 
 /// Plans that wait for webhooks at once. Each holds a view. Further plans wait with back-off.

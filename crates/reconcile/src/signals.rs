@@ -1,7 +1,8 @@
 //! A property of all controllers together: the signals that wake them miss nothing.
 //!
-//! People change objects at random. After each change, only keys that were woken are planned, until none is left. Then a full pass over all
-//! keys must find nothing to do. Time stands still, so that nothing is found by looking again later.
+//! People change objects at random. After each change, only keys that were woken are planned, until
+//! none is left. Then a full pass over all keys must find nothing to do. Time stands still, so that
+//! nothing is found by looking again later.
 #![allow(clippy::unwrap_used)]
 
 mod trials;

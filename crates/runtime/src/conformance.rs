@@ -1,7 +1,9 @@
 //! What every runtime must do.
 //!
-//! A runtime's own tests implement [`Subject`] and call [`conformance_suite!`](crate::conformance_suite) with a function that makes one;
-//! each case becomes a test. Cases about something a runtime cannot do on this node check instead that it says so.
+//! A runtime's own tests implement [`Subject`] and call
+//! [`conformance_suite!`](crate::conformance_suite) with a function that makes one; each case
+//! becomes a test. Cases about something a runtime cannot do on this node check instead that it
+//! says so.
 
 pub mod attach;
 pub mod case;
@@ -20,8 +22,8 @@ pub mod users;
 
 pub use case::{Case, Subject};
 
-/// Makes a test of every case of the suite. The argument is the path of a function without parameters that returns a
-/// future of a [`Subject`].
+/// Makes a test of every case of the suite. The argument is the path of a function without
+/// parameters that returns a future of a [`Subject`].
 #[macro_export]
 macro_rules! conformance_suite {
     ($factory:path) => {
@@ -60,8 +62,8 @@ macro_rules! conformance_suite {
     };
 }
 
-/// The list of [`conformance_suite!`](crate::conformance_suite) written out. A runtime that starts nothing, for which only a part can
-/// hold, writes its own.
+/// The list of [`conformance_suite!`](crate::conformance_suite) written out. A runtime that starts
+/// nothing, for which only a part can hold, writes its own.
 #[macro_export]
 macro_rules! conformance_cases {
     ($factory:path; $($module:ident: $($case:ident),+;)+) => {

@@ -31,8 +31,8 @@ use status::{
 
 /// Runs sandboxes (one per pod and attempt) and containers inside them.
 ///
-/// All calls are idempotent and may be repeated after a crash of the caller. A call that is dropped half-way leaves
-/// nothing that a repetition of the same call does not finish.
+/// All calls are idempotent and may be repeated after a crash of the caller. A call that is dropped
+/// half-way leaves nothing that a repetition of the same call does not finish.
 #[async_trait]
 pub trait Runtime: Send + Sync + 'static {
     /// The name a RuntimeClass uses in `handler`: `process`, `docker`, `containerd`.
@@ -43,41 +43,45 @@ pub trait Runtime: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// What runs underneath, for the node's `containerRuntimeVersion`. Also serves as the health check.
+    /// What runs underneath, for the node's `containerRuntimeVersion`. Also serves as the health
+    /// check.
     ///
     /// # Errors
     /// [`RuntimeError::Unavailable`] when the daemon behind it does not answer.
     async fn version(&self) -> Result<RuntimeVersion, RuntimeError>;
 
-    /// What this runtime isolates and limits on this node, and in words what it does not. Cheap: probed once.
+    /// What this runtime isolates and limits on this node, and in words what it does not. Cheap:
+    /// probed once.
     fn capabilities(&self) -> &Capabilities;
 
-    /// Whether pods of this runtime have files on the node: volumes and logs, for which the agent makes directories. One
-    /// that starts nothing has none.
+    /// Whether pods of this runtime have files on the node: volumes and logs, for which the agent
+    /// makes directories. One that starts nothing has none.
     fn uses_files(&self) -> bool {
         true
     }
 
-    /// Whether something can listen in its pods. Where nothing can, probes and hooks over the network find what they look for.
+    /// Whether something can listen in its pods. Where nothing can, probes and hooks over the
+    /// network find what they look for.
     fn listens(&self) -> bool {
         true
     }
 
-    /// Makes sure the image can be started, pulling it when the policy asks; returns the reference by which the
-    /// image is known exactly (the pod status' `imageID`).
+    /// Makes sure the image can be started, pulling it when the policy asks; returns the reference
+    /// by which the image is known exactly (the pod status' `imageID`).
     ///
     /// # Errors
-    /// [`RuntimeError::InvalidImageName`], [`RuntimeError::ImageNotFound`], [`RuntimeError::Unavailable`].
+    /// [`RuntimeError::InvalidImageName`], [`RuntimeError::ImageNotFound`],
+    /// [`RuntimeError::Unavailable`].
     async fn ensure_image(&self, image: &str, policy: PullPolicy) -> Result<String, RuntimeError>;
 
-    /// The user that a program of an image runs as when its pod names none; `None` where that is not known. Asked once the
-    /// image is there.
+    /// The user that a program of an image runs as when its pod names none; `None` where that is
+    /// not known. Asked once the image is there.
     fn image_user(&self, _image: &str) -> Option<u32> {
         None
     }
 
-    /// Makes sure that an image can be started. Runtimes that fetch images from registries implement
-    /// this; the others have [`Runtime::ensure_image`].
+    /// Makes sure that an image can be started. Runtimes that fetch images from registries
+    /// implement this; the others have [`Runtime::ensure_image`].
     ///
     /// # Errors
     /// As [`Runtime::ensure_image`].
@@ -102,8 +106,8 @@ pub trait Runtime: Send + Sync + 'static {
     /// compression) and returns their names.
     ///
     /// # Errors
-    /// [`RuntimeError::Unsupported`] where the runtime keeps no images, [`RuntimeError::StartError`]
-    /// when the archive is not whole or not an image.
+    /// [`RuntimeError::Unsupported`] where the runtime keeps no images,
+    /// [`RuntimeError::StartError`] when the archive is not whole or not an image.
     async fn load_images(
         &self,
         _archive: BoxStream<'static, io::Result<Bytes>>,
@@ -127,30 +131,34 @@ pub trait Runtime: Send + Sync + 'static {
         }
     }
 
-    /// Makes what the containers of a pod share. The same pod uid and attempt give the same sandbox again.
+    /// Makes what the containers of a pod share. The same pod uid and attempt give the same sandbox
+    /// again.
     ///
     /// # Errors
-    /// [`RuntimeError::NotFound`] when the network namespace is gone, [`RuntimeError::NotPermitted`] otherwise.
+    /// [`RuntimeError::NotFound`] when the network namespace is gone,
+    /// [`RuntimeError::NotPermitted`] otherwise.
     async fn create_sandbox(&self, spec: &SandboxSpec) -> Result<SandboxId, RuntimeError>;
 
-    /// The network namespace of a sandbox, if the runtime cannot join [`SandboxSpec::netns`] and has
-    /// made its own. Before it starts a container, the caller moves the pod's network there, so that
-    /// [`SandboxSpec::netns`] names this namespace. If the caller dies before that, the next one
-    /// finds the sandbox not ready.
+    /// The network namespace of a sandbox, if the runtime cannot join [`SandboxSpec::netns`] and
+    /// has made its own. Before it starts a container, the caller moves the pod's network there, so
+    /// that [`SandboxSpec::netns`] names this namespace. If the caller dies before that, the next
+    /// one finds the sandbox not ready.
     fn own_network(&self, _sandbox: &SandboxId) -> Option<PathBuf> {
         None
     }
 
-    /// Starts one attempt of a container and returns once its program has been executed (or has already ended).
+    /// Starts one attempt of a container and returns once its program has been executed (or has
+    /// already ended).
     ///
-    /// An attempt that exists is not started again: its present status is returned, whatever it is. A start that
-    /// fails because of what was asked (no such command, a working directory or a mount that cannot be made)
-    /// returns the error and leaves the attempt in [`Runtime::list`] as exited with
-    /// [`status::ExitReason::StartError`], so that its cause survives a restart of the caller.
+    /// An attempt that exists is not started again: its present status is returned, whatever it is.
+    /// A start that fails because of what was asked (no such command, a working directory or a
+    /// mount that cannot be made) returns the error and leaves the attempt in [`Runtime::list`] as
+    /// exited with [`status::ExitReason::StartError`], so that its cause survives a restart of the
+    /// caller.
     ///
     /// # Errors
-    /// [`RuntimeError::CommandNotFound`], [`RuntimeError::StartError`], [`RuntimeError::NotFound`] for the sandbox,
-    /// [`RuntimeError::Unavailable`] when it is worth repeating the same attempt.
+    /// [`RuntimeError::CommandNotFound`], [`RuntimeError::StartError`], [`RuntimeError::NotFound`]
+    /// for the sandbox, [`RuntimeError::Unavailable`] when it is worth repeating the same attempt.
     async fn start_container(
         &self,
         sandbox: &SandboxId,
@@ -209,8 +217,8 @@ pub trait Runtime: Send + Sync + 'static {
         Err(self.keeps_no_images())
     }
 
-    /// Asks the program to end (TERM), waits up to `grace`, then kills everything in the container. Returns when
-    /// nothing of it runs. A container that has exited is left as it is.
+    /// Asks the program to end (TERM), waits up to `grace`, then kills everything in the container.
+    /// Returns when nothing of it runs. A container that has exited is left as it is.
     ///
     /// # Errors
     /// [`RuntimeError::NotFound`]; [`RuntimeError::Unavailable`] when it could not be made to end.
@@ -220,7 +228,8 @@ pub trait Runtime: Send + Sync + 'static {
         grace: Duration,
     ) -> Result<ContainerStatus, RuntimeError>;
 
-    /// Forgets an exited container (its log files stay; they belong to the agent). Absence is success.
+    /// Forgets an exited container (its log files stay; they belong to the agent). Absence is
+    /// success.
     ///
     /// # Errors
     /// [`RuntimeError::Busy`] while it runs.
@@ -238,8 +247,8 @@ pub trait Runtime: Send + Sync + 'static {
     /// As [`Runtime::stop_sandbox`].
     async fn remove_sandbox(&self, id: &SandboxId) -> Result<(), RuntimeError>;
 
-    /// All sandboxes and containers that exist, whoever started them: the truth after a restart, and whenever
-    /// an event says to look.
+    /// All sandboxes and containers that exist, whoever started them: the truth after a restart,
+    /// and whenever an event says to look.
     ///
     /// # Errors
     /// [`RuntimeError::Unavailable`].
@@ -275,8 +284,9 @@ pub trait Runtime: Send + Sync + 'static {
             })
     }
 
-    /// Signals of change from the moment of the call on. The stream is bounded: a listener that falls behind gets
-    /// [`RuntimeEvent::Lost`] and must list. It ends when the runtime object is dropped.
+    /// Signals of change from the moment of the call on. The stream is bounded: a listener that
+    /// falls behind gets [`RuntimeEvent::Lost`] and must list. It ends when the runtime object is
+    /// dropped.
     fn events(&self) -> BoxStream<'static, RuntimeEvent>;
 
     /// Runs a command beside the program of a running container, in the same namespaces and limits.

@@ -290,8 +290,9 @@ impl Cluster {
         )
     }
 
-    /// The binding that was assumed for a pod is written, and nothing else of the pod changed with it. `None` when none was assumed
-    /// there: then the whole pod has to be taken in ([`Cluster::set_pod`]).
+    /// The binding that was assumed for a pod is written, and nothing else of the pod changed with
+    /// it. `None` when none was assumed there: then the whole pod has to be taken in
+    /// ([`Cluster::set_pod`]).
     pub fn confirm(&mut self, key: &str, uid: &str, node: &str) -> Option<Wake> {
         let entry = self.pods.get_mut(key)?;
         let is_it = entry.assumed

@@ -202,8 +202,8 @@ impl Ledger {
                 .all(|(column, amount)| self.columns[*column].free[slot] >= *amount)
     }
 
-    /// The parts of a node's cpu and memory that are used once a pod is added, in parts of [`WHOLE`];
-    /// `None` for what the node does not say it has.
+    /// The parts of a node's cpu and memory that are used once a pod is added, in parts of
+    /// [`WHOLE`]; `None` for what the node does not say it has.
     #[inline]
     pub fn used_after(&self, slot: Slot, needs: &Needs) -> [Option<i64>; 2] {
         let row = &self.rows[slot];

@@ -61,8 +61,8 @@ impl Queue {
     }
 
     /// Takes in a pod that was created or changed. One that does not wait for this scheduler leaves
-    /// the queue; one that does is due if it is new or changed in what placement looks at, which its status is
-    /// not.
+    /// the queue; one that does is due if it is new or changed in what placement looks at, which
+    /// its status is not.
     pub fn set_pod(&mut self, pod: &Pod) {
         self.set_pod_with(pod, Needs::default());
     }
@@ -136,8 +136,8 @@ impl Queue {
         Some(waiting)
     }
 
-    /// At most `most` pods whose turn it is. Each is then answered for by [`Queue::answer`], [`Queue::remove`] or
-    /// [`Queue::retry`].
+    /// At most `most` pods whose turn it is. Each is then answered for by [`Queue::answer`],
+    /// [`Queue::remove`] or [`Queue::retry`].
     pub fn take(&mut self, most: usize) -> Vec<PendingPod> {
         let mut taken = Vec::new();
         while taken.len() < most {
@@ -159,9 +159,9 @@ impl Queue {
         taken
     }
 
-    /// What became of pods that were taken. Refused ones are parked; what was bound wakes pods that wait
-    /// for others to be placed, and stays taken until it is seen assigned ([`Queue::set_pod`]), or its
-    /// binding is refused ([`Queue::retry`]).
+    /// What became of pods that were taken. Refused ones are parked; what was bound wakes pods that
+    /// wait for others to be placed, and stays taken until it is seen assigned
+    /// ([`Queue::set_pod`]), or its binding is refused ([`Queue::retry`]).
     pub fn answer(&mut self, decisions: &[Decision]) {
         let mut bound = false;
         for decision in decisions {

@@ -162,7 +162,8 @@ impl NodeTerm {
         })
     }
 
-    /// Whether the node of this name and these labels satisfies the term. An empty term matches no node.
+    /// Whether the node of this name and these labels satisfies the term. An empty term matches no
+    /// node.
     pub fn matches(&self, name: &str, labels: &Labels) -> bool {
         if self.labels.is_empty() && self.fields.is_empty() {
             return false;

@@ -390,7 +390,8 @@ impl Spread {
 /// What is asked of a label, from its key and the pod's own value.
 type Asks = fn(&str, &str) -> Requirement;
 
-/// Asks for the pod's own values of some label keys as well, or for other ones (KEP-3243, KEP-3633).
+/// Asks for the pod's own values of some label keys as well, or for other ones (KEP-3243,
+/// KEP-3633).
 fn narrow(
     selector: &mut Option<Selector>,
     keys: Option<&Vec<String>>,

@@ -1,10 +1,11 @@
 //! Scripted scenarios: `testdata/*.txt`, text in, text out. `UPDATE=1` rewrites what is expected.
 //!
 //! A block is commands, then `----`, then what they print, then an empty line. Commands:
-//! `node NAME key=value...`, `class NAME json`, `service NAME key=value`, `namespace NAME key:value`, `pod NAME key=value...`
-//! (waits), `bound NAME NODE key=value...` (is assigned), `remove-pod NAME`, `remove-node NAME`,
-//! `schedule`. Values: `cpu= memory= pods= EXTENDED=` amounts; `labels=k:v,k:v`;
-//! `taints=k=v:EFFECT,...`; `spec={json}` and `status={json}` are merged in and end the line.
+//! `node NAME key=value...`, `class NAME json`, `service NAME key=value`,
+//! `namespace NAME key:value`, `pod NAME key=value...` (waits), `bound NAME NODE key=value...` (is
+//! assigned), `remove-pod NAME`, `remove-node NAME`, `schedule`. Values:
+//! `cpu= memory= pods= EXTENDED=` amounts; `labels=k:v,k:v`; `taints=k=v:EFFECT,...`; `spec={json}`
+//! and `status={json}` are merged in and end the line.
 #![allow(clippy::unwrap_used, missing_docs)]
 
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Service};

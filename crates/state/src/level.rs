@@ -25,12 +25,12 @@ pub const LEVEL: u32 = 4;
 /// [`TRANSACTION_WRITES`](crate::limits::TRANSACTION_WRITES).
 pub const LARGE_TRANSACTIONS: u32 = 2;
 
-/// The level from which on service accounts have tokens: every server verifies them, and gives agents that cannot fill them
-/// pods without them.
+/// The level from which on service accounts have tokens: every server verifies them, and gives
+/// agents that cannot fill them pods without them.
 pub const ACCOUNT_TOKENS: u32 = 3;
 
-/// The level from which on there are custom resources, roles, tallies, managed fields, and all kinds
-/// whose behaviour names this level.
+/// The level from which on there are custom resources, roles, tallies, managed fields, and all
+/// kinds whose behaviour names this level.
 pub const ANY_KIND: u32 = 4;
 
 /// A program is too old for a cluster.

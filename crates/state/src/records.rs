@@ -1,5 +1,5 @@
-//! The cluster's own records: its members, join tokens, revoked certificates, replaced members, and the keys that sign the
-//! tokens of service accounts.
+//! The cluster's own records: its members, join tokens, revoked certificates, replaced members, and
+//! the keys that sign the tokens of service accounts.
 //!
 //! They are replicated like objects, through transactions with preconditions. No kind has the
 //! resource in their keys, so REST and gRPC do not list or watch them. No record holds the secret

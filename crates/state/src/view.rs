@@ -256,9 +256,10 @@ impl View {
         self.objects.values()
     }
 
-    /// A value that depends only on the objects of `resources`. It is computed on first use, and kept
-    /// until one of them changes. `compute` also gets the value of some other view, to reuse parts.
-    /// The type names the value: every call with `T` must have the same resources and computation.
+    /// A value that depends only on the objects of `resources`. It is computed on first use, and
+    /// kept until one of them changes. `compute` also gets the value of some other view, to reuse
+    /// parts. The type names the value: every call with `T` must have the same resources and
+    /// computation.
     pub fn derived<T: Send + Sync + 'static>(
         &self,
         resources: &[&str],

@@ -1,7 +1,8 @@
 //! Reads that the system refuses with EIO.
 //!
-//! A disk says so when it has lost a block, and also when its cable, controller or network path failed for a moment. Only the first is
-//! damage. So what cannot be read is read again, and the last answer counts. Writes and syncs are never repeated ([`crate::error`]).
+//! A disk says so when it has lost a block, and also when its cable, controller or network path
+//! failed for a moment. Only the first is damage. So what cannot be read is read again, and the
+//! last answer counts. Writes and syncs are never repeated ([`crate::error`]).
 
 use crate::error::StorageError;
 use crate::limits::REREAD_PAUSES;

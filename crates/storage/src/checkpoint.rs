@@ -33,7 +33,8 @@ pub struct Manifest {
 }
 
 impl Manifest {
-    /// As it is kept: a line of JSON, and one with its CRC-32C in hexadecimal. The files have theirs in it.
+    /// As it is kept: a line of JSON, and one with its CRC-32C in hexadecimal. The files have
+    /// theirs in it.
     fn to_file(&self) -> Vec<u8> {
         let mut text =
             serde_json::to_vec(self).expect("a struct of text and numbers always encodes");
@@ -103,7 +104,8 @@ impl Snapshot {
         Ok(())
     }
 
-    /// What was summed of a table that is also `path`, the very same file: tables are never changed. `None` for any other file.
+    /// What was summed of a table that is also `path`, the very same file: tables are never
+    /// changed. `None` for any other file.
     fn sum_of(&self, name: &str, path: &Path) -> Option<(u64, u32)> {
         let file = self.manifest.files.iter().find(|file| file.name == name)?;
         let node = |path: &Path| fs::metadata(path).map(|found| (found.dev(), found.ino()));
@@ -111,7 +113,8 @@ impl Snapshot {
         same.then_some((file.size, file.crc32c))
     }
 
-    /// Keeps for the next start that one of its files is not what was written: its tables are the state's as well.
+    /// Keeps for the next start that one of its files is not what was written: its tables are the
+    /// state's as well.
     pub fn condemn(&self, reason: &str) {
         // It lies in `snapshots/` of the data directory.
         let Some(root) = self.dir.parent().and_then(Path::parent) else {
@@ -176,8 +179,8 @@ const COMPLETE: &str = "snapshot-";
 const STAGED: &str = "staged-";
 
 impl Snapshots {
-    /// Opens the directory of snapshots; removes what was not completed and all but the newest. A current one that is
-    /// damaged is dropped: it can be made again.
+    /// Opens the directory of snapshots; removes what was not completed and all but the newest. A
+    /// current one that is damaged is dropped: it can be made again.
     ///
     /// # Errors
     /// [`OpenError`].
@@ -220,8 +223,8 @@ impl Snapshots {
         self.current.lock().clone()
     }
 
-    /// Takes this instant's state; `applied` is what it says it has applied. Cheap next to [`Taken::finish`], which
-    /// may run while the state goes on.
+    /// Takes this instant's state; `applied` is what it says it has applied. Cheap next to
+    /// [`Taken::finish`], which may run while the state goes on.
     ///
     /// # Errors
     /// [`StorageError`].
@@ -284,7 +287,8 @@ impl Snapshots {
         ))
     }
 
-    /// Gives a complete staged directory its final name; `name` sorts as snapshots follow each other.
+    /// Gives a complete staged directory its final name; `name` sorts as snapshots follow each
+    /// other.
     fn complete(
         &self,
         staged: &Path,
@@ -338,9 +342,9 @@ pub struct Taken {
 }
 
 impl Taken {
-    /// Sums and syncs the files and makes this the current snapshot. `name` must sort as snapshots follow each
-    /// other. Tables that the snapshot before has too keep its sums: the cost is that of what is new, and what has rotted since is not
-    /// taken for what was written.
+    /// Sums and syncs the files and makes this the current snapshot. `name` must sort as snapshots
+    /// follow each other. Tables that the snapshot before has too keep its sums: the cost is that
+    /// of what is new, and what has rotted since is not taken for what was written.
     ///
     /// # Errors
     /// [`StorageError`].
@@ -406,7 +410,8 @@ impl Incoming {
     /// Writes the next bytes of a file. Files come in the order of the manifest.
     ///
     /// # Errors
-    /// [`StorageError::Corrupt`] when they are not the next, or a file ends up other than the manifest says.
+    /// [`StorageError::Corrupt`] when they are not the next, or a file ends up other than the
+    /// manifest says.
     pub fn write(
         &mut self,
         name: &str,
@@ -450,8 +455,8 @@ impl Incoming {
         Ok(())
     }
 
-    /// Ends it. What was received is whole, and goes when it is dropped: [`StateStore::install`] and
-    /// [`Snapshots::adopt`] keep it.
+    /// Ends it. What was received is whole, and goes when it is dropped: [`StateStore::install`]
+    /// and [`Snapshots::adopt`] keep it.
     ///
     /// # Errors
     /// [`StorageError::Corrupt`] when files are missing.

@@ -1,9 +1,12 @@
-//! A data directory whose content is not to be believed: how that is kept, and how it is put out of the way.
+//! A data directory whose content is not to be believed: how that is kept, and how it is put out of
+//! the way.
 //!
-//! What cannot be read is found at a start, or in the middle of work, by a read of a block that is never looked at otherwise. The latter
-//! leaves a file, `damaged`, so that the next start does not begin on what the last one stumbled over.
+//! What cannot be read is found at a start, or in the middle of work, by a read of a block that is
+//! never looked at otherwise. The latter leaves a file, `damaged`, so that the next start does not
+//! begin on what the last one stumbled over.
 //!
-//! A directory that is set aside is kept, in `damaged-NAME` beside what takes its place: one such, the last.
+//! A directory that is set aside is kept, in `damaged-NAME` beside what takes its place: one such,
+//! the last.
 
 use crate::bad_block::{is_bad_block, read_again};
 use crate::data_dir::{lock, replace_file, sync_dir};
@@ -18,7 +21,8 @@ const MARKER: &str = "damaged";
 /// What names of set aside directories begin with.
 const ASIDE: &str = "damaged-";
 
-/// All that a data directory holds of a replica. The marker is the last to go: it counts for as long as anything is left.
+/// All that a data directory holds of a replica. The marker is the last to go: it counts for as
+/// long as anything is left.
 const CONTENT: [&str; 6] = ["format", "log", "synced", "state", "snapshots", MARKER];
 
 /// Keeps for the next start that what is here is damaged. The first reason stays.
@@ -46,8 +50,9 @@ pub(crate) fn marked(root: &Path) -> Result<Option<String>, StorageError> {
     }
 }
 
-/// Moves all that is here of a replica to `damaged-NAME`, durably, and removes what was set aside under other names before. Interrupted,
-/// it is to be called again with the same name, before anything new is made here.
+/// Moves all that is here of a replica to `damaged-NAME`, durably, and removes what was set aside
+/// under other names before. Interrupted, it is to be called again with the same name, before
+/// anything new is made here.
 ///
 /// # Errors
 /// [`OpenError`]; some of it may have been moved.

@@ -8,12 +8,12 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
-/// The format that this program writes, and the newest it reads. Raised when an older program could no
-/// longer read what this one writes.
+/// The format that this program writes, and the newest it reads. Raised when an older program could
+/// no longer read what this one writes.
 pub const FORMAT: u32 = 3;
 
-/// The oldest format that this program reads. No release wrote format 1, in which the log was a RocksDB, or 2, in which nothing
-/// was sealed.
+/// The oldest format that this program reads. No release wrote format 1, in which the log was a
+/// RocksDB, or 2, in which nothing was sealed.
 pub const OLDEST_FORMAT: u32 = 3;
 
 /// Whose directory it is. Ids are never reused, so that a directory of another member or
@@ -46,8 +46,9 @@ pub struct DataDir {
     _lock: Lock,
 }
 
-/// The lock of a directory. Given back in so many words: a child that another thread is just forking shares the open file
-/// until it becomes its program, and closing ours would leave the lock with it for that long.
+/// The lock of a directory. Given back in so many words: a child that another thread is just
+/// forking shares the open file until it becomes its program, and closing ours would leave the lock
+/// with it for that long.
 #[derive(Debug)]
 pub(crate) struct Lock(File);
 

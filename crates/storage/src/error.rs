@@ -4,8 +4,9 @@ use crate::bad_block::is_bad_block;
 use pontoon_state::KvError;
 use std::path::{Path, PathBuf};
 
-/// Reading or writing failed, and the replica stops. Writes and syncs are not repeated, since after a failed sync the page cache may show
-/// what never reached the disk. Reads were repeated before they end here ([`crate::limits::REREAD_PAUSES`]).
+/// Reading or writing failed, and the replica stops. Writes and syncs are not repeated, since after
+/// a failed sync the page cache may show what never reached the disk. Reads were repeated before
+/// they end here ([`crate::limits::REREAD_PAUSES`]).
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StorageError {
     /// The file system is full.
@@ -23,7 +24,8 @@ pub enum StorageError {
 }
 
 impl StorageError {
-    /// What an error of the system means to who was `doing` something. EIO on "reading" is damage: who reads repeats that first.
+    /// What an error of the system means to who was `doing` something. EIO on "reading" is damage:
+    /// who reads repeats that first.
     pub(crate) fn io(doing: &str, path: &Path, error: &std::io::Error) -> Self {
         let detail = format!("{doing} {}: {error}", path.display());
         if error.kind() == std::io::ErrorKind::StorageFull {
@@ -88,10 +90,12 @@ pub struct LogDamaged {
 pub struct Lost {
     /// The index of the first entry that is lost: it, and all behind it, cannot be believed.
     pub first: u64,
-    /// The index of the last entry known to have been reported durable, if that is at or behind `first`. Entries up to here may
-    /// count as committed: the replica must not vote before it has them again. It may have had more than this.
+    /// The index of the last entry known to have been reported durable, if that is at or behind
+    /// `first`. Entries up to here may count as committed: the replica must not vote before it has
+    /// them again. It may have had more than this.
     pub through: Option<u64>,
-    /// Whether a vote is known to be lost: the replica may have voted in a term that it does not remember.
+    /// Whether a vote is known to be lost: the replica may have voted in a term that it does not
+    /// remember.
     pub vote: bool,
 }
 
@@ -161,8 +165,8 @@ pub enum OpenError {
 }
 
 impl OpenError {
-    /// Whether what is there is not what was written, as opposed to what cannot be opened for another reason. Opening it again
-    /// does not help.
+    /// Whether what is there is not what was written, as opposed to what cannot be opened for
+    /// another reason. Opening it again does not help.
     #[must_use]
     pub const fn is_damage(&self) -> bool {
         match self {

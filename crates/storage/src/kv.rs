@@ -1,7 +1,8 @@
 //! The applied state on disk: `state`'s port over a RocksDB that a snapshot can replace.
 //!
 //! Writes stay in memory until RocksDB flushes them. The Raft log is synced, and what a crash takes
-//! away is applied again from it. Before the log is purged, a checkpoint has made the state durable.
+//! away is applied again from it. Before the log is purged, a checkpoint has made the state
+//! durable.
 
 use crate::bad_block::{query_again, read_again};
 use crate::checkpoint::Snapshot;
@@ -29,7 +30,8 @@ pub struct StateStore {
     seal: Arc<dyn Seal>,
     /// `None` once it is closed.
     live: RwLock<Option<Arc<Generation>>>,
-    /// Held while something is written: what is sealed anew must not bring back what was just removed.
+    /// Held while something is written: what is sealed anew must not bring back what was just
+    /// removed.
     writing: Mutex<()>,
 }
 
@@ -156,8 +158,8 @@ impl StateStore {
         Ok(())
     }
 
-    /// Seals anew, with the newest key, those of the next few values from `from` on that are sealed with an older one. Neither
-    /// what they say nor anything else about them changes.
+    /// Seals anew, with the newest key, those of the next few values from `from` on that are sealed
+    /// with an older one. Neither what they say nor anything else about them changes.
     ///
     /// # Errors
     /// [`StorageError`].
@@ -188,8 +190,8 @@ impl StateStore {
         Ok(done)
     }
 
-    /// Drops from the files what was written over: values sealed with older keys among it. Takes its time, and others' writes
-    /// go on.
+    /// Drops from the files what was written over: values sealed with older keys among it. Takes
+    /// its time, and others' writes go on.
     ///
     /// # Errors
     /// [`StorageError`] once it is closed.
@@ -260,8 +262,8 @@ impl StateStore {
         Ok(self.generation()?.flush()?)
     }
 
-    /// Writes a copy of this instant's state to `path`, which must not exist. What it holds is durable in the live
-    /// state as well from here on, since its memtables are flushed.
+    /// Writes a copy of this instant's state to `path`, which must not exist. What it holds is
+    /// durable in the live state as well from here on, since its memtables are flushed.
     pub(crate) fn checkpoint(&self, path: &Path) -> Result<(), StorageError> {
         let generation = self.generation()?;
         // Files of the checkpoint are links to those of the live state.
@@ -269,8 +271,8 @@ impl StateStore {
         Ok(rocksdb::checkpoint::Checkpoint::new(&generation.db)?.create_checkpoint(path)?)
     }
 
-    /// Whether the database still takes writes: a flush or compaction that failed in the background ends that, and nobody is told before
-    /// the next write.
+    /// Whether the database still takes writes: a flush or compaction that failed in the background
+    /// ends that, and nobody is told before the next write.
     ///
     /// # Errors
     /// [`StorageError`]: why it does not.
@@ -285,7 +287,8 @@ impl StateStore {
         if failures == 0 {
             return Ok(());
         }
-        // It counts those that RocksDB has got over as well. An empty batch is refused like any other.
+        // It counts those that RocksDB has got over as well. An empty batch is refused like any
+        // other.
         let nothing = WriteBatch::default();
         Ok(generation.db.write_opt(nothing, &database::unlogged())?)
     }
@@ -308,8 +311,8 @@ fn described(key: &[u8]) -> String {
     format!("the object version {}", key.escape_ascii())
 }
 
-/// Which generation is live. The first state of all is made empty; any other was there when it was named, so that one which is not has
-/// been lost, and must not be made anew.
+/// Which generation is live. The first state of all is made empty; any other was there when it was
+/// named, so that one which is not has been lost, and must not be made anew.
 fn live_generation(dir: &Path) -> Result<u64, StorageError> {
     let path = dir.join(LIVE);
     let others = generations(dir)?;

@@ -8,11 +8,12 @@ pub const LOG_CACHE_BYTES: usize = 8 << 20;
 /// Entries kept in memory beside the limit in bytes: small entries have an overhead of their own.
 pub const LOG_CACHE_ENTRIES: usize = 8_192;
 
-/// Bytes of records that may wait to be written. Raft itself has far fewer in flight; when so many wait, appending waits.
+/// Bytes of records that may wait to be written. Raft itself has far fewer in flight; when so many
+/// wait, appending waits.
 pub const LOG_QUEUE_BYTES: usize = 16 << 20;
 
-/// Bytes of a log segment. Room for it is found at once, and a purge frees whole segments: some ten of them hold what a server
-/// keeps. A start reads them one after the other.
+/// Bytes of a log segment. Room for it is found at once, and a purge frees whole segments: some ten
+/// of them hold what a server keeps. A start reads them one after the other.
 pub const LOG_SEGMENT_BYTES: u64 = 8 << 20;
 
 /// Segments kept to be overwritten: a purge frees about as many as are needed until the next.
@@ -21,18 +22,20 @@ pub const LOG_SPARE_SEGMENTS: usize = 2;
 /// Bytes read at once when entries are read back.
 pub const LOG_READ_BYTES: usize = 1 << 20;
 
-/// Room for records that is kept between two syncs, in bytes. Beyond it, what a burst needed is given back.
+/// Room for records that is kept between two syncs, in bytes. Beyond it, what a burst needed is
+/// given back.
 pub const LOG_BUFFER_BYTES: usize = 1 << 20;
 
-/// Longest the mark of how far the log is synced may itself stay unsynced, in milliseconds. A power failure *and* a
-/// damaged tail within this time cannot be told from a tail that was never synced.
+/// Longest the mark of how far the log is synced may itself stay unsynced, in milliseconds. A power
+/// failure *and* a damaged tail within this time cannot be told from a tail that was never synced.
 pub const MARK_SYNC_MILLISECONDS: u64 = 1_000;
 
-/// A sync that takes longer than this is slow: three election timeouts, a thousand times what a disk needs.
+/// A sync that takes longer than this is slow: three election timeouts, a thousand times what a
+/// disk needs.
 pub const SLOW_SYNC: Duration = Duration::from_millis(1_500);
 
-/// Pauses before what the disk could not read is read again. A controller, cable or path that is reset is back within about two seconds; a
-/// leader that is silent for so long is replaced.
+/// Pauses before what the disk could not read is read again. A controller, cable or path that is
+/// reset is back within about two seconds; a leader that is silent for so long is replaced.
 pub const REREAD_PAUSES: [Duration; 3] = [
     Duration::from_millis(50),
     Duration::from_millis(450),
@@ -42,15 +45,16 @@ pub const REREAD_PAUSES: [Duration; 3] = [
 /// How far back slow syncs are counted.
 pub const SLOW_WINDOW: Duration = Duration::from_secs(10);
 
-/// RocksDB's memtables for the state, in bytes, all families together. After a crash, so much is applied
-/// again from the Raft log: a second at most.
+/// RocksDB's memtables for the state, in bytes, all families together. After a crash, so much is
+/// applied again from the Raft log: a second at most.
 pub const STATE_WRITE_BUFFER_BYTES: usize = 16 << 20;
 
 /// RocksDB's block cache for the state, in bytes. The present is in memory as a view; only reads
 /// of the past come here.
 pub const STATE_CACHE_BYTES: usize = 8 << 20;
 
-/// Values looked at in one step of sealing anew, and bytes of them: writes wait for a step, some milliseconds.
+/// Values looked at in one step of sealing anew, and bytes of them: writes wait for a step, some
+/// milliseconds.
 pub const RESEAL_VALUES: usize = 256;
 
 /// See [`RESEAL_VALUES`].

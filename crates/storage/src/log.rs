@@ -1,15 +1,19 @@
 //! The Raft log on disk: entries, vote, purge point, and how far all of it is durable.
 //!
-//! A chain of checksummed records in segment files. Votes, truncations and purges are records like entries, so that
-//! their order is the order in which they were asked for, and one sync makes all of them durable. Appending
-//! only puts records into memory; one thread takes all that wait, writes them, syncs once, and reports all of them.
+//! A chain of checksummed records in segment files. Votes, truncations and purges are records like
+//! entries, so that their order is the order in which they were asked for, and one sync makes all
+//! of them durable. Appending only puts records into memory; one thread takes all that wait, writes
+//! them, syncs once, and reports all of them.
 //!
-//! A crash leaves a tail that was never synced, perhaps torn, and that is dropped. Anything else that is missing or other than it
-//! was written is damage: `recover` says how the two are told apart, `mark` how far the log was reported durable.
+//! A crash leaves a tail that was never synced, perhaps torn, and that is dropped. Anything else
+//! that is missing or other than it was written is damage: `recover` says how the two are told
+//! apart, `mark` how far the log was reported durable.
 //!
 //! Invariants:
-//! - what is reported durable is found after any crash, in order, or the log does not open and says what is lost;
-//! - a segment is begun when the one before it is durable, and dropped when the purge point behind it is;
+//! - what is reported durable is found after any crash, in order, or the log does not open and says
+//!   what is lost;
+//! - a segment is begun when the one before it is durable, and dropped when the purge point behind
+//!   it is;
 //! - a failed write or sync is final.
 
 mod format;
@@ -69,7 +73,8 @@ pub type Flushed = Box<dyn FnOnce(Result<(), StorageError>) + Send>;
 pub enum Syncing {
     /// A thread, for all that wait at once.
     Thread,
-    /// Each append itself, before it returns: for simulations, in which nothing may happen on its own.
+    /// Each append itself, before it returns: for simulations, in which nothing may happen on its
+    /// own.
     Inline,
 }
 
@@ -113,7 +118,8 @@ struct Core {
     voted: bool,
     /// Segments before this may go once what waits is durable.
     drop_before: Option<u32>,
-    /// The oldest key that entries of each segment on disk are sealed with, those that are purged included.
+    /// The oldest key that entries of each segment on disk are sealed with, those that are purged
+    /// included.
     keys: BTreeMap<u32, u64>,
     /// Room for the next records.
     buffer: Vec<u8>,
@@ -160,8 +166,9 @@ impl Log {
     /// Opens the log and checks all of it. Entries are sealed with `seal`.
     ///
     /// # Errors
-    /// [`OpenError::Damaged`] when it is not what this replica reported durable: it must not vote. A key of an entry that is not at
-    /// hand is [`StorageError::UnknownKey`], and nothing was changed.
+    /// [`OpenError::Damaged`] when it is not what this replica reported durable: it must not vote.
+    /// A key of an entry that is not at hand is [`StorageError::UnknownKey`], and nothing was
+    /// changed.
     pub fn open(data: &DataDir, seal: Arc<dyn Seal>) -> Result<Arc<Self>, OpenError> {
         let settings = Settings::standard();
         Self::open_on(Arc::new(RealDisk), &data.path(""), settings, seal)
@@ -240,7 +247,8 @@ impl Log {
         self.shared.core.lock().facts.last
     }
 
-    /// Appends entries that follow the last one. They can be read on return; `flushed` is called once they are durable.
+    /// Appends entries that follow the last one. They can be read on return; `flushed` is called
+    /// once they are durable.
     ///
     /// # Errors
     /// [`StorageError`]: the replica must stop. `flushed` is not called.
@@ -307,8 +315,8 @@ impl Log {
         Ok(())
     }
 
-    /// Removes the entries up to and with `upto`. The caller has made durable what they led to. The space is
-    /// free once the purge point is durable.
+    /// Removes the entries up to and with `upto`. The caller has made durable what they led to. The
+    /// space is free once the purge point is durable.
     ///
     /// # Errors
     /// [`StorageError`]: the replica must stop.
@@ -370,8 +378,8 @@ impl Log {
         Ok(records)
     }
 
-    /// How many bytes of the log lie behind the entry at `index`: all of it when that is purged, none when it is not there yet. What else is
-    /// in the log, such as votes, counts as well.
+    /// How many bytes of the log lie behind the entry at `index`: all of it when that is purged,
+    /// none when it is not there yet. What else is in the log, such as votes, counts as well.
     #[must_use]
     pub fn bytes_behind(&self, index: u64) -> u64 {
         let core = self.shared.core.lock();
@@ -383,8 +391,8 @@ impl Log {
             .saturating_sub(u64::from(extent.offset))
     }
 
-    /// The oldest key that an entry in the log's files is sealed with; `None` without entries. Entries that are purged count until their
-    /// segment is off the disk.
+    /// The oldest key that an entry in the log's files is sealed with; `None` without entries.
+    /// Entries that are purged count until their segment is off the disk.
     #[must_use]
     pub fn oldest_key(&self) -> Option<u64> {
         self.shared.core.lock().keys.values().min().copied()
@@ -433,8 +441,8 @@ impl Log {
         (core.facts.vote_number > 0).then(|| core.facts.vote.clone())
     }
 
-    /// Saves how far entries are known to be committed: durable in order with everything else, with the next sync or within
-    /// a second. It only saves work at start.
+    /// Saves how far entries are known to be committed: durable in order with everything else, with
+    /// the next sync or within a second. It only saves work at start.
     ///
     /// # Errors
     /// [`StorageError`]: the replica must stop.
@@ -461,8 +469,8 @@ impl Log {
         self.shared.core.lock().facts.committed
     }
 
-    /// How much of the last ten seconds ([`crate::limits::SLOW_WINDOW`]) went into syncs that took longer than any should
-    /// ([`crate::limits::SLOW_SYNC`]), the one that is under way included.
+    /// How much of the last ten seconds ([`crate::limits::SLOW_WINDOW`]) went into syncs that took
+    /// longer than any should ([`crate::limits::SLOW_SYNC`]), the one that is under way included.
     #[must_use]
     pub fn slow(&self) -> Duration {
         self.shared.pace.lock().slow(Instant::now())

@@ -3,8 +3,8 @@
 //! openraft counts batch sizes and latencies into histograms of that crate. It shows them only with
 //! its feature `runtime-stats`, which Pontoon does not use, because it has its own metrics. At the
 //! first histogram, the real crate computes tables for all sixteen resolutions. They need 26 MB of
-//! memory for good, and a whole idle server should need at most 60 MB. This crate has the names that
-//! openraft uses, and stores nothing.
+//! memory for good, and a whole idle server should need at most 60 MB. This crate has the names
+//! that openraft uses, and stores nothing.
 //!
 //! Remove it when openraft makes histograms only with that feature, or when the real crate computes
 //! its tables one by one.

@@ -142,7 +142,8 @@ pub(crate) fn container_id(sandbox: &SandboxId, name: &str, attempt: u32) -> Con
     ContainerId::new(format!("{sandbox}_{name}_{attempt}"))
 }
 
-/// Whether a uid or a name can be a file name: it is one path component of letters, digits, `-` and `.`.
+/// Whether a uid or a name can be a file name: it is one path component of letters, digits, `-` and
+/// `.`.
 pub(crate) fn is_file_name(text: &str) -> bool {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'.';
     !text.is_empty() && text.len() <= 128 && !text.starts_with('.') && text.bytes().all(plain)

@@ -1,5 +1,5 @@
-//! Runs pods as processes of the node, without a daemon: programs of the node itself (`image: host`)
-//! and those of images.
+//! Runs pods as processes of the node, without a daemon: programs of the node itself
+//! (`image: host`) and those of images.
 //!
 //! A [`ProcessRuntime`] runs in the agent. Each container has a small supervisor, the shim. The
 //! shim is the agent's own program, started with a hidden subcommand that calls [`shim_main`]. It
@@ -15,9 +15,9 @@
 //!   mark.
 //! * The directory is the truth. The holder of the lock writes `started.json` and `exit.json`. They
 //!   appear complete or not at all, and never change. The agent's memory holds a copy.
-//! * No process of a container outlives it. Where the node permits it, the shim or the program of an
-//!   image is the init of a pid namespace. Then even a killed shim ends all descendants. Elsewhere
-//!   the shim is a subreaper and kills the processes that it adopts.
+//! * No process of a container outlives it. Where the node permits it, the shim or the program of
+//!   an image is the init of a pid namespace. Then even a killed shim ends all descendants.
+//!   Elsewhere the shim is a subreaper and kills the processes that it adopts.
 //! * A container of an image reaches no file of the node but its volumes and the pod's own files.
 //! * A volume does not change the file system of the node. Missing paths are created in a private
 //!   mount namespace (see [the mounts of `shim`](crate::shim)).

@@ -1,7 +1,8 @@
-//! What the agent and the shim tell each other, through files in an attempt's directory and one line on a pipe.
+//! What the agent and the shim tell each other, through files in an attempt's directory and one
+//! line on a pipe.
 //!
-//! These are private formats between two copies of one binary, but a shim may be older than the agent that finds it, so
-//! fields are only added, with defaults.
+//! These are private formats between two copies of one binary, but a shim may be older than the
+//! agent that finds it, so fields are only added, with defaults.
 
 use jiff::Timestamp;
 pub(crate) use pontoon_runtime::cgroup::CgroupPlan;
@@ -164,7 +165,8 @@ pub(crate) struct ExecRequest {
     pub terminal: bool,
 }
 
-/// What a process becomes right before it executes a program, for the container's own and for an exec.
+/// What a process becomes right before it executes a program, for the container's own and for an
+/// exec.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
     pub run_as: Option<RunAs>,

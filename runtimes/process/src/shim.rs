@@ -1,8 +1,9 @@
 //! The supervisor of one container, in a process of its own.
 //!
-//! It is single-threaded and does little, so that it stays small and outlives upgrades of the agent: it forks the
-//! program into its namespaces, copies its output to the log, forwards TERM, kills on demand, and records the end.
-//! It is controlled by signals alone: TERM is passed on to the program, USR1 kills everything in the container.
+//! It is single-threaded and does little, so that it stays small and outlives upgrades of the
+//! agent: it forks the program into its namespaces, copies its output to the log, forwards TERM,
+//! kills on demand, and records the end. It is controlled by signals alone: TERM is passed on to
+//! the program, USR1 kills everything in the container.
 //!
 //! Its verbs are `run DIRECTORY`, `exec DIRECTORY REQUEST`, `pod DIRECTORY` and `probe DIRECTORY`.
 
@@ -32,12 +33,12 @@ mod warnings;
 /// Exit code of a helper whose command line or files make no sense.
 const USAGE: u8 = 64;
 
-/// The hidden subcommand's entry point; `args` is what follows it on the command line. Must be called before the
-/// process has a second thread, because it forks and changes namespaces.
+/// The hidden subcommand's entry point; `args` is what follows it on the command line. Must be
+/// called before the process has a second thread, because it forks and changes namespaces.
 pub fn shim_main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
-    // An agent that has gone must not take its shims along when they write to it. Rust's own start does the same, but
-    // a caller may come here before it.
+    // An agent that has gone must not take its shims along when they write to it. Rust's own start
+    // does the same, but a caller may come here before it.
     // SAFETY: ignoring a signal runs no code of ours.
     let _ = unsafe { signal(Signal::SIGPIPE, SigHandler::SigIgn) };
     match args

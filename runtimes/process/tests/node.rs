@@ -1,4 +1,5 @@
-//! What only the process runtime does, on the node itself. Needs root, as the agent does for a whole pod.
+//! What only the process runtime does, on the node itself. Needs root, as the agent does for a
+//! whole pod.
 
 #![allow(clippy::unwrap_used, unsafe_code)]
 
@@ -515,8 +516,8 @@ async fn a_shim_that_does_not_obey_is_killed_with_its_container() {
 /// Where the agent of the next tests keeps its state; absent in an ordinary run of the test below.
 const AGENT_STATE: &str = "PONTOON_TEST_AGENT_STATE";
 
-/// The body of an agent that another test kills. Run by name, it starts one attempt after the other, from the first that
-/// does not exist, and stops every second one.
+/// The body of an agent that another test kills. Run by name, it starts one attempt after the
+/// other, from the first that does not exist, and stops every second one.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_agent_to_be_killed() {
     let Some(state) = std::env::var_os(AGENT_STATE) else {
@@ -536,7 +537,8 @@ async fn an_agent_to_be_killed() {
     spec.attempt = inventory.containers.len() as u32;
     println!("opened");
     loop {
-        // The last attempt may have been cut short by the last death: it is repeated as an agent repeats it.
+        // The last attempt may have been cut short by the last death: it is repeated as an agent
+        // repeats it.
         for attempt in [spec.attempt.saturating_sub(1), spec.attempt] {
             let mut again = ContainerSpec {
                 attempt,
@@ -745,7 +747,8 @@ fn zombies(name: &str) -> usize {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn neither_execs_nor_containers_leave_zombies() {
     let case = case().await;
-    // Orphans come to this process, which does not reap them: the first process of a container image does not either.
+    // Orphans come to this process, which does not reap them: the first process of a container
+    // image does not either.
     nix::sys::prctl::set_child_subreaper(true).unwrap();
     let status = case.run(&Program::Forever).await;
     let name = "pontoon-z";

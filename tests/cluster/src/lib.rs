@@ -1,7 +1,8 @@
-//! Real API servers over one store in memory, behind TLS on the loopback: what tests of clients stand on.
+//! Real API servers over one store in memory, behind TLS on the loopback: what tests of clients
+//! stand on.
 //!
-//! There are no controllers: a test writes what they would, past the rules that hold for clients. A server can be killed, and
-//! [`Faults`] make it misbehave.
+//! There are no controllers: a test writes what they would, past the rules that hold for clients. A
+//! server can be killed, and [`Faults`] make it misbehave.
 #![allow(clippy::unwrap_used, reason = "only tests use it")]
 
 mod node;
@@ -86,7 +87,8 @@ impl Cluster {
         Client::new(&Transport::new(&config).unwrap())
     }
 
-    /// Stores an object with defaults, a uid and a time of creation. Its status is what the test says.
+    /// Stores an object with defaults, a uid and a time of creation. Its status is what the test
+    /// says.
     ///
     /// # Panics
     /// When it is of no kind that the API has.

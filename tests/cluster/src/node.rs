@@ -1,5 +1,5 @@
-//! A node whose pods echo: a log says the names of pod and container, a command says its input back and exits with its last
-//! word, a port gives back what it gets.
+//! A node whose pods echo: a log says the names of pod and container, a command says its input back
+//! and exits with its last word, a port gives back what it gets.
 use hyper_util::rt::TokioIo;
 use pontoon_apiserver::{
     ApiServer,

@@ -48,8 +48,8 @@ impl Drop for Server {
 }
 
 impl Server {
-    /// Connects a node, whose pods echo: a log says the names of pod and container, a command says its input back and exits
-    /// with its last word, a port gives back what it gets.
+    /// Connects a node, whose pods echo: a log says the names of pod and container, a command says
+    /// its input back and exits with its last word, a port gives back what it gets.
     pub async fn connect_node(&self, name: &str) {
         node::connect(&self.server, name).await;
     }

@@ -1,4 +1,5 @@
-//! Takes faults back, and brings a server that cannot be trusted any more out of the cluster and another in.
+//! Takes faults back, and brings a server that cannot be trusted any more out of the cluster and
+//! another in.
 
 use super::{Kind, There};
 use crate::cluster::Cluster;
@@ -59,7 +60,8 @@ impl Cluster {
         Ok(healed)
     }
 
-    /// Starts what has ended by itself, as a supervisor does: an error of its disk may end a server a while after it was taken back.
+    /// Starts what has ended by itself, as a supervisor does: an error of its disk may end a server
+    /// a while after it was taken back.
     pub(crate) fn restart_ended(&mut self) -> Result<()> {
         for number in 0..self.machines.count() {
             let machine = self.machines.machine_mut(number);
@@ -71,8 +73,9 @@ impl Cluster {
         Ok(())
     }
 
-    /// Looks what a damaged server does. Unless it had itself replaced, another takes its place: damage that nothing has read yet stays where it
-    /// is, and two such servers would be more than a cluster of three can lose.
+    /// Looks what a damaged server does. Unless it had itself replaced, another takes its place:
+    /// damage that nothing has read yet stays where it is, and two such servers would be more than
+    /// a cluster of three can lose.
     fn give_up(&mut self, number: usize, healed: &mut Healed) -> Result<()> {
         let member = self.members.get(&number).copied();
         let since = Instant::now();

@@ -189,7 +189,8 @@ fn cut_nodes(cluster: &Cluster, order: &[usize]) -> Injected {
     for number in order {
         switch.set_both(nodes, *number, CUT);
     }
-    // Whoever they speak to, they lose it; then one server is there again for them, or none: they move to it, or go on alone.
+    // Whoever they speak to, they lose it; then one server is there again for them, or none: they
+    // move to it, or go on alone.
     let since = Instant::now();
     while switch.stopped() == before && since.elapsed() < NODES_SPEAK {
         std::thread::sleep(LOOK);
@@ -263,7 +264,8 @@ fn clock(
     Ok(injected(story, numbers))
 }
 
-/// Damages one stopped server and starts it. Whether it then serves or refuses, it must not tell anything wrong.
+/// Damages one stopped server and starts it. Whether it then serves or refuses, it must not tell
+/// anything wrong.
 fn spoil(
     kind: Kind,
     cluster: &mut Cluster,
@@ -304,7 +306,8 @@ fn transfer(cluster: &mut Cluster) -> Result<Injected> {
     })
 }
 
-/// One follower is cut off until the others have no log for it any more: it must be sent a snapshot.
+/// One follower is cut off until the others have no log for it any more: it must be sent a
+/// snapshot.
 fn storm(cluster: &mut Cluster, order: &[usize], leader: Option<usize>) -> Result<Injected> {
     let number = *order
         .iter()

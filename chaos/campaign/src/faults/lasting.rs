@@ -1,4 +1,5 @@
-//! Faults that show only with time: a key that is replaced under a full log, members far from each other, readers who do not read.
+//! Faults that show only with time: a key that is replaced under a full log, members far from each
+//! other, readers who do not read.
 
 use super::{Injected, inject::injected};
 use crate::cluster::Cluster;
@@ -11,8 +12,9 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use std::time::Duration;
 
-/// The key that stored data is sealed with is replaced between two bursts of writes, and every server ends: it starts with keys that it still
-/// has, on a log that holds entries sealed with those from before.
+/// The key that stored data is sealed with is replaced between two bursts of writes, and every
+/// server ends: it starts with keys that it still has, on a log that holds entries sealed with
+/// those from before.
 pub(super) fn rotate(cluster: &mut Cluster, order: &[usize]) -> Result<Injected> {
     let by = cluster.leader().unwrap_or(order[0]);
     let mut written = cluster.burst(by, ROTATION_WRITES)?;
@@ -56,8 +58,8 @@ pub(super) fn distance(cluster: &mut Cluster, random: &mut StdRng) -> Injected {
     }
 }
 
-/// Many follow all objects and stop reading, while much is written. Nodes stay ready, and whoever reads is not held up: that is for the
-/// workloads to say.
+/// Many follow all objects and stop reading, while much is written. Nodes stay ready, and whoever
+/// reads is not held up: that is for the workloads to say.
 pub(super) fn idle_readers(cluster: &mut Cluster, order: &[usize]) -> Result<Injected> {
     cluster.start_readers(IDLE_READERS)?;
     let written = cluster.burst(order[0], 2 * SNAPSHOT_ENTRIES)?;

@@ -108,8 +108,8 @@ impl Watchers {
     }
 }
 
-/// Whether a member is alive and has ever had a place in the cluster: one that is refused it never hears of anything, and
-/// nobody is sent to it.
+/// Whether a member is alive and has ever had a place in the cluster: one that is refused it never
+/// hears of anything, and nobody is sent to it.
 fn serves(member: &Member) -> bool {
     let knows = |replica: Arc<Consensus>| !replica.inspect().members.is_empty();
     member.verbs().is_some() && member.replica().is_some_and(knows)

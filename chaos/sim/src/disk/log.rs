@@ -1,7 +1,9 @@
-//! The Raft log of a simulated member: the very log of servers on a disk in memory, beside a model of what it must hold.
+//! The Raft log of a simulated member: the very log of servers on a disk in memory, beside a model
+//! of what it must hold.
 //!
-//! The log writes and syncs within a call. So that a sync takes time, appends wait before they reach it, as they wait for the
-//! syncing thread in a server. The model knows what was reported durable, and is compared with what each life finds.
+//! The log writes and syncs within a call. So that a sync takes time, appends wait before they
+//! reach it, as they wait for the syncing thread in a server. The model knows what was reported
+//! durable, and is compared with what each life finds.
 
 use super::{Loss, Shared};
 use bytes::Bytes;
@@ -108,7 +110,8 @@ impl Image {
         }
     }
 
-    /// What a new life finds takes the place of what the model says; gives what it should have found and did not.
+    /// What a new life finds takes the place of what the model says; gives what it should have
+    /// found and did not.
     fn find(&mut self, real: &Log) -> Result<Vec<String>, StorageError> {
         let purged = real.purged();
         let found: BTreeMap<u64, Record> = real
@@ -258,7 +261,8 @@ impl SimLog {
         done
     }
 
-    /// Hands appends to the log, which makes them durable, up to the number that had been written at some point.
+    /// Hands appends to the log, which makes them durable, up to the number that had been written
+    /// at some point.
     fn sync(&self, written: u64) -> Result<(), StorageError> {
         loop {
             let next = {
@@ -293,7 +297,8 @@ impl SimLog {
             .unwrap_or_else(|_| Err(StorageError::Io("an append was not answered".into())))
     }
 
-    /// The life ends: some of what waits had been written, and where the power failed, perhaps in part.
+    /// The life ends: some of what waits had been written, and where the power failed, perhaps in
+    /// part.
     pub fn end(&self, loss: Loss) {
         let waiting = std::mem::take(&mut self.life.lock().waiting);
         let chance = &self.shared.chance;

@@ -81,7 +81,8 @@ async fn read(client: &mut Objects, list: &mut List) {
         list.pages.push(Page {
             revision: answered.revision,
             items: known.collect(),
-            // Objects that the cluster itself puts into each namespace are counted there, and not here.
+            // Objects that the cluster itself puts into each namespace are counted there, and not
+            // here.
             remaining: None,
         });
         token = answered.continue_token;

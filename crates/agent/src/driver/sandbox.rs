@@ -94,7 +94,8 @@ impl Driver {
         published_logs::ensure(&self.view.logs).await
     }
 
-    /// A pod whose RuntimeClass names a handler that this node has not is held back, never run by another.
+    /// A pod whose RuntimeClass names a handler that this node has not is held back, never run by
+    /// another.
     fn handler_problem(&self, pod: &Pod) -> Option<String> {
         let class = pod.spec.as_ref()?.runtime_class_name.as_ref()?;
         let references = self.snapshot().references;

@@ -1,5 +1,6 @@
-//! A directory whose files change all at once, in the layout kubelet gives them: each visible name is a link through
-//! `..data`, which is a link to the directory that holds the present version and is replaced by one rename.
+//! A directory whose files change all at once, in the layout kubelet gives them: each visible name
+//! is a link through `..data`, which is a link to the directory that holds the present version and
+//! is replaced by one rename.
 
 use super::Payload;
 use super::nested::MountPoints;
@@ -14,8 +15,8 @@ use std::path::{Path, PathBuf};
 const DATA: &str = "..data";
 const DATA_NEXT: &str = "..data_tmp";
 
-/// Makes `directory` show exactly `payload`, and the places where other volumes are mounted in it. A reader sees the version
-/// before or this one, never a mixture.
+/// Makes `directory` show exactly `payload`, and the places where other volumes are mounted in it.
+/// A reader sees the version before or this one, never a mixture.
 pub(super) fn write(
     directory: &Path,
     payload: &Payload,

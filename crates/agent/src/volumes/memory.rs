@@ -1,6 +1,8 @@
-//! Volumes in memory: a tmpfs at the volume's directory, in the mount namespace that the agent is in.
+//! Volumes in memory: a tmpfs at the volume's directory, in the mount namespace that the agent is
+//! in.
 //!
-//! A mount outlives an agent that is killed; the next one finds it by the kernel's list of mounts. It goes with the volume.
+//! A mount outlives an agent that is killed; the next one finds it by the kernel's list of mounts.
+//! It goes with the volume.
 
 use rustix::fs::FsWord;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
@@ -30,7 +32,8 @@ pub(super) fn ensure(path: &Path, size: Option<u64>) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Whether the directory is the root of a tmpfs. The disk below it may be one itself, so the device tells.
+/// Whether the directory is the root of a tmpfs. The disk below it may be one itself, so the device
+/// tells.
 fn is_tmpfs_of_its_own(path: &Path) -> io::Result<bool> {
     use std::os::unix::fs::MetadataExt;
     let kind = rustix::fs::statfs(path)?.f_type;

@@ -1,5 +1,5 @@
-//! Places in a volume where other volumes are mounted. A container cannot make them in a volume that it only reads, so they are made
-//! before, as kubelet does.
+//! Places in a volume where other volumes are mounted. A container cannot make them in a volume
+//! that it only reads, so they are made before, as kubelet does.
 
 use super::{Payload, is_made};
 use k8s_openapi::api::core::v1::{Container, Pod, VolumeMount};
@@ -66,7 +66,8 @@ impl MountPoints {
                 .ancestors()
                 .skip(1)
                 .any(|outer| self.0.contains_key(outer));
-            // The volume's own names are links, and what they lead to is replaced with each version.
+            // The volume's own names are links, and what they lead to is replaced with each
+            // version.
             let first = below.components().next();
             let taken = payload.keys().any(|name| name.components().next() == first);
             if covered || taken || fs::symlink_metadata(&path).is_ok() {

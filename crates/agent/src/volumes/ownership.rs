@@ -31,7 +31,8 @@ impl GroupMay {
 /// Gives everything at and below a path to a group.
 ///
 /// # Errors
-/// When something cannot be read. An agent that may not change owners leaves them: the modes then have to do.
+/// When something cannot be read. An agent that may not change owners leaves them: the modes then
+/// have to do.
 pub(super) fn give(path: &Path, group: u32, may: GroupMay) -> io::Result<()> {
     let found = fs::symlink_metadata(path)?;
     if found.is_dir() {

@@ -1,6 +1,8 @@
-//! The tokens of service accounts in a pod's volumes: which the pod asks for, and when each is to be renewed.
+//! The tokens of service accounts in a pod's volumes: which the pod asks for, and when each is to
+//! be renewed.
 //!
-//! A token is kept in its file and nowhere else. So an agent that starts again goes on with what is there.
+//! A token is kept in its file and nowhere else. So an agent that starts again goes on with what is
+//! there.
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Pod;

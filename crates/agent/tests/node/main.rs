@@ -117,7 +117,8 @@ async fn a_deleted_pod_is_stopped_removed_and_reported_so() {
     assert_eq!(last.phase.as_deref(), Some("Failed"));
     assert!(stage.runtime.list().await.unwrap().sandboxes.is_empty());
     assert!(stage.dataplane.attached().is_empty());
-    // What the server still sends of it is an echo: the removal is reported again, and nothing starts.
+    // What the server still sends of it is an echo: the removal is reported again, and nothing
+    // starts.
     session.assign(&deleted(web), &[]).await;
     session.until_removed("web").await;
     assert_eq!(stage.runtime.count(FakeCall::StartContainer), 1);
@@ -483,7 +484,8 @@ async fn tunnels_that_nobody_reads_leave_the_session_alone() {
         container: "web".to_owned(),
         ..LogsTunnel::default()
     });
-    // Together they have more to say than this server takes unread on one connection, which is 1 MiB.
+    // Together they have more to say than this server takes unread on one connection, which is 1
+    // MiB.
     let mut unread = Vec::new();
     for _ in 0..5 {
         let tunnel = stage.tunnel(&session, logs.clone());

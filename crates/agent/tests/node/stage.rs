@@ -1,5 +1,5 @@
-//! A whole agent with a runtime and a data plane in memory, a server that the test plays, and time that stands still
-//! until nothing else is left to do.
+//! A whole agent with a runtime and a data plane in memory, a server that the test plays, and time
+//! that stands still until nothing else is left to do.
 #![allow(clippy::unwrap_used, missing_docs)]
 
 use base64::Engine as _;

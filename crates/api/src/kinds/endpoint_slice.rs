@@ -11,7 +11,8 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-/// Most endpoints in one slice, and most addresses in one endpoint (`pkg/apis/discovery/validation`).
+/// Most endpoints in one slice, and most addresses in one endpoint
+/// (`pkg/apis/discovery/validation`).
 const ENDPOINTS: usize = 1000;
 const ADDRESSES: usize = 100;
 const PORTS: usize = 20_000;

@@ -1,5 +1,5 @@
-//! Event of `events.k8s.io`: another form of the core group's Event, and one and the same object. Only some names of fields
-//! differ, and what is asked of new ones.
+//! Event of `events.k8s.io`: another form of the core group's Event, and one and the same object.
+//! Only some names of fields differ, and what is asked of new ones.
 
 use super::event::{self, Events, NOTE_BYTES, WORD_BYTES, length};
 use super::typed::{Definition, selectable};

@@ -16,8 +16,8 @@ pub(super) fn prepare_create(metadata: &mut ObjectMeta, generation: bool) {
     metadata.generation = generation.then_some(1);
 }
 
-/// Carries over identity and what only the server sets. `resourceVersion` is the current one, so that an
-/// update that changes nothing gives an equal object.
+/// Carries over identity and what only the server sets. `resourceVersion` is the current one, so
+/// that an update that changes nothing gives an equal object.
 pub(super) fn prepare_update(metadata: &mut ObjectMeta, old: &ObjectMeta) {
     if metadata.uid.is_none() {
         metadata.uid.clone_from(&old.uid);

@@ -220,7 +220,8 @@ fn keep_metadata(object: &mut Pod, old: &Pod) {
     object.metadata = old.metadata.clone();
 }
 
-/// Checks the annotation that says which pods of a set are missed least: a 32-bit integer in its plain form.
+/// Checks the annotation that says which pods of a set are missed least: a 32-bit integer in its
+/// plain form.
 fn deletion_cost(metadata: &ObjectMeta, errors: &mut Errors) {
     const COST: &str = "controller.kubernetes.io/pod-deletion-cost";
     let annotations = metadata.annotations.as_ref();

@@ -116,7 +116,8 @@ fn base64_in_gos_words(text: &str) -> Option<String> {
     ))
 }
 
-/// Line breaks, which the command `base64` prints after every 76 letters. Go's decoder of base64 skips them.
+/// Line breaks, which the command `base64` prints after every 76 letters. Go's decoder of base64
+/// skips them.
 const BREAKS: [char; 2] = ['\n', '\r'];
 
 /// Whether a text is read as bytes in base64, told from what the visitor says it expects.
@@ -132,8 +133,8 @@ fn has_microseconds(text: &str) -> bool {
     digits == 6
 }
 
-/// Go's name for the items of a list or map, told from the name of the visitor that reads it. Names of types are
-/// not stable, so this only ever words a message.
+/// Go's name for the items of a list or map, told from the name of the visitor that reads it. Names
+/// of types are not stable, so this only ever words a message.
 fn go_type(visitor: &str) -> String {
     let inside = visitor.rsplit_once('<').map_or("", |(_, inside)| inside);
     let item = inside

@@ -48,7 +48,8 @@ pub(super) trait Definition: Sized + 'static {
     /// Fills in what the author left out. Idempotent; also run on updates.
     fn default(_object: &mut Self::Object) {}
 
-    /// Clears what a client may not set at creation, such as status, and sets what only the server sets.
+    /// Clears what a client may not set at creation, such as status, and sets what only the server
+    /// sets.
     fn prepare_create(_object: &mut Self::Object) {}
 
     /// Takes from `old` what a write of `part` may not change.
@@ -71,7 +72,8 @@ pub(super) trait Definition: Sized + 'static {
     /// Finds everything wrong with a status that was written by itself.
     fn validate_status(_object: &Self::Object, _errors: &mut Errors) {}
 
-    /// What the author of an object should be told, beside what [`Definition::WITHOUT_EFFECT`] finds.
+    /// What the author of an object should be told, beside what [`Definition::WITHOUT_EFFECT`]
+    /// finds.
     fn warnings(_object: &Self::Object) -> Vec<String> {
         Vec::new()
     }
@@ -89,7 +91,8 @@ pub(super) trait Definition: Sized + 'static {
     ) {
     }
 
-    /// The values field selectors ask for, read from JSON: lists filter by them without decoding objects.
+    /// The values field selectors ask for, read from JSON: lists filter by them without decoding
+    /// objects.
     fn fields(_object: &Value) -> Vec<(&'static str, String)> {
         Vec::new()
     }
@@ -106,8 +109,8 @@ impl<D: Definition> Typed<D> {
         Self(PhantomData)
     }
 
-    /// Decodes a body. Where it spells out zero values that Kubernetes' encoding leaves out, they are
-    /// dropped, so that `hostPort: 0` and no `hostPort` are one and the same.
+    /// Decodes a body. Where it spells out zero values that Kubernetes' encoding leaves out, they
+    /// are dropped, so that `hostPort: 0` and no `hostPort` are one and the same.
     fn decode(mut body: Value) -> Result<D::Object, Refusal> {
         let (object, _) = Self::read(&body)?;
         if Self::new().schema().drop_zeros(&mut body) {
@@ -146,8 +149,8 @@ impl<D: Definition> Typed<D> {
         errors
     }
 
-    /// Leaves out mistakes that the stored object has too. It was valid when it was written, so a later rule must not keep its author
-    /// from changing something else.
+    /// Leaves out mistakes that the stored object has too. It was valid when it was written, so a
+    /// later rule must not keep its author from changing something else.
     fn forgive(errors: &mut Errors, old: impl FnOnce() -> Errors) {
         if !errors.is_empty() {
             let known = old();
@@ -274,7 +277,8 @@ impl<D: Definition> Kind for Typed<D> {
     }
 }
 
-/// Makes the hooks of a kind whose object is `spec` and `status`: a write of one part leaves the other as it was.
+/// Makes the hooks of a kind whose object is `spec` and `status`: a write of one part leaves the
+/// other as it was.
 macro_rules! spec_and_status {
     () => {
         fn prepare_create(object: &mut Self::Object) {

@@ -124,7 +124,8 @@ pub(super) fn template(template: &PodTemplateSpec, path: &Path<'_>, errors: &mut
     }
 }
 
-/// Checks the numbers of a workload's status: of all `replicas` some are ready, and of these some available.
+/// Checks the numbers of a workload's status: of all `replicas` some are ready, and of these some
+/// available.
 pub(super) fn counts(
     replicas: i32,
     ready: Option<i32>,

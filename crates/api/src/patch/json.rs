@@ -1,4 +1,5 @@
-//! RFC 6902, with limits: Kubernetes' caps on operations (CVE-2019-1002100) and on bytes that copies may add.
+//! RFC 6902, with limits: Kubernetes' caps on operations (CVE-2019-1002100) and on bytes that
+//! copies may add.
 
 use super::PatchError;
 use crate::limits::{BODY_BYTES, DOCUMENT_DEPTH, PATCH_OPERATIONS};
@@ -59,8 +60,8 @@ fn upsert(object: &Value, operation: PatchOperation) -> PatchOperation {
     })
 }
 
-/// `test` for null holds where there is nothing, as in the implementation that Kubernetes uses (RFC 6902 would have it fail): controllers
-/// add their finalizer to a list that is not there by it.
+/// `test` for null holds where there is nothing, as in the implementation that Kubernetes uses (RFC
+/// 6902 would have it fail): controllers add their finalizer to a list that is not there by it.
 fn is_test_for_absence(object: &Value, operation: &PatchOperation) -> bool {
     let PatchOperation::Test(test) = operation else {
         return false;

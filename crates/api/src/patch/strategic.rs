@@ -1,8 +1,9 @@
-//! Kubernetes' strategic merge patch: lists of named things merge by their key, and directives (`$patch`,
-//! `$retainKeys`, `$setElementOrder/…`, `$deleteFromPrimitiveList/…`) say the rest.
+//! Kubernetes' strategic merge patch: lists of named things merge by their key, and directives
+//! (`$patch`, `$retainKeys`, `$setElementOrder/…`, `$deleteFromPrimitiveList/…`) say the rest.
 //!
-//! Merge keys are those Kubernetes 1.36 publishes in its OpenAPI (`x-kubernetes-patch-merge-key`). The semantics follow
-//! the Kubernetes design note "strategic-merge-patch" and its `apimachinery` tests.
+//! Merge keys are those Kubernetes 1.36 publishes in its OpenAPI (`x-kubernetes-patch-merge-key`).
+//! The semantics follow the Kubernetes design note "strategic-merge-patch" and its `apimachinery`
+//! tests.
 
 use super::PatchError;
 use crate::schema::{List, Schema};

@@ -1,13 +1,16 @@
-//! The three-way merge of `kubectl apply`: what was applied last, what is applied this time, and what is stored.
+//! The three-way merge of `kubectl apply`: what was applied last, what is applied this time, and
+//! what is stored.
 //!
-//! What the last file had and this one has not is removed, what this one says is set, and what others set stays. Lists
-//! merge as in a [strategic merge patch](super::strategic), by the same keys, and take the order of the file.
+//! What the last file had and this one has not is removed, what this one says is set, and what
+//! others set stays. Lists merge as in a [strategic merge patch](super::strategic), by the same
+//! keys, and take the order of the file.
 
 use super::strategic::{Merge, ordered};
 use crate::schema::{List, Schema};
 use serde_json::{Map, Value};
 
-/// The stored object of `kind` with `sent` applied to it. `last` is what was applied before, or null.
+/// The stored object of `kind` with `sent` applied to it. `last` is what was applied before, or
+/// null.
 #[must_use]
 pub fn three_way(kind: &str, last: &Value, sent: &Value, stored: &Value) -> Value {
     three_way_with(&Schema::by_name(kind), last, sent, stored)
@@ -105,14 +108,15 @@ fn list(
     Value::Array(ordered(merged, sent, id))
 }
 
-/// What tells an item of a list from the others. One port may have two protocols, and one topology two constraints, which the
-/// merge key alone does not tell.
+/// What tells an item of a list from the others. One port may have two protocols, and one topology
+/// two constraints, which the merge key alone does not tell.
 fn identity(list: &List, item: &Value, key: &str) -> Option<Value> {
     let keys = list.keys_of(item).map(|(_, value)| value);
     Some(keys.chain([item.get(key)?]).cloned().collect())
 }
 
-/// Of a changed union, such as a volume, only what the file names stays: another source may be a default.
+/// Of a changed union, such as a volume, only what the file names stays: another source may be a
+/// default.
 fn retain_keys(value: &mut Value, sent: &Value) {
     match (value, sent) {
         (Value::Object(value), Value::Object(sent)) => {

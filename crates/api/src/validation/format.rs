@@ -76,7 +76,8 @@ pub fn dns_subdomain(text: &str) -> Vec<String> {
 const SEARCH_FORMAT: &str =
     "_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\\._?[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*";
 
-/// A domain that resolvers search: a subdomain whose labels may hold underscores, as those of services do (RFC 2782).
+/// A domain that resolvers search: a subdomain whose labels may hold underscores, as those of
+/// services do (RFC 2782).
 #[must_use]
 pub fn search_domain(text: &str) -> Vec<String> {
     let mut problems = Vec::new();
@@ -223,7 +224,8 @@ pub fn data_key(text: &str) -> Vec<String> {
     problems
 }
 
-/// The name of an environment variable: any printable ASCII but `=` (relaxed since Kubernetes 1.32).
+/// The name of an environment variable: any printable ASCII but `=` (relaxed since Kubernetes
+/// 1.32).
 #[must_use]
 pub fn env_name(text: &str) -> Vec<String> {
     if !text.is_empty()
@@ -325,7 +327,8 @@ pub fn cidr(text: &str) -> Vec<String> {
     vec![problem.to_owned()]
 }
 
-/// An address that can be an endpoint's: not one that means another host to every reader. Says nothing of what is not an address.
+/// An address that can be an endpoint's: not one that means another host to every reader. Says
+/// nothing of what is not an address.
 #[must_use]
 pub fn endpoint_address(text: &str) -> Vec<String> {
     let Ok(address) = text.parse::<IpAddr>() else {

@@ -13,7 +13,8 @@ use tonic::Status;
 
 pub(super) type Chunks = Pin<Box<dyn Stream<Item = Result<wire::BackupChunk, Status>> + Send>>;
 
-/// Begins a backup, and sends it. A backup that stops before its end ends with an error, however slowly it is read.
+/// Begins a backup, and sends it. A backup that stops before its end ends with an error, however
+/// slowly it is read.
 ///
 /// # Errors
 /// 429 when others are being sent, 503 when the view cannot be confirmed.

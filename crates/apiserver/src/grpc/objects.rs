@@ -481,7 +481,8 @@ impl Objects for ObjectsFront {
         let stopping = self.server.stopping.clone();
         let stream = async_stream::stream! {
             let _permit = permit;
-            // A revision is not told by halves: who goes on elsewhere does so behind the last one seen.
+            // A revision is not told by halves: who goes on elsewhere does so behind the last one
+            // seen.
             let mut whole = true;
             loop {
                 let next = tokio::select! {

@@ -282,7 +282,8 @@ async fn forward(
     let up = async {
         let mut closed = false;
         while let Some(message) = input.next().await {
-            // A client that broke off has not said everything: the node resets the pod's connection when the tunnel goes.
+            // A client that broke off has not said everything: the node resets the pod's connection
+            // when the tunnel goes.
             let Ok(message) = message else { return };
             let next = match message.data {
                 Some(Data::Bytes(bytes)) => Frame::Stdin(bytes),
@@ -295,7 +296,8 @@ async fn forward(
             }
         }
         if !closed {
-            // The input of a call that is given up ends in the same way, and its output is gone a moment later.
+            // The input of a call that is given up ends in the same way, and its output is gone a
+            // moment later.
             tokio::time::sleep(ABORT_DELAY).await;
             let _ = send.send(frame(Frame::StdinClosed(true))).await;
         }

@@ -81,8 +81,8 @@ fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// The same thing gets the same name: the object's name and a hash of what makes two events one. Combined events are one whatever
-/// their message.
+/// The same thing gets the same name: the object's name and a hash of what makes two events one.
+/// Combined events are one whatever their message.
 fn name_of(node: &str, event: &Value, is_combined: bool) -> String {
     let mut hash = Sha256::new();
     let involved = &event["involvedObject"];

@@ -1,4 +1,5 @@
-//! What goes down a session: first where the servers are and everything that concerns the node, then each change of it.
+//! What goes down a session: first where the servers are and everything that concerns the node,
+//! then each change of it.
 
 use super::{down, pod_conditions, references, routes, volumes};
 use bytes::Bytes;
@@ -122,8 +123,8 @@ impl NodeFeed {
                     let names = names.filter_map(|slice| slice.meta.labels.get(SERVICE_LABEL));
                     services.extend(names.map(|name| (key.namespace.clone(), name.clone())));
                 }
-                // Binding thousands of pods is thousands of changes to look at on every session: only what pods can refer
-                // to is looked up.
+                // Binding thousands of pods is thousands of changes to look at on every session:
+                // only what pods can refer to is looked up.
                 _ => again.extend(self.referrers.get(key).into_iter().flatten().cloned()),
             }
         }
@@ -229,7 +230,8 @@ enum PodChange {
     Nothing,
 }
 
-/// Whether nothing but status changed, and no readiness gate in it. A replaced pod (another uid) is never that.
+/// Whether nothing but status changed, and no readiness gate in it. A replaced pod (another uid) is
+/// never that.
 fn only_status(change: &Change) -> bool {
     let (Some(before), Some(after)) = (&change.before, &change.after) else {
         return false;

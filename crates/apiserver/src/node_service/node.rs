@@ -92,7 +92,8 @@ impl Inner {
         written.await.map(|_| ())
     }
 
-    /// Whether the node is taken for silent although its session is here: its condition is Unknown, which no agent says.
+    /// Whether the node is taken for silent although its session is here: its condition is Unknown,
+    /// which no agent says.
     pub(super) fn is_doubted(&self, name: &str) -> bool {
         let view = self.verbs.replica.view();
         let stored = view.get(&Key::new("nodes", "", name));
@@ -119,7 +120,8 @@ pub(super) fn checked(target: &Target, node: Value, stored: &Value) -> Result<Va
         .update(node, stored, Part::Status)
         .map_err(|refusal| target.refused(refusal))?;
     let mut object = admitted.object;
-    // A status update leaves the spec alone; the pod range and the agent's labels are the server's to set.
+    // A status update leaves the spec alone; the pod range and the agent's labels are the server's
+    // to set.
     if !spec.is_null() {
         object["spec"] = spec;
     }

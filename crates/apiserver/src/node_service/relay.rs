@@ -1,8 +1,8 @@
-//! Tunnels between servers: whichever is asked for a pod's logs, commands or ports reaches the server that has the node's
-//! session, over the peers' port.
+//! Tunnels between servers: whichever is asked for a pod's logs, commands or ports reaches the
+//! server that has the node's session, over the peers' port.
 //!
-//! Where a node is, is asked when it is needed: every other server at once. Nothing is remembered of it, so nothing is
-//! ever out of date.
+//! Where a node is, is asked when it is needed: every other server at once. Nothing is remembered
+//! of it, so nothing is ever out of date.
 
 use super::tunnels::{TunnelPermit, lost};
 use super::{Inner, NodeService, Tunnel};
@@ -171,7 +171,8 @@ impl Inner {
         Ok(Tunnel::new(send, receive, permit))
     }
 
-    /// Which other server has the node's session: all are asked at once, the first that has it is it.
+    /// Which other server has the node's session: all are asked at once, the first that has it is
+    /// it.
     async fn locate(&self, node: &str) -> Option<u64> {
         let ask = |id: u64| async move {
             let request = wire::LocateRequest {

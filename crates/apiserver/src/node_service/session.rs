@@ -157,7 +157,8 @@ impl Inner {
         }
     }
 
-    /// Lives as long as the session: until the agent goes, a newer session comes, or the server stops.
+    /// Lives as long as the session: until the agent goes, a newer session comes, or the server
+    /// stops.
     async fn run(
         self: Arc<Self>,
         node: String,
@@ -238,7 +239,8 @@ impl Inner {
             Some(Up::Heartbeat(heartbeat))
                 if heartbeat.conditions.is_empty() && !self.is_doubted(node) => {}
             Some(Up::Heartbeat(heartbeat)) => {
-                // Without any nothing changed for the agent; but who took the node for silent is told that it is not.
+                // Without any nothing changed for the agent; but who took the node for silent is
+                // told that it is not.
                 if !heartbeat.conditions.is_empty() {
                     said.conditions = heartbeat.conditions;
                 }

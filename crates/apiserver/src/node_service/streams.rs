@@ -13,7 +13,8 @@ use std::time::Duration;
 use wire::open_tunnel::Request;
 use wire::tunnel_frame::Frame;
 
-/// How long an answer waits for the first bytes or error of a log, so that an error gets its own code.
+/// How long an answer waits for the first bytes or error of a log, so that an error gets its own
+/// code.
 const FIRST_FRAME: Duration = Duration::from_millis(250);
 
 /// What part of a log is asked for.
@@ -57,7 +58,8 @@ impl NodeService {
     /// A container's log.
     ///
     /// # Errors
-    /// 400 when the container is not one of the pod's or has no log, 503 when its node is not connected.
+    /// 400 when the container is not one of the pod's or has no log, 503 when its node is not
+    /// connected.
     pub async fn logs(&self, pod: &Object, options: LogOptions) -> Result<LogStream, VerbError> {
         let (node, value) = placed(pod)?;
         for (name, number, least) in [

@@ -1,4 +1,5 @@
-//! Tunnels: streams that an agent opens on request, to carry the bytes of logs, exec or port-forward.
+//! Tunnels: streams that an agent opens on request, to carry the bytes of logs, exec or
+//! port-forward.
 
 use super::{Inner, down};
 use crate::error::VerbError;
@@ -107,7 +108,8 @@ impl Inner {
     /// Opens a tunnel to a node, wherever in the cluster it has its session.
     ///
     /// # Errors
-    /// 503 when the node has no session, 504 when its agent does not answer, 429 when it has too many tunnels.
+    /// 503 when the node has no session, 504 when its agent does not answer, 429 when it has too
+    /// many tunnels.
     pub(super) async fn open_tunnel(
         &self,
         node: &str,
@@ -165,7 +167,8 @@ impl Inner {
         }
     }
 
-    /// An agent's end of a tunnel: its first frame says which. `says_how`: the agent tells how each tunnel ends.
+    /// An agent's end of a tunnel: its first frame says which. `says_how`: the agent tells how each
+    /// tunnel ends.
     pub(super) async fn accept_tunnel(
         self: Arc<Self>,
         node: String,
@@ -207,7 +210,8 @@ impl Inner {
                         return;
                     }
                 }
-                // The client may be done sending while the agent still answers: wait for the client to go.
+                // The client may be done sending while the agent still answers: wait for the client
+                // to go.
                 to_client.closed().await;
             };
             let broke = tokio::select! {

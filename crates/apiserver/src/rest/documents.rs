@@ -118,7 +118,8 @@ fn groups(listing: &Listing, headers: &HeaderMap, root: &str) -> Result<Answer, 
     Ok(Answer::new(content_type, text.clone()).etag(etag).varies())
 }
 
-/// A document of one group and version. Asked for by its hash, it can be kept for ever; asked for by another's, it has moved.
+/// A document of one group and version. Asked for by its hash, it can be kept for ever; asked for
+/// by another's, it has moved.
 fn openapi_v3(document: &Document, asked: &Asked, path: &str) -> Result<Answer, VerbError> {
     let query = Query::parse(asked.parts.uri.query().unwrap_or(""))?;
     let answer = openapi(&asked.parts.headers, document)?;

@@ -1,7 +1,9 @@
-//! exec and attach over WebSocket, as kubectl speaks them: each message begins with the number of its channel.
+//! exec and attach over WebSocket, as kubectl speaks them: each message begins with the number of
+//! its channel.
 //!
-//! The subprotocols are `channel.k8s.io` and its later versions: version 4 tells how a command ended as a Status, version 5 lets the
-//! client close a channel. The commands themselves run through the node's tunnels, as those over gRPC do.
+//! The subprotocols are `channel.k8s.io` and its later versions: version 4 tells how a command
+//! ended as a Status, version 5 lets the client close a channel. The commands themselves run
+//! through the node's tunnels, as those over gRPC do.
 
 use super::Asked;
 use super::answer::Answer;
@@ -119,7 +121,8 @@ struct Wanted {
 /// Serves exec or attach.
 ///
 /// # Errors
-/// As exec over gRPC; 400 for a request that is not a WebSocket's, or that wants none of the streams.
+/// As exec over gRPC; 400 for a request that is not a WebSocket's, or that wants none of the
+/// streams.
 pub(super) async fn answer(
     server: &Arc<ApiServer>,
     asked: Asked,

@@ -1,8 +1,10 @@
-//! port-forward over WebSocket, in two ways. Either way a connection has two streams: one for its bytes, and one for the error that ends it.
-//! The bytes go through the node's tunnels, as those over gRPC do.
+//! port-forward over WebSocket, in two ways. Either way a connection has two streams: one for its
+//! bytes, and one for the error that ends it. The bytes go through the node's tunnels, as those
+//! over gRPC do.
 //!
-//! kubectl speaks SPDY inside the messages, and opens two of its streams for each connection. Others, such as kube-rs, name ports in the
-//! request and get one connection to each: a message begins with the number of its channel, 2N or 2N + 1 for port N of the request.
+//! kubectl speaks SPDY inside the messages, and opens two of its streams for each connection.
+//! Others, such as kube-rs, name ports in the request and get one connection to each: a message
+//! begins with the number of its channel, 2N or 2N + 1 for port N of the request.
 
 use super::Asked;
 use super::answer::Answer;

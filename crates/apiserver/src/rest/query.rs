@@ -71,7 +71,8 @@ impl Query {
     }
 }
 
-/// Undoes percent escapes, and `+` for a space in queries. `None` when an escape or the text is not well formed.
+/// Undoes percent escapes, and `+` for a space in queries. `None` when an escape or the text is not
+/// well formed.
 pub(super) fn decode(text: &str, plus: bool) -> Option<String> {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.bytes();

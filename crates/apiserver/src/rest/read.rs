@@ -127,7 +127,8 @@ async fn list(
             streamed(&kind, &metadata, listed.objects),
         ));
     }
-    // Parsing and rendering thousands of objects takes long enough to hold up everybody else on this thread.
+    // Parsing and rendering thousands of objects takes long enough to hold up everybody else on
+    // this thread.
     let maker = maker.clone();
     let api_version = kind.descriptor().api_version();
     let render = move || -> Result<Answer, VerbError> {
@@ -151,7 +152,8 @@ async fn list(
         .map_err(|error| VerbError::Internal(error.to_string()))?
 }
 
-/// A list as JSON, put together in chunks as the client takes them: never whole in memory a second time.
+/// A list as JSON, put together in chunks as the client takes them: never whole in memory a second
+/// time.
 fn streamed(kind: &KindRef, metadata: &Value, objects: Vec<Arc<Object>>) -> Body {
     let head = format!(
         "{{\"kind\":\"{}\",\"apiVersion\":\"{}\",\"metadata\":{metadata},\"items\":[",

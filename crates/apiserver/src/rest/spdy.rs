@@ -1,6 +1,8 @@
-//! The part of SPDY 3.1 that kubectl's port-forward is carried in, as bytes in and frames out. No connection, no meaning of streams.
+//! The part of SPDY 3.1 that kubectl's port-forward is carried in, as bytes in and frames out. No
+//! connection, no meaning of streams.
 //!
-//! From draft-mbelshe-httpbis-spdy-00, section 2. There is no flow control: Kubernetes' clients have none either.
+//! From draft-mbelshe-httpbis-spdy-00, section 2. There is no flow control: Kubernetes' clients
+//! have none either.
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use flate2::{Decompress, FlushDecompress, Status};
@@ -184,7 +186,8 @@ impl Decoder {
 /// Adler-32 of [`dictionary`].
 const DICTIONARY_CHECKSUM: [u8; 4] = [0xe3, 0xc6, 0xa7, 0xc2];
 
-/// The words that headers are compressed with (section 2.6.10.1): each with its length before it, and some more text.
+/// The words that headers are compressed with (section 2.6.10.1): each with its length before it,
+/// and some more text.
 fn dictionary() -> Vec<u8> {
     const WORDS: &str = "options|head|post|put|delete|trace|accept|accept-charset|accept-encoding|accept-language|accept-ranges|age|allow|\
         authorization|cache-control|connection|content-base|content-encoding|content-language|content-length|content-location|content-md5|\
@@ -216,7 +219,8 @@ fn stored(bytes: &[u8]) -> Vec<u8> {
     block
 }
 
-/// What reads headers that refer to the dictionary: for deflate a dictionary is nothing but what was said before.
+/// What reads headers that refer to the dictionary: for deflate a dictionary is nothing but what
+/// was said before.
 fn primed() -> Decompress {
     let mut inflate = Decompress::new(false);
     let dictionary = dictionary();

@@ -79,7 +79,8 @@ pub(super) async fn watch(
             Body::from_stream(lines.map(Ok::<_, Infallible>)),
         ));
     };
-    // Events are text whatever subprotocol is offered, as in Kubernetes; browsers demand that one of theirs is taken.
+    // Events are text whatever subprotocol is offered, as in Kubernetes; browsers demand that one
+    // of theirs is taken.
     let protocol = handshake.offered().first().cloned();
     let messages = lines.map(|line| {
         let text = Utf8Bytes::try_from(line).map_err(|error| error.to_string())?;
@@ -215,8 +216,9 @@ pub(super) async fn logs(
     }))
 }
 
-/// A log as a body. What was sent cannot be taken back: an error in the middle ends the text with a line about it, as kubelets do. The body
-/// is aborted then, so that nobody takes it for the whole log.
+/// A log as a body. What was sent cannot be taken back: an error in the middle ends the text with a
+/// line about it, as kubelets do. The body is aborted then, so that nobody takes it for the whole
+/// log.
 fn text(pieces: impl Stream<Item = Result<Bytes, VerbError>> + Send + 'static) -> Body {
     Body::from_stream(async_stream::stream! {
         for await piece in pieces {

@@ -73,7 +73,8 @@ impl Maker {
         })
     }
 
-    /// A Table of objects. `columns` is whether the definitions are sent: once is enough in a watch.
+    /// A Table of objects. `columns` is whether the definitions are sent: once is enough in a
+    /// watch.
     pub(super) fn table<'a>(
         &self,
         objects: impl Iterator<Item = &'a Value>,

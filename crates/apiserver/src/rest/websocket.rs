@@ -165,8 +165,9 @@ impl End {
     }
 }
 
-/// Says goodbye, and reads on until the client has said the same: to drop the connection while something of the client's is on its way
-/// would reset it, and lose what the client has not read yet.
+/// Says goodbye, and reads on until the client has said the same: to drop the connection while
+/// something of the client's is on its way would reset it, and lose what the client has not read
+/// yet.
 pub(super) async fn close(mut socket: Socket, end: End) {
     let goodbye = async {
         if socket.close(Some(end.frame())).await.is_ok() {

@@ -1,4 +1,5 @@
-//! apply: many objects created or merged in one atomic transaction, all or none. Pontoon's own verb.
+//! apply: many objects created or merged in one atomic transaction, all or none. Pontoon's own
+//! verb.
 //!
 //! Each object gets a server-side apply that takes its fields over ([`Mode::TakeOver`]).
 
@@ -103,7 +104,8 @@ impl Verbs {
             .tag_of("apply", keys.iter().map(String::as_str))
             .filter(|_| !options.dry_run);
         if tag.is_some() {
-            // What was done by an earlier copy is to be told, and would else be found as it should be.
+            // What was done by an earlier copy is to be told, and would else be found as it should
+            // be.
             self.replica.read().await?;
         }
         let work = self.apply_tagged(caller, &items, options, tag);
@@ -151,7 +153,8 @@ impl Verbs {
         Ok((applied, done.revision))
     }
 
-    /// What [`Verbs::apply`] would do, and what would become of pods because of it. Nothing is written.
+    /// What [`Verbs::apply`] would do, and what would become of pods because of it. Nothing is
+    /// written.
     ///
     /// # Errors
     /// As apply.
@@ -268,7 +271,8 @@ fn draft_change(
     Ok(drafted)
 }
 
-/// What an earlier copy of the apply did to an item. One that it left as it was is told as it is at present.
+/// What an earlier copy of the apply did to an item. One that it left as it was is told as it is at
+/// present.
 fn reapplied(item: &Item, done: &HashMap<&Key, &Change>, view: &View) -> Applied {
     let change = done.get(&item.target.key());
     let action = match change {

@@ -45,7 +45,8 @@ impl Verbs {
     }
 
     /// As [`Verbs::delete`], for a caller whose right was checked under another name. `before` adds
-    /// to the transaction or refuses it. It may give a condition, which the object has while it stays.
+    /// to the transaction or refuses it. It may give a condition, which the object has while it
+    /// stays.
     pub(super) async fn delete_unchecked(
         &self,
         caller: &Caller,

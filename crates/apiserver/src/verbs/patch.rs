@@ -9,7 +9,8 @@ use pontoon_api::{FieldError, FieldErrorKind};
 use serde_json::Value;
 
 impl Verbs {
-    /// Patches an object, or its status. Where the patch names no version, a lost race is tried again.
+    /// Patches an object, or its status. Where the patch names no version, a lost race is tried
+    /// again.
     ///
     /// # Errors
     /// 400, 403, 404, 409, 413, 422.
@@ -68,7 +69,8 @@ PatchBody::Strategic(patch) => (patch, PatchType::Strategic),
     })
 }
 
-/// What cannot be read as a body is the patch's fault: 422 where a whole body would get 400, as in Kubernetes.
+/// What cannot be read as a body is the patch's fault: 422 where a whole body would get 400, as in
+/// Kubernetes.
 fn unfit(target: &Target, error: VerbError) -> VerbError {
     match error {
         VerbError::BadRequest(detail) => invalid(target, format!("Invalid value: {detail}")),

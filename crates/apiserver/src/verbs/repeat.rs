@@ -1,9 +1,10 @@
 //! Writes that are sent again: what was done is not done twice, and answered as it was.
 //!
-//! A client marks a write with an id, and repeats it under the same one when the answer was lost. The store refuses the second
-//! transaction of an id ([`pontoon_state::requests`]); here the refusal, and whatever else a repetition meets because its first
-//! copy was faster (a name that is taken, a version that is gone), becomes the answer that the first copy had. An id counts for
-//! one caller, one verb and one object.
+//! A client marks a write with an id, and repeats it under the same one when the answer was lost.
+//! The store refuses the second transaction of an id ([`pontoon_state::requests`]); here the
+//! refusal, and whatever else a repetition meets because its first copy was faster (a name that is
+//! taken, a version that is gone), becomes the answer that the first copy had. An id counts for one
+//! caller, one verb and one object.
 
 use super::get::{blocking, past};
 use super::{Deleted, Verbs};
@@ -31,7 +32,8 @@ pub(super) enum Outcome<T> {
 pub(super) struct Repeat(Arc<ChangeSet>);
 
 impl Caller {
-    /// Marks what the caller's request comes to; `None` when it has no id. `name` is the object's, or what it is to be generated from.
+    /// Marks what the caller's request comes to; `None` when it has no id. `name` is the object's,
+    /// or what it is to be generated from.
     pub(super) fn tag(&self, verb: Verb, target: &Target, name: &str) -> Option<RequestTag> {
         let storage = target.kind.storage();
         let parts: [&str; 4] = [&storage, &target.namespace, name, &target.subresource];
@@ -62,7 +64,8 @@ impl Caller {
 }
 
 impl Verbs {
-    /// Writes one object, unless an earlier copy of the request did. The answer has the stored form.
+    /// Writes one object, unless an earlier copy of the request did. The answer has the stored
+    /// form.
     pub(super) async fn write(
         &self,
         request: Request,

@@ -132,7 +132,8 @@ pub(super) fn part_of(target: &Target) -> Result<Part, VerbError> {
     }
 }
 
-/// Whether an update of what is not there creates it. Who sends a uid means an object that was there.
+/// Whether an update of what is not there creates it. Who sends a uid means an object that was
+/// there.
 fn is_created(target: &Target, object: &Value) -> bool {
     target.subresource.is_empty()
         && target.kind.behaviour().created_by_update

@@ -1,4 +1,5 @@
-//! What only the gRPC front has: the atomic apply, kinds, cluster status, health without a certificate.
+//! What only the gRPC front has: the atomic apply, kinds, cluster status, health without a
+//! certificate.
 
 use crate::suite::grpc::{Grpc, channel, failure};
 use crate::suite::{admin, server, server_on};

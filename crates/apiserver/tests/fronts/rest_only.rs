@@ -1,4 +1,5 @@
-//! The REST front in process, without TLS: an identity is put into each request as the acceptor would.
+//! The REST front in process, without TLS: an identity is put into each request as the acceptor
+//! would.
 
 use crate::suite::rest::Rest;
 use crate::suite::stage::deployment;

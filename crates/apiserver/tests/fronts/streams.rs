@@ -368,7 +368,8 @@ async fn a_command_runs_over_websocket_as_kubectl_asks_for_it() {
 
 #[tokio::test]
 async fn a_port_is_forwarded_over_websocket_as_kubectl_asks_for_it() {
-    // Two streams are opened, whose headers are compressed: `streamtype` error and data, `port` 80, `requestid` 0.
+    // Two streams are opened, whose headers are compressed: `streamtype` error and data, `port` 80,
+    // `requestid` 0.
     const ERROR: &[u8] = b"\x80\x03\x00\x01\x00\x00\x00\x3c\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x78\xf9\xe3\xc6\xa7\xc2\x02\x25\x3a\x48\
         \xf9\x5b\x04\x4a\xab\x4c\x16\x06\x40\x92\xb3\x08\x12\x5b\x99\xa0\x54\xcc\x68\x00\x4e\x87\x25\x45\xa9\x89\xb9\xd0\xa2\x86\x35\x15\
         \x14\x11\x00\x00\x00\x00\xff\xff";

@@ -133,7 +133,8 @@ async fn build(session: &Session, directory: &Path, limit: usize) -> Result<Vec<
     ))
 }
 
-/// What a program prints, at most `limit` bytes; none where it is not installed. It complains to our standard error.
+/// What a program prints, at most `limit` bytes; none where it is not installed. It complains to
+/// our standard error.
 async fn output(
     session: &Session,
     program: &str,

@@ -1,8 +1,8 @@
-//! Aligned columns, as Go's `text/tabwriter` makes them: cells end at a tab, and a column is as wide as the widest
-//! cell of the lines around it that have one.
+//! Aligned columns, as Go's `text/tabwriter` makes them: cells end at a tab, and a column is as
+//! wide as the widest cell of the lines around it that have one.
 
-/// Aligns text whose cells end at tabs. Each column is followed by at least `padding` spaces and is at least
-/// `minimum` wide.
+/// Aligns text whose cells end at tabs. Each column is followed by at least `padding` spaces and is
+/// at least `minimum` wide.
 #[must_use]
 pub fn align(text: &str, minimum: usize, padding: usize) -> String {
     let lines: Vec<Vec<&str>> = text

@@ -158,7 +158,8 @@ impl Table {
     }
 }
 
-/// Red for what failed, yellow for what is on its way, green for what is well; the rest is left alone.
+/// Red for what failed, yellow for what is on its way, green for what is well; the rest is left
+/// alone.
 fn colour(heading: &str, cell: &str) -> Option<u8> {
     const RED: u8 = 31;
     const GREEN: u8 = 32;

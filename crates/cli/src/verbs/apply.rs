@@ -110,7 +110,8 @@ impl ApplyArgs {
     }
 }
 
-/// Sends everything as one transaction, or in as few as the server takes where they are too many for one.
+/// Sends everything as one transaction, or in as few as the server takes where they are too many
+/// for one.
 pub(super) async fn send(
     session: &Session,
     console: &mut Console,

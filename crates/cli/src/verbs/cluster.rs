@@ -20,7 +20,8 @@ pub enum Cluster {
     Init(setup::InitArgs),
     /// Add this machine to a cluster, with the package's systemd units.
     Join(setup::JoinArgs),
-    /// Say what is wrong with the cluster, or with this machine: time, ports, kernel, disk, firewall.
+    /// Say what is wrong with the cluster, or with this machine: time, ports, kernel, disk,
+    /// firewall.
     Check(check::CheckArgs),
     /// Name an ACME authority, from which Ingresses and Gateways get certificates.
     Acme(Box<acme::AcmeArgs>),
@@ -46,7 +47,8 @@ pub enum Cluster {
     EnableGatewayApi,
     /// Show the keys with which servers encrypt their data.
     Keys(OutputArgs),
-    /// Encrypt the data of every server with a new key. Existing data is rewritten in the background.
+    /// Encrypt the data of every server with a new key. Existing data is rewritten in the
+    /// background.
     RotateKey(keys::RotateArgs),
     /// Sign the tokens of service accounts with a new key. Existing tokens keep working.
     RotateTokenKey {

@@ -1,4 +1,5 @@
-//! `explain`: the fields of a type, in kubectl's layout. It asks no server: this program has the types of every kind.
+//! `explain`: the fields of a type, in kubectl's layout. It asks no server: this program has the
+//! types of every kind.
 
 use crate::session::Session;
 use crate::{console::Console, error::CliError, exit, resources::Catalog};
@@ -129,7 +130,8 @@ impl Types {
             .unwrap_or(schema)
     }
 
-    /// What a schema wraps: the items of a list, the values of a map, the one type that it adds words to.
+    /// What a schema wraps: the items of a list, the values of a map, the one type that it adds
+    /// words to.
     fn inner<'t>(&'t self, schema: &'t Value) -> impl Iterator<Item = &'t Value> {
         let schema = self.resolved(schema);
         let items = schema.get("items");

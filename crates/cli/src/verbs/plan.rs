@@ -1,4 +1,5 @@
-//! `plan`: what apply would change and where pods would land, without doing it: the server goes through with it and keeps nothing.
+//! `plan`: what apply would change and where pods would land, without doing it: the server goes
+//! through with it and keeps nothing.
 
 mod pods;
 

@@ -176,7 +176,8 @@ async fn relay(
     };
     let ended = forwarded.await;
     if ended.is_err() {
-        // A mere end would look to the local program as if the pod had said everything. One that is gone needs no reset.
+        // A mere end would look to the local program as if the pod had said everything. One that is
+        // gone needs no reset.
         let _ = stream.set_zero_linger();
     }
     ended

@@ -18,7 +18,8 @@ pub struct ProxyArgs {
     /// The local address to listen on (port 0 for any free port).
     #[arg(long, default_value = "127.0.0.1:7443", value_name = "ADDRESS:PORT")]
     pub listen: SocketAddr,
-    /// The directory for the proxy's certificates and for kubectl's kubeconfig [default: in the user's data].
+    /// The directory for the proxy's certificates and for kubectl's kubeconfig [default: in the
+    /// user's data].
     #[arg(long, value_name = "DIRECTORY")]
     pub data_dir: Option<PathBuf>,
 }

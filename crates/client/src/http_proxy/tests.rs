@@ -86,7 +86,8 @@ proptest::proptest! {
     }
 }
 
-/// A proxy on the loopback that takes one connection and answers it with `answer`; gives what it was asked. What follows goes back as it came.
+/// A proxy on the loopback that takes one connection and answers it with `answer`; gives what it
+/// was asked. What follows goes back as it came.
 async fn proxy(answer: &'static str) -> (SocketAddr, tokio::task::JoinHandle<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();

@@ -45,7 +45,8 @@ impl Disk {
     }
 }
 
-/// Where it is kept that what was read is not what was written. Whoever reads stops; the next start must not begin on it.
+/// Where it is kept that what was read is not what was written. Whoever reads stops; the next start
+/// must not begin on it.
 #[derive(Debug, Clone)]
 struct Damage(PathBuf);
 

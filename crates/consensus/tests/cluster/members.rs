@@ -188,7 +188,8 @@ impl Members {
         Consensus::open_on(config, disk, dialer).await.unwrap()
     }
 
-    /// A replica with an empty disk that answers nobody yet: a new one, or one that has lost what it had.
+    /// A replica with an empty disk that answers nobody yet: a new one, or one that has lost what
+    /// it had.
     #[allow(dead_code, reason = "not every test that shares this module needs it")]
     pub async fn blank(&mut self, id: u64) -> Arc<Consensus> {
         self.roots.remove(&id);

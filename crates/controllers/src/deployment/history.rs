@@ -10,7 +10,8 @@ use pontoon_api::schema::Schema;
 use pontoon_state::Key;
 use serde_json::{Value, json};
 
-/// The alphabet of generated names (Kubernetes' `rand.SafeEncodeString`): no vowels, no look-alikes.
+/// The alphabet of generated names (Kubernetes' `rand.SafeEncodeString`): no vowels, no
+/// look-alikes.
 const SAFE: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";
 
 /// The revisions that a ReplicaSet had before it was gone back to.
@@ -103,14 +104,16 @@ pub(super) fn without_hash(template: &PodTemplateSpec) -> PodTemplateSpec {
     template
 }
 
-/// FNV-1a, 32 bits: what Kubernetes hashes templates with (Fowler, Noll, Vo; offset and prime of the 32-bit variant).
+/// FNV-1a, 32 bits: what Kubernetes hashes templates with (Fowler, Noll, Vo; offset and prime of
+/// the 32-bit variant).
 fn fnv1a(bytes: &[u8]) -> u32 {
     bytes.iter().fold(0x811c_9dc5, |hash, byte| {
         (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193)
     })
 }
 
-/// The label and name part that stands for a template; `collisions` makes another one of the same template.
+/// The label and name part that stands for a template; `collisions` makes another one of the same
+/// template.
 pub(crate) fn template_hash(
     template: &PodTemplateSpec,
     collisions: Option<i32>,
@@ -138,8 +141,8 @@ impl Rollout<'_> {
             + 1
     }
 
-    /// Makes the new set if it does not exist, or gives it the revision and annotations it should have. True when the
-    /// rollout can go on with it.
+    /// Makes the new set if it does not exist, or gives it the revision and annotations it should
+    /// have. True when the rollout can go on with it.
     pub(crate) fn ensure_new(
         &self,
         plan: &mut Plan,

@@ -11,7 +11,8 @@ use std::sync::Arc;
 /// The label of a node that names its zone.
 pub(super) const ZONE: &str = "topology.kubernetes.io/zone";
 
-/// One port of the pods, as endpoints list it. Ordered, so that equal sets of ports are equal lists.
+/// One port of the pods, as endpoints list it. Ordered, so that equal sets of ports are equal
+/// lists.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct MemberPort {
     pub(super) name: String,

@@ -1,7 +1,8 @@
-//! Endpoints that somebody writes for a service without a selector, as the EndpointSlices that nodes and newer clients read.
+//! Endpoints that somebody writes for a service without a selector, as the EndpointSlices that
+//! nodes and newer clients read.
 //!
-//! Follows Kubernetes' endpoint slice mirroring controller: a slice for each subset and address family; Endpoints that say so, and those of
-//! leader elections, are left alone.
+//! Follows Kubernetes' endpoint slice mirroring controller: a slice for each subset and address
+//! family; Endpoints that say so, and those of leader elections, are left alone.
 
 use super::slices::{MANAGED_BY, RESOURCE, SERVICE_NAME};
 use super::{SERVICES, selector};
@@ -107,7 +108,8 @@ fn is_ours(slice: &Object) -> bool {
         .is_some_and(|manager| &**manager == MANAGER)
 }
 
-/// The slices that Endpoints are to have: none unless somebody wrote them for a service that has no selector.
+/// The slices that Endpoints are to have: none unless somebody wrote them for a service that has no
+/// selector.
 fn wanted(view: &View, object: &Arc<Object>) -> Result<Vec<Value>, PlanError> {
     let endpoints: Endpoints = object.decode()?;
     let annotations = endpoints.metadata.annotations.as_ref();

@@ -82,7 +82,8 @@ impl Controller for EndpointSliceController {
                 {
                     existing.push((slice.clone(), slice.decode::<EndpointSlice>()?));
                 } else {
-                    // Of another service that had this name: it goes, and must not take this one's endpoints with it.
+                    // Of another service that had this name: it goes, and must not take this one's
+                    // endpoints with it.
                     plan.writes.push(Intent::Delete {
                         base: slice.clone(),
                         options: Options::default(),
@@ -102,7 +103,8 @@ impl Controller for EndpointSliceController {
 
 type Existing = (Arc<Object>, EndpointSlice);
 
-/// Brings the slices in line, moving as few endpoints as possible: one that is listed stays in its slice.
+/// Brings the slices in line, moving as few endpoints as possible: one that is listed stays in its
+/// slice.
 fn arrange(
     plan: &mut Plan,
     owner: &OwnerOf<'_>,

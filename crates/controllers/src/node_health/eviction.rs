@@ -1,7 +1,8 @@
 //! Pods that leave a node because they do not tolerate its taints, or not for longer.
 //!
-//! A pod's time begins when both the taint and the pod are on the node. Both times are in the store, so that a new leader goes
-//! on with them. (Kubernetes' taint manager has them in memory, and begins anew after a restart.)
+//! A pod's time begins when both the taint and the pod are on the node. Both times are in the
+//! store, so that a new leader goes on with them. (Kubernetes' taint manager has them in memory,
+//! and begins anew after a restart.)
 
 use crate::controller::{EventNote, EventType, Intent, Plan, PlanError};
 use crate::pod;
@@ -12,7 +13,8 @@ use pontoon_state::{Object, View};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Deletes the pods that no longer tolerate a NoExecute taint of the node, and looks again when the next one's time is up.
+/// Deletes the pods that no longer tolerate a NoExecute taint of the node, and looks again when the
+/// next one's time is up.
 pub(super) fn evict(
     plan: &mut Plan,
     view: &View,
@@ -63,7 +65,8 @@ pub(super) fn evict(
     Ok(())
 }
 
-/// How long a pod may stay; `None` for ever. The shortest of its matching tolerations counts (Kubernetes' taint manager).
+/// How long a pod may stay; `None` for ever. The shortest of its matching tolerations counts
+/// (Kubernetes' taint manager).
 fn leaves_in(pod: &Pod, taints: &[Taint], now: Timestamp) -> Option<Duration> {
     let tolerations = pod
         .spec

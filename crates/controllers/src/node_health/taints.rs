@@ -33,7 +33,8 @@ pub(super) struct Changed {
     pub(super) gives_up: bool,
 }
 
-/// Key and effect of each taint that the node's conditions ask for. Pods are driven away only if `evicts`.
+/// Key and effect of each taint that the node's conditions ask for. Pods are driven away only if
+/// `evicts`.
 fn wanted(node: &Node, evicts: bool) -> Vec<(&'static str, &'static str)> {
     let mut wanted = Vec::new();
     let unready = match ready(node).map(|ready| ready.status.as_str()) {
@@ -74,8 +75,8 @@ fn is_ours(taint: &Taint) -> bool {
 
 /// The taints that the node should have; `None` when it has them.
 ///
-/// A taint that drives pods away gets the time at which it was first seen, if nobody gave it one: that is when the time of pods
-/// that tolerate it for a while begins, whichever server leads.
+/// A taint that drives pods away gets the time at which it was first seen, if nobody gave it one:
+/// that is when the time of pods that tolerate it for a while begins, whichever server leads.
 pub(super) fn changed(node: &Node, evicts: bool, now: Timestamp) -> Option<Changed> {
     let time = Time(Timestamp::from_second(now.as_second()).unwrap_or(now));
     let wanted = wanted(node, evicts);

@@ -64,7 +64,8 @@ fn a_node_that_is_back_loses_its_taints_and_keeps_its_pods() {
 
 #[test]
 fn nobody_is_driven_away_when_most_nodes_fall_silent_together() {
-    // Cut off at once; `a` was the first to give its last sign of life, and nobody else is Unknown yet.
+    // Cut off at once; `a` was the first to give its last sign of life, and nobody else is Unknown
+    // yet.
     let names = ["a", "b", "c", "d", "e"];
     let ready = |name: &&str| node(name, if *name == "a" { "Unknown" } else { "True" }, &[]);
     let mut world = World::of(names.iter().map(ready).chain([pod("p", "a")])).silent("a", 50);

@@ -129,8 +129,8 @@ fn every_step_of_a_rollout_is_void_once_something_else_is_asked_for() {
     assert_eq!(writes[1], "if unchanged deployments.apps/web");
 }
 
-/// A Deployment of three replicas that none may be missing of, gone back to `web-1`, which is asked for three again, while `web-2` has one
-/// pod still.
+/// A Deployment of three replicas that none may be missing of, gone back to `web-1`, which is asked
+/// for three again, while `web-2` has one pod still.
 fn gone_back(ready_of_the_first: usize) -> World {
     let mut deployment = object("apps/v1", "Deployment", "web", json!({}));
     deployment["spec"] = set(3, plain())["spec"].clone();

@@ -308,7 +308,8 @@ impl Check<'_> {
         }
     }
 
-    /// Kubernetes does not look at defaults below `additionalProperties`, and definitions rely on it.
+    /// Kubernetes does not look at defaults below `additionalProperties`, and definitions rely on
+    /// it.
     fn defaults(&mut self, node: &Value, path: &Path<'_>) {
         if let Some(default) = node.get("default") {
             let is_metadata = path.to_string().ends_with("[metadata]");

@@ -69,7 +69,8 @@ impl ClusterAuthority {
         let mut params = leaf("draft", None, life.min(lifetime::ADMINISTRATOR), now);
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
         // rcgen writes one organization at most, and each group of a user is one. So it makes a
-        // draft, which gets the request's subject and key. The draft's key gives a new serial number.
+        // draft, which gets the request's subject and key. The draft's key gives a new serial
+        // number.
         let draft = params.signed_by(&KeyPair::generate()?, &self.0.issuer)?;
         let outer = members(draft.der());
         let mut fields = members(outer.first().copied().unwrap_or_default());

@@ -1,7 +1,8 @@
 //! The kubeconfigs of a user as documents: which contexts there are, and changing the current one.
 //!
-//! They merge by the rules of [`super`]. As kubectl does, a change of the current context is written to the first file that
-//! exists, and a change of an entry to the file that has it. Fields that Pontoon does not know stay.
+//! They merge by the rules of [`super`]. As kubectl does, a change of the current context is
+//! written to the first file that exists, and a change of an entry to the file that has it. Fields
+//! that Pontoon does not know stay.
 
 use super::{KubeconfigError, joined};
 use crate::files::{self, Readers};

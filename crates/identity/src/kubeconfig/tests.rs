@@ -175,7 +175,8 @@ fn extensions_of_others_are_let_be() {
     }
 }
 
-/// Writes `name` into a directory: a cluster, a user and a context of one name each, and a key and certificate beside it.
+/// Writes `name` into a directory: a cluster, a user and a context of one name each, and a key and
+/// certificate beside it.
 fn several() -> tempfile::TempDir {
     let (directory, path) = written();
     let credentials = Kubeconfig::read(&path, None).unwrap().credentials.unwrap();

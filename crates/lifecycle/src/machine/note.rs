@@ -1,4 +1,5 @@
-//! What each input changes. Nothing is decided here that the next look at the whole state can decide.
+//! What each input changes. Nothing is decided here that the next look at the whole state can
+//! decide.
 
 use super::{Machine, Provision, Teardown, Why, cut, seconds};
 use crate::action::{Action, EventType};
@@ -146,7 +147,8 @@ impl Machine {
         }
     }
 
-    /// Restarts containers whose image was changed, as kubelet does when a container's hash differs.
+    /// Restarts containers whose image was changed, as kubelet does when a container's hash
+    /// differs.
     fn stop_redefined(&mut self, now: Timestamp) {
         let changed: Vec<String> = self
             .slots

@@ -237,7 +237,8 @@ impl Stage {
         }
     }
 
-    /// Lets time pass, stopping at every timer on the way. A timer that stays due would loop: that is a bug, and found.
+    /// Lets time pass, stopping at every timer on the way. A timer that stays due would loop: that
+    /// is a bug, and found.
     fn advance(&mut self, seconds: u64) {
         let end = self.now + Duration::from_secs(seconds);
         let mut stuck = 0;

@@ -1,4 +1,5 @@
-//! Names of what we make in the kernel. They carry the instance, so that two clusters on one machine do not meet.
+//! Names of what we make in the kernel. They carry the instance, so that two clusters on one
+//! machine do not meet.
 
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
@@ -8,7 +9,8 @@ use crate::dataplane::DataplaneError;
 /// The node's end of every pod's link. One constant will do: each link is a network of its own.
 pub(super) const HOST_MAC: [u8; 6] = [0xee; 6];
 
-/// The address that pods have as their gateway; it exists nowhere but in their neighbour tables (Calico's choice, RFC 3927).
+/// The address that pods have as their gateway; it exists nowhere but in their neighbour tables
+/// (Calico's choice, RFC 3927).
 pub(super) const LINK_GATEWAY: Ipv4Addr = Ipv4Addr::new(169, 254, 1, 1);
 
 /// The longest instance name: a table's name may have 128 bytes, and people read it.
@@ -24,7 +26,8 @@ pub(super) struct Names {
 
 impl Names {
     /// # Errors
-    /// [`DataplaneError::Config`] when the instance is empty, too long, or holds anything but `a-z`, `0-9` and `_`.
+    /// [`DataplaneError::Config`] when the instance is empty, too long, or holds anything but
+    /// `a-z`, `0-9` and `_`.
     pub(super) fn new(instance: &str, state_dir: &Path) -> Result<Self, DataplaneError> {
         let good = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_';
         if instance.is_empty() || instance.len() > INSTANCE_BYTES || !instance.bytes().all(good) {
@@ -64,7 +67,8 @@ impl Names {
         &self.netns_dir
     }
 
-    /// The group of the node's ends of all pods' links. Group 0 is the kernel's default and is never ours.
+    /// The group of the node's ends of all pods' links. Group 0 is the kernel's default and is
+    /// never ours.
     pub(super) fn link_group(&self) -> u32 {
         u32::try_from(hash(&self.instance) >> 32)
             .expect("32 bits are left")
@@ -85,13 +89,15 @@ impl Names {
 /// What the tables of every instance begin with.
 pub(super) const TABLE_PREFIX: &str = "pontoon_";
 
-/// The pod's hardware address, derived from its address: a peer's memory of an address that is given to another pod then stays right.
+/// The pod's hardware address, derived from its address: a peer's memory of an address that is
+/// given to another pod then stays right.
 pub(super) fn pod_mac(ip: Ipv4Addr) -> [u8; 6] {
     let [a, b, c, d] = ip.octets();
     [0x0a, 0x58, a, b, c, d]
 }
 
-/// FNV-1a of 64 bits (Fowler, Noll, Vo). Names in the kernel are made of it, so it must never change.
+/// FNV-1a of 64 bits (Fowler, Noll, Vo). Names in the kernel are made of it, so it must never
+/// change.
 pub(crate) fn hash(text: &str) -> u64 {
     text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)

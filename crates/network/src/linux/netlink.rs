@@ -1,7 +1,9 @@
-//! A conversation with the kernel's routing socket: blocking, in batches, in the network namespace of the thread that opened it.
+//! A conversation with the kernel's routing socket: blocking, in batches, in the network namespace
+//! of the thread that opened it.
 //!
-//! A namespace belongs to a thread, and a pod is plumbed in a thread of its own (see [`super::plumbing`]), so an event loop would
-//! only get in the way: a batch of requests is written with one system call and answered within microseconds.
+//! A namespace belongs to a thread, and a pod is plumbed in a thread of its own (see
+//! [`super::plumbing`]), so an event loop would only get in the way: a batch of requests is written
+//! with one system call and answered within microseconds.
 
 mod leases;
 mod remote;
@@ -81,7 +83,8 @@ const REPLACE: u16 = NLM_F_CREATE | NLM_F_REPLACE;
 const CREATE: u16 = NLM_F_CREATE | NLM_F_EXCL;
 
 impl Netlink {
-    /// Opens a socket in the calling thread's network namespace, where it stays wherever it is used from.
+    /// Opens a socket in the calling thread's network namespace, where it stays wherever it is used
+    /// from.
     pub(crate) fn open() -> io::Result<Self> {
         let mut socket = Socket::new(NETLINK_ROUTE)?;
         socket.bind_auto()?;
@@ -92,8 +95,8 @@ impl Netlink {
         })
     }
 
-    /// Sends the requests as one batch and waits for each answer. The kernel does them in order and does not stop at a failure;
-    /// the first one is returned.
+    /// Sends the requests as one batch and waits for each answer. The kernel does them in order and
+    /// does not stop at a failure; the first one is returned.
     pub(crate) fn change(&mut self, requests: Vec<Request>) -> Result<(), Refused> {
         // The kernel answers an empty message with an error.
         if requests.is_empty() {
@@ -167,8 +170,9 @@ impl Netlink {
         }
     }
 
-    /// Whether packets sent to the interface are taken. One that was just brought up drops them until the kernel's link watch has come
-    /// by: it then sets the operational state (RFC 2863) and the queue in one step.
+    /// Whether packets sent to the interface are taken. One that was just brought up drops them
+    /// until the kernel's link watch has come by: it then sets the operational state (RFC 2863) and
+    /// the queue in one step.
     pub(crate) fn takes_packets(&mut self, index: u32) -> io::Result<bool> {
         self.sequence += 1;
         let mut bytes = Vec::new();
@@ -220,7 +224,8 @@ impl Netlink {
         while !rest.is_empty() {
             let message = NetlinkMessage::deserialize(rest)
                 .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))?;
-            // Messages are aligned to four bytes; the length in the header counts at least the header itself.
+            // Messages are aligned to four bytes; the length in the header counts at least the
+            // header itself.
             let length = (message.header.length as usize).max(16).next_multiple_of(4);
             rest = rest.get(length..).unwrap_or_default();
             messages.push(message);
@@ -284,8 +289,8 @@ pub(crate) struct VethEnd<'a> {
     pub(crate) group: u32,
 }
 
-/// Makes a pair of interfaces: `here`, which is up, in the socket's namespace, and `there`, which is down (it cannot be brought up
-/// before it is paired), in the namespace that `netns` names.
+/// Makes a pair of interfaces: `here`, which is up, in the socket's namespace, and `there`, which
+/// is down (it cannot be brought up before it is paired), in the namespace that `netns` names.
 pub(crate) fn add_veth(
     here: &VethEnd<'_>,
     there: &VethEnd<'_>,
@@ -323,7 +328,8 @@ pub(crate) fn delete_link(name: &str) -> Request {
     }
 }
 
-/// Removes all interfaces of a group at once: the kernel waits once for packets under way, not once for each interface.
+/// Removes all interfaces of a group at once: the kernel waits once for packets under way, not once
+/// for each interface.
 pub(crate) fn delete_group(group: u32) -> Request {
     Request {
         what: "remove a group of interfaces",
@@ -364,7 +370,8 @@ pub(crate) fn delete_address(index: u32, ip: Ipv4Addr) -> Request {
     }
 }
 
-/// Makes `gateway` reachable at once: its hardware address never has to be asked for and never goes stale.
+/// Makes `gateway` reachable at once: its hardware address never has to be asked for and never goes
+/// stale.
 pub(crate) fn add_neighbour(index: u32, ip: Ipv4Addr, mac: [u8; 6]) -> Request {
     let mut message = NeighbourMessage::default();
     message.header.family = AddressFamily::Inet;
@@ -384,8 +391,8 @@ pub(crate) fn add_neighbour(index: u32, ip: Ipv4Addr, mac: [u8; 6]) -> Request {
     }
 }
 
-/// Routes `network` by way of `gateway`, which is on the link itself whatever its address. `source` is the address that the node's
-/// own packets carry on that way.
+/// Routes `network` by way of `gateway`, which is on the link itself whatever its address. `source`
+/// is the address that the node's own packets carry on that way.
 pub(crate) fn add_route(
     network: Ipv4Net,
     gateway: Ipv4Addr,

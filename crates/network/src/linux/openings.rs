@@ -1,12 +1,15 @@
-//! Accept rules for pods in the chains of other programs that drop what is forwarded: Docker's, a firewall's.
+//! Accept rules for pods in the chains of other programs that drop what is forwarded: Docker's, a
+//! firewall's.
 //!
-//! A base chain of ours cannot overrule another one: a packet has to be accepted by each. So the rules go where the
-//! dropping is done, first in the chain; with Docker into `DOCKER-USER`, which Docker keeps for others' rules, jumps to before its own, and never
-//! empties (docs.docker.com, "Packet filtering and firewalls"). Chains of legacy iptables are out of nftables' sight and as much in the way
-//! (`legacy.rs`).
+//! A base chain of ours cannot overrule another one: a packet has to be accepted by each. So the
+//! rules go where the dropping is done, first in the chain; with Docker into `DOCKER-USER`, which
+//! Docker keeps for others' rules, jumps to before its own, and never empties (docs.docker.com,
+//! "Packet filtering and firewalls"). Chains of legacy iptables are out of nftables' sight and as
+//! much in the way (`legacy.rs`).
 //!
-//! Nothing is remembered: a rule of ours is known by its comment, which names the instance and the network. So a process that was killed
-//! leaves rules that the next one finds and keeps, or takes away at its end.
+//! Nothing is remembered: a rule of ours is known by its comment, which names the instance and the
+//! network. So a process that was killed leaves rules that the next one finds and keeps, or takes
+//! away at its end.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -62,8 +65,8 @@ impl Openings {
         Self { instance, pods }
     }
 
-    /// Sees to it that every chain which drops forwarded packets accepts those of pods. Does nothing where that is so. Returns the chains
-    /// that had to be opened.
+    /// Sees to it that every chain which drops forwarded packets accepts those of pods. Does
+    /// nothing where that is so. Returns the chains that had to be opened.
     ///
     /// # Errors
     /// What `nft` or `iptables` said; what could be opened is open.
@@ -79,8 +82,8 @@ impl Openings {
         self.set_rules(nft, |_| BTreeSet::new()).await.map(drop)
     }
 
-    /// Has rules of ours in the chains that `choose` names, and in no others. Each chain is a transaction of its own, as its owner may let nobody
-    /// else change it.
+    /// Has rules of ours in the chains that `choose` names, and in no others. Each chain is a
+    /// transaction of its own, as its owner may let nobody else change it.
     async fn set_rules(
         &self,
         nft: &Nft,
@@ -111,7 +114,8 @@ impl Openings {
         format!("{} {side} {}", self.instance, self.pods)
     }
 
-    /// What takes a chain from where it is to where it has each rule once, or none if it is not `wanted`.
+    /// What takes a chain from where it is to where it has each rule once, or none if it is not
+    /// `wanted`.
     fn steps<'a>(&self, gate: &'a Gate, wanted: bool) -> Vec<Step<'a>> {
         let own = format!("{} ", self.instance);
         let mut missing = if wanted {
@@ -206,7 +210,8 @@ fn gate(chain: String, drops: bool, items: &[Value]) -> Gate {
     }
 }
 
-/// Whether a rule drops or rejects every packet that comes to it, as the last one of many firewalls does.
+/// Whether a rule drops or rejects every packet that comes to it, as the last one of many firewalls
+/// does.
 fn refuses_all(rule: &Value) -> bool {
     let steps = rule.get("expr").and_then(Value::as_array);
     let steps = steps.map(Vec::as_slice).unwrap_or_default();

@@ -1,7 +1,7 @@
 //! A pod's namespace and its link to the node: made, found again, taken away.
 //!
-//! Everything here blocks and must not run on a thread of the async runtime: [`build`] moves its own thread into the new namespace
-//! for good, so it takes a thread made for it.
+//! Everything here blocks and must not run on a thread of the async runtime: [`build`] moves its
+//! own thread into the new namespace for good, so it takes a thread made for it.
 
 use std::fs::{self, File};
 use std::io;
@@ -62,7 +62,8 @@ fn is_namespace(path: &Path) -> bool {
     statfs(path).is_ok_and(|stat| stat.filesystem_type().0 == NSFS_MAGIC)
 }
 
-/// Makes the namespace and the link. The calling thread ends up in the new namespace and should end.
+/// Makes the namespace and the link. The calling thread ends up in the new namespace and should
+/// end.
 ///
 /// # Errors
 /// What failed; whatever was made is taken away again.
@@ -104,9 +105,9 @@ fn build_steps(plan: &Plan, node: &Mutex<Netlink>) -> Result<(), DataplaneError>
             .link_index(&plan.link)
             .map_err(|error| failed("find the new interface", error))?;
         let pod = Ipv4Net::from(plan.ip);
-        // The route names the pod as its own gateway: a packet that goes back out where it came from (a pod reaching
-        // itself through a service) would otherwise be answered with an ICMP redirect, which uses up the rate limit
-        // that refusals need.
+        // The route names the pod as its own gateway: a packet that goes back out where it came
+        // from (a pod reaching itself through a service) would otherwise be answered with an ICMP
+        // redirect, which uses up the rate limit that refusals need.
         let route = add_route(pod, plan.ip, index, Some(plan.node_end));
         node.change(vec![route, add_neighbour(index, plan.ip, there.mac)])
             .map_err(refused)?;
@@ -128,7 +129,8 @@ fn build_steps(plan: &Plan, node: &Mutex<Netlink>) -> Result<(), DataplaneError>
     inside.change(steps).map_err(refused)?;
     await_link(|| inside.takes_packets(eth0))?;
     await_link(|| node.lock().takes_packets(node_index))?;
-    // The name comes last: a namespace that has one is complete. One without ends with this thread, and its link with it.
+    // The name comes last: a namespace that has one is complete. One without ends with this thread,
+    // and its link with it.
     File::create(&plan.netns).map_err(|error| failed("name the new namespace", error))?;
     bind("/proc/thread-self/ns/net", &plan.netns)
 }
@@ -171,7 +173,8 @@ pub(crate) fn limit(
         .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// Waits until one end of a link takes packets: what is sent before is lost without a trace. This is a thread of its own, so it may sleep.
+/// Waits until one end of a link takes packets: what is sent before is lost without a trace. This
+/// is a thread of its own, so it may sleep.
 fn await_link(mut ready: impl FnMut() -> io::Result<bool>) -> Result<(), DataplaneError> {
     let begun = Instant::now();
     let mut pause = LINK_READY_PAUSE;
@@ -186,7 +189,8 @@ fn await_link(mut ready: impl FnMut() -> io::Result<bool>) -> Result<(), Datapla
     Ok(())
 }
 
-/// Takes the link and the namespace's name away; the namespace itself ends with its last process. What is not there is passed over.
+/// Takes the link and the namespace's name away; the namespace itself ends with its last process.
+/// What is not there is passed over.
 ///
 /// # Errors
 /// What could not be removed.

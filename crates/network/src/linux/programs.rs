@@ -1,4 +1,5 @@
-//! The two programs we lean on: `nft` writes rules, `conntrack` ends flows. Each runs for one batch and is waited for.
+//! The two programs we lean on: `nft` writes rules, `conntrack` ends flows. Each runs for one batch
+//! and is waited for.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -140,7 +141,8 @@ fn items(output: &[u8]) -> Result<Vec<serde_json::Value>, DataplaneError> {
     }
 }
 
-/// An element of a set of intervals: `{"prefix": {"addr": "10.244.0.0", "len": 24}}`, or a lone address.
+/// An element of a set of intervals: `{"prefix": {"addr": "10.244.0.0", "len": 24}}`, or a lone
+/// address.
 fn network(element: &serde_json::Value) -> Option<Ipv4Net> {
     let prefix = &element["prefix"];
     let (address, length) = match element.as_str() {
@@ -172,8 +174,9 @@ impl Conntrack {
         self.path.is_some()
     }
 
-    /// Ends UDP flows, so that their clients' next packet goes to an endpoint that is there. A flow that is not tracked
-    /// is no error; a failure is logged, since the flow ends by itself after its timeout.
+    /// Ends UDP flows, so that their clients' next packet goes to an endpoint that is there. A flow
+    /// that is not tracked is no error; a failure is logged, since the flow ends by itself after
+    /// its timeout.
     pub(super) async fn end(&self, flows: &[Flow]) {
         let Some(path) = &self.path else { return };
         for flow in flows {

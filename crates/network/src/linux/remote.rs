@@ -1,14 +1,15 @@
 //! The way to the pods of other nodes.
 //!
-//! A node that has just been heard of is reached through VXLAN (RFC 7348), which works wherever the nodes reach each other. Where
-//! the two share a link, the plain route is tried with a packet, and used once that is answered: it costs nothing and
-//! carries larger packets. Both lead to the same addresses, so open connections survive the change.
+//! A node that has just been heard of is reached through VXLAN (RFC 7348), which works wherever the
+//! nodes reach each other. Where the two share a link, the plain route is tried with a packet, and
+//! used once that is answered: it costs nothing and carries larger packets. Both lead to the same
+//! addresses, so open connections survive the change.
 //!
-//! What the kernel has is the truth: routes carry our mark, each change begins by reading them, and an agent that is started again
-//! finds them as they were.
+//! What the kernel has is the truth: routes carry our mark, each change begins by reading them, and
+//! an agent that is started again finds them as they were.
 //!
-//! The first address of a node's pod network is the node's end of its pods' links. The network's own address is for trials
-//! alone: its route is always the plain one.
+//! The first address of a node's pod network is the node's end of its pods' links. The network's
+//! own address is for trials alone: its route is always the plain one.
 
 use super::mtu::Search;
 use super::names::{Names, pod_mac};
@@ -168,8 +169,8 @@ impl Remotes {
         Ok(near)
     }
 
-    /// Uses the plain way to those near nodes whose trial was answered, and the tunnel to the others. Gives the addresses of the
-    /// former.
+    /// Uses the plain way to those near nodes whose trial was answered, and the tunnel to the
+    /// others. Gives the addresses of the former.
     pub(super) fn choose(
         &self,
         near: &[Near],
@@ -288,10 +289,12 @@ impl Remotes {
         let index = netlink
             .link_index(&name)
             .map_err(|error| failed("find the VXLAN interface", error))?;
-        // What is masqueraded on its way through the tunnel gets this address, to which others know the way.
+        // What is masqueraded on its way through the tunnel gets this address, to which others know
+        // the way.
         let steps = vec![add_address(index, first_host(self.here.pods))];
         netlink.change(steps).map_err(refused)?;
-        // A node may send through the tunnel while the plain way is used in the other direction (RFC 3704, loose mode).
+        // A node may send through the tunnel while the plain way is used in the other direction
+        // (RFC 3704, loose mode).
         write_sysctl(&format!("/proc/sys/net/ipv4/conf/{name}/rp_filter"), "2")?;
         Ok(index)
     }
@@ -320,8 +323,8 @@ impl Remotes {
 }
 
 impl Here {
-    /// Whether a node is one to make a route to: another one, with an address that is not itself a pod's (as hollow nodes have), and
-    /// pods that are part of this cluster and not ours.
+    /// Whether a node is one to make a route to: another one, with an address that is not itself a
+    /// pod's (as hollow nodes have), and pods that are part of this cluster and not ours.
     fn reaches(&self, node: &RemoteNode) -> bool {
         self.cluster.contains(&node.pods)
             && !self.cluster.contains(&node.address)
@@ -335,7 +338,8 @@ fn trial_net(node: &RemoteNode) -> Ipv4Net {
     node.pods.network().into()
 }
 
-/// What the VXLAN interface knows of a node: its hardware address stands for the network's address, so none is asked for.
+/// What the VXLAN interface knows of a node: its hardware address stands for the network's address,
+/// so none is asked for.
 fn enter(node: &RemoteNode, tunnel: u32) -> [Request; 2] {
     let network = node.pods.network();
     [
@@ -344,7 +348,8 @@ fn enter(node: &RemoteNode, tunnel: u32) -> [Request; 2] {
     ]
 }
 
-/// The number of a cluster's VXLAN network: the same on its every node, and another for another pod network.
+/// The number of a cluster's VXLAN network: the same on its every node, and another for another pod
+/// network.
 pub(super) fn number(cluster: Ipv4Net) -> u32 {
     cluster.network().to_bits() >> 8
 }

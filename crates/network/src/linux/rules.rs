@@ -1,10 +1,13 @@
-//! Service rules as data: what the kernel should hold, and the smallest script that takes it there. Pure.
+//! Service rules as data: what the kernel should hold, and the smallest script that takes it there.
+//! Pure.
 //!
-//! Each service, and each pod with host ports, owns a [`Fragment`]: chains, sets and map elements whose names derive from its own
-//! name. A change is the difference between the fragments of the owners it names, so it costs the size of those services and not
-//! of the cluster. A port without ready endpoints has no rule at all: packets to it fall through to the `refuse` chain.
+//! Each service, and each pod with host ports, owns a [`Fragment`]: chains, sets and map elements
+//! whose names derive from its own name. A change is the difference between the fragments of the
+//! owners it names, so it costs the size of those services and not of the cluster. A port without
+//! ready endpoints has no rule at all: packets to it fall through to the `refuse` chain.
 //!
-//! Invariant: an element of a shared map has one owner. A second claim to the same address and port is passed over and logged.
+//! Invariant: an element of a shared map has one owner. A second claim to the same address and port
+//! is passed over and logged.
 
 mod host_ports;
 mod service;
@@ -16,7 +19,8 @@ use std::net::Ipv4Addr;
 use crate::dataplane::ServiceKey;
 use ipnet::Ipv4Net;
 
-/// The bit of a packet's mark that asks for masquerading. kube-proxy's is 0x4000; ours is another so that both may run.
+/// The bit of a packet's mark that asks for masquerading. kube-proxy's is 0x4000; ours is another
+/// so that both may run.
 const MASQUERADE_MARK: &str = "0x00100000";
 
 /// The bit of the mark on the gateway's connections to pods. They come from the last address of the
@@ -44,7 +48,8 @@ pub(super) enum Owner {
     Pod(String),
 }
 
-/// A UDP flow's shape: connection tracking keeps it on an endpoint that has gone, unless it is told.
+/// A UDP flow's shape: connection tracking keeps it on an endpoint that has gone, unless it is
+/// told.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Flow {
     /// The service's address; `None` for a port of the node.
@@ -76,7 +81,8 @@ pub(super) struct Book {
     hairpin: BTreeMap<Ipv4Addr, usize>,
 }
 
-/// A planned change: the script that makes it, and what to write into the book once the kernel has taken it.
+/// A planned change: the script that makes it, and what to write into the book once the kernel has
+/// taken it.
 #[derive(Debug)]
 pub(super) struct Change {
     pub(super) script: String,
@@ -178,8 +184,9 @@ impl Book {
         }
     }
 
-    /// The script that takes a table of unknown content to what the book holds, given the names of the chains and sets
-    /// in it. Sets that stay keep their elements: clients stay with their endpoints.
+    /// The script that takes a table of unknown content to what the book holds, given the names of
+    /// the chains and sets in it. Sets that stay keep their elements: clients stay with their
+    /// endpoints.
     pub(super) fn resync(&self, layout: &Layout, present: &Present) -> String {
         let mut all = Fragment::default();
         self.fragments
@@ -258,18 +265,20 @@ const BASE_SETS: [&str; 9] = [
     RANGES,
 ];
 
-/// The set of the networks that a table serves: no rule asks it, the next data plane on the machine does.
+/// The set of the networks that a table serves: no rule asks it, the next data plane on the machine
+/// does.
 pub(super) const RANGES: &str = "ranges";
 
 /// The table's fixed part, emptied: maps, hooks and the rules that lead from one to the other.
 ///
-/// Every service address is local to the node (a route of type `local`), so what no rule translates reaches the `input` hook and is
-/// refused there at once, whether a pod or the node itself sent it.
+/// Every service address is local to the node (a route of type `local`), so what no rule translates
+/// reaches the `input` hook and is refused there at once, whether a pod or the node itself sent it.
 ///
 /// A host port on a loopback address is for the node alone. The pod's link must then route such
 /// addresses (`localnet`), and `guard` keeps the pod from sending to them (CVE-2020-8558).
 ///
-/// A pod's link may take larger packets than the way to another node: the largest TCP segment is set by the way (RFC 879).
+/// A pod's link may take larger packets than the way to another node: the largest TCP segment is
+/// set by the way (RFC 879).
 fn base(layout: &Layout) -> String {
     let Layout {
         table,
@@ -355,7 +364,8 @@ pub(super) fn neighbours_script(table: &str, neighbours: &BTreeSet<Ipv4Addr>) ->
     script
 }
 
-/// The difference between two states as one transaction, in an order in which nothing is used before it is there or after it is gone.
+/// The difference between two states as one transaction, in an order in which nothing is used
+/// before it is there or after it is gone.
 fn script(table: &str, old: &Fragment, new: &Fragment) -> String {
     let mut text = String::new();
     let mut line = |words: std::fmt::Arguments<'_>| {

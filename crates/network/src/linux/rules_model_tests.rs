@@ -1,5 +1,6 @@
 #![allow(clippy::unwrap_used)]
-//! A model of the kernel's table that takes our scripts, and strictly: what `nft` would refuse, it refuses.
+//! A model of the kernel's table that takes our scripts, and strictly: what `nft` would refuse, it
+//! refuses.
 
 use super::*;
 use crate::dataplane::{Endpoint, HostPort, InternalTraffic, Protocol, ServicePort, ServiceRule};
@@ -162,7 +163,8 @@ fn any_change() -> impl Strategy<Value = Wanted> {
 }
 
 proptest! {
-    /// Step by step or all at once, from any table that was there before: the kernel ends with the same rules.
+    /// Step by step or all at once, from any table that was there before: the kernel ends with the
+    /// same rules.
     #[test]
     fn changes_lead_where_a_fresh_start_leads(changes in proptest::collection::vec(any_change(), 1..12), stale in any_change()) {
         let mut book = Book::default();

@@ -1,9 +1,10 @@
 //! The table of service rules in the kernel, kept equal to the [`Book`].
 //!
-//! One change is one transaction, up to what the routing socket takes in one message. As root of a user namespace that is
-//! `net.core.wmem_max` (some hundred services); a larger change is then cut in halves, each a transaction of its own, removals
-//! first. A table that is not what the book says (an earlier process left it, or somebody flushed all rules) is written anew with
-//! the next change.
+//! One change is one transaction, up to what the routing socket takes in one message. As root of a
+//! user namespace that is `net.core.wmem_max` (some hundred services); a larger change is then cut
+//! in halves, each a transaction of its own, removals first. A table that is not what the book says
+//! (an earlier process left it, or somebody flushed all rules) is written anew with the next
+//! change.
 
 use super::programs::Nft;
 use super::rules::{
@@ -41,7 +42,8 @@ impl Table {
         self.book.services()
     }
 
-    /// Begins the book with `wanted`, and makes the table if there is none. One that is there goes on serving.
+    /// Begins the book with `wanted`, and makes the table if there is none. One that is there goes
+    /// on serving.
     ///
     /// # Errors
     /// What `nft` said.
@@ -54,7 +56,8 @@ impl Table {
         Ok(())
     }
 
-    /// Changes what some owners have in the table, and returns the UDP flows that lost their endpoint by it.
+    /// Changes what some owners have in the table, and returns the UDP flows that lost their
+    /// endpoint by it.
     ///
     /// # Errors
     /// What `nft` said. The table is written anew with the next change.
@@ -199,7 +202,8 @@ impl Table {
         Ok(())
     }
 
-    /// The fixed part first, then the owners in as many transactions as it takes: services refuse connections for the moment between.
+    /// The fixed part first, then the owners in as many transactions as it takes: services refuse
+    /// connections for the moment between.
     async fn rewrite_in_parts(&mut self, present: &Present) -> Result<(), DataplaneError> {
         let book = std::mem::take(&mut self.book);
         let result = self.nft.run(&self.book.resync(&self.layout, present)).await;

@@ -1,7 +1,8 @@
-//! Tries whether packets for other nodes' pods arrive over the nodes' own network, before that way is used: many clouds drop
-//! packets whose addresses they did not give out.
+//! Tries whether packets for other nodes' pods arrive over the nodes' own network, before that way
+//! is used: many clouds drop packets whose addresses they did not give out.
 //!
-//! What is sent is an ICMP echo request (RFC 792) from this node's pod network to the other's. The kernel there answers it.
+//! What is sent is an ICMP echo request (RFC 792) from this node's pod network to the other's. The
+//! kernel there answers it.
 
 use crate::limits::{TRIAL_PATIENCE, TRIAL_REQUESTS_COUNT};
 use nix::libc;
@@ -27,7 +28,8 @@ pub(super) struct Probe {
     pub(super) bytes: u16,
 }
 
-/// Which of `targets` answer to `source`. Blocks for as long as the limits say, or until all have answered.
+/// Which of `targets` answer to `source`. Blocks for as long as the limits say, or until all have
+/// answered.
 ///
 /// # Errors
 /// When no request can be sent at all: without the right to open a raw socket, say.
@@ -133,7 +135,8 @@ fn request(id: u16, sequence: u16) -> [u8; 8] {
     let [c, d] = sequence.to_be_bytes();
     let sum = u32::from(ECHO_REQUEST) << 8;
     let sum = sum + u32::from(id) + u32::from(sequence);
-    // The Internet checksum (RFC 1071): the complement of the sum of all words, with what overflows added.
+    // The Internet checksum (RFC 1071): the complement of the sum of all words, with what overflows
+    // added.
     let folded = (sum & 0xffff) + (sum >> 16);
     let [e, f] = (!(folded as u16)).to_be_bytes();
     [ECHO_REQUEST, 0, e, f, a, b, c, d]

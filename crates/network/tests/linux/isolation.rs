@@ -20,7 +20,8 @@ const INSIDE: &str = "PONTOON_NETWORK_TEST_IS_INSIDE";
 /// How long a connection or an answer may take before the test calls it lost.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// Runs `body` in a copy of this test binary that `unshare` has put into fresh namespaces. `name` is the test's own path.
+/// Runs `body` in a copy of this test binary that `unshare` has put into fresh namespaces. `name`
+/// is the test's own path.
 pub fn isolated<F: Future<Output = ()>>(name: &str, body: impl FnOnce(PathBuf) -> F) {
     let name = name.strip_prefix("linux::").unwrap_or(name);
     if std::env::var_os(INSIDE).is_some() {

@@ -1,4 +1,5 @@
-//! Pods of several nodes that share a link. Each node is a thread in a network namespace of its own.
+//! Pods of several nodes that share a link. Each node is a thread in a network namespace of its
+//! own.
 
 use super::isolation::{
     attach, call, config, greeting, inside, isolated, output_of, serve_tcp, serve_udp, test_name,
@@ -27,7 +28,8 @@ pub fn ip(words: &str) {
 }
 
 impl Node {
-    /// Makes a node at 192.168.77.`number` with the pods 10.244.`number`.0/24, on the bridge of the calling thread's namespace.
+    /// Makes a node at 192.168.77.`number` with the pods 10.244.`number`.0/24, on the bridge of the
+    /// calling thread's namespace.
     pub fn start(number: u8, state_dir: &Path) -> Self {
         let (ready, is_ready) = mpsc::channel();
         let (linked, is_linked) = mpsc::channel::<()>();

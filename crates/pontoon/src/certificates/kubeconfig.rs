@@ -1,6 +1,7 @@
-//! The administrator's kubeconfig in the data directory: it names this server first, and the others for clients that can try several.
-//! It is written again when servers come and go, and with another certificate when its own is due or revoked: whoever has this
-//! machine's disk has the authority's key, so that nothing is given away.
+//! The administrator's kubeconfig in the data directory: it names this server first, and the others
+//! for clients that can try several. It is written again when servers come and go, and with another
+//! certificate when its own is due or revoked: whoever has this machine's disk has the authority's
+//! key, so that nothing is given away.
 
 use super::observe;
 use crate::limits::REMEMBER_PERIOD;
@@ -72,7 +73,8 @@ impl AdministratorsFile {
         if !revoked && !self.credentials.validity().needs_rotation(now) {
             return Ok(false);
         }
-        // A user is revoked up to a moment, which another server's clock may have put a little ahead of ours.
+        // A user is revoked up to a moment, which another server's clock may have put a little
+        // ahead of ours.
         let mut issued = now;
         loop {
             let renewed = self.authorities.cluster.administrator(issued)?;

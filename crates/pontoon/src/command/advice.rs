@@ -1,4 +1,5 @@
-//! What to type instead, for command lines that clap cannot read: above all what hands that know kubectl type.
+//! What to type instead, for command lines that clap cannot read: above all what hands that know
+//! kubectl type.
 
 use clap::{
     Command,
@@ -9,7 +10,8 @@ use pontoon_api::kinds;
 /// kubectl's verbs that work on a Pontoon cluster and are not here.
 const KUBECTLS: [&str; 3] = ["api-versions", "cluster-info", "cp"];
 
-/// A hint for a command line that was refused; none where clap says enough. `words` are as they were typed.
+/// A hint for a command line that was refused; none where clap says enough. `words` are as they
+/// were typed.
 pub(super) fn hint(command: &Command, error: &clap::Error, words: &[String]) -> Option<String> {
     let told = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => Some(text.as_str()),

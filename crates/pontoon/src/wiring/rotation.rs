@@ -1,5 +1,5 @@
-//! Certificates are renewed while everything runs: two servers with real TLS, a clock that is moved by months, and nothing that is open
-//! breaks.
+//! Certificates are renewed while everything runs: two servers with real TLS, a clock that is moved
+//! by months, and nothing that is open breaks.
 #![allow(clippy::unwrap_used)]
 
 use super::*;
@@ -264,7 +264,8 @@ async fn watches_and_servers_streams_outlive_every_certificate_they_began_with()
     );
     certificates.dedup();
     assert_eq!(certificates.len(), 6);
-    // What the connections began with expired long ago: new ones are made with what is shown at present.
+    // What the connections began with expired long ago: new ones are made with what is shown at
+    // present.
     for at in &servers {
         at.counter.relays.lock().clear();
     }

@@ -202,7 +202,8 @@ async fn nothing_is_planned_while_another_leads_and_all_is_made_good_after() {
         ready: false,
     };
     fixture.replica.set_leadership(away);
-    // The loop has seen it once it no longer answers in term 1; a write planned in term 1 would be fenced anyway.
+    // The loop has seen it once it no longer answers in term 1; a write planned in term 1 would be
+    // fenced anyway.
     let fenced = Transaction::default()
         .fenced(Term(1))
         .require(Precondition::Absent(secret("x")));

@@ -228,7 +228,8 @@ pub async fn an_exec_ends_with_its_container<S: Subject>(case: Case<S>) {
     case.finish().await;
 }
 
-/// What a command has started ends when its caller goes, though the command itself may have ended before.
+/// What a command has started ends when its caller goes, though the command itself may have ended
+/// before.
 pub async fn what_an_exec_started_goes_with_its_caller<S: Subject>(case: Case<S>) {
     let runtime = case.runtime();
     if runtime.capabilities().has(Capability::KillDescendants) {

@@ -105,7 +105,8 @@ pub async fn network_files_are_the_pods_own<S: Subject>(case: Case<S>) {
     case.finish().await;
 }
 
-/// Outer volumes are mounted before inner ones, also where the outer one is read-only or holds the pod's own files.
+/// Outer volumes are mounted before inner ones, also where the outer one is read-only or holds the
+/// pod's own files.
 pub async fn a_volume_inside_another_is_shown_whatever_the_order<S: Subject>(case: Case<S>) {
     let runtime = case.runtime();
     if runtime.capabilities().has(Capability::MountNamespace) {

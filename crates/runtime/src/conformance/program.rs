@@ -1,5 +1,5 @@
-//! The small programs that the suite runs, in two dialects: POSIX shell for real runtimes and a script that the fake
-//! understands.
+//! The small programs that the suite runs, in two dialects: POSIX shell for real runtimes and a
+//! script that the fake understands.
 
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
@@ -74,7 +74,8 @@ pub enum Program {
         /// Its path inside the container.
         path: PathBuf,
     },
-    /// Leaves a descendant in a session of its own that keeps a fifo open for writing, then runs until TERM.
+    /// Leaves a descendant in a session of its own that keeps a fifo open for writing, then runs
+    /// until TERM.
     Daemonise {
         /// The fifo.
         fifo: PathBuf,
@@ -133,7 +134,8 @@ impl Program {
         }
     }
 
-    /// The command for a runtime whose containers have `/bin/sh`, `setsid`, `stty` and the usual tools.
+    /// The command for a runtime whose containers have `/bin/sh`, `setsid`, `stty` and the usual
+    /// tools.
     pub fn shell(&self) -> Vec<String> {
         match self {
             Self::Missing => vec!["/pontoon-conformance/no-such-program".to_owned()],

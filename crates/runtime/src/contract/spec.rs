@@ -82,8 +82,8 @@ pub struct Privileges {
     pub added: Vec<String>,
     /// Capabilities that the program must not have, or `ALL`. What is also added stays.
     pub dropped: Vec<String>,
-    /// Whether a program can gain rights by executing another one: `allowPrivilegeEscalation: false`
-    /// forbids it.
+    /// Whether a program can gain rights by executing another one:
+    /// `allowPrivilegeEscalation: false` forbids it.
     pub no_new_privileges: bool,
     /// Whether the root file system refuses writes.
     pub read_only_root: bool,
@@ -102,7 +102,8 @@ pub struct SandboxSpec {
     pub labels: BTreeMap<String, String>,
     /// Host name inside the pod.
     pub hostname: String,
-    /// A network namespace prepared by the agent, as a path that `setns` accepts; `None` shares the node's.
+    /// A network namespace prepared by the agent, as a path that `setns` accepts; `None` shares the
+    /// node's.
     pub netns: Option<PathBuf>,
     /// Contents of /etc/resolv.conf inside the pod; `None` leaves the image's or the node's.
     pub resolv_conf: Option<String>,
@@ -110,7 +111,8 @@ pub struct SandboxSpec {
     pub hosts: Option<String>,
     /// Bounds on the pod as a whole.
     pub limits: ResourceLimits,
-    /// Directory for what the runtime itself has to say about this pod; the agent creates and removes it.
+    /// Directory for what the runtime itself has to say about this pod; the agent creates and
+    /// removes it.
     pub log_dir: PathBuf,
     /// Which processes the containers see.
     #[serde(default)]
@@ -133,12 +135,14 @@ pub struct Mount {
 pub struct RunAs {
     /// Numeric user, or [`RunAs::IMAGE_USER`].
     pub uid: u32,
-    /// Numeric primary group; `None` takes the one that the container's /etc/passwd gives the user, or 0.
+    /// Numeric primary group; `None` takes the one that the container's /etc/passwd gives the user,
+    /// or 0.
     pub gid: Option<u32>,
-    /// Supplementary groups, which include the pod's `fsGroup`; those that the container's /etc/group gives the user are
-    /// added.
+    /// Supplementary groups, which include the pod's `fsGroup`; those that the container's
+    /// /etc/group gives the user are added.
     pub groups: Vec<u32>,
-    /// Whether the groups of the container's /etc/group are left out: `supplementalGroupsPolicy: Strict`.
+    /// Whether the groups of the container's /etc/group are left out:
+    /// `supplementalGroupsPolicy: Strict`.
     #[serde(default)]
     pub strict: bool,
 }
@@ -170,7 +174,8 @@ pub struct ContainerSpec {
     pub mounts: Vec<Mount>,
     /// Bounds on this container.
     pub limits: ResourceLimits,
-    /// Adjustment of the kernel's choice of victim, -1000 to 1000. What the node forbids is left out with a warning.
+    /// Adjustment of the kernel's choice of victim, -1000 to 1000. What the node forbids is left
+    /// out with a warning.
     pub oom_score_adj: i32,
     /// Whether the program gets a terminal; its output is then one stream.
     pub tty: bool,
@@ -179,7 +184,8 @@ pub struct ContainerSpec {
     /// Whether standard input ends with the first caller who attached and sent some: `stdinOnce`.
     #[serde(default)]
     pub stdin_once: bool,
-    /// File for the output in CRI format (`TIME STREAM TAG TEXT`), in a directory that exists. The runtime rotates it.
+    /// File for the output in CRI format (`TIME STREAM TAG TEXT`), in a directory that exists. The
+    /// runtime rotates it.
     pub log_path: PathBuf,
     /// The user; `None` takes the image's, or the agent's own.
     pub run_as: Option<RunAs>,

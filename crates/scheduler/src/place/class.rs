@@ -64,9 +64,9 @@ impl Class {
         }
     }
 
-    /// What decides whether a node takes a pod of the class, where other pods' places do not: classes of
-    /// one demand are refused together, and stay refused while a batch is placed, for placements
-    /// only take room away.
+    /// What decides whether a node takes a pod of the class, where other pods' places do not:
+    /// classes of one demand are refused together, and stay refused while a batch is placed, for
+    /// placements only take room away.
     pub fn demand(&self, cluster: &Cluster) -> Option<Demand> {
         if !self.hard.is_empty() || !self.pods.is_empty() {
             return None;

@@ -1,8 +1,9 @@
 //! A disk in memory that knows what a power failure would leave of it.
 //!
-//! Each file has the content that readers see and the content that is durable, with the writes between them;
-//! each directory likewise its names. [`MemoryDisk::after_power_failure`] gives the disk that is found afterwards. A
-//! decision asked before each operation makes it fail, or cuts the power; [`MemoryDisk::damage`] turns bits.
+//! Each file has the content that readers see and the content that is durable, with the writes
+//! between them; each directory likewise its names. [`MemoryDisk::after_power_failure`] gives the
+//! disk that is found afterwards. A decision asked before each operation makes it fail, or cuts the
+//! power; [`MemoryDisk::damage`] turns bits.
 
 use super::{Disk, DiskFile, SECTOR_BYTES};
 use parking_lot::Mutex;
@@ -40,13 +41,16 @@ pub enum Operation {
 pub enum Verdict {
     /// It is done.
     Do,
-    /// It is not done, and fails. What a failed sync was to make durable never becomes so, though readers see it.
+    /// It is not done, and fails. What a failed sync was to make durable never becomes so, though
+    /// readers see it.
     Fail(io::ErrorKind),
-    /// It is not done, and fails with EIO: as a read of a block that the disk has lost, or cannot reach for a moment.
+    /// It is not done, and fails with EIO: as a read of a block that the disk has lost, or cannot
+    /// reach for a moment.
     BadBlock,
     /// It says that it was done and is not: a disk that lies. Of use for syncs.
     Pretend,
-    /// It was under way when the power went: a write may be found in parts. It fails, and so should all that follow.
+    /// It was under way when the power went: a write may be found in parts. It fails, and so should
+    /// all that follow.
     Cut,
 }
 
@@ -57,7 +61,8 @@ pub enum Loss {
     Everything,
     /// All of it is found.
     Nothing,
-    /// Of each file any set of sectors, of each directory the changes up to some point. The same seed finds the same.
+    /// Of each file any set of sectors, of each directory the changes up to some point. The same
+    /// seed finds the same.
     Torn(u64),
 }
 
@@ -488,7 +493,8 @@ impl std::fmt::Debug for MemoryFile {
 }
 
 impl MemoryFile {
-    /// Does `work` on the content, if the operation is to be done. A cut write is found as power failures leave it.
+    /// Does `work` on the content, if the operation is to be done. A cut write is found as power
+    /// failures leave it.
     fn with<T>(
         &self,
         operation: Operation,
@@ -566,7 +572,8 @@ impl DiskFile for MemoryFile {
                         pending.apply(&mut content.durable);
                     }
                 }
-                // The kernel marks the pages clean all the same: a later sync has nothing left to write.
+                // The kernel marks the pages clean all the same: a later sync has nothing left to
+                // write.
                 Verdict::Fail(_) | Verdict::BadBlock => content.pending.clear(),
                 Verdict::Pretend | Verdict::Cut => {}
             }

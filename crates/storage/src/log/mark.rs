@@ -1,8 +1,9 @@
 //! The mark: how far the log was reported durable, in a small file of its own.
 //!
-//! Two slots in two sectors are written in turn, so that a torn write leaves the other. The mark is written behind each
-//! sync of the log, and synced itself at most a second later and with every vote. It never says more than the log
-//! has, and never goes back: a truncation is a record of the log like any other.
+//! Two slots in two sectors are written in turn, so that a torn write leaves the other. The mark is
+//! written behind each sync of the log, and synced itself at most a second later and with every
+//! vote. It never says more than the log has, and never goes back: a truncation is a record of the
+//! log like any other.
 
 use super::Position;
 use super::format::{number, small};
@@ -145,7 +146,8 @@ impl MarkFile {
     }
 }
 
-/// `crc (4) | segment (4) | offset (4) | chain (4) | whether there is an entry (4) | sequence, term, index, vote (8 each)`.
+/// `crc (4) | segment (4) | offset (4) | chain (4) | whether there is an entry (4) | sequence,
+/// term, index, vote (8 each)`.
 fn encode(mark: &Mark) -> [u8; SLOT_BYTES] {
     let last = mark.last.unwrap_or(Position { term: 0, index: 0 });
     let mut slot = [0; SLOT_BYTES];

@@ -1,12 +1,13 @@
 //! What a log holds, found out before anything is built on it.
 //!
-//! Records are followed along their chain to where it ends. That end is a tail which was never synced and may be torn, or the
-//! place where something synced was lost. It is the latter when the mark lies behind it; when a whole record behind it says that
-//! everything up to somewhere behind it was durable before; and when a later segment follows, since a segment is
-//! begun when the one before is durable.
+//! Records are followed along their chain to where it ends. That end is a tail which was never
+//! synced and may be torn, or the place where something synced was lost. It is the latter when the
+//! mark lies behind it; when a whole record behind it says that everything up to somewhere behind
+//! it was durable before; and when a later segment follows, since a segment is begun when the one
+//! before is durable.
 //!
-//! The first segment may hold entries that are purged. Nothing needs them, and the key that they are sealed with may be forgotten: only
-//! an entry that is left must have its key.
+//! The first segment may hold entries that are purged. Nothing needs them, and the key that they
+//! are sealed with may be forgotten: only an entry that is left must have its key.
 
 use super::format::{self, Facts, HEADER_BYTES, Header, Kind, Stored};
 use super::mark::Mark;
@@ -257,7 +258,8 @@ impl Recovery<'_> {
         ))
     }
 
-    /// Whether every entry that is left can be opened: a start must not go on to where a key is missed.
+    /// Whether every entry that is left can be opened: a start must not go on to where a key is
+    /// missed.
     fn check_keys(&self) -> Result<(), StorageError> {
         match self.unopenable.first_key_value() {
             None => Ok(()),
@@ -287,12 +289,12 @@ impl Recovery<'_> {
     }
 }
 
-/// Makes the end what it was found to be: writes again what the mark does not know to be durable, and overwrites records behind it, which
-/// a later end could be taken to belong to.
+/// Makes the end what it was found to be: writes again what the mark does not know to be durable,
+/// and overwrites records behind it, which a later end could be taken to belong to.
 ///
-/// A sync of an earlier life may have failed. The system then takes what was to be synced for clean: it can be read, is on no disk,
-/// and no later sync brings it there (PAR/CTRL, FAST '18). Only a write of the same bytes does. Segments before the last were durable when it
-/// was begun.
+/// A sync of an earlier life may have failed. The system then takes what was to be synced for
+/// clean: it can be read, is on no disk, and no later sync brings it there (PAR/CTRL, FAST '18).
+/// Only a write of the same bytes does. Segments before the last were durable when it was begun.
 pub(super) fn sweep(segments: &Segments, found: &Found, mark: &Mark) -> Result<(), StorageError> {
     let path = segments.path_of(found.segment);
     let io = |error: std::io::Error| StorageError::io("writing", &path, &error);

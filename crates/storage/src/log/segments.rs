@@ -1,7 +1,7 @@
 //! The files of the log: made, recycled, read, dropped.
 //!
-//! A segment has its name only when its header is whole and synced. One that is dropped becomes a spare, to be
-//! overwritten: that spares the disk the work of finding room while a sync waits.
+//! A segment has its name only when its header is whole and synced. One that is dropped becomes a
+//! spare, to be overwritten: that spares the disk the work of finding room while a sync waits.
 
 use super::Record;
 use super::format::{self, HEADER_BYTES, Header, Kind};
@@ -88,7 +88,8 @@ impl Segments {
         })
     }
 
-    /// Makes a segment durable under its name. What lies behind its header is of no segment, or of an earlier one.
+    /// Makes a segment durable under its name. What lies behind its header is of no segment, or of
+    /// an earlier one.
     pub(super) fn make(&self, header: &Header) -> Result<Arc<dyn DiskFile>, StorageError> {
         let path = self.path_of(header.segment);
         let io = |error: io::Error| StorageError::io("making", &path, &error);
@@ -113,7 +114,8 @@ impl Segments {
         Ok(file)
     }
 
-    /// Makes the names durable: a spare may only be overwritten when its old name, a segment's, will not come back.
+    /// Makes the names durable: a spare may only be overwritten when its old name, a segment's,
+    /// will not come back.
     pub(super) fn sync_names(&self) -> Result<(), StorageError> {
         self.disk
             .sync_dir(&self.dir)

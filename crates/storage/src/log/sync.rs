@@ -1,4 +1,5 @@
-//! The one who writes: takes all records that wait, writes them, syncs once, and reports all of them.
+//! The one who writes: takes all records that wait, writes them, syncs once, and reports all of
+//! them.
 
 use super::format::Header;
 use super::mark::{Mark, MarkFile};
@@ -72,7 +73,8 @@ impl Writer {
         shared.room.notify_all();
         let durable = result.is_ok();
         for flushed in group.waiting {
-            // Innermost, so that the process ends before the others who wait learn that nobody answers them.
+            // Innermost, so that the process ends before the others who wait learn that nobody
+            // answers them.
             let _vital = Vital;
             flushed(result.clone());
         }
@@ -86,7 +88,8 @@ impl Writer {
         }
     }
 
-    /// A failure is final: what comes after it is refused, since the page cache can no longer be believed.
+    /// A failure is final: what comes after it is refused, since the page cache can no longer be
+    /// believed.
     fn note(&self, result: &Result<(), StorageError>) {
         let Err(error) = result else { return };
         let mut core = self.shared.core.lock();

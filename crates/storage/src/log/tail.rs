@@ -114,8 +114,9 @@ impl Tail {
         self.extents.front().map(|extent| extent.segment)
     }
 
-    /// Where the entries of `range`, which are all there, are to be read from: the extents of those that are not in memory,
-    /// and those that are, up to the one with which `limit` bytes are reached.
+    /// Where the entries of `range`, which are all there, are to be read from: the extents of those
+    /// that are not in memory, and those that are, up to the one with which `limit` bytes are
+    /// reached.
     pub(super) fn find(&self, range: &Range<u64>, limit: usize) -> (Vec<Extent>, Vec<Record>) {
         let cached = self.first + (self.extents.len() - self.cache.len()) as u64;
         let (mut extents, mut records, mut bytes) = (Vec::new(), Vec::new(), 0);

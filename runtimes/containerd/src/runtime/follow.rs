@@ -1,8 +1,8 @@
 //! The one task that follows containerd: whether it answers, what has ended, and what it has that
 //! nobody knows.
 //!
-//! Events say at once what happened. A look at all tasks, after each connection and from time to time,
-//! finds what events did not say.
+//! Events say at once what happened. A look at all tasks, after each connection and from time to
+//! time, finds what events did not say.
 
 use futures::StreamExt;
 use pontoon_runtime::{ContainerId, RuntimeEvent, SandboxId};
@@ -116,8 +116,8 @@ fn judge(version: &str) -> Result<(), CallError> {
     Ok(())
 }
 
-/// Subscribes to ends. containerd answers a subscription only with the first event, so events of our
-/// own are published until one arrives.
+/// Subscribes to ends. containerd answers a subscription only with the first event, so events of
+/// our own are published until one arrives.
 async fn subscribe(inner: &Weak<Inner>, daemon: &Daemon) -> Result<Streaming<Envelope>, CallError> {
     let namespace = match inner.upgrade() {
         Some(inner) => inner.config.namespace.clone(),
@@ -217,8 +217,8 @@ async fn look_at_all(inner: &Arc<Inner>) -> Result<(), CallError> {
     sweep(inner).await
 }
 
-/// Ends and removes containers of ours that no record explains: the state directory was deleted while
-/// they ran.
+/// Ends and removes containers of ours that no record explains: the state directory was deleted
+/// while they ran.
 async fn sweep(inner: &Arc<Inner>) -> Result<(), CallError> {
     let own = inner.config.state_dir.display();
     let request = ListContainersRequest {

@@ -208,8 +208,8 @@ pub(super) async fn snapshot(
     Ok(prepared.mounts)
 }
 
-/// Tells containerd of the container. Its labels are for people who look at it with other tools, and
-/// for finding what no state directory explains.
+/// Tells containerd of the container. Its labels are for people who look at it with other tools,
+/// and for finding what no state directory explains.
 async fn describe(
     inner: &Inner,
     sandbox: &Sandbox,

@@ -223,8 +223,8 @@ async fn carry_to_terminal(
     }
 }
 
-/// Waits until the command has ended and its output is handed over. A caller who drops the session, and the end of
-/// the container, end the command and everything that it started.
+/// Waits until the command has ended and its output is handed over. A caller who drops the session,
+/// and the end of the container, end the command and everything that it started.
 async fn accompany(
     mut child: Child,
     carriers: Carriers,

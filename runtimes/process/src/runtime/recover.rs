@@ -1,7 +1,8 @@
-//! From an attempt's directory to its state: after a restart of the agent, after a start, after a shim's end.
+//! From an attempt's directory to its state: after a restart of the agent, after a start, after a
+//! shim's end.
 //!
-//! A shim that was killed leaves a mark and no end. Whoever finds that takes the attempt's lock, kills what is left,
-//! and writes the end it did not see.
+//! A shim that was killed leaves a mark and no end. Whoever finds that takes the attempt's lock,
+//! kills what is left, and writes the end it did not see.
 
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
@@ -23,8 +24,8 @@ use crate::{procfs, syscall};
 /// Exit code of a container whose end nobody saw: that of a killed one.
 const UNKNOWN_EXIT: i32 = 137;
 
-/// Pause between two looks at a shim that is starting its program, in milliseconds. Only an agent that restarted in
-/// that very moment looks.
+/// Pause between two looks at a shim that is starting its program, in milliseconds. Only an agent
+/// that restarted in that very moment looks.
 const STARTING_PAUSE_MILLIS: u64 = 5;
 
 /// What a directory says.
@@ -66,7 +67,8 @@ pub(super) async fn recover(inner: &Arc<Inner>) -> io::Result<()> {
             .sandboxes
             .insert(sandbox.id.clone(), sandbox.clone());
         let containers = match fs::read_dir(sandbox.directory.containers()) {
-            // The agent died while it removed the sandbox, or made it. Whoever wants it gone asks again.
+            // The agent died while it removed the sandbox, or made it. Whoever wants it gone asks
+            // again.
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             containers => containers?,
         };
@@ -231,14 +233,16 @@ fn bury(directory: &ContainerDirectory, group: Option<&crate::cgroup::Group>) ->
         finished_at: Timestamp::now(),
     };
     if let Err(error) = layout::write_record(&directory.exit(), &exit, Durability::Synced) {
-        // A full disk must not keep a dead container running in the list; the next agent comes to the same end.
+        // A full disk must not keep a dead container running in the list; the next agent comes to
+        // the same end.
         tracing::warn!(path = %directory.path().display(), %error, "the end of a container is not recorded");
     }
     Ok(exit)
 }
 
-/// Kills the program and the rest of its session, and waits until the program is gone. A number is not given to a new
-/// process while a session of that number has members, so members of the session are ours unless its leader is another.
+/// Kills the program and the rest of its session, and waits until the program is gone. A number is
+/// not given to a new process while a session of that number has members, so members of the session
+/// are ours unless its leader is another.
 fn kill_session(started: &StartedRecord) -> io::Result<()> {
     let (pid, start) = (started.program.pid, started.program.start);
     if procfs::stat(pid).is_ok_and(|stat| stat.start != start) {

@@ -19,7 +19,8 @@ use crate::procfs;
 pub(super) struct SandboxRecord {
     pub spec: SandboxSpec,
     pub created_at: Timestamp,
-    /// What of the pod's own limits could not be enforced; repeated in each of its containers' warnings.
+    /// What of the pod's own limits could not be enforced; repeated in each of its containers'
+    /// warnings.
     pub warnings: Vec<String>,
     /// The kernel instance it was made in; `None` in a record from before this was kept.
     #[serde(default)]
@@ -30,8 +31,9 @@ pub(super) struct SandboxRecord {
 const NSFS_MAGIC: i64 = 0x6e73_6673;
 
 impl SandboxRecord {
-    /// Whether containers can still be started in it. What a sandbox is made of besides files ends with the machine, and a
-    /// namespace that was named by a mount with the mount: the name is then an ordinary file.
+    /// Whether containers can still be started in it. What a sandbox is made of besides files ends
+    /// with the machine, and a namespace that was named by a mount with the mount: the name is then
+    /// an ordinary file.
     pub(super) fn stands(&self) -> bool {
         let same_boot = |made_in: &String| *made_in == procfs::boot_id();
         let is_namespace = |path: &PathBuf| {

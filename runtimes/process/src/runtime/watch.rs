@@ -20,7 +20,8 @@ pub(super) fn shim(inner: &Inner, verb: &str) -> Command {
     shim_command(&inner.shim_command, verb)
 }
 
-/// As [`shim`], before there is a runtime. The configuration is checked by the probe, which is the first use.
+/// As [`shim`], before there is a runtime. The configuration is checked by the probe, which is the
+/// first use.
 pub(super) fn shim_command(command: &[std::ffi::OsString], verb: &str) -> Command {
     let (program, args) = command
         .split_first()
@@ -46,7 +47,8 @@ impl AsFd for Pidfd {
     }
 }
 
-/// Starts the task that records the container's end. It holds the runtime weakly and ends with the container.
+/// Starts the task that records the container's end. It holds the runtime weakly and ends with the
+/// container.
 pub(super) fn watch(inner: &Arc<Inner>, container: Arc<Container>, shim: Arc<Shim>) {
     let weak: Weak<Inner> = Arc::downgrade(inner);
     tokio::spawn(async move {
@@ -83,11 +85,13 @@ async fn await_empty(group: Group) {
 }
 
 async fn await_end(pidfd: Pidfd) {
-    // SAFETY: the shim's handle is never replaced, and the `Arc` inside keeps it open as long as it is registered.
+    // SAFETY: the shim's handle is never replaced, and the `Arc` inside keeps it open as long as it
+    // is registered.
     let registered = unsafe { AsyncFd::register_with_interest(pidfd, Interest::READABLE) };
     match registered {
         Ok(registered) => {
-            // A pidfd stays readable; an error means that the reactor is gone, and with it this process.
+            // A pidfd stays readable; an error means that the reactor is gone, and with it this
+            // process.
             let _ = registered.readable().await;
             reap(registered.get_ref());
         }

@@ -1,6 +1,7 @@
 //! What /etc/passwd and /etc/group say of a user, as containerd reads them: passwd(5), group(5).
 //!
-//! The files are those that the program sees. Users that only a network service knows are not looked up.
+//! The files are those that the program sees. Users that only a network service knows are not
+//! looked up.
 
 use std::fs;
 use std::path::Path;

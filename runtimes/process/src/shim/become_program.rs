@@ -25,8 +25,8 @@ use crate::syscall;
 /// Where programs are looked for when the environment does not say: Debian's default for root.
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// Sets the container's OOM score. The agent's own score protects the agent, so the program must not
-/// keep it. Some agents lack the capability to lower a score; the program then runs without it.
+/// Sets the container's OOM score. The agent's own score protects the agent, so the program must
+/// not keep it. Some agents lack the capability to lower a score; the program then runs without it.
 pub(super) fn take_oom_score(plan: &LaunchPlan) {
     let _ = fs::write(
         "/proc/self/oom_score_adj",
@@ -135,8 +135,8 @@ fn connect(ends: &ProgramEnds) -> Result<(), StartFailure> {
     Ok(())
 }
 
-/// Takes on the user, the directory and the environment, and executes the command. `parent` is the process whose
-/// death kills this one.
+/// Takes on the user, the directory and the environment, and executes the command. `parent` is the
+/// process whose death kills this one.
 pub(super) fn execute(
     command: &[String],
     identity: &Identity,
@@ -145,8 +145,8 @@ pub(super) fn execute(
     let rights = Rights::bound(identity)?;
     let home = user::become_user(identity)?;
     rights.drop_others()?;
-    // After the change of user, which would clear it. A parent that died in between has sent nothing, hence the check;
-    // across pid namespaces the parent's number reads 0.
+    // After the change of user, which would clear it. A parent that died in between has sent
+    // nothing, hence the check; across pid namespaces the parent's number reads 0.
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)
         .map_err(|e| StartFailure::preparation("parent", e))?;
     let now = nix::unistd::getppid();

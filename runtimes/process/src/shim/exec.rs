@@ -1,11 +1,12 @@
 //! `exec`: a command beside a container's program, in the same namespaces, groups and identity.
 //!
-//! Three processes take part. The first is the agent's child. It stays in the node's pid namespace, passes on what the agent
-//! orders, and ends with the command's exit code, or 128 plus its signal. Below it, in the container's pid namespace, is the
-//! [`Keeper`], and below that the command. An agent that dies ends all three.
+//! Three processes take part. The first is the agent's child. It stays in the node's pid namespace,
+//! passes on what the agent orders, and ends with the command's exit code, or 128 plus its signal.
+//! Below it, in the container's pid namespace, is the [`Keeper`], and below that the command. An
+//! agent that dies ends all three.
 //!
-//! Standard streams are those the agent gave; with a terminal, its slave end is all three. A command that cannot be executed is told
-//! through `REQUEST.failed`.
+//! Standard streams are those the agent gave; with a terminal, its slave end is all three. A
+//! command that cannot be executed is told through `REQUEST.failed`.
 
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, setns};

@@ -8,9 +8,10 @@ use std::os::fd::AsFd;
 use crate::limits::KILL_WAIT_MILLIS;
 use crate::{procfs, syscall};
 
-/// Kills every child of this process. Their own children become children of a subreaper in turn, so a caller who wants all
-/// of them gone repeats this after each death. False when the mounted `/proc` belongs to another pid namespace: its
-/// numbers mean other processes here, so nobody is killed.
+/// Kills every child of this process. Their own children become children of a subreaper in turn, so
+/// a caller who wants all of them gone repeats this after each death. False when the mounted
+/// `/proc` belongs to another pid namespace: its numbers mean other processes here, so nobody is
+/// killed.
 pub(super) fn kill_children() -> bool {
     let own = nix::unistd::getpid().as_raw();
     if procfs::own_pid().ok() != Some(own) {

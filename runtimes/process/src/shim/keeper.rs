@@ -1,8 +1,9 @@
 //! The process above a command of `exec`, in the container's pid namespace.
 //!
-//! It is a subreaper: everything that the command starts stays below it, whatever session it is in, until the keeper ends.
-//! It ends with the command's exit code when nothing is left below it, or when the command has ended and nobody waits for
-//! output any longer. What still runs then stays in the container, as a server that was started by hand should.
+//! It is a subreaper: everything that the command starts stays below it, whatever session it is in,
+//! until the keeper ends. It ends with the command's exit code when nothing is left below it, or
+//! when the command has ended and nobody waits for output any longer. What still runs then stays in
+//! the container, as a server that was started by hand should.
 
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill};
@@ -18,7 +19,8 @@ const UNKNOWN: u8 = 255;
 pub(super) struct Keeper {
     pub command: Pid,
     pub orders: Orders,
-    /// Whether the container's supervisor adopts the processes that are left. If not, they are killed.
+    /// Whether the container's supervisor adopts the processes that are left. If not, they are
+    /// killed.
     pub can_leave: bool,
 }
 

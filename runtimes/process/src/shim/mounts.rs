@@ -1,11 +1,12 @@
 //! What a container sees of files: volumes at their paths, the pod's resolv.conf and hosts, and
 //! below them either a private view of the node's file system or the root of an image ([`root`]).
 //!
-//! A volume's path may not exist on the node. It is then made without touching the node: the nearest existing
-//! directory is covered by a memory file system in which every existing entry is mounted again, and which has room
-//! for the missing name. Files below existing entries stay the node's own, readable and writable as before; a name made
-//! directly in such a covered directory lives as long as the container. An overlay would be shorter to write, but would
-//! turn every write below it into one that is lost, and hide mounts. For `/` the cover becomes the root.
+//! A volume's path may not exist on the node. It is then made without touching the node: the
+//! nearest existing directory is covered by a memory file system in which every existing entry is
+//! mounted again, and which has room for the missing name. Files below existing entries stay the
+//! node's own, readable and writable as before; a name made directly in such a covered directory
+//! lives as long as the container. An overlay would be shorter to write, but would turn every write
+//! below it into one that is lost, and hide mounts. For `/` the cover becomes the root.
 //!
 //! Invariant: nothing here changes a mount or a file outside the private namespace, except files
 //! inside volumes and in the attempt's own directory, and mounts inside bidirectional volumes.
@@ -290,8 +291,9 @@ impl View {
 /// Symbolic links followed on the way to a path before it counts as a loop: the kernel's own limit.
 const LINKS: usize = 40;
 
-/// The longest existing part of a path, without symbolic links, and the names that are missing from it. A link that
-/// points to nothing, such as /etc/resolv.conf where its service does not run, is followed to what it should point to.
+/// The longest existing part of a path, without symbolic links, and the names that are missing from
+/// it. A link that points to nothing, such as /etc/resolv.conf where its service does not run, is
+/// followed to what it should point to.
 fn split_existing(path: &Path) -> io::Result<(PathBuf, Vec<PathBuf>)> {
     let invalid = |message: String| io::Error::new(io::ErrorKind::InvalidInput, message);
     if !path.is_absolute() || path.components().any(|part| part == Component::ParentDir) {

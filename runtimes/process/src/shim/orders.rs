@@ -1,4 +1,5 @@
-//! How the processes of an `exec` are told what to do: by signal, or by the end of the process that gives the orders.
+//! How the processes of an `exec` are told what to do: by signal, or by the end of the process that
+//! gives the orders.
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
@@ -9,7 +10,8 @@ use std::os::fd::{AsFd, OwnedFd};
 /// Kill the command and everything that it started.
 pub(crate) const END: Signal = Signal::SIGTERM;
 
-/// Nobody waits for output any longer: once the command has ended, leave alone what it left running.
+/// Nobody waits for output any longer: once the command has ended, leave alone what it left
+/// running.
 pub(crate) const LEAVE: Signal = Signal::SIGHUP;
 
 /// What was heard since the last time.

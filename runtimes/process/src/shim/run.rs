@@ -37,7 +37,8 @@ pub(super) fn run(directory: PathBuf) -> ExitCode {
     }
 }
 
-/// Leaves the agent's session and becomes nobody's child. `None` in the process that stays behind to be reaped.
+/// Leaves the agent's session and becomes nobody's child. `None` in the process that stays behind
+/// to be reaped.
 fn detach(directory: &ContainerDirectory) -> io::Result<Option<LaunchPlan>> {
     let plan: LaunchPlan =
         layout::read_record(&directory.plan())?.ok_or(io::ErrorKind::NotFound)?;
@@ -145,7 +146,8 @@ fn start(
             ends.welcome_guests(&directory.attach(), plan.spec.stdin_once)
                 .map_err(failed("attach"))?;
             let started_at = Timestamp::now();
-            // A program that has ended already has left its record in /proc, because it is not reaped yet.
+            // A program that has ended already has left its record in /proc, because it is not
+            // reaped yet.
             let program = ProcessIdentity::of(birth.pid).map_err(failed("program"))?;
             let started = StartedRecord {
                 program,
@@ -244,7 +246,8 @@ fn program(
 }
 
 fn tell(sink: &OwnedFd, bytes: &[u8]) {
-    // Far below a pipe's capacity, so one write takes it all; a shim that is gone cannot be told anything.
+    // Far below a pipe's capacity, so one write takes it all; a shim that is gone cannot be told
+    // anything.
     let _ = nix::unistd::write(sink, bytes);
 }
 
@@ -288,7 +291,8 @@ fn never_ran(failure: &StartFailure) -> Exit {
 
 fn record_exit(directory: &ContainerDirectory, exit: &Exit) {
     if let Err(error) = layout::write_record(&directory.exit(), exit, Durability::Synced) {
-        // The next agent then reports an unknown end, which is the truth as far as the disk knows it.
+        // The next agent then reports an unknown end, which is the truth as far as the disk knows
+        // it.
         eprintln!("exit record {}: {error}", directory.exit().display());
     }
 }

@@ -129,7 +129,8 @@ impl Supervisor {
             let woken = self.wait();
             for index in woken.readable {
                 if !self.ends.copy_once(index) {
-                    // The rest of a last line is written by `drain`, so the stream stays and is only not asked again.
+                    // The rest of a last line is written by `drain`, so the stream stays and is
+                    // only not asked again.
                     self.ends.outputs[index].ended = true;
                 }
             }
@@ -198,7 +199,8 @@ impl Supervisor {
     fn obey(&mut self) {
         while let Ok(Some(info)) = self.signals.read_signal() {
             match Signal::try_from(info.ssi_signo as i32) {
-                // The program may have ended in between; it is not reaped yet, so its number is still its own.
+                // The program may have ended in between; it is not reaped yet, so its number is
+                // still its own.
                 Ok(Signal::SIGTERM) => self.ask_to_end(),
                 Ok(Signal::SIGUSR1) => drop(kill(self.program, Signal::SIGKILL)),
                 _ => {}
@@ -223,8 +225,9 @@ impl Supervisor {
         }
     }
 
-    /// Kills whatever the program has left. As init one call reaches every process of the namespace; as a subreaper the
-    /// children are killed generation by generation, each generation's orphans becoming children in turn.
+    /// Kills whatever the program has left. As init one call reaches every process of the
+    /// namespace; as a subreaper the children are killed generation by generation, each
+    /// generation's orphans becoming children in turn.
     fn kill_all(&self) {
         for _ in 0..KILL_ROUNDS {
             match self.family {

@@ -112,7 +112,8 @@ fn restart_rule(rule: &ContainerRestartRule, path: &Path<'_>, errors: &mut Error
     }
 }
 
-/// An init container runs to its end; only one that keeps running beside the pod (a sidecar) can be probed.
+/// An init container runs to its end; only one that keeps running beside the pod (a sidecar) can be
+/// probed.
 fn init(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     if container.restart_policy.as_deref() == Some("Always") {
         probes::validate(container, spec, path, errors);
@@ -254,7 +255,8 @@ fn number(port: i32, field: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-/// In the host's network a port of a container is the host's. Where a template says nothing, its pods get the same port.
+/// In the host's network a port of a container is the host's. Where a template says nothing, its
+/// pods get the same port.
 pub(super) fn host_network(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     if spec.host_network != Some(true) {
         return;

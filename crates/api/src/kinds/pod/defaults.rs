@@ -121,7 +121,8 @@ fn container(container: &mut Container) {
     }
 }
 
-/// An image with the tag `latest`, or with neither tag nor digest, may change under its name and is always pulled.
+/// An image with the tag `latest`, or with neither tag nor digest, may change under its name and is
+/// always pulled.
 fn pull_policy(image: &str) -> &'static str {
     let (name, digest) = image.split_once('@').unwrap_or((image, ""));
     let last = name.rsplit('/').next().unwrap_or(name);

@@ -6,8 +6,8 @@ use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use std::collections::BTreeMap;
 
-/// Takes everything but resources from the old pod. Where containers came, went or changed places, all stays as it was sent, to be
-/// refused.
+/// Takes everything but resources from the old pod. Where containers came, went or changed places,
+/// all stays as it was sent, to be refused.
 pub(super) fn keep_the_rest(pod: &mut Pod, old: &Pod) {
     let (Some(new), Some(old_spec)) = (&pod.spec, &old.spec) else {
         return;

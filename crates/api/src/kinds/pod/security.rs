@@ -65,7 +65,8 @@ pub(super) fn pod(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-/// Kernel parameters that belong to a namespace of the pod's; in the host's they would be the host's.
+/// Kernel parameters that belong to a namespace of the pod's; in the host's they would be the
+/// host's.
 fn sysctls(sysctls: &[Sysctl], spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     let mut names = BTreeSet::new();
     for (index, sysctl) in sysctls.iter().enumerate() {

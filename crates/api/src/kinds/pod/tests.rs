@@ -283,7 +283,8 @@ fn every_mistake_is_reported_at_once() {
     );
 }
 
-/// A pod with a field of its spec, or of its only container, set otherwise; and what is wrong with it.
+/// A pod with a field of its spec, or of its only container, set otherwise; and what is wrong with
+/// it.
 fn mistakes(pointer: &str, value: Value) -> Vec<String> {
     let mut sent =
         body(json!({"containers": [{"name": "c", "image": "app:1"}], "volumes": [{"name": "v"}]}));

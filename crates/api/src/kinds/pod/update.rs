@@ -44,7 +44,8 @@ fn count(spec: &PodSpec) -> usize {
     spec.init_containers.as_ref().map_or(0, Vec::len)
 }
 
-/// A deadline may be set or shortened, not lengthened or lifted. Tells whether it is worth looking on.
+/// A deadline may be set or shortened, not lengthened or lifted. Tells whether it is worth looking
+/// on.
 fn deadline(new: &PodSpec, old: &PodSpec, path: &Path<'_>, errors: &mut Errors) -> bool {
     let field = path.child("activeDeadlineSeconds");
     match (new.active_deadline_seconds, old.active_deadline_seconds) {
@@ -139,7 +140,8 @@ fn gated(masked: &mut PodSpec, old: &PodSpec, path: &Path<'_>, errors: &mut Erro
     }
 }
 
-/// What is required of nodes may grow within each term. Terms are alternatives, so another one would widen the choice.
+/// What is required of nodes may grow within each term. Terms are alternatives, so another one
+/// would widen the choice.
 fn node_affinity(
     new: Option<&NodeAffinity>,
     old: Option<&NodeAffinity>,

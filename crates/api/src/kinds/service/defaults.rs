@@ -69,7 +69,8 @@ pub(super) fn ingress(service: &mut Service) {
     }
 }
 
-/// `clusterIP` and `clusterIPs` say the same twice: whoever writes only the older field means both (`normalizeClusterIPs`).
+/// `clusterIP` and `clusterIPs` say the same twice: whoever writes only the older field means both
+/// (`normalizeClusterIPs`).
 pub(super) fn cluster_ips(spec: &mut ServiceSpec, old: Option<&ServiceSpec>) {
     let text = |spec: &ServiceSpec| spec.cluster_ip.clone().unwrap_or_default();
     let list = |spec: &ServiceSpec| spec.cluster_ips.clone().unwrap_or_default();
@@ -139,7 +140,8 @@ fn keep_node_ports(ports: &mut [ServicePort], old: &[ServicePort]) {
     }
 }
 
-/// Drops what the new type has no use for, unless the author changed it too (`dropTypeDependentFields`).
+/// Drops what the new type has no use for, unless the author changed it too
+/// (`dropTypeDependentFields`).
 pub(super) fn drop_unused(spec: &mut ServiceSpec, old: &ServiceSpec) {
     if has_cluster_ip(old) && !has_cluster_ip(spec) {
         if (&spec.cluster_ip, &spec.cluster_ips) == (&old.cluster_ip, &old.cluster_ips) {

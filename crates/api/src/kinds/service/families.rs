@@ -1,7 +1,8 @@
-//! Address families: which ones a service may have where the cluster gives its services IPv4 addresses.
+//! Address families: which ones a service may have where the cluster gives its services IPv4
+//! addresses.
 //!
-//! Follows Kubernetes' `initIPFamilyFields` on a single-stack cluster. A headless service without a selector may have any families,
-//! because whoever writes its endpoints chooses their addresses.
+//! Follows Kubernetes' `initIPFamilyFields` on a single-stack cluster. A headless service without a
+//! selector may have any families, because whoever writes its endpoints chooses their addresses.
 
 use super::{has_cluster_ip, is_headless};
 use crate::validation::{Errors, FieldError, Path, format};
@@ -77,7 +78,8 @@ fn default_policy(spec: &mut ServiceSpec, old: Option<&ServiceSpec>) {
     spec.ip_family_policy = Some(before.unwrap_or_else(|| fresh.to_owned()));
 }
 
-/// Addresses, families and policy by themselves and against each other (`ValidateServiceClusterIPsRelatedFields`).
+/// Addresses, families and policy by themselves and against each other
+/// (`ValidateServiceClusterIPsRelatedFields`).
 fn addresses(spec: &ServiceSpec, old: Option<&ServiceSpec>, errors: &mut Errors) {
     let path = Path::new("spec");
     let field = path.child("clusterIPs");

@@ -155,7 +155,8 @@ fn port(port: &ServicePort, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-/// A port of the nodes leads to one port of the service, whatever the protocol; so does a port of the service for one protocol.
+/// A port of the nodes leads to one port of the service, whatever the protocol; so does a port of
+/// the service for one protocol.
 fn repeated_ports(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("ports");
     let ports = || spec.ports.iter().flatten().enumerate();

@@ -1,7 +1,8 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
 
-/// What opens streams 1 and 3, compressed by zlib with the dictionary: one compressed stream for both.
+/// What opens streams 1 and 3, compressed by zlib with the dictionary: one compressed stream for
+/// both.
 const OPENING: [&str; 2] = [
     "800300010000003c0000000100000000000078f9e3c6a7c202253a48f95b044aab4c16064092b308125b99a054cc68004e872545a989b9d0a2863515141100000000ffff",
     "800300010000001600000003000000000000224b2ba8944a04000000ffff",

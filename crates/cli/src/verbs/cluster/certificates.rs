@@ -36,7 +36,8 @@ pub struct ShowArgs {
 /// Arguments of `cluster certificates revoke`.
 #[derive(Debug, clap::Args)]
 pub struct RevokeOneArgs {
-    /// The serial number in hexadecimal, as `show` and the servers' logs print it, or sha256/FINGERPRINT.
+    /// The serial number in hexadecimal, as `show` and the servers' logs print it, or
+    /// sha256/FINGERPRINT.
     #[arg(required_unless_present = "filename", conflicts_with = "filename")]
     pub serial: Option<String>,
     /// A kubeconfig or PEM file with the certificate.

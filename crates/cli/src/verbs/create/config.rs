@@ -12,7 +12,8 @@ pub struct DataArgs {
     /// A key and its text.
     #[arg(long, value_name = "KEY=VALUE")]
     pub from_literal: Vec<String>,
-    /// A file, a key and a file, or a directory of files. Without a key, the file's name is the key.
+    /// A file, a key and a file, or a directory of files. Without a key, the file's name is the
+    /// key.
     #[arg(long, value_name = "[KEY=]FILE")]
     pub from_file: Vec<String>,
     /// A file with lines KEY=VALUE.

@@ -1,5 +1,5 @@
-//! Files of variables, a line `NAME=VALUE` each, by kubectl's rules: a value is taken as it stands, quotes included, and a
-//! name without `=` takes its value from the environment.
+//! Files of variables, a line `NAME=VALUE` each, by kubectl's rules: a value is taken as it stands,
+//! quotes included, and a name without `=` takes its value from the environment.
 
 use crate::{error::CliError, files};
 use pontoon_api::text::lines;

@@ -1,4 +1,5 @@
-//! What is asked of the kernel to reach other nodes: routes that carry our mark, and the VXLAN interface.
+//! What is asked of the kernel to reach other nodes: routes that carry our mark, and the VXLAN
+//! interface.
 
 use super::{Netlink, REPLACE, Request, append};
 use ipnet::Ipv4Net;
@@ -16,8 +17,8 @@ use rtnetlink::{LinkVxlan, RouteMessageBuilder};
 use std::io;
 use std::net::Ipv4Addr;
 
-/// What tells our routes to other nodes from other programs' (`rtm_protocol`): a number that `rtnetlink(7)` leaves to users and
-/// that iproute2's list gives to nobody.
+/// What tells our routes to other nodes from other programs' (`rtm_protocol`): a number that
+/// `rtnetlink(7)` leaves to users and that iproute2's list gives to nobody.
 const OURS: RouteProtocol = RouteProtocol::Other(112);
 
 /// A way out of this node.
@@ -151,7 +152,8 @@ fn node_route(to: Ipv4Net, gateway: Ipv4Addr, index: u32, source: Ipv4Addr) -> R
         .build()
 }
 
-/// Routes another node's addresses by way of `gateway` behind an interface, in place of the route that is there.
+/// Routes another node's addresses by way of `gateway` behind an interface, in place of the route
+/// that is there.
 pub(crate) fn add_node_route(
     to: Ipv4Net,
     gateway: Ipv4Addr,
