@@ -77,6 +77,7 @@ impl<K: Kv> Machine<K> {
     /// # Errors
     /// [`KvError`] when the store cannot be read or is corrupt.
     pub fn open(kv: Arc<K>) -> Result<Self, KvError> {
+        compact::remove_remains(kv.as_ref())?;
         let view = load::view(kv.as_ref())?;
         Ok(Self { kv, view })
     }

@@ -34,7 +34,8 @@ pub const WATCH_BATCH: usize = 512;
 /// bytes of memory, 21 MB for all.
 pub const REQUESTS: usize = 262_144;
 
-/// History entries that one compaction command removes. So no compaction delays the log.
+/// History entries that one compaction command removes, unless one revision has more. So no
+/// compaction delays the log.
 pub const COMPACTION_ENTRIES: usize = 10_000;
 
 /// Writes in one transaction of a restore: enough to share a sync, and far below the limit of a

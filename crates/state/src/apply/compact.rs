@@ -1,40 +1,31 @@
 //! Applies a compaction: deletes what only old revisions need.
 
-use super::{Stage, load};
-use crate::kv::{Family, Kv, KvError};
+use super::{Stage, load, meta_key};
+use crate::kv::{Batch, Family, Kv, KvError};
 use crate::limits::COMPACTION_ENTRIES;
 use crate::outcome::Outcome;
 use pontoon_api::Revision;
 
 impl<K: Kv> Stage<'_, K> {
     /// Removes the history up to `target`, and each version that a removed revision replaced. It
-    /// removes at most [`COMPACTION_ENTRIES`] entries at once. Current objects do not change. The
-    /// compacted revision of the view says how far it came.
+    /// removes at most [`COMPACTION_ENTRIES`] entries at once, or one larger revision. Current
+    /// objects do not change. The compacted revision of the view says how far it came.
     pub(super) fn compact(&mut self, target: Revision) -> Result<Outcome, KvError> {
         let target = target.min(self.view.revision);
         if target > self.view.compacted {
-            let from = load::history_key(self.view.compacted.next(), 0);
             let until = load::history_key(target.next(), 0);
-            let entries = self
-                .kv
-                .scan(Family::History, &from, Some(&until), COMPACTION_ENTRIES)?;
-            let whole = entries.len() < COMPACTION_ENTRIES;
-            let mut reached = if whole { target } else { self.view.compacted };
-            if let Some((last, _)) = entries.last().filter(|_| !whole) {
-                let last = load::history_revision(last)?;
-                let first = load::history_revision(&entries[0].0)?;
-                // The last revision may continue after this page. It is left for the next time,
-                // unless the page holds only this revision.
-                reached = if first == last {
-                    last
-                } else {
-                    Revision(last.0 - 1)
-                };
-            }
+            let (entries, more) = load::whole_revisions(
+                self.kv,
+                self.view.compacted,
+                Some(&until),
+                COMPACTION_ENTRIES,
+            )?;
+            let mut reached = target;
             for (position, object_key) in &entries {
                 let revision = load::history_revision(position)?;
-                if revision <= reached {
-                    self.forget(position.to_vec(), object_key, revision)?;
+                self.forget(position.to_vec(), object_key, revision)?;
+                if more {
+                    reached = revision;
                 }
             }
             self.set_compacted(reached);
@@ -68,5 +59,31 @@ impl<K: Kv> Stage<'_, K> {
             self.batch.delete(Family::Versions, previous.to_vec());
         }
         Ok(())
+    }
+}
+
+/// Removes what is left of compacted revisions. Earlier versions compacted only the first 10,000
+/// writes of a transaction. An old version that stayed would be loaded as the current object once
+/// the object's removal is compacted. A store without such remains is not written to.
+pub(super) fn remove_remains<K: Kv>(kv: &K) -> Result<(), KvError> {
+    let compacted = load::read_revision(kv, meta_key::COMPACTED)?;
+    let until = load::history_key(compacted.next(), 0);
+    loop {
+        let entries = kv.scan(Family::History, &[], Some(&until), COMPACTION_ENTRIES)?;
+        if entries.is_empty() {
+            return Ok(());
+        }
+        let mut batch = Batch::default();
+        for (position, object_key) in entries {
+            let this = load::version_key(&object_key, load::history_revision(&position)?);
+            let oldest = load::version_key(&object_key, Revision(0));
+            for (version, json) in kv.scan(Family::Versions, &this, Some(&oldest), usize::MAX)? {
+                if version != this || json.is_empty() {
+                    batch.delete(Family::Versions, version.to_vec());
+                }
+            }
+            batch.delete(Family::History, position.to_vec());
+        }
+        kv.write(batch)?;
     }
 }

@@ -4,7 +4,7 @@ use super::meta_key;
 use crate::change::{Change, ChangeSet};
 use crate::digest::Digest;
 use crate::key::Key;
-use crate::kv::{Family, Kv, KvError};
+use crate::kv::{Family, Kv, KvError, Pair};
 use crate::object::{Meta, Object};
 use crate::requests;
 use crate::view::View;
@@ -47,7 +47,29 @@ pub(super) fn history_revision(bytes: &[u8]) -> Result<Revision, KvError> {
         .ok_or_else(|| KvError::Corrupt("history key".into()))
 }
 
-fn read_revision<K: Kv>(kv: &K, key: &[u8]) -> Result<Revision, KvError> {
+/// The first entries of the history after a revision, and before the key `until`. It gives whole
+/// revisions only: as many as fit in `page` entries, or else one, however large it is. The flag
+/// says whether more may follow.
+pub(super) fn whole_revisions<K: Kv>(
+    kv: &K,
+    after: Revision,
+    until: Option<&[u8]>,
+    page: usize,
+) -> Result<(Vec<Pair>, bool), KvError> {
+    let mut entries = kv.scan(Family::History, &history_key(after.next(), 0), until, page)?;
+    let Some((last, _)) = entries.last().filter(|_| entries.len() == page) else {
+        return Ok((entries, false));
+    };
+    let last = history_revision(last)?;
+    let (start, end) = (history_key(last, 0), history_key(last.next(), 0));
+    match entries.partition_point(|(position, _)| position[..] < start[..]) {
+        0 => entries = kv.scan(Family::History, &start, Some(&end), usize::MAX)?,
+        before => entries.truncate(before),
+    }
+    Ok((entries, true))
+}
+
+pub(super) fn read_revision<K: Kv>(kv: &K, key: &[u8]) -> Result<Revision, KvError> {
     match kv.get(Family::Meta, key)? {
         None => Ok(Revision(0)),
         Some(bytes) => history_revision(&bytes),
@@ -235,9 +257,7 @@ impl<K: Kv> History for Past<K> {
         after: Revision,
         limit: usize,
     ) -> Result<Vec<Arc<ChangeSet>>, PastError> {
-        let from = history_key(after.next(), 0);
-        let entries = self.kv.scan(Family::History, &from, None, PAGE)?;
-        let full = entries.len() == PAGE;
+        let (entries, _) = whole_revisions(self.kv.as_ref(), after, None, PAGE)?;
         let mut sets: Vec<ChangeSet> = Vec::new();
         for (position, key) in entries {
             let revision = history_revision(&position)?;
@@ -259,10 +279,6 @@ impl<K: Kv> History for Past<K> {
             {
                 set.changes.push(Change { before, after });
             }
-        }
-        // The last set of a full page may continue after the page.
-        if full && sets.len() > 1 {
-            sets.pop();
         }
         self.still_there(after)?;
         Ok(sets.into_iter().map(Arc::new).collect())
