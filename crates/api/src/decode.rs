@@ -53,7 +53,22 @@ pub fn typed<T: serde::de::DeserializeOwned>(value: &Value) -> serde_json::Resul
 /// [`SyntaxError`] with line and column, also when aliases or nesting exceed their limits.
 pub fn yaml(body: &[u8]) -> Result<Document, SyntaxError> {
     serde_saphyr::from_slice_with_options(body, yaml_options())
-        .map_err(|error| SyntaxError(error.to_string()))
+        .map_err(|error| yaml_error(&error, &String::from_utf8_lossy(body)))
+}
+
+/// Text that is copied from a web page often has no-break spaces. They look like spaces, and the
+/// parser fails only at a later place.
+fn yaml_error(error: &serde_saphyr::Error, text: &str) -> SyntaxError {
+    let is_suspect = |line: &str| {
+        line.contains(":\u{a0}") || line.trim_start_matches([' ', '-']).starts_with('\u{a0}')
+    };
+    SyntaxError(match crate::text::lines(text).position(is_suspect) {
+        Some(index) => format!(
+            "{error}; line {} has a no-break space (U+00A0): replace it with a plain space",
+            index + 1
+        ),
+        None => error.to_string(),
+    })
 }
 
 /// The first key that a YAML document has twice, with its line, as Kubernetes reports it.
@@ -95,7 +110,7 @@ pub fn documents(text: &str) -> Result<Vec<Document>, SyntaxError> {
     serde_saphyr::read_with_options::<_, Document>(&mut reader, options)
         .filter(|found| !matches!(found, Ok(document) if document.value.is_null()))
         .collect::<Result<_, _>>()
-        .map_err(|error| SyntaxError(error.to_string()))
+        .map_err(|error| yaml_error(&error, text))
 }
 
 /// Kubernetes reads YAML 1.1's octals (`0644`), which file modes in manifests rely on. Aliases may
@@ -319,6 +334,17 @@ mod tests {
             values("{a: 1}\n---\n{a: 2}\n"),
             [json!({"a": 1}), json!({"a": 2})]
         );
+    }
+
+    #[test]
+    fn a_no_break_space_is_named_where_it_breaks_a_document() {
+        let text = "# copied\na:\u{a0}1\nb: 2\n";
+        for error in [yaml(text.as_bytes()).err(), documents(text).err()] {
+            let error = error.unwrap().0;
+            assert!(error.contains("line 2 has a no-break space"), "{error}");
+        }
+        let other = documents("a: 5\u{a0}km\nb: [").unwrap_err().0;
+        assert!(!other.contains("no-break"), "{other}");
     }
 
     #[test]

@@ -402,7 +402,10 @@ fn read_file(path: &Path) -> Result<Map<String, Value>, ConfigError> {
         return Err(wrong(format!("{twice} is given twice")));
     }
     let Value::Object(settings) = document.value else {
-        return Err(wrong("is not a map of settings".into()));
+        return Err(wrong(match document.value.is_null() {
+            true => "is not a map of settings: it is empty. For the defaults, write {}".into(),
+            false => "is not a map of settings: write lines such as `data-dir: /data`".into(),
+        }));
     };
     if let Some(unknown) = settings
         .keys()

@@ -222,6 +222,7 @@ fn a_file_with_an_unknown_or_repeated_setting_is_refused() {
         ("lisen: x\n", "lisen"),
         ("listen: a\nlisten: b\n", "twice"),
         ("- a\n", "map"),
+        ("# listen: a\n", "it is empty"),
         ("a: [", "pontoon.yaml"),
     ] {
         std::fs::write(&file, content).unwrap();
