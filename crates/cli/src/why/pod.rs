@@ -327,7 +327,7 @@ fn running(pod: &Value, events: &[Value], now: Timestamp) -> Story {
         Some(first) if unready.iter().any(|name| probed(&name)) => Story::new(format!(
             "runs and is not ready: container {first} does not pass its readiness probe."
         ))
-        .because(probe.unwrap_or("The probe has not succeeded yet."))
+        .because(probe.unwrap_or("The probe fails, or has not run yet."))
         .because("Services send it nothing until it passes.")
         .next(format!("pontoon logs {name} -c {first}")),
         Some(first) => Story::new(format!("runs and is not ready: container {first} is not."))
