@@ -35,6 +35,7 @@ spec:
         readinessProbe:
           exec: {command: [redis-cli, ping]}
           periodSeconds: 1
+          timeoutSeconds: 3
         livenessProbe:
           tcpSocket: {port: redis}
           periodSeconds: 5
