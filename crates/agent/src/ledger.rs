@@ -29,9 +29,16 @@ const VERSION: u32 = 1;
 pub struct PodEntry {
     version: u32,
     /// The pod.
+    #[serde(deserialize_with = "stored_pod")]
     pub pod: Pod,
     /// The objects it refers to, as they came.
     pub references: Vec<Box<RawValue>>,
+}
+
+/// Reads the pod with the decoder that `api` has compiled (ADR 24).
+fn stored_pod<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Pod, D::Error> {
+    let json = Box::<RawValue>::deserialize(deserializer)?;
+    pontoon_api::decode::stored(json.get().as_bytes()).map_err(serde::de::Error::custom)
 }
 
 /// What a server said of the cluster.

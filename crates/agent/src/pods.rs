@@ -639,7 +639,7 @@ enum BadAssignment {
 
 fn assignment(assign: Assign) -> Result<Assignment, BadAssignment> {
     let references = &assign.references;
-    let pod: Pod = serde_json::from_slice(&assign.pod).map_err(BadAssignment::Pod)?;
+    let pod: Pod = pontoon_api::decode::stored(&assign.pod).map_err(BadAssignment::Pod)?;
     let uid = pod.metadata.uid.as_deref().unwrap_or_default();
     // The uid names files: it must be one.
     if uid.is_empty() || !uid.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') {

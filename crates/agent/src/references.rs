@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolume, PersistentVolumeClaim, Pod, Secret};
 use k8s_openapi::api::node::v1::RuntimeClass;
+use pontoon_api::decode;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
@@ -48,27 +49,27 @@ impl References {
         let kind: Kind = serde_json::from_slice(json)?;
         match kind.kind.as_str() {
             "ConfigMap" => {
-                let map: ConfigMap = serde_json::from_slice(json)?;
+                let map: ConfigMap = decode::stored(json)?;
                 let name = map.metadata.name.clone().unwrap_or_default();
                 self.config_maps.insert(name, map);
             }
             "Secret" => {
-                let secret: Secret = serde_json::from_slice(json)?;
+                let secret: Secret = decode::stored(json)?;
                 let name = secret.metadata.name.clone().unwrap_or_default();
                 self.secrets.insert(name, secret);
             }
             "PersistentVolumeClaim" => {
-                let claim: PersistentVolumeClaim = serde_json::from_slice(json)?;
+                let claim: PersistentVolumeClaim = decode::stored(json)?;
                 let name = claim.metadata.name.clone().unwrap_or_default();
                 self.claims.insert(name, claim);
             }
             "PersistentVolume" => {
-                let volume: PersistentVolume = serde_json::from_slice(json)?;
+                let volume: PersistentVolume = decode::stored(json)?;
                 let name = volume.metadata.name.clone().unwrap_or_default();
                 self.volumes.insert(name, volume);
             }
             "RuntimeClass" => {
-                let class: RuntimeClass = serde_json::from_slice(json)?;
+                let class: RuntimeClass = decode::stored(json)?;
                 let name = class.metadata.name.clone().unwrap_or_default();
                 self.handlers.insert(name, class.handler);
             }

@@ -10,6 +10,7 @@ use crate::metrics;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use parking_lot::{Mutex, MutexGuard};
+use pontoon_api::decode;
 use pontoon_api::name::NodeName;
 use pontoon_dns::resolv::ResolvConf;
 use pontoon_network::dataplane::{Dataplane, DataplaneError, ServiceKey};
@@ -155,8 +156,11 @@ impl Services {
     /// reached.
     pub(crate) fn restore(&self, entries: &[ServiceEntry]) {
         for entry in entries {
-            let service = serde_json::from_str(entry.service.get());
-            let slices = entry.slices.iter().map(|s| serde_json::from_str(s.get()));
+            let service = decode::stored(entry.service.get().as_bytes());
+            let slices = entry
+                .slices
+                .iter()
+                .map(|slice| decode::stored(slice.get().as_bytes()));
             let slices: Result<Vec<EndpointSlice>, _> = slices.collect();
             if let (Ok(service), Ok(slices)) = (service, slices) {
                 self.upsert(service, slices, 0);

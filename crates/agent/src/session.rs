@@ -18,6 +18,7 @@ use crate::pods::Pods;
 use crate::tunnel::{Lines, Tunnels};
 use k8s_openapi::api::core::v1::NodeCondition;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
+use pontoon_api::decode;
 use pontoon_client::Transport;
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::node::v1::nodes_client::NodesClient;
@@ -124,7 +125,7 @@ impl Session {
                 tracing::warn!(error, "no session with a server; pods and services go on");
                 told = Some((error, now));
             } else {
-                tracing::debug!(error, ?wait, "no session with a server still");
+                tracing::debug!(error, ?wait, "there is still no session with a server");
             }
             tokio::time::sleep(self.context.world.entropy().jitter(wait)).await;
             wait = (wait * 2).min(RECONNECT_MAX);
@@ -272,11 +273,8 @@ impl Session {
             context.ledger.remove_service(namespace, name);
             return;
         }
-        let service = serde_json::from_slice(&update.service);
-        let slices = update
-            .slices
-            .iter()
-            .map(|slice| serde_json::from_slice(slice));
+        let service = decode::stored(&update.service);
+        let slices = update.slices.iter().map(|slice| decode::stored(slice));
         let slices: Result<Vec<EndpointSlice>, _> = slices.collect();
         match (service, slices) {
             (Ok(service), Ok(slices)) => {

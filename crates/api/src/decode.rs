@@ -5,8 +5,10 @@
 //! body becomes a large value.
 
 mod protobuf;
+mod stored;
 
 pub use protobuf::{MEDIA_TYPE as PROTOBUF, protobuf};
+pub use stored::stored;
 
 use crate::limits::DOCUMENT_DEPTH;
 use serde::de::{
@@ -44,7 +46,7 @@ pub fn json(body: &[u8]) -> Result<Document, SyntaxError> {
 /// # Errors
 /// When the value does not fit the type.
 pub fn typed<T: serde::de::DeserializeOwned>(value: &Value) -> serde_json::Result<T> {
-    serde_json::from_slice(&serde_json::to_vec(value)?)
+    stored(&serde_json::to_vec(value)?)
 }
 
 /// Reads one YAML document.

@@ -1,5 +1,6 @@
 //! The sockets: UDP and TCP at one address, served by hickory.
 
+use futures::future::BoxFuture;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -42,6 +43,19 @@ impl DnsServer {
     /// # Errors
     /// [`ServeError`] when the address cannot be bound.
     pub async fn start(dns: Arc<Dns>, address: SocketAddr) -> Result<Self, ServeError> {
+        Self::start_boxed(dns, address).await
+    }
+
+    /// Boxed, so that the server is compiled in this crate, for speed (ADR 24).
+    #[inline(never)]
+    fn start_boxed(
+        dns: Arc<Dns>,
+        address: SocketAddr,
+    ) -> BoxFuture<'static, Result<Self, ServeError>> {
+        Box::pin(Self::listen(dns, address))
+    }
+
+    async fn listen(dns: Arc<Dns>, address: SocketAddr) -> Result<Self, ServeError> {
         let (socket, listener) = bind(address)
             .await
             .map_err(|source| ServeError { address, source })?;

@@ -12,6 +12,7 @@ use crate::limits::{
 use crate::metrics;
 use crate::placing::{Batch, Joined, Placed, SCHEDULER, Untold};
 use crate::queue::{Next, Queue, Turn, Work};
+use futures::future::BoxFuture;
 use pontoon_api::{Revision, Term};
 use pontoon_controllers::node_health::Survey;
 use pontoon_controllers::scheduling::{Placement, Scheduling};
@@ -84,7 +85,17 @@ impl Reconciler {
     }
 
     /// Runs until told to stop: waits while another leads, works while this replica does.
-    pub async fn run(self, mut stop: Stop) {
+    pub async fn run(self, stop: Stop) {
+        self.run_boxed(stop).await;
+    }
+
+    /// Boxed, so that the loop is compiled in this crate, for speed (ADR 24).
+    #[inline(never)]
+    fn run_boxed(self, stop: Stop) -> BoxFuture<'static, ()> {
+        Box::pin(self.follow_leadership(stop))
+    }
+
+    async fn follow_leadership(self, mut stop: Stop) {
         let events = Events::start(self.replica.clone(), self.world.clone());
         let mut known = self.replica.leadership();
         while !*stop.borrow() {
@@ -583,7 +594,7 @@ impl<'a> Leading<'a> {
                 self.turn(work, Turn::Failed, None, "fenced")
             }
             Ok(Outcome::Refused(refusal @ (Refusal::Malformed(_) | Refusal::Repeated(_)))) => {
-                tracing::error!(%refusal, key = %work.1, "a plan was refused for what it is");
+                tracing::error!(%refusal, key = %work.1, "a plan was refused as invalid");
                 self.turn(work, Turn::Failed, None, "failed");
             }
             Err(error) => {

@@ -2,7 +2,7 @@
 
 use crate::limits::{PLACEMENTS_BYTES, PLACEMENTS_PER_PROPOSAL};
 use crate::transaction::{self, seconds};
-use k8s_openapi::api::core::v1::PodStatus;
+use k8s_openapi::api::core::v1::PodCondition;
 use pontoon_api::Term;
 use pontoon_controllers::scheduling::Placement;
 use pontoon_controllers::{EventNote, EventType, Intent};
@@ -128,7 +128,11 @@ fn note(pod: &Arc<Object>, kind: EventType, reason: &str, message: String) -> Ev
 fn waiting(base: &Arc<Object>, message: &str, world: &World) -> Option<Intent> {
     #[derive(serde::Deserialize)]
     struct StatusOnly {
-        status: Option<PodStatus>,
+        status: Option<ConditionsOnly>,
+    }
+    #[derive(serde::Deserialize)]
+    struct ConditionsOnly {
+        conditions: Option<Vec<PodCondition>>,
     }
     let pod: StatusOnly = base.decode().ok()?;
     let told = pod.status.and_then(|status| status.conditions);

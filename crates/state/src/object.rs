@@ -2,7 +2,7 @@
 
 use crate::key::Key;
 use bytes::Bytes;
-use pontoon_api::Revision;
+use pontoon_api::{Revision, decode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
@@ -83,7 +83,7 @@ impl Object {
     /// # Errors
     /// [`DecodeError`] when the JSON does not fit the type.
     pub fn decode<T: DeserializeOwned>(&self) -> Result<T, DecodeError> {
-        serde_json::from_slice(&self.json).map_err(|source| DecodeError {
+        decode::stored(&self.json).map_err(|source| DecodeError {
             key: self.key.clone(),
             shape: std::any::type_name::<T>(),
             source,

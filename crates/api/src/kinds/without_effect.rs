@@ -24,7 +24,7 @@ pub(super) fn warnings(object: &Value, lists: &[Patterns]) -> Vec<String> {
             let (path, wanted) = pattern
                 .split_once('=')
                 .map_or((*pattern, None), |(path, value)| (path, Some(value)));
-            walk(start, path, wanted, (*prefix).to_owned(), &mut found);
+            walk(start, path, wanted, &|| (*prefix).to_owned(), &mut found);
         }
     }
     found.into_iter().map(told).collect()
@@ -41,28 +41,34 @@ fn told(field: String) -> String {
     }
 }
 
-fn walk(value: &Value, path: &str, wanted: Option<&str>, at: String, found: &mut Vec<String>) {
+/// `at` gives the path of `value`. Most walks find nothing, so the text is made only when needed.
+fn walk(
+    value: &Value,
+    path: &str,
+    wanted: Option<&str>,
+    at: &dyn Fn() -> String,
+    found: &mut Vec<String>,
+) {
     if path.is_empty() {
         if says(value, wanted) {
-            found.push(at);
+            found.push(at());
         }
         return;
     }
     let (step, rest) = path.split_once('.').unwrap_or((path, ""));
     let name = step.trim_end_matches("[]");
     let Some(value) = value.get(name) else { return };
-    let at = if at.is_empty() {
-        name.to_owned()
-    } else {
-        format!("{at}.{name}")
+    let at = || match at() {
+        parent if parent.is_empty() => name.to_owned(),
+        parent => format!("{parent}.{name}"),
     };
     match value {
         Value::Array(items) if step.ends_with("[]") => {
             for (index, item) in items.iter().enumerate() {
-                walk(item, rest, wanted, format!("{at}[{index}]"), found);
+                walk(item, rest, wanted, &|| format!("{}[{index}]", at()), found);
             }
         }
-        value => walk(value, rest, wanted, at, found),
+        value => walk(value, rest, wanted, &at, found),
     }
 }
 
