@@ -110,7 +110,7 @@ pub(crate) fn oom_score_adj(pod: &Pod, container: &Container, memory_capacity: i
 
 fn id(value: i64, what: &str) -> Result<u32, ConfigError> {
     u32::try_from(value).map_err(|_| ConfigError {
-        message: format!("{what} {value} is no user or group id"),
+        message: format!("{what} {value} is not a valid user or group id"),
     })
 }
 

@@ -55,7 +55,7 @@ pub enum EnrolError {
     #[error("the token is for a server: make one with `pontoon cluster token create --role agent`")]
     Role,
     /// No key or request could be made.
-    #[error("no certificate can be asked for")]
+    #[error("the certificate request cannot be made")]
     Request(#[from] IssueError),
     /// A server's address is none, or TLS is not possible.
     #[error(transparent)]
@@ -357,7 +357,7 @@ impl Dial for Member {
             return;
         }
         if let Err(error) = self.keep(|enrolment| enrolment.servers = servers.to_vec()) {
-            tracing::error!(%error, "where the servers are cannot be kept; after a restart the ones of before are asked");
+            tracing::error!(%error, "the addresses of the servers cannot be saved; after a restart the agent uses the old ones");
         }
     }
 }

@@ -226,7 +226,7 @@ impl Facts<'_> {
             return self.keyed("Secret", &wanted.name, &wanted.key, data, optional);
         }
         Err(ConfigError::new(
-            "this node knows no variable from a file: use fieldRef, resourceFieldRef, configMapKeyRef or secretKeyRef",
+            "this node cannot read a variable from a file: use fieldRef, resourceFieldRef, configMapKeyRef or secretKeyRef",
         ))
     }
 

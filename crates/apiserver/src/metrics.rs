@@ -26,10 +26,7 @@ pub(crate) fn describe() {
     describe_gauge!(WATCHES, "Watches and streams that are open.");
     describe_gauge!(SESSIONS, "Sessions of agents that are open.");
     describe_gauge!(CONNECTIONS, "Connections that are open.");
-    describe_counter!(
-        HANDSHAKES_REFUSED,
-        "TLS handshakes that came to nothing, by why."
-    );
+    describe_counter!(HANDSHAKES_REFUSED, "TLS handshakes that failed, by reason.");
     describe_counter!(REFUSED, "Requests refused with 429, by what was full.");
     describe_counter!(
         REPEATED,

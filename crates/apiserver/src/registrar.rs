@@ -169,7 +169,7 @@ impl Registrar {
 }
 
 fn busy() -> RegistrarError {
-    VerbError::Unavailable("others changed the same all the while: try again".into()).into()
+    VerbError::Unavailable("other requests kept changing the same record: try again".into()).into()
 }
 
 /// Administration is for administrators.

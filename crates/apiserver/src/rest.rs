@@ -53,7 +53,7 @@ pub async fn handle(server: Arc<ApiServer>, request: Request<Body>) -> Response<
     let response = served.unwrap_or_else(|_| {
         tracing::error!("a request panicked");
         answer::error(&VerbError::Internal(
-            "the request met a fault of the server; its log says more".into(),
+            "the request failed with an internal error; see the server's log".into(),
         ))
     });
     finished.with(response.status().as_u16());

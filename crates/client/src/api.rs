@@ -460,7 +460,7 @@ impl Client {
 }
 
 fn another_answer() -> ClientError {
-    ClientError::Malformed("it answers another question".to_owned())
+    ClientError::Malformed("the answer does not match the request".to_owned())
 }
 
 /// Makes a call of its own.

@@ -100,9 +100,11 @@ impl Exchange {
             number: talk.put(call, told),
             talk: &talk,
         };
-        answer
-            .await
-            .unwrap_or_else(|_| Err(Status::unavailable("nobody answers on this connection")))
+        answer.await.unwrap_or_else(|_| {
+            Err(Status::unavailable(
+                "the server does not answer on this connection",
+            ))
+        })
     }
 
     /// The open stream, or another when it has ended.
@@ -224,9 +226,7 @@ impl Talk {
             let said = match answer.said {
                 Some(Said::Failure(failure)) => Err(status(failure)),
                 Some(said) => Ok(said),
-                None => Err(Status::internal(
-                    "an answer of a kind that is not known here",
-                )),
+                None => Err(Status::internal("the answer is of an unknown kind")),
             };
             if let Some(told) = state.waiting.remove(&answer.number) {
                 // Whoever asked may have given up this moment.

@@ -60,7 +60,7 @@ pub enum ConfigError {
     #[error("{0:?} is not a name that a server's certificate can have")]
     ServerName(String),
     /// The user agent cannot stand in a header.
-    #[error("the user agent cannot stand in a header")]
+    #[error("the user agent is not a valid header value")]
     UserAgent(#[source] tonic::transport::Error),
     /// The kubeconfig's certificates do not fit.
     #[error(transparent)]

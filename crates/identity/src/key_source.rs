@@ -44,7 +44,7 @@ pub enum KeySourceError {
         source: io::Error,
     },
     /// Others may read the file.
-    #[error("{path} has mode {mode:04o}: others than its owner could read the key; run: chmod 600 {path}", path = path.display())]
+    #[error("{path} has mode {mode:04o}: other users could read the key; run: chmod 600 {path}", path = path.display())]
     Loose {
         /// Which file.
         path: PathBuf,

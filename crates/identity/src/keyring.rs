@@ -87,7 +87,7 @@ pub struct Keyring {
 #[non_exhaustive]
 pub enum KeyringError {
     /// Something else, or damaged.
-    #[error("it is no keyring of this version: {0}")]
+    #[error("this version cannot read the keyring: {0}")]
     Unreadable(String),
     /// Two different keys have one id.
     #[error(
@@ -96,7 +96,7 @@ pub enum KeyringError {
     Conflict(KeyId),
     /// Too many keys are in use at once.
     #[error(
-        "{0} keys are in use at once: wait until what they sealed is rewritten, which the status of keys tells"
+        "{0} keys are in use at once: wait until old data is encrypted again; `pontoon cluster keys` shows the progress"
     )]
     Full(usize),
     /// No key can be made.

@@ -87,7 +87,7 @@ impl Refusal {
             ),
             (Some(Error::PeerIncompatible(why)), _) => Self::new(
                 "incompatible",
-                format!("no common TLS version or cipher ({why:?}): TLS 1.3 is spoken here"),
+                format!("no common TLS version or cipher ({why:?}): this server needs TLS 1.3"),
             ),
             (Some(other), _) => Self::new("tls", other.to_string()),
             (None, _) => Self::new("gone", format!("the connection broke: {error}")),
@@ -139,7 +139,9 @@ fn of_client(
         E::Revoked => Refusal::new("revoked", format!("the certificate of {shown} was revoked")),
         E::InvalidPurpose | E::InvalidPurposeContext { .. } => Refusal::new(
             "wrong-purpose",
-            format!("the certificate of {shown} is a server's: it proves nothing of a client"),
+            format!(
+                "the certificate of {shown} is a server certificate, and cannot identify a client"
+            ),
         ),
         E::UnknownIssuer => stranger(shown, port),
         other => Refusal::new(
@@ -354,7 +356,7 @@ fn refused_by_server(
         ),
         (A::UnsupportedCertificate, _) => told(
             "wrong-purpose",
-            "it is a server's, which proves nothing of a client: use a kubeconfig".into(),
+            "it is a server certificate, and cannot identify a client: use a kubeconfig".into(),
         ),
         (A::CertificateRequired, _) => Some(Refusal::new(
             "no-certificate",
@@ -374,7 +376,7 @@ fn another(summary: &CertificateSummary) -> String {
             "join the node again: `pontoon cluster token create --role agent --node {node}` makes a token, and without \
              enrolment.json in its data directory the agent uses it"
         ),
-        (None, Some(_)) => "start that server again: it signs itself another".into(),
+        (None, Some(_)) => "restart that server: it then makes a new certificate".into(),
         (None, None) => {
             "take a fresh kubeconfig: each server keeps one in its data directory, admin.kubeconfig"
                 .into()

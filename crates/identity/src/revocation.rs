@@ -27,7 +27,7 @@ pub enum Target {
 /// Nothing that could be revoked.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "{0:?} is nothing to revoke: use node/NAME, user/NAME, serial/HEX or sha256/HEX (colons between digits do not matter)"
+    "{0:?} cannot be revoked: use node/NAME, user/NAME, serial/HEX or sha256/HEX (colons between digits do not matter)"
 )]
 pub struct BadTarget(String);
 

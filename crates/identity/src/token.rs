@@ -139,7 +139,7 @@ impl JoinToken {
     pub fn parse(text: &str) -> Result<Self, TokenError> {
         let parts: Vec<&str> = text.trim().split('.').collect();
         let ["pontoon", role, id, secret, pin] = parts[..] else {
-            return Err(TokenError("it has not the five parts of one"));
+            return Err(TokenError("it does not have five parts"));
         };
         let role = Role::parse(role).ok_or(TokenError("its role is neither server nor agent"))?;
         unhex::<ID_BYTES>(id).ok_or(TokenError("its id is damaged"))?;

@@ -57,7 +57,7 @@ impl Wrapping {
 #[non_exhaustive]
 pub enum VaultError {
     /// There is none.
-    #[error("{} is missing, without which nothing that is stored here can be read: restore it from a backup", .0.display())]
+    #[error("{} is missing, and the stored data cannot be read without it: restore it from a backup", .0.display())]
     Missing(PathBuf),
     /// Reading or writing failed.
     #[error(transparent)]

@@ -83,7 +83,7 @@ pub struct Config {
     pub shared_address: Option<IpAddr>,
     /// More names and addresses for the API's certificate.
     pub tls_san: Vec<String>,
-    /// Where other servers reach this one: host, and port if it is another.
+    /// The address at which other servers reach this server: host, and port if it is another.
     pub peer_advertise: Option<(String, Option<u16>)>,
     /// A server of the cluster to join.
     pub join: Option<String>,
@@ -192,7 +192,7 @@ impl Config {
             if !pontoon_identity::ServerNames::takes(name) {
                 return Err(wrong(
                     "tls-san",
-                    "has something that is neither a DNS name nor an IP address: list them with commas, without ports",
+                    "has an entry that is neither a DNS name nor an IP address: separate the entries with commas, without ports",
                 ));
             }
             tls_san.push(name.to_owned());
@@ -299,7 +299,7 @@ impl Config {
                     from,
                     value,
                     why: format!(
-                        "is not what the cluster was founded with, {of_cluster}: leave it out"
+                        "differs from the cluster's setting, which is {of_cluster}: leave it out"
                     ),
                 });
             }
@@ -347,7 +347,7 @@ fn wrapping(
     if key.is_none() && old_key.is_some() {
         return Err(wrong(
             old_name,
-            "is of use beside encryption-key-file or encryption-key-command only, which say what comes in its place",
+            "needs the new key too: set encryption-key-file or encryption-key-command",
         ));
     }
     Ok(Wrapping { key, old_key })

@@ -90,9 +90,9 @@ async fn ask(
         let hopeless = !passes || why.contains("certificate") || why.contains("pinned");
         if hopeless || begun.elapsed() > JOIN_PATIENCE {
             return Err(anyhow!("{why}"))
-                .with_context(|| format!("{url} gives no place in its cluster"));
+                .with_context(|| format!("{url} did not let this server join its cluster"));
         }
-        tracing::info!(why, "the cluster is asked again for a place");
+        tracing::info!(why, "asking the cluster again to join");
         tokio::time::sleep(JOIN_PAUSE).await;
     }
 }

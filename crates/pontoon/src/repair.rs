@@ -74,13 +74,12 @@ pub(crate) async fn replace(
     let tls = Certificates::new(Arc::new(authorities), world.clone()).of_member(&me)?;
     let answer = ask(&me, repair, addresses, &tls).await?;
     let member = answer.member_id;
-    damage::set_aside(directory, &repair.name)
-        .context("what is damaged cannot be put out of the way")?;
+    damage::set_aside(directory, &repair.name).context("the damaged data cannot be moved aside")?;
     let aside = directory.join(format!("damaged-{}", repair.name));
     if let Err(error) = sealing::keep_with(directory, &aside) {
         tracing::warn!(
             error = format!("{error:#}"),
-            "what was damaged may be unreadable later"
+            "the damaged data may be unreadable later"
         );
     }
     let place = joining::keep(directory, answer, wrapping, server_record::REPAIRING)?;

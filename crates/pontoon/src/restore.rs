@@ -55,16 +55,16 @@ pub(crate) fn command() -> Clap {
             .help(help)
     };
     Clap::new("restore")
-        .about("Make a server of a backup: the same cluster for clients and nodes, with a history of its own")
+        .about("Create a server from a backup. Clients and nodes keep their certificates")
         .long_about(
             "Makes an empty data directory the first server of a cluster of one, with everything that a backup holds. Start it with \
              `pontoon server --data-dir DIR` and join further servers with tokens. Servers of the old cluster that still run must be \
              stopped first: nodes and clients would find both.",
         )
         .arg(path("from", "FILE", "The backup").required(true))
-        .arg(path("data-dir", "DIR", "Where the server is to keep everything: empty, or not there yet").required(true))
-        .arg(path("passphrase-file", "FILE", "The file with the passphrase that the backup is sealed with"))
-        .arg(path("encryption-key-file", "FILE", "Wraps the keys of what the server stores, as for `pontoon server`"))
+        .arg(path("data-dir", "DIR", "The data directory of the new server. It must be empty or not exist").required(true))
+        .arg(path("passphrase-file", "FILE", "The file with the passphrase of an encrypted backup"))
+        .arg(path("encryption-key-file", "FILE", "A file with the key that encrypts the keyring, as for `pontoon server`"))
 }
 
 impl Options {
@@ -88,7 +88,7 @@ impl Options {
         let content =
             fs::read(path).with_context(|| format!("{} cannot be read", path.display()))?;
         let passphrase = seal::passphrase(&content)
-            .ok_or_else(|| anyhow!("{} is empty: it is to hold the passphrase", path.display()))?;
+            .ok_or_else(|| anyhow!("{} is empty: write the passphrase into it", path.display()))?;
         Ok(Some(passphrase.to_vec()))
     }
 
@@ -208,11 +208,10 @@ impl Plan {
         let made: Timestamp = header
             .time
             .parse()
-            .with_context(|| format!("its time, {:?}, is none", header.time))?;
+            .with_context(|| format!("the backup's time {:?} is not a valid time", header.time))?;
         let revision = Revision(header.revision);
-        let begin = epoch::next(revision, made.as_second(), now.as_second()).ok_or_else(|| {
-            anyhow!("revisions are used up: {revision} is the last to go on from")
-        })?;
+        let begin = epoch::next(revision, made.as_second(), now.as_second())
+            .ok_or_else(|| anyhow!("no revisions are left after {revision}"))?;
         Ok(Self {
             origin: Origin {
                 revision,
@@ -274,7 +273,7 @@ fn check_vacant(path: &Path) -> anyhow::Result<()> {
         let name = entry.with_context(unreadable)?.file_name();
         if !ours.contains(&Some(name.as_os_str())) {
             bail!(
-                "data directory {} is not empty: there is {} in it. A restore makes a server anew: give it an empty directory",
+                "data directory {} is not empty: there is {} in it. A restore creates a new server: give it an empty directory",
                 path.display(),
                 name.display()
             );

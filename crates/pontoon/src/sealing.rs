@@ -33,7 +33,7 @@ pub(crate) fn open(
 /// cluster's keyring, which takes its place, may have forgotten their keys.
 pub(crate) fn keep_with(directory: &Path, aside: &Path) -> anyhow::Result<()> {
     Vault::copy(&directory.join(FILE), &aside.join(FILE))
-        .context("the keyring cannot be kept with what is damaged")
+        .context("the keyring cannot be saved beside the damaged data")
 }
 
 /// Keeps the keyring that the cluster gave.

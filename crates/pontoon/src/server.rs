@@ -137,7 +137,7 @@ async fn start(
     tracing::error!(
         member = place.member,
         damage,
-        "what this server has stored is damaged: it takes no part with it"
+        "the data of this server is damaged, and the server does not use it"
     );
     repair::permitted(config.repair, &place, &damage)?;
     let repair = place.begin_repair(&damage, &process.world)?;
@@ -200,12 +200,10 @@ async fn place(
             joined.await
         }
         (Some(_), None) => bail!(
-            "to join a cluster takes a token: make one with `pontoon cluster token create --role server` and give it with \
+            "joining a cluster needs a token: make one with `pontoon cluster token create --role server` and give it with \
              --token or PONTOON_TOKEN"
         ),
-        (None, Some(_)) => bail!(
-            "a token without a cluster: say which server to join, with --join https://HOST:PORT"
-        ),
+        (None, Some(_)) => bail!("a token is given, but no server: add --join https://HOST:PORT"),
         (None, None) => server_record::found_or_open(directory, &process.world),
     }
 }
@@ -230,7 +228,7 @@ fn addresses(config: &Config, listeners: &Listeners) -> anyhow::Result<Addresses
     })
 }
 
-/// The host of an address; of "everywhere", the one that the machine's own routes choose.
+/// The host of an address. For a wildcard address, it is the one that the machine's routes choose.
 fn host_of(address: SocketAddr, config: &Config, flag: &str) -> anyhow::Result<String> {
     if !address.ip().is_unspecified() {
         return Ok(address.ip().to_string());
@@ -253,7 +251,7 @@ fn host_of(address: SocketAddr, config: &Config, flag: &str) -> anyhow::Result<S
             Ok(pontoon_network::floating::fixed(chosen.ip()).to_string())
         }
         _ => Err(anyhow!(
-            "{address} is everywhere, and this machine has no route to choose from: say where the server is reached, with {flag}"
+            "{address} is a wildcard address, and this machine has no default route: give the server's address with {flag}"
         )),
     }
 }

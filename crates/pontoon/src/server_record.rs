@@ -128,10 +128,10 @@ fn peers(directory: &Path) -> BTreeMap<u64, String> {
     let text = read(directory, "peers.json");
     let found = text.and_then(|text| {
         let text = text.unwrap_or_else(|| "{}".into());
-        serde_json::from_str(&text).context("peers.json makes no sense")
+        serde_json::from_str(&text).context("peers.json cannot be parsed")
     });
     found.unwrap_or_else(|error| {
-        tracing::warn!(%error, "where the other servers were is lost");
+        tracing::warn!(%error, "the addresses of the other servers are lost");
         BTreeMap::new()
     })
 }

@@ -249,7 +249,7 @@ impl ControlPlane {
         let mut controllers = catalog::of_cluster(root.to_owned());
         controllers.extend(catalog::of_access(api.clone(), root.to_owned()));
         let cidr = ipv4_network(&config.service_cidr)
-            .context("the service range is no network")?
+            .context("the service range is not a valid network")?
             .to_string();
         controllers.push(Box::new(ServiceRanges { cidr }));
         let gauges = Arc::new(Gauges::new(api.clone()));
@@ -290,7 +290,7 @@ impl ControlPlane {
                 Standing::Expelled(why) => return Err(anyhow!("{why}")),
                 Standing::Unknown(why) if self.place.peers.is_empty() => {
                     return Err(anyhow!(
-                        "member {} has lost its log, and knows nobody to get it from ({why}): restore it from a backup",
+                        "member {} has lost its log, and knows no other server that has it ({why}): restore it from a backup",
                         self.place.member
                     ));
                 }
@@ -319,7 +319,7 @@ impl ControlPlane {
             if let Err(error) =
                 pontoon_consensus::serve(listener, service, tls, stop.cancelled_owned()).await
             {
-                tracing::error!(%error, "other servers are answered no longer");
+                tracing::error!(%error, "the listener for other servers has stopped");
             }
         });
         let (consensus, place, stop) = (

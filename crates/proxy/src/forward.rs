@@ -208,7 +208,7 @@ impl Forwarder {
                     if kind == Kind::Write && answer.status() == StatusCode::GATEWAY_TIMEOUT =>
                 {
                     let text = format!(
-                        "whether the write was done is not known: look before you repeat it. {}",
+                        "the write may have been done: check before you repeat it. {}",
                         tries.failures.join("; ")
                     );
                     return status(504, "Timeout", &text);

@@ -124,7 +124,7 @@ impl Lines {
             }
             self.searched = self.begun.len();
             if self.begun.len() > EVENT_BYTES {
-                tracing::warn!("an event of a watch is larger than any can be");
+                tracing::warn!("an event of a watch is too large");
                 return None;
             }
             let frame = self.body.frame().await?.ok()?;

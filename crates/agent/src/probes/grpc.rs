@@ -19,7 +19,8 @@ pub(super) async fn check(action: &GRPCAction, ip: Option<IpAddr>) -> Answer {
 
 /// Where the server should be.
 pub(super) fn address(action: &GRPCAction, ip: Option<IpAddr>) -> Result<SocketAddr, String> {
-    let port = u16::try_from(action.port).map_err(|_| "the probe's port is no port".to_owned())?;
+    let port = u16::try_from(action.port)
+        .map_err(|_| "the probe's port is not a valid port".to_owned())?;
     let ip = ip.ok_or("the pod has no address yet")?;
     Ok(SocketAddr::new(ip, port))
 }

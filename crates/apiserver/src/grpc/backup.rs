@@ -37,7 +37,7 @@ pub(super) async fn send(server: &Arc<ApiServer>) -> Result<Chunks, Status> {
         match sending.await {
             Ok(Ok(())) => {}
             Ok(Err(status)) => yield Err(status),
-            Err(_) => yield Err(Status::internal("the backup met a fault of the server; its log says more")),
+            Err(_) => yield Err(Status::internal("the backup failed with an internal error; see the server's log")),
         }
     }))
 }

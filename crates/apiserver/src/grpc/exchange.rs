@@ -137,7 +137,8 @@ fn start(
         }
         .boxed(),
         (Ok(_), None) => {
-            let unknown = VerbError::BadRequest("the call has no verb that is known here".into());
+            let unknown =
+                VerbError::BadRequest("the call has no verb that this server knows".into());
             futures::future::ready(Err(unknown.into())).boxed()
         }
     };

@@ -32,7 +32,7 @@ fn for_node(order: wire::ImagesOrder) -> Result<node::ImagesTunnel, Status> {
         Some(Order::Load(_)) => NodeOrder::Load(true),
         Some(Order::Pull(image)) => NodeOrder::Pull(image),
         Some(Order::Remove(name)) => NodeOrder::Remove(name),
-        None => return Err(Status::invalid_argument("the order says nothing to do")),
+        None => return Err(Status::invalid_argument("the order has no action")),
     };
     Ok(node::ImagesTunnel {
         runtime: order.runtime,
@@ -56,7 +56,9 @@ impl Images for ImagesFront {
         let first = tokio::time::timeout(TUNNEL_OPEN, input.message()).await;
         let first = first.map_err(|_| Status::deadline_exceeded("no order came"))??;
         let Some(Part::Order(order)) = first.and_then(|first| first.part) else {
-            return Err(Status::invalid_argument("the first message is the order"));
+            return Err(Status::invalid_argument(
+                "the first message must be the order",
+            ));
         };
         let node = order.node.clone();
         let tunnel = self.server.nodes.images(&node, for_node(order)?).await?;

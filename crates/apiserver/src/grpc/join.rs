@@ -78,7 +78,7 @@ impl Replacement for ReplacementFront {
         let caller = request.extensions().get::<Caller>().cloned();
         let Some(Caller(Some(caller))) = caller else {
             return Err(Status::unauthenticated(
-                "a member is replaced that shows its certificate",
+                "a member must show its certificate to be replaced",
             ));
         };
         let sent = request.into_inner();

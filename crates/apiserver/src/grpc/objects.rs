@@ -295,7 +295,7 @@ impl ObjectsFront {
         }
         if target.is_namespaced() && target.namespace.is_empty() {
             return Err(VerbError::BadRequest(
-                "a collection is deleted in one namespace".into(),
+                "deleting a collection needs a namespace".into(),
             ));
         }
         let selected = ListOptions {

@@ -78,7 +78,9 @@ impl Relay for RelayFront {
         let first = tokio::time::timeout(TUNNEL_OPEN, frames.message()).await;
         let first = first.map_err(|_| Status::deadline_exceeded("no first frame came"))??;
         let Some(Frame::Open(open)) = first.and_then(|frame| frame.frame) else {
-            return Err(Status::invalid_argument("the first frame opens the tunnel"));
+            return Err(Status::invalid_argument(
+                "the first frame must open the tunnel",
+            ));
         };
         let asked = open.request.and_then(|open| open.request);
         let asked = asked.ok_or_else(|| Status::invalid_argument("the tunnel asks for nothing"))?;

@@ -200,7 +200,7 @@ impl Inner {
         let (to_client, from_agent) = mpsc::channel(TUNNEL_FRAMES);
         let (out, answer) = mpsc::channel(TUNNEL_FRAMES);
         if waiting.opened.send((to_agent, from_agent)).is_err() {
-            return Err(tonic::Status::cancelled("who asked for the tunnel is gone"));
+            return Err(tonic::Status::cancelled("the client of the tunnel is gone"));
         }
         let stopping = self.stopping.clone();
         tokio::spawn(async move {

@@ -90,7 +90,7 @@ impl Registrar {
     pub fn renew(&self, identity: &Identity, csr: &str) -> Result<AgentPlace, RegistrarError> {
         let node = identity.node().ok_or_else(|| {
             RegistrarError::Denied(format!(
-                "user {:?} is no node: certificates are renewed for nodes only",
+                "user {:?} is not a node: only certificates of nodes are renewed",
                 identity.user
             ))
         })?;

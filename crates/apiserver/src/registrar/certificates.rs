@@ -120,7 +120,7 @@ fn kept_until(now: Timestamp, expires: Option<Timestamp>) -> Result<Timestamp, R
     let at_most = SignedDuration::try_from(REVOCATION_TTL)
         .ok()
         .and_then(|ttl| now.checked_add(ttl).ok())
-        .ok_or_else(|| VerbError::Internal("the clock is beyond all times".into()))?;
+        .ok_or_else(|| VerbError::Internal("the clock's time is out of range".into()))?;
     let day = Duration::from_secs(24 * 3_600);
     let expires = expires.and_then(|expires| expires.checked_add(day).ok());
     Ok(expires.map_or(at_most, |expires| expires.min(at_most)))

@@ -172,7 +172,7 @@ impl Registrar {
             }
         }
         Err(RegistrarError::Pending(format!(
-            "member {id} is to go, and is not out yet: the leader goes on by itself; see `pontoon cluster members`"
+            "member {id} is still being removed: the leader completes this by itself; see `pontoon cluster members`"
         )))
     }
 
@@ -236,7 +236,7 @@ impl Registrar {
                 Wish::Voter => return Ok(()),
                 Wish::Removed => {
                     return Err(RegistrarError::Refused(format!(
-                        "member {id} was removed, and its id is not given again"
+                        "member {id} was removed, and its id is never used again"
                     )));
                 }
                 Wish::Learner => {}

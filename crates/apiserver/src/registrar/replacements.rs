@@ -126,7 +126,7 @@ fn replaced_before(view: &View, request: &ReplaceRequest) -> Result<Option<u64>,
     };
     if record.attempt != token::hash(request.attempt.as_bytes()) {
         return Err(RegistrarError::Denied(format!(
-            "member {old} was replaced by member {} already, on another's request: {anew}",
+            "member {old} was replaced by member {} already, at the request of another server: {anew}",
             record.by
         )));
     }

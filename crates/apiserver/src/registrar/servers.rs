@@ -176,7 +176,7 @@ pub(super) fn check_address(field: &str, address: &str) -> Result<(), RegistrarE
         .is_ok_and(|address| address.is_unspecified())
     {
         return wrong(
-            "is everywhere, and so nowhere to dial: say where with --advertise and --peer-advertise",
+            "is a wildcard address, which others cannot connect to: set --advertise and --peer-advertise",
         );
     }
     Ok(())

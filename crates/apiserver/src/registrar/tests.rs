@@ -187,7 +187,7 @@ async fn what_is_wrong_with_a_token_is_said() {
     };
     for (token, words) in [
         (unknown.unwrap().reveal(), "is not known here"),
-        (elsewhere, "is another cluster's"),
+        (elsewhere, "belongs to another cluster"),
         (agents, "is for an agent, not for a server"),
         (forged, "is not known here"),
         ("rubbish".to_owned(), "not a join token"),
@@ -352,7 +352,7 @@ async fn an_agent_gets_a_certificate_for_the_node_that_its_token_allows() {
     office.agent(&bound, FIRST, "edge-1").await.unwrap();
     assert!(
         office.agent(&bound, SECOND, "edge-1").await.is_err(),
-        "a token is good for one"
+        "a token works only once"
     );
     // A name that is taken needs a token that says so.
     let node =

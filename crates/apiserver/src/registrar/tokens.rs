@@ -66,7 +66,7 @@ impl Registrar {
         let expires = SignedDuration::try_from(ttl)
             .ok()
             .and_then(|ttl| now.checked_add(ttl).ok())
-            .ok_or_else(|| VerbError::Internal("the clock is beyond all times".into()))?;
+            .ok_or_else(|| VerbError::Internal("the clock's time is out of range".into()))?;
         let token = JoinToken::generate(wanted.role, self.authorities()?.cluster.pin())
             .map_err(|error| VerbError::Internal(error.to_string()))?;
         let record = Token {
@@ -135,7 +135,7 @@ impl Registrar {
         let denied = |detail: String| Err(RegistrarError::Denied(detail));
         if token.pin != self.authorities()?.cluster.pin() {
             return denied(
-                "this join token is another cluster's: it pins another authority than ours".into(),
+                "this join token belongs to another cluster: it names another certificate authority".into(),
             );
         }
         let found = Token::find(view, &token.id).filter(|(record, _)| token.matches(&record.hash));
@@ -162,7 +162,7 @@ impl Registrar {
         }
         if !record.used_by.is_empty() && record.attempt != token::hash(attempt.as_bytes()) {
             return denied(format!(
-                "join token {} was used already, by {}: a token is good for one; make another with \
+                "join token {} was used already, by {}: a token works only once; make another with \
                  `pontoon cluster token create --role {role}`",
                 token.id, record.used_by
             ));

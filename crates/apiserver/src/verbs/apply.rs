@@ -264,7 +264,7 @@ fn draft_change(
         json::items(&metadata["managedFields"]).any(|entry| entry["operation"] == "Apply");
     if !applied && metadata["annotations"][LAST_APPLIED].is_null() {
         drafted.warnings.push(format!(
-            "{} was not made by apply: what its file leaves out stays as it is this time, and is told from what others set from now on",
+            "{} was not made by apply: fields that the file leaves out stay this time. Later applies remove the fields that you take out of the file",
             drafted.key
         ));
     }

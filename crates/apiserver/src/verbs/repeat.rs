@@ -147,7 +147,7 @@ impl Verbs {
 fn forgotten(revision: Revision) -> VerbError {
     VerbError::Expired {
         message: format!(
-            "the request was done at revision {revision}; what it wrote there is not kept any more: read the object"
+            "the request was done at revision {revision}; that revision is compacted: read the object"
         ),
         token: None,
     }

@@ -86,7 +86,7 @@ pub(crate) async fn answer(
 /// Why a removed member is refused.
 pub(crate) fn removed(member: u64) -> String {
     format!(
-        "member {member} was removed from this cluster, and its id is not given again: to join as another member, start \
+        "member {member} was removed from this cluster, and its id is never used again: to join as another member, start \
          with an empty data directory and a new token (`pontoon cluster token create --role server`)"
     )
 }

@@ -489,7 +489,7 @@ async fn both_sides_are_told_why_a_clients_certificate_is_refused_and_what_to_do
             Port::Api,
             authority.server(&names, now).unwrap(),
             "wrong-purpose",
-            "proves nothing of a client",
+            "cannot identify a client",
             "use a kubeconfig",
         ),
         (
@@ -511,7 +511,7 @@ async fn both_sides_are_told_why_a_clients_certificate_is_refused_and_what_to_do
             peers.member(&member("c"), now - day * 200).unwrap(),
             "expired",
             "member 2 of cluster c",
-            "start that server again",
+            "restart that server",
         ),
         (
             Port::Peers,

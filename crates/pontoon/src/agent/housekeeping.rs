@@ -24,7 +24,7 @@ pub(crate) fn arguments() -> [Arg; 5] {
             .value_parser(str::parse::<Thresholds>),
         flag("eviction-pressure-transition-period", "DURATION", "How long the node takes no pods after a shortage [default: 5m]")
             .value_parser(duration),
-        flag("system-reserved", "NAME=AMOUNT,...", "What pods do not get, such as cpu=200m,memory=512Mi,pid=1000")
+        flag("system-reserved", "NAME=AMOUNT,...", "Resources that are reserved for the system, such as cpu=200m,memory=512Mi,pid=1000")
             .value_parser(reserved),
         flag("pod-max-pids", "N", "Most processes and threads of one pod; -1 for no limit [default: a quarter of the machine's]")
             .allow_negative_numbers(true)

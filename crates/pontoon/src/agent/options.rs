@@ -62,28 +62,28 @@ pub(crate) fn arguments() -> Vec<Arg> {
         flag(
             "server",
             "URL[,URL]",
-            "Where servers are, each as https://HOST:PORT; any of them tells where the others are",
+            "The servers, each as https://HOST:PORT. One is enough: the agent learns the others from it",
         )
         .value_delimiter(',')
         .env("PONTOON_SERVER"),
         flag(
             "token",
             "TOKEN",
-            "What `pontoon cluster token create --role agent` printed; for the first start only",
+            "The join token, from `pontoon cluster token create --role agent`. Only the first start needs it",
         )
         .env("PONTOON_TOKEN")
         .hide_env_values(true),
         flag(
             "token-file",
             "FILE",
-            "A file of tokens, one a line: hides them from the process list, and serves --nodes",
+            "A file with one token on each line. It keeps tokens out of the process list, and --nodes needs it",
         )
         .env("PONTOON_TOKEN_FILE")
         .conflicts_with("token"),
         flag(
             "runtime",
             "RUNTIME[,RUNTIME]",
-            "What runs pods. Pods choose one with a RuntimeClass; the first is for all others. hollow starts nothing and simulates them",
+            "The runtimes for pods. A pod chooses one with a RuntimeClass, or gets the first. hollow only simulates pods",
         )
         .value_parser(["process", "containerd", "docker", "hollow"])
         .value_delimiter(',')
@@ -128,14 +128,14 @@ pub(crate) fn arguments() -> Vec<Arg> {
         flag(
             "nodes",
             "N",
-            "With --runtime hollow: how many nodes to play, NODE-NAME-1 and on; each needs a token of its own",
+            "With --runtime hollow: the number of simulated nodes, named NODE-NAME-1, NODE-NAME-2 and so on. Each needs its own token",
         )
         .value_parser(clap::value_parser!(u32).range(1..=10_000))
         .default_value("1"),
         flag(
             "metrics-listen",
             "ADDR:PORT",
-            "Where /metrics, /livez and /readyz are told, over HTTP and to anybody who asks [default: nowhere]",
+            "Serve /metrics, /livez and /readyz at this address, over HTTP without authentication [default: off]",
         )
         .value_parser(clap::value_parser!(SocketAddr))
         .env("PONTOON_METRICS_LISTEN"),

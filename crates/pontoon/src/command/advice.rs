@@ -34,7 +34,7 @@ pub(super) fn hint(command: &Command, error: &clap::Error, words: &[String]) -> 
                 "exec" if !word.starts_with('-') => {
                     let at = words.iter().position(|typed| typed == word)?;
                     Some(format!(
-                        "the command stands behind --: pontoon {} -- {}",
+                        "write the command after --: pontoon {} -- {}",
                         words[..at].join(" "),
                         words[at..].join(" ")
                     ))
@@ -83,7 +83,7 @@ mod tests {
             ),
             (
                 "pontoon exec deploy/redis redis-cli ping",
-                "the command stands behind --: pontoon exec deploy/redis -- redis-cli ping",
+                "write the command after --: pontoon exec deploy/redis -- redis-cli ping",
             ),
             (
                 "pontoon apply /dev/null",

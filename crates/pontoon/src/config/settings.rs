@@ -38,25 +38,25 @@ pub(super) const SETTINGS: &[Setting] = &[
         name: "data-dir",
         value: "DIR",
         default: "",
-        help: "Where everything is kept [dev's default: pontoon/dev under the user's data directory]",
+        help: "The directory for all data [default for dev: pontoon/dev in the user's data directory]",
     },
     Setting {
         name: "listen",
         value: "ADDR:PORT",
         default: "127.0.0.1:6443",
-        help: "Where the API is served; port 0 picks a free one",
+        help: "The address of the API; port 0 picks a free port",
     },
     Setting {
         name: "peer-listen",
         value: "ADDR:PORT",
         default: "",
-        help: "Where other servers are answered [default: the API's address, the next port]",
+        help: "The address to listen on for other servers [default: the API's address, with the next port]",
     },
     Setting {
         name: "advertise",
         value: "HOST[:PORT]",
         default: "",
-        help: "Where clients reach the API [default: where it listens]",
+        help: "The address at which clients reach the API [default: that of --listen]",
     },
     Setting {
         name: "shared-address",
@@ -68,31 +68,31 @@ pub(super) const SETTINGS: &[Setting] = &[
         name: "tls-san",
         value: "NAME[,NAME]",
         default: "",
-        help: "More names and addresses that clients may know the API by, such as a load balancer's",
+        help: "More names and addresses for the API's certificate, such as those of a load balancer",
     },
     Setting {
         name: "peer-advertise",
         value: "HOST[:PORT]",
         default: "",
-        help: "Where other servers reach this one [default: --advertise's host, --peer-listen's port]",
+        help: "The address at which other servers reach this server [default: --advertise's host, --peer-listen's port]",
     },
     Setting {
         name: "join",
         value: "URL",
         default: "",
-        help: "A server of the cluster to join, such as https://10.0.0.1:6443; a data directory that has a cluster stays with it",
+        help: "A server of the cluster to join, such as https://10.0.0.1:6443; ignored when the data directory already belongs to a cluster",
     },
     Setting {
         name: "token",
         value: "TOKEN",
         default: "",
-        help: "What to join with; `pontoon cluster token create --role server` makes one",
+        help: "The join token, from `pontoon cluster token create --role server`",
     },
     Setting {
         name: "snapshot-entries",
         value: "N",
         default: "100000",
-        help: "Log entries between two snapshots; as many are kept behind one, for servers that lag. The same on all servers",
+        help: "Log entries between two snapshots. As many older entries are kept for slow servers. The same on all servers",
     },
     Setting {
         name: "history-seconds",
@@ -104,25 +104,25 @@ pub(super) const SETTINGS: &[Setting] = &[
         name: "encryption-key-file",
         value: "FILE",
         default: "",
-        help: "Wraps the keys of what is stored: 32 bytes in base64 or hexadecimal, mode 0600 [default: the keys are in a file of that mode]",
+        help: "A file with the key that encrypts the keyring: 32 bytes in base64 or hexadecimal, mode 0600 [default: the keyring is not encrypted]",
     },
     Setting {
         name: "encryption-key-command",
         value: "COMMAND",
         default: "",
-        help: "Prints what --encryption-key-file would hold: for a key management service, a TPM or a vault",
+        help: "A command that prints this key, for example from a key management service, a TPM or a vault",
     },
     Setting {
         name: "encryption-old-key-file",
         value: "FILE",
         default: "",
-        help: "What --encryption-key-file held before, to change it",
+        help: "A file with the previous key, while you change the key",
     },
     Setting {
         name: "encryption-old-key-command",
         value: "COMMAND",
         default: "",
-        help: "Prints what --encryption-key-command printed before, to change it",
+        help: "A command that prints the previous key, while you change the key",
     },
     Setting {
         name: "oidc-issuer-url",
@@ -152,7 +152,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         name: "oidc-username-prefix",
         value: "TEXT",
         default: "",
-        help: "Put before user names; - for none [default: the issuer and #, none for the claim email]",
+        help: "A prefix for user names, or - for no prefix [default: the issuer and #; no prefix for the claim email]",
     },
     Setting {
         name: "oidc-groups-claim",
@@ -164,25 +164,25 @@ pub(super) const SETTINGS: &[Setting] = &[
         name: "oidc-groups-prefix",
         value: "TEXT",
         default: "",
-        help: "Put before the names of groups",
+        help: "A prefix for group names",
     },
     Setting {
         name: "audit-log-path",
         value: "FILE",
         default: "",
-        help: "Where each request is recorded as a line of JSON",
+        help: "The file that records each request as a line of JSON",
     },
     Setting {
         name: "new-formats",
         value: "auto|off",
         default: "auto",
-        help: "auto uses new forms of stored data when all servers are upgraded; off on one server keeps the way back to the old version open",
+        help: "auto uses new forms of stored data when all servers are upgraded; off on one server lets you go back to the old version",
     },
     Setting {
         name: "repair",
         value: "auto|off",
         default: "auto",
-        help: "What a server does whose log or state is found damaged at its start: auto has the others give it a new place, off refuses to start",
+        help: "What a server does when it finds its data damaged at the start: auto joins again as a new member, off refuses to start",
     },
     Setting {
         name: "node-name",
@@ -218,13 +218,13 @@ pub(super) const SETTINGS: &[Setting] = &[
         name: "log-filter",
         value: "FILTER",
         default: "",
-        help: "What is logged, such as `info,pontoon_agent=debug` [default: RUST_LOG, else info; warn for dev in a terminal]",
+        help: "The log filter, such as `info,pontoon_agent=debug` [default: RUST_LOG, else info; warn for dev in a terminal]",
     },
     Setting {
         name: "otlp-endpoint",
         value: "URL",
         default: "",
-        help: "Where traces go by OTLP over gRPC; none are made without it",
+        help: "The OTLP/gRPC endpoint for traces. Without it, tracing is off",
     },
 ];
 
@@ -261,7 +261,7 @@ pub fn arguments() -> Vec<Arg> {
     let file = Arg::new("config")
         .long("config")
         .value_name("FILE")
-        .help("A YAML file of settings, by their flags' names [env: PONTOON_CONFIG]");
+        .help("A YAML file of settings. Its keys are the names of the flags [env: PONTOON_CONFIG]");
     SETTINGS.iter().map(setting).chain([file]).collect()
 }
 

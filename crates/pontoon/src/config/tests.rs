@@ -179,7 +179,7 @@ fn the_key_that_wraps_comes_from_one_place() {
         ),
         (
             ["--encryption-old-key-file=/k", "--log-format=json"],
-            "beside encryption-key-file",
+            "needs the new key too",
         ),
     ] {
         let error = read(&flags, &[]).unwrap_err().to_string();

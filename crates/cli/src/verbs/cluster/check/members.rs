@@ -55,7 +55,7 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
         .list(&session.builtin("nodes"), "", &Selection::default())
         .await?;
     if nodes.is_empty() {
-        findings.warning("nodes", "There is none, so no pod can run.");
+        findings.warning("nodes", "The cluster has no node, so no pod can run.");
     }
     for node in &nodes {
         check_node(&node.value, &mut findings);
