@@ -1,4 +1,5 @@
-//! A container's environment, command and arguments, as kubelet makes them of the pod and what it refers to. Pure.
+//! Makes a container's environment, command and arguments from the pod and the objects that it
+//! refers to, as kubelet does. Pure.
 
 use crate::references::References;
 use k8s_openapi::api::core::v1::{
@@ -11,7 +12,8 @@ use std::net::IpAddr;
 
 mod links;
 
-/// What a container needs is not there: it waits as `CreateContainerConfigError`, with this message.
+/// Something that a container needs is missing. The container waits as
+/// `CreateContainerConfigError`, with this message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 pub struct ConfigError {
@@ -76,7 +78,7 @@ pub fn build(
     Ok(variables.ordered)
 }
 
-/// Replaces `$(NAME)` by the variable's value; `$$` is a dollar sign, and what is not known stays as it is.
+/// Replaces `$(NAME)` by the variable's value. `$$` is a dollar sign. Unknown names stay unchanged.
 #[must_use]
 pub fn expand(text: &str, variables: &[(String, String)]) -> String {
     let known: BTreeMap<&str, &str> = variables
@@ -255,7 +257,8 @@ impl Facts<'_> {
         }
     }
 
-    /// The value of a field of the pod: what `fieldRef` may name in variables and downward API files.
+    /// The value of a field of the pod: what `fieldRef` may name in variables and downward API
+    /// files.
     ///
     /// # Errors
     /// [`ConfigError`] for a path that Kubernetes does not offer.

@@ -7,7 +7,8 @@ use pontoon_api::decode;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// ConfigMaps, Secrets and RuntimeClasses by name. What is not here does not exist, as far as the pod is concerned.
+/// ConfigMaps, Secrets and RuntimeClasses by name. For the pod, an object that is not here does not
+/// exist.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct References {
     /// ConfigMaps of the pod's namespace.
@@ -78,8 +79,8 @@ impl References {
         Ok(())
     }
 
-    /// The files with logins for registries in a pod's pull secrets, in the pod's order. Secrets that
-    /// do not exist or have another type are passed over, as kubelet does.
+    /// The files with logins for registries in a pod's pull secrets, in the pod's order. Secrets
+    /// that do not exist or have another type are passed over, as kubelet does.
     #[must_use]
     pub fn logins(&self, pod: &Pod) -> Vec<Bytes> {
         let secrets = pod.spec.iter().flat_map(|s| s.image_pull_secrets.iter());

@@ -1,7 +1,8 @@
-//! The cluster's own administration: who its members are, who may join, who is not believed any more.
+//! The cluster's own administration: members, join tokens and revocations.
 //!
-//! It writes records ([`pontoon_state::records`]) and never Raft's configuration: consensus makes that so. Everything is a
-//! transaction with preconditions, so that any server may be asked, any number of times.
+//! It writes records ([`pontoon_state::records`]). Consensus then changes Raft's configuration to
+//! match them. Every change is a transaction with preconditions, so a client may ask any server and
+//! may repeat a request.
 
 mod agents;
 mod backup;
@@ -42,7 +43,8 @@ pub struct Settings {
     pub cluster_domain: String,
 }
 
-/// The administration was refused or failed. How it looks on the wire is [`crate::respond`]'s alone.
+/// An administrative request was refused or failed. Only [`crate::respond`] turns this into an
+/// answer.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum RegistrarError {
     /// The request makes no sense.

@@ -24,8 +24,9 @@ use tonic::{Request, Response};
 
 /// The verbs of `pontoon.v1` over one [`Transport`]. A clone shares the connection.
 ///
-/// A call whose server goes is made again at another where that is safe: reads and writes of objects always (a write carries an id, under
-/// which the cluster does it once), everything else when it certainly did nothing.
+/// When a server fails, the client repeats the call at another server if that is safe. It always
+/// repeats reads and writes of objects: a write carries an id, so the cluster does it once. It
+/// repeats other calls only when they certainly did nothing.
 #[derive(Debug, Clone)]
 pub struct Client {
     transport: Transport,
@@ -289,7 +290,7 @@ impl Client {
         .await
     }
 
-    /// What [`Client::apply`] would do, and what would become of pods because of it; nothing is written.
+    /// Shows what [`Client::apply`] would do, and what would happen to pods. It writes nothing.
     ///
     /// # Errors
     /// See [`ClientError`].
@@ -387,7 +388,8 @@ impl Client {
         }
     }
 
-    /// Makes a call, together with others if it is small and may be repeated: when their stream breaks, nobody knows which of them were taken.
+    /// Makes a call. A small call that may be repeated shares a stream with others. Other calls do
+    /// not, because it is unknown which calls were done when a shared stream breaks.
     async fn ask(&self, call: Call, verb: &Verb) -> Result<Said, ClientError> {
         failover::call(
             &self.transport,

@@ -11,7 +11,8 @@ use tokio::net::{TcpListener, UdpSocket};
 use crate::handler::{Dns, Handler};
 use crate::limits::{TCP_ANSWERS_COUNT, TCP_IDLE_TIMEOUT};
 
-/// How many times a free port is looked for that both protocols have, when the port is left to the system.
+/// How often the server tries to find a port that is free for UDP and TCP, when the system chooses
+/// the port.
 const PORT_TRIES_COUNT: usize = 16;
 
 /// A running name server. Dropping it closes its sockets.

@@ -1,4 +1,4 @@
-//! Where the key that wraps the keyring comes from: a file, or a command that asks whoever keeps it.
+//! The source of the key that wraps the keyring: a file, or a command that prints the key.
 
 use crate::limits::{KEY_COMMAND_BYTES, KEY_COMMAND_POLL, KEY_COMMAND_TIMEOUT, KEY_FILE_BYTES};
 use crate::seal::Secret;

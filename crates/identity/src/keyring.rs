@@ -1,13 +1,14 @@
 //! The keys that what a cluster's servers store is sealed with.
 //!
-//! A keyring only ever gains keys by rotation and by what other servers hand over, and seals with its newest. Keys are ordered by
-//! their generation; two servers that rotate at the same moment make two keys of one generation, and the random half of their
-//! ids decides, everywhere alike. So that servers need agree on nothing beforehand: whoever has heard of the same keys seals with
-//! the same one.
+//! A keyring gains keys by rotation and from other servers, and encrypts with its newest key. Keys
+//! are ordered by generation. Two servers that rotate at the same moment make two keys of one
+//! generation. The random half of their ids then gives the same order on all servers. So servers
+//! need no agreement: all that know the same keys encrypt with the same one.
 //!
-//! The durable form is JSON: `{"format":1,"keys":[{"id":"…16 digits…","secret":"…base64…","check":"…"}]}`, ascending. Each key
-//! carries a fingerprint, so that a damaged secret is not taken for another one. It is what a joining server is given, what goes along
-//! with a snapshot, and, perhaps wrapped ([`crate::vault`]), what is on disk.
+//! The stored form is JSON, with the keys in ascending order: `{"format":1,"keys":[{"id":"…16
+//! digits…","secret":"…base64…","check":"…"}]}`. Each key has a fingerprint, so a damaged secret is
+//! noticed. A joining server gets this form, and so does the receiver of a snapshot. On disk it may
+//! be wrapped ([`crate::vault`]).
 
 use crate::limits::{KEYRING_KEYS, KEYRING_KEYS_MERGED};
 use crate::seal::Secret;
@@ -160,7 +161,8 @@ impl Keyring {
         Ok(id)
     }
 
-    /// Takes every key of `other` that is missing: to read what another server has sealed. Gives whether there was one.
+    /// Adds every missing key of `other`, to read what another server has encrypted. Returns
+    /// whether it added one.
     ///
     /// # Errors
     /// [`KeyringError`]; nothing is taken.
@@ -168,7 +170,8 @@ impl Keyring {
         self.take(other, |_| true)
     }
 
-    /// Takes the keys of `other` that are newer than all: to seal as others do. Gives whether there was one.
+    /// Adds the keys of `other` that are newer than all own keys, to encrypt with the same key as
+    /// other servers. Returns whether it added one.
     ///
     /// # Errors
     /// [`KeyringError`]; nothing is taken.

@@ -1,8 +1,9 @@
 //! Join tokens: what a server or an agent shows that has no certificate yet.
 //!
-//! `pontoon.ROLE.ID.SECRET.PIN`: the role is for people, who see what they paste where; the id finds the record; the
-//! secret proves; the pin is the hash of the authority that the other side must show, so that the token is told to nobody
-//! else. The cluster keeps the secret's hash alone.
+//! The form is `pontoon.ROLE.ID.SECRET.PIN`. The role tells people what the token is for. The id
+//! finds the record, and the secret proves the right to join. The pin is the hash of the authority
+//! that the server must show, so the token is never sent to another cluster. The cluster keeps only
+//! the hash of the secret.
 
 use ring::rand::{SecureRandom as _, SystemRandom};
 use rustls_pki_types::CertificateDer;
@@ -166,7 +167,8 @@ impl JoinToken {
     }
 }
 
-/// Whether a name that a caller chose for its attempt will do: long enough that nobody else chooses the same, short enough to keep.
+/// Whether a caller's name for its attempt is valid: long enough to be unique, and short enough to
+/// store.
 ///
 /// # Errors
 /// What would do.

@@ -23,7 +23,8 @@ use tokio_util::sync::CancellationToken;
 /// The header under which the cluster does a write once.
 const REQUEST_ID: HeaderName = HeaderName::from_static("pontoon-request-id");
 
-/// Headers of one connection, not of the request (RFC 9110, 7.6.1), and what HTTP/2 says in another place.
+/// Headers that belong to one connection (RFC 9110, 7.6.1), and headers that HTTP/2 carries
+/// elsewhere.
 const OF_CONNECTION: [HeaderName; 6] = [
     header::CONNECTION,
     header::HOST,
@@ -99,8 +100,8 @@ impl Tries {
         patience.min(ATTEMPT_LONGEST).min(left)
     }
 
-    /// Whether every server refused the proxy's certificate, and none anything else: no other try ends better, and nothing was done. One alone may
-    /// refuse what the others do not, where its clock is wrong.
+    /// Whether every server refused the proxy's certificate. Then nothing was done, and another try
+    /// would fail too. One refusal is not enough, because the clock of that server may be wrong.
     fn is_shut_out(&self, servers: &Servers) -> bool {
         self.refused == self.count && self.count as usize >= servers.authorities().len()
     }
@@ -270,7 +271,7 @@ impl Forwarder {
         }
     }
 
-    /// Passes a stream of gRPC on as it is, both ways: its client repeats by itself what may be repeated.
+    /// Passes a gRPC stream on unchanged, in both directions. Its client repeats calls by itself.
     async fn pass(&self, request: Request<Incoming>) -> Response<Outgoing> {
         let (mut parts, incoming) = request.into_parts();
         let trailers = parts.headers.get(header::TE).cloned();
@@ -350,7 +351,8 @@ fn without_connection(headers: &mut HeaderMap) {
     }
 }
 
-/// Whether another server may do better: this one takes nothing at present, or does not know what became of it.
+/// Whether another server may do better: this one accepts no requests at present, or does not know
+/// the outcome.
 fn is_elsewhere(code: StatusCode) -> bool {
     matches!(
         code,
@@ -372,8 +374,8 @@ fn failed(failure: &Failure) -> Response<Outgoing> {
     status(code, reason, &failure.to_string())
 }
 
-/// The same to who speaks gRPC: an answer without a body, with status 14 (`UNAVAILABLE`) or 16 (`UNAUTHENTICATED`) and a message in
-/// percent-encoding, as gRPC's protocol over HTTP/2 has it.
+/// The same for a gRPC client: an answer without a body, with status 14 (`UNAVAILABLE`) or 16
+/// (`UNAUTHENTICATED`) and a percent-encoded message, as gRPC over HTTP/2 defines it.
 fn unavailable(failure: &Failure) -> Response<Outgoing> {
     let message: String = failure
         .to_string()

@@ -111,7 +111,8 @@ impl Lines {
         }
     }
 
-    /// The next whole line with its end; `None` when the body ends or breaks, whatever of a line there is.
+    /// The next whole line, with its line end. `None` when the body ends or breaks; a partial line
+    /// is dropped.
     async fn next(&mut self) -> Option<Bytes> {
         loop {
             let end = self.begun[self.searched..]

@@ -1,4 +1,5 @@
-//! Writes what the scheduler decides, many pods in one transaction: a binding, or why there is none.
+//! Writes the scheduler's decisions for many pods in one transaction: a binding, or the reason why
+//! the pod waits.
 
 use crate::limits::{PLACEMENTS_BYTES, PLACEMENTS_PER_PROPOSAL};
 use crate::transaction::{self, seconds};
@@ -81,8 +82,8 @@ impl Batch {
     }
 }
 
-/// What to write of a placement: the intent and the event that goes with it. `None` when the pod has gone or changed
-/// so that the decision is void.
+/// The write for a placement, and its event. `None` when the pod is gone or has changed so that the
+/// decision does not hold.
 pub(crate) fn intent(
     placement: &Placement,
     view: &View,
@@ -150,8 +151,8 @@ fn waiting(base: &Arc<Object>, message: &str, world: &World) -> Option<Intent> {
     })
 }
 
-/// Why pods wait, until it is written: the latest reason of each, in the order in which they first had one. There are at most as many as
-/// pods that wait.
+/// The reasons why pods wait, until they are written. It keeps the latest reason of each pod, in
+/// the order of their first reasons. So it has at most one entry for each waiting pod.
 #[derive(Debug, Default)]
 pub(crate) struct Untold {
     order: VecDeque<Key>,

@@ -9,7 +9,8 @@ use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
 
-/// Asks the server in the pod for its health. Good is `SERVING`; everything else is a failure in kubelet's words.
+/// Asks the server in the pod for its health. Every answer except `SERVING` is a failure, which is
+/// reported in kubelet's words.
 pub(super) async fn check(action: &GRPCAction, ip: Option<IpAddr>) -> Answer {
     match ask(action, ip).await {
         Ok(()) => Answer::Good,

@@ -1,8 +1,8 @@
 //! Fields that are accepted and not acted on: their author is told, by name.
 //!
-//! Each kind keeps one list of patterns. A pattern is a path below the list's prefix; `[]` stands for each item of a
-//! list, and `=VALUE` at its end limits it to that value. Without one, every value counts but those that say nothing
-//! (null, false, empty).
+//! Each kind keeps one list of patterns. A pattern is a path below the list's prefix. `[]` stands
+//! for each item of a list. `=VALUE` at the end limits the pattern to that value. Without it, every
+//! value counts except null, false and empty ones.
 
 use serde_json::Value;
 

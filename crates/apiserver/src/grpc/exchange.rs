@@ -1,11 +1,11 @@
 //! `Objects.Exchange`: many calls on one stream.
 //!
-//! A call of its own costs a stream of HTTP/2, two or three blocks of headers and a task; here what a client asks at the same time
-//! comes in one message, and what is answered at the same time goes in one. Each call is judged, counted and limited as if it had
-//! come alone.
+//! A separate call costs a stream of HTTP/2, two or three blocks of headers and a task. Here, calls
+//! that wait at the same time share one message, and so do their answers. Each call is checked,
+//! counted and limited as if it had come alone.
 //!
-//! Invariant: a stream that this side ends with a status has answered all that it took, so that whatever is without an answer
-//! was not done.
+//! Invariant: when this side ends a stream with a status, it has answered every call that it
+//! accepted. So a call without an answer was not done.
 
 use super::convert;
 use super::door::Shown;

@@ -1,4 +1,5 @@
-//! `pontoon.v1.Join`: for who has a token and no certificate yet. `pontoon.v1.Replacement`: for a member that lost what it had.
+//! `pontoon.v1.Join` serves callers that have a token and no certificate yet.
+//! `pontoon.v1.Replacement` serves a member that lost its data.
 
 use super::cluster::member;
 use super::convert::caller;

@@ -28,7 +28,8 @@ pub struct Revoke {
 }
 
 impl Registrar {
-    /// Revokes; repeated it moves the moment. A node's tokens go with its certificates: with one of them it would be back at once.
+    /// Revokes certificates. A repeated call moves the time of the revocation. A node's join tokens
+    /// are removed too, because the node could join again with one of them.
     ///
     /// # Errors
     /// See [`RegistrarError`].
@@ -107,8 +108,8 @@ impl Registrar {
     }
 }
 
-/// The moment of issue of a certificate that is to be good: past every revocation of whose it is, also when another server's clock
-/// was ahead that revoked it. And so is the moment of the next revocation.
+/// The time of issue for a new certificate, and the time of the next revocation. It lies after
+/// every revocation of the owner, also when the clock of the revoking server was ahead.
 pub(crate) fn issue_time(view: &View, target: &Target, now: Timestamp) -> Timestamp {
     let revoked = Revocation::find(view, &target.to_string())
         .and_then(|(record, _)| record.before.parse::<Timestamp>().ok())

@@ -83,7 +83,8 @@ impl Registrar {
         members.into_values().collect()
     }
 
-    /// Keeps this member's own record true. Gives up quietly on a member that was removed: consensus ends it.
+    /// Keeps this member's own record up to date. Does nothing for a removed member, because
+    /// consensus stops it.
     ///
     /// # Errors
     /// See [`RegistrarError`].
@@ -176,8 +177,8 @@ impl Registrar {
         )))
     }
 
-    /// Writes down that a member is to go. Two that are to go at the same time are judged one after the other: the second counts
-    /// without the first.
+    /// Records that a member is to be removed. Two removals at the same time are checked one after
+    /// the other, so the second does not count the first member.
     pub(super) async fn dismiss(&self, id: u64, force: bool) -> Result<(), RegistrarError> {
         let name = id.to_string();
         for _ in 0..ATTEMPTS {

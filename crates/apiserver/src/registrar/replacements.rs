@@ -1,7 +1,8 @@
 //! How a member whose log or state is damaged comes back: as another.
 //!
-//! It may have acknowledged what it has no longer, and so must never vote again under its old id. The old member's end and the new one's
-//! place are one transaction: no moment has both, and a request that is repeated finds the place it was given.
+//! It may have lost entries that it acknowledged, so it must never vote again under its old id. One
+//! transaction removes the old member and adds the new one. So both never exist together, and a
+//! repeated request finds the new member.
 
 use super::members::{check_majority, staying, still};
 use super::servers::{ServerPlace, check_address};
@@ -31,12 +32,12 @@ pub struct ReplaceRequest {
 }
 
 impl Registrar {
-    /// Takes a damaged member out and gives its server another place, in one transaction. Its wish goes over: a voter's successor is
-    /// to vote.
+    /// Removes a damaged member and adds its server as a new member, in one transaction. The
+    /// successor of a voter becomes a voter.
     ///
     /// # Errors
-    /// See [`RegistrarError`]: [`RegistrarError::Refused`] when the voters that stay are no working majority, [`RegistrarError::Denied`]
-    /// when it will never be.
+    /// See [`RegistrarError`]: [`RegistrarError::Refused`] when the remaining voters are not a
+    /// working majority, [`RegistrarError::Denied`] when the request can never succeed.
     pub async fn replace(&self, request: &ReplaceRequest) -> Result<ServerPlace, RegistrarError> {
         for (field, address) in [
             ("peer_address", &request.peer_address),

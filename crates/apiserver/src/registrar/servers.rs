@@ -42,7 +42,7 @@ pub struct ServerPlace {
 }
 
 impl Registrar {
-    /// Gives a server its place: consumes the token and makes the member's record, in one transaction.
+    /// Adds a server: uses up the token and writes the member's record, in one transaction.
     ///
     /// # Errors
     /// See [`RegistrarError`].

@@ -1,7 +1,9 @@
-//! Whether a member may take part. Who was removed may not, ever again; who comes with an empty log and has voted may not
-//! either, since it would vote away what it had acknowledged.
+//! Decides whether a member may take part. A removed member never may. A member that has voted and
+//! starts with an empty log may not either, because its vote could lose entries that it
+//! acknowledged.
 //!
-//! Everybody refuses the messages of who was removed. It learns so from the log, or, when that came too late, by asking.
+//! All members refuse the messages of a removed member. That member learns of its removal from the
+//! log, or by asking the others.
 
 use crate::consensus::Consensus;
 use crate::limits::{ASK_DEADLINE, LEADERLESS, MEMBERSHIP_PERIOD};
@@ -32,8 +34,8 @@ pub enum Standing {
     Unknown(String),
 }
 
-/// The members, and whether each votes; `None` while what Raft goes by is not known to be committed. Until then who is to leave may be needed
-/// for a majority, and what is to be may not come to be.
+/// The members, and whether each votes. `None` until Raft's configuration is known to be committed.
+/// Before that, a leaving member may be needed for a majority, and the change may be lost.
 fn settled_members(raft: &Raft, applied: Progress) -> Option<BTreeMap<u64, bool>> {
     let metrics = raft.server_metrics().borrow_watched().clone();
     let config = &metrics.membership_config;
@@ -110,9 +112,9 @@ impl Consensus {
             .map_err(|error| error.to_string())
     }
 
-    /// Whether there is a leader that works, as far as this member knows: it must have been heard of late, and if it is this one, by a
-    /// majority. Nobody tells a member that was removed anything, and neither a learner nor a leader that is about to hand over finds
-    /// out by itself.
+    /// Whether this member knows of a working leader. It must have heard the leader recently. If it
+    /// leads itself, a majority must have answered recently. Nobody sends to a removed member, and
+    /// a learner or a leader that is about to hand over does not notice its removal otherwise.
     fn has_working_leader(&self) -> bool {
         let leader = self.leadership_now().leader;
         if leader != Some(self.node()) {
@@ -120,15 +122,18 @@ impl Consensus {
         }
         let metrics = self.raft.metrics().borrow_watched().clone();
         let acked = metrics.last_quorum_acked;
-        // A sole voter is its own majority, and nobody acknowledges anything to it while its learners are down.
+        // A sole voter is its own majority. It gets no acknowledgements while its learners are
+        // down.
         metrics.membership_config.membership().voter_ids().count() == 1
             || acked.is_some_and(|acked| acked.elapsed() < LEADERLESS)
     }
 
-    /// Asks the other members whether this one may take part. `known` are members beside those that the log names.
+    /// Asks the other members whether this one may take part. `known` are members beside those that
+    /// the log names.
     ///
-    /// Who was removed stays so: one that knows is enough. That it may take part is certain only for a member that comes with an empty
-    /// log, which is told by one that a majority has just confirmed; any other might be told so by one that was removed itself.
+    /// A removal is final, so one member that knows of it is enough. Permission is certain only for
+    /// a member with an empty log: it comes from a member that a majority has just confirmed. Any
+    /// other member could get it from a member that was removed itself.
     pub async fn standing(&self, known: &BTreeMap<u64, String>) -> Standing {
         let empty = match self.is_blank().await {
             Ok(empty) => empty,
@@ -171,7 +176,8 @@ impl Consensus {
     }
 }
 
-/// Keeps the list of those whose messages are refused, and ends this replica when it is on it. Ends with the replica.
+/// Keeps the list of members whose messages are refused, and stops this replica when it is on the
+/// list. Ends with the replica.
 pub(crate) async fn observe(consensus: Weak<Consensus>, fatal: watch::Sender<Option<String>>) {
     let (mut leaderless_since, mut refused) = (Instant::now(), false);
     loop {
