@@ -95,7 +95,7 @@ fn a_certificate_that_opens_no_door_is_refused_with_words_on_both_sides() {
         (
             "wrong-purpose",
             ours.cluster.server(&names, now).unwrap(),
-            ["pontoon-server", "a server's"],
+            ["pontoon-server", "server certificate, and cannot identify"],
             "unsupported certificate",
         ),
     ] {
