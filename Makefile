@@ -28,10 +28,13 @@ test: engines clients images ## Runs all tests: unit, property, scripted, and en
 quick: packages ## Runs the tests that need no cluster: about a minute after the build
 	$(CARGO) test --workspace --lib
 
-.PHONY: verify
-verify: engines clients images ## Checks format, lints, documentation and tests, and changes nothing
+.PHONY: lint
+lint: packages ## Checks format and lints, and changes nothing
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
+
+.PHONY: verify
+verify: lint engines clients images ## Checks format, lints, documentation and tests, and changes nothing
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps
 	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace
 

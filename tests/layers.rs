@@ -17,13 +17,16 @@ fn architecture() -> String {
 
 /// Crate directories by name, from the folders that hold crates.
 fn crates() -> BTreeMap<String, PathBuf> {
-    let folders = ["crates", "runtimes"].map(|folder| root().join(folder));
-    let entries = folders
-        .iter()
-        .flat_map(|folder| std::fs::read_dir(folder).unwrap());
-    entries
-        .map(|entry| entry.unwrap().path())
-        .filter(|path| path.join("Cargo.toml").exists())
+    fn below(folder: PathBuf) -> Vec<PathBuf> {
+        if folder.join("Cargo.toml").exists() {
+            return vec![folder];
+        }
+        let entries = std::fs::read_dir(folder).unwrap();
+        entries.flat_map(|it| below(it.unwrap().path())).collect()
+    }
+    ["crates", "runtimes"]
+        .into_iter()
+        .flat_map(|folder| below(root().join(folder)))
         .map(|path| (path.file_name().unwrap().to_str().unwrap().to_owned(), path))
         .collect()
 }

@@ -17,7 +17,7 @@ import grpc
 from google.protobuf.empty_pb2 import Empty
 from google.protobuf.json_format import MessageToDict
 
-sys.path.append(str(Path(__file__).resolve().parents[3] / "crates/csi/proto"))
+sys.path.append(str(Path(__file__).resolve().parents[3] / "crates/node/csi/proto"))
 csi, registration = grpc.protos("csi.proto"), grpc.protos("registration.proto")
 node, kubelet, store = sys.argv[1], Path(sys.argv[2]), Path(sys.argv[3])
 endpoint = kubelet / "plugins/disks.sock"

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let root = PathBuf::from("../../proto");
+    let root = PathBuf::from("../../../proto");
     let files = [
         "pontoon/v1/objects.proto",
         "pontoon/v1/pods.proto",
