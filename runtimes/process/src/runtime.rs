@@ -33,6 +33,7 @@ mod exec;
 mod image;
 mod launch;
 mod pids;
+mod prepare;
 mod privileges;
 mod probe;
 mod recover;
