@@ -25,7 +25,6 @@ mod logger;
 mod proto;
 mod rootfs;
 mod runtime;
-mod spec;
 
 pub use handler::Handler;
 pub use logger::log_main;

@@ -155,7 +155,10 @@ impl ContainerdRuntime {
         let library = Arc::new(library);
         let (events, _) = broadcast::channel(EVENT_QUEUE_EVENTS);
         let inner = Arc::new(Inner {
-            capabilities: probe::capabilities(&cgroups, "containerd's snapshots"),
+            capabilities: probe::capabilities(&cgroups, "containerd's snapshots").with(
+                pontoon_runtime::Protection::RecursiveReadOnly,
+                pontoon_runtime::Support::Yes("runc".to_owned()),
+            ),
             images: Images::new(library.clone(), config.images.clone()),
             library,
             cgroups,

@@ -3,7 +3,7 @@
 use pontoon_runtime::cgroup::{quota_micros, shares};
 use pontoon_runtime::runc::account::Account;
 use pontoon_runtime::runc::volumes::Shown;
-use pontoon_runtime::{ContainerSpec, Device, ProcessScope, SandboxSpec, StartOptions};
+use pontoon_runtime::{AppArmor, ContainerSpec, Device, ProcessScope, SandboxSpec, StartOptions};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -105,6 +105,12 @@ fn host(plan: &Plan<'_>) -> Value {
         ProcessScope::Node => "host",
     };
     let seccomp = plan.seccomp.iter().map(|text| format!("seccomp={text}"));
+    let apparmor = match &plan.options.apparmor {
+        AppArmor::Profile(name) => Some(format!("apparmor={name}")),
+        AppArmor::Unconfined => Some("apparmor=unconfined".to_owned()),
+        // Docker has a default profile of its own.
+        _ => None,
+    };
     let lasting = privileges
         .no_new_privileges
         .then(|| "no-new-privileges".to_owned());
@@ -127,7 +133,7 @@ fn host(plan: &Plan<'_>) -> Value {
         "CapAdd": privileges.added,
         "CapDrop": privileges.dropped,
         "ReadonlyRootfs": privileges.read_only_root,
-        "SecurityOpt": seccomp.chain(lasting).collect::<Vec<_>>(),
+        "SecurityOpt": seccomp.chain(apparmor).chain(lasting).collect::<Vec<_>>(),
         "DeviceCgroupRules": plan.devices.iter().map(rule).collect::<Vec<_>>(),
         "Memory": limits.memory_limit_bytes,
         "MemorySwap": limits.memory_limit_bytes,

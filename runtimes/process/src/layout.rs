@@ -6,9 +6,11 @@
 //!                         stopped         its presence means that no container may start
 //!                         resolv.conf, hosts, hostname
 //!                         shm/, ipc       mounts: what its containers of images share
+//!                         users.json      its range of ids, with the mounts user and net: hostUsers: false
 //!                         volumes/NAME/   image volumes
 //!                         pids.json       the first process of a pid namespace that its containers share
 //!                         containers/NAME-ATTEMPT/plan.json     what was asked
+//!                                                 config.json   of an image: its OCI description
 //!                                                 lock          held by the attempt's shim for life
 //!                                                 begun         left before the program was forked
 //!                                                 shim.json, started.json, exit.json
@@ -61,6 +63,8 @@ impl ContainerDirectory {
 
     member! {
         plan = "plan.json";
+        description = "config.json";
+        rooms = "rooms";
         lock = "lock";
         begun = "begun";
         shim = "shim.json";
@@ -93,6 +97,9 @@ impl SandboxDirectory {
         hosts = "hosts";
         hostname = "hostname";
         pids = "pids.json";
+        users = "users.json";
+        user_namespace = "user";
+        network_namespace = "net";
         volumes = "volumes";
         stage = "stage";
         containers = "containers";
@@ -105,6 +112,10 @@ impl SandboxDirectory {
     /// Unmounts all that is mounted in it. Blocks.
     pub(crate) fn release(&self) {
         self.ipc().release();
+        for namespace in [self.user_namespace(), self.network_namespace()] {
+            // What is not mounted, or not there, needs no unmounting.
+            let _ = nix::mount::umount2(&namespace, nix::mount::MntFlags::MNT_DETACH);
+        }
         ImageVolume::release_all(&self.volumes());
     }
 

@@ -6,8 +6,9 @@
 //! leaves the agent's session, owns the streams and the exit status of the program, and ends
 //! together with the program.
 //!
-//! Images are those of [`pontoon_images`]. Each container of an image has a root of its own. A node
-//! that cannot make one runs `host` alone, and says so.
+//! Images are those of [`pontoon_images`]. A container of an image is set up by libcontainer, from
+//! the description of [`pontoon_runtime::oci`]. A node that cannot join layers runs `host` alone,
+//! and says so.
 //!
 //! Invariants:
 //! * An attempt runs at most once. The shim holds a lock on the directory of the attempt during its
@@ -19,6 +20,8 @@
 //!   an image is the init of a pid namespace. Then even a killed shim ends all descendants.
 //!   Elsewhere the shim is a subreaper and kills the processes that it adopts.
 //! * A container of an image reaches no file of the node but its volumes and the pod's own files.
+//! * Nothing of ours runs in a container of an image, except the first process of a pod's pid
+//!   namespace. That one has fewer rights than any container.
 //! * A volume does not change the file system of the node. Missing paths are created in a private
 //!   mount namespace (see [the mounts of `shim`](crate::shim)).
 //! * [`pontoon_runtime::Capabilities`] and the warnings of a container name everything that the
@@ -27,13 +30,12 @@
 #![allow(unsafe_code)] // System calls that no crate wraps: pidfds, the mount API, fork. Each site says why it is sound.
 
 mod attached;
-mod capabilities;
+mod descriptors;
 mod layout;
 pub mod limits;
 mod plan;
 mod procfs;
 mod runtime;
-
 mod seccomp;
 pub mod shim;
 mod syscall;

@@ -50,6 +50,13 @@ pub const SHARED_MEMORY_BYTES: u64 = pontoon_runtime::limits::SHARED_MEMORY_BYTE
 /// milliseconds.
 pub const KILL_WAIT_MILLIS: u16 = 1000;
 
+/// Users and groups of a pod with `hostUsers: false`: Kubernetes' default.
+pub const POD_IDS: u32 = 65_536;
+
+/// The node's ids that such pods get. `useradd` and systemd give out only ids below and above these
+/// (systemd's "Users, Groups, UIDs and GIDs on systemd Systems"). They suffice for 4,094 pods.
+pub const POD_ID_RANGE: std::ops::Range<u32> = 0x7000_0000..0x7ffe_0000;
+
 /// Agents that are attached to one program at once. Each is a person who looks at it.
 pub const ATTACH_GUESTS: usize = 16;
 

@@ -7,8 +7,10 @@
 use jiff::Timestamp;
 pub(crate) use pontoon_runtime::cgroup::CgroupPlan;
 use pontoon_runtime::ipc::Ipc;
-use pontoon_runtime::{ContainerSpec, Privileges, RunAs, RuntimeError, StartOptions};
+use pontoon_runtime::{ContainerSpec, RuntimeError, StartOptions};
 use serde::{Deserialize, Serialize};
+use std::error::Error;
+use std::fmt::Display;
 use std::io;
 use std::path::PathBuf;
 
@@ -55,6 +57,18 @@ pub(crate) struct ImagePlan {
     pub user: String,
     /// The signal that asks the program to end.
     pub stop_signal: i32,
+    /// What it declares with `VOLUME`.
+    #[serde(default)]
+    pub volumes: Vec<PathBuf>,
+}
+
+/// `users.json`: the user namespace of a pod.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Users {
+    /// The node's id of the pod's root. The other ids follow it.
+    pub first: u32,
+    /// The namespace, as a file that `setns` accepts.
+    pub namespace: PathBuf,
 }
 
 /// `plan.json`: all a shim needs.
@@ -79,6 +93,14 @@ pub(crate) struct LaunchPlan {
     pub ipc: Option<Ipc>,
     #[serde(default)]
     pub options: StartOptions,
+    #[serde(default)]
+    pub users: Option<Users>,
+    /// A profile that is loaded.
+    #[serde(default)]
+    pub apparmor: Option<String>,
+    /// Whether its control group says which devices it may open.
+    #[serde(default)]
+    pub limits_devices: bool,
     /// What could not be enforced, in words; part of the status.
     pub warnings: Vec<String>,
 }
@@ -125,10 +147,41 @@ pub(crate) enum StartFailure {
 }
 
 impl StartFailure {
-    pub(crate) fn preparation(what: impl std::fmt::Display, why: impl std::fmt::Display) -> Self {
+    pub(crate) fn preparation(what: impl Display, why: impl Display) -> Self {
         Self::Preparation {
             message: format!("{what}: {why}"),
         }
+    }
+
+    /// With every cause of an error.
+    pub(crate) fn caused(what: impl Display, error: &dyn Error) -> Self {
+        let causes = std::iter::successors(Some(error), |error| (*error).source());
+        let mut causes: Vec<String> = causes.map(ToString::to_string).collect();
+        causes.dedup_by(|inner, outer| outer.contains(inner.as_str()));
+        Self::preparation(what, causes.join(": "))
+    }
+}
+
+/// Names the step of a start that an error belongs to.
+pub(crate) trait Step<T> {
+    fn step(self, what: impl Display) -> Result<T, StartFailure>;
+}
+
+impl<T, E: Error> Step<T> for Result<T, E> {
+    fn step(self, what: impl Display) -> Result<T, StartFailure> {
+        self.map_err(|error| StartFailure::caused(what, &error))
+    }
+}
+
+impl From<RuntimeError> for StartFailure {
+    fn from(error: RuntimeError) -> Self {
+        let message = match error {
+            RuntimeError::StartError { message } | RuntimeError::NotPermitted { message } => {
+                message
+            }
+            other => other.to_string(),
+        };
+        Self::Preparation { message }
     }
 }
 
@@ -162,19 +215,8 @@ pub(crate) enum Report {
 pub(crate) struct ExecRequest {
     pub command: Vec<String>,
     pub env: Vec<(String, String)>,
-    pub terminal: bool,
-}
-
-/// What a process becomes right before it executes a program, for the container's own and for an
-/// exec.
-#[derive(Clone, Debug)]
-pub(crate) struct Identity {
-    pub run_as: Option<RunAs>,
-    /// The image's `USER[:GROUP]`, for when the pod names nobody; `None` for a program of the node.
-    pub image_user: Option<String>,
-    pub working_dir: Option<PathBuf>,
-    pub env: Vec<(String, String)>,
-    pub privileges: Privileges,
+    /// Columns and rows. The helper then sends the master over its standard input, a socket.
+    pub terminal: Option<(u16, u16)>,
 }
 
 impl LaunchPlan {
@@ -183,15 +225,9 @@ impl LaunchPlan {
         self.isolation.pid && self.first_process == FirstProcess::Shim
     }
 
-    /// What the programs of this container become, with this environment.
-    pub(crate) fn identity(&self, env: Vec<(String, String)>) -> Identity {
-        Identity {
-            run_as: self.spec.run_as.clone(),
-            image_user: self.image.as_ref().map(|image| image.user.clone()),
-            working_dir: self.spec.working_dir.clone(),
-            env,
-            privileges: self.spec.privileges.clone(),
-        }
+    /// The node's id of a user or a group of the container.
+    pub(crate) fn on_node(&self, id: u32) -> u32 {
+        id.saturating_add(self.users.as_ref().map_or(0, |users| users.first))
     }
 }
 
@@ -203,6 +239,8 @@ pub(crate) struct ProbeReport {
     pub uts_namespace: Option<String>,
     pub network_namespace: Option<String>,
     pub set_user: Option<String>,
+    #[serde(default)]
+    pub user_namespace: Option<String>,
     /// Roots of images.
     #[serde(default)]
     pub overlay: OverlayReport,

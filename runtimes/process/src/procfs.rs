@@ -77,6 +77,20 @@ pub(crate) fn in_first_user_namespace() -> bool {
     numbers == ["0", "0", "4294967295"]
 }
 
+/// Whether this process's user namespace has an id. `map` is `uid_map` or `gid_map`
+/// (user_namespaces(7)).
+pub(crate) fn has_id(map: &str, id: u32) -> bool {
+    // A kernel without user namespaces has no such file, and all ids.
+    let Ok(map) = fs::read_to_string(format!("/proc/self/{map}")) else {
+        return true;
+    };
+    map.lines().any(|line| {
+        let numbers = line.split_whitespace().filter_map(|word| word.parse().ok());
+        let numbers: Vec<u64> = numbers.collect();
+        matches!(numbers[..], [first, _, count] if (first..first + count).contains(&id.into()))
+    })
+}
+
 /// Names the running kernel instance: pids of another boot mean nothing.
 pub(crate) fn boot_id() -> String {
     fs::read_to_string("/proc/sys/kernel/random/boot_id")

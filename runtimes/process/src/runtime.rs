@@ -34,12 +34,13 @@ mod image;
 mod launch;
 mod pids;
 mod prepare;
-mod privileges;
 mod probe;
+mod protections;
 mod recover;
 mod sandbox;
 mod stats;
 mod stop;
+mod users;
 mod watch;
 
 use crate::cgroup::{Cgroups, Group};
@@ -320,6 +321,10 @@ impl Runtime for ProcessRuntime {
     async fn create_sandbox(&self, spec: &SandboxSpec) -> Result<SandboxId, RuntimeError> {
         let (inner, spec) = (self.inner.clone(), spec.clone());
         blocking(move || sandbox::create(&inner, spec, Timestamp::now())).await?
+    }
+
+    fn own_network(&self, sandbox: &SandboxId) -> Option<PathBuf> {
+        users::network_of(&self.inner.state.sandbox(sandbox))
     }
 
     async fn start_container(

@@ -5,29 +5,34 @@
 //! kills on demand, and records the end. It is controlled by signals alone: TERM is passed on to
 //! the program, USR1 kills everything in the container.
 //!
-//! Its verbs are `run DIRECTORY`, `exec DIRECTORY REQUEST`, `pod DIRECTORY` and `probe DIRECTORY`.
+//! Its verbs are `run DIRECTORY`, `exec DIRECTORY REQUEST`, `pod DIRECTORY NAMESPACE...`,
+//! `users DIRECTORY` and `probe DIRECTORY`.
 
 use nix::sys::signal::{SigHandler, Signal, signal};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-mod account;
-mod become_program;
+use crate::layout::SandboxDirectory;
+use crate::plan::StartFailure;
+
+mod child;
+mod container;
 mod exec;
+mod execute;
 mod family;
 mod guests;
-mod keeper;
+mod host;
 mod mounts;
+mod namespaces;
 pub(crate) mod orders;
 mod pod;
 mod probe;
-mod rights;
 mod run;
 mod seal;
 mod streams;
 mod supervise;
-mod user;
+mod users;
 mod warnings;
 
 /// Exit code of a helper whose command line or files make no sense.
@@ -51,11 +56,25 @@ pub fn shim_main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         ["exec", directory, request] => {
             exec::exec(PathBuf::from(directory), PathBuf::from(request))
         }
-        ["pod", directory] => pod::pod(PathBuf::from(directory)),
+        ["pod", directory, joined @ ..] => exit_code(pod::start(&sandbox(directory), joined)),
+        ["users", directory] => exit_code(users::make(&sandbox(directory))),
         ["probe", directory] => probe::probe(Path::new(directory)),
         _ => {
             eprintln!("this subcommand is started by the agent's process runtime only");
             ExitCode::from(USAGE)
         }
     }
+}
+
+fn sandbox(directory: &str) -> SandboxDirectory {
+    SandboxDirectory::new(PathBuf::from(directory))
+}
+
+fn exit_code(outcome: Result<(), StartFailure>) -> ExitCode {
+    match outcome {
+        Ok(()) => return ExitCode::SUCCESS,
+        Err(StartFailure::Preparation { message }) => eprintln!("{message}"),
+        Err(other) => eprintln!("{other:?}"),
+    }
+    ExitCode::FAILURE
 }

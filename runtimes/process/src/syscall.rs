@@ -1,14 +1,16 @@
 //! System calls without a wrapper in `nix`: pidfds and the mount API of Linux 5.12.
 
 use nix::errno::Errno;
+use nix::fcntl::{OFlag, open};
 use nix::libc;
 use nix::sys::signal::Signal;
-use std::ffi::CString;
-use std::os::fd::{AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
+use nix::sys::stat::Mode;
+use nix::unistd::Pid;
+use pontoon_runtime::oci::capabilities::CapabilitySet;
+use std::ffi::{CStr, CString};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
-
-use crate::capabilities::Set;
 
 fn c_path(path: &Path) -> Result<CString, Errno> {
     CString::new(path.as_os_str().as_bytes()).map_err(|_| Errno::EINVAL)
@@ -53,43 +55,63 @@ pub(crate) fn clone_tree(path: &Path) -> Result<OwnedFd, Errno> {
     owned(unsafe { libc::syscall(libc::SYS_open_tree, libc::AT_FDCWD, path.as_ptr(), flags) })
 }
 
-/// Attaches a copy made by [`clone_tree`] at a path (move_mount(2)).
-pub(crate) fn attach_tree(tree: BorrowedFd<'_>, target: &Path) -> Result<(), Errno> {
-    let target = c_path(target)?;
-    let from_empty_path = libc::MOVE_MOUNT_F_EMPTY_PATH;
-    // SAFETY: both paths are valid C strings for the length of the call.
-    let result = unsafe {
-        libc::syscall(
-            libc::SYS_move_mount,
-            tree.as_raw_fd(),
-            c"".as_ptr(),
-            libc::AT_FDCWD,
-            target.as_ptr(),
-            from_empty_path,
-        )
+/// Whether the caller may mount a file system of this type without options (fsopen(2)).
+pub(crate) fn can_mount(kind: &CStr) -> bool {
+    const CREATE: libc::c_uint = 6;
+    let (none, zero) = (std::ptr::null::<u8>(), 0);
+    // SAFETY: the name is a valid C string for the length of the call.
+    let Ok(context) = owned(unsafe { libc::syscall(libc::SYS_fsopen, kind.as_ptr(), zero) }) else {
+        return false;
     };
+    let context = context.as_raw_fd();
+    // SAFETY: this command takes no key and no value, and fsmount(2) takes three integers.
+    unsafe {
+        libc::syscall(libc::SYS_fsconfig, context, CREATE, none, none, zero) == 0
+            && owned(libc::syscall(libc::SYS_fsmount, context, zero, zero)).is_ok()
+    }
+}
+
+/// Attaches a copy made by [`clone_tree`] on an open file or directory (move_mount(2)).
+pub(crate) fn attach_tree_on(tree: BorrowedFd<'_>, place: BorrowedFd<'_>) -> Result<(), Errno> {
+    let flags = libc::MOVE_MOUNT_F_EMPTY_PATH | libc::MOVE_MOUNT_T_EMPTY_PATH;
+    let (from, to, empty) = (tree.as_raw_fd(), place.as_raw_fd(), c"".as_ptr());
+    // SAFETY: both paths are valid C strings for the length of the call.
+    let result = unsafe { libc::syscall(libc::SYS_move_mount, from, empty, to, empty, flags) };
     Errno::result(result).map(drop)
 }
 
-/// What a mount can be kept from, together with the mounts below it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Restriction {
-    /// Writes.
+/// Attaches a copy made by [`clone_tree`] at a path. A link at its end is not followed.
+pub(crate) fn attach_tree(tree: BorrowedFd<'_>, target: &Path) -> Result<(), Errno> {
+    let flags = OFlag::O_PATH | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
+    attach_tree_on(tree, open(target, flags, Mode::empty())?.as_fd())
+}
+
+/// How a mount is restricted, together with the mounts below it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Restriction<'a> {
+    /// It refuses writes.
     ReadOnly,
-    /// Device files that do anything.
+    /// Its device files do nothing.
     NoDevices,
+    /// Later mounts do not reach it.
+    Private,
+    /// The owners of its files are those of this user namespace: root's files belong to its root.
+    OwnersOf(BorrowedFd<'a>),
 }
 
 /// Restricts a copy made by [`clone_tree`], sub-mounts included (mount_setattr(2)).
-pub(crate) fn restrict(tree: BorrowedFd<'_>, restriction: Restriction) -> Result<(), Errno> {
+pub(crate) fn restrict(tree: BorrowedFd<'_>, restriction: Restriction<'_>) -> Result<(), Errno> {
+    let (attr_set, propagation, users) = match restriction {
+        Restriction::ReadOnly => (libc::MOUNT_ATTR_RDONLY, 0, 0),
+        Restriction::NoDevices => (libc::MOUNT_ATTR_NODEV, 0, 0),
+        Restriction::Private => (0, libc::MS_PRIVATE, 0),
+        Restriction::OwnersOf(users) => (libc::MOUNT_ATTR_IDMAP, 0, users.as_raw_fd()),
+    };
     let attributes = libc::mount_attr {
-        attr_set: match restriction {
-            Restriction::ReadOnly => libc::MOUNT_ATTR_RDONLY,
-            Restriction::NoDevices => libc::MOUNT_ATTR_NODEV,
-        },
+        attr_set,
         attr_clr: 0,
-        propagation: 0,
-        userns_fd: 0,
+        propagation,
+        userns_fd: users.cast_unsigned().into(),
     };
     // SAFETY: the structure outlives the call and its true size is passed.
     let result = unsafe {
@@ -105,18 +127,54 @@ pub(crate) fn restrict(tree: BorrowedFd<'_>, restriction: Restriction) -> Result
     Errno::result(result).map(drop)
 }
 
-/// Lets no descriptor from this number on reach the next program (close_range(2)).
-pub(crate) fn close_on_exec_from(first: u32) -> Result<(), Errno> {
-    // SAFETY: takes three integers; descriptors stay open in this program, so nobody's ownership is broken.
-    let result = unsafe {
-        libc::syscall(
-            libc::SYS_close_range,
-            first,
-            u32::MAX,
-            libc::CLOSE_RANGE_CLOEXEC,
-        )
-    };
-    Errno::result(result).map(drop)
+/// Closes every descriptor from this number on but one (close_range(2)). The caller never uses or
+/// drops their owners: it executes a program, or ends by [`exit`].
+pub(crate) fn close_others(first: u32, kept: BorrowedFd<'_>) -> Result<(), Errno> {
+    let kept = kept.as_raw_fd().cast_unsigned();
+    for (from, to) in [(first, kept.saturating_sub(1)), (kept + 1, u32::MAX)] {
+        if from <= to {
+            // SAFETY: takes three integers; see above for the owners.
+            Errno::result(unsafe { libc::syscall(libc::SYS_close_range, from, to, 0) })?;
+        }
+    }
+    Ok(())
+}
+
+/// Ends a forked process without running anything of its parent (_exit(2)).
+pub(crate) fn exit(code: i32) -> ! {
+    // SAFETY: takes an integer.
+    unsafe { libc::_exit(code) }
+}
+
+/// As fork(2), but the new process is a child of the caller's parent. `None` in the new process.
+pub(crate) fn fork_sibling() -> Result<Option<Pid>, Errno> {
+    let flags = libc::c_long::from(libc::CLONE_PARENT | libc::SIGCHLD);
+    let none: libc::c_long = 0;
+    // SAFETY: without a stack, clone(2) copies the process as fork does. The shim has one thread,
+    // so the copy holds no lock, and it starts none.
+    let pid = unsafe { libc::syscall(libc::SYS_clone, flags, none, none, none, none) };
+    Errno::result(pid).map(|pid| (pid != 0).then(|| Pid::from_raw(pid as i32)))
+}
+
+/// Leaves the agent's session keyring for an empty one (keyctl(2)).
+pub(crate) fn leave_keyring() -> Result<(), Errno> {
+    let (join, no_name) = (libc::KEYCTL_JOIN_SESSION_KEYRING, std::ptr::null::<u8>());
+    // SAFETY: a null name asks for a keyring without one.
+    match Errno::result(unsafe { libc::syscall(libc::SYS_keyctl, join, no_name) }) {
+        // The kernel has no keys, or a filter withholds them also from the container.
+        Ok(_) | Err(Errno::ENOSYS | Errno::EPERM) => Ok(()),
+        Err(errno) => Err(errno),
+    }
+}
+
+/// Opens the other end of a new pseudo-terminal (`TIOCGPTPEER`, tty_ioctl(4)).
+pub(crate) fn open_terminal(master: BorrowedFd<'_>) -> Result<OwnedFd, Errno> {
+    let (master, unlocked) = (master.as_raw_fd(), 0);
+    // SAFETY: TIOCSPTLCK reads one integer, which outlives the call.
+    Errno::result(unsafe { libc::ioctl(master, libc::TIOCSPTLCK, &raw const unlocked) })?;
+    let flags = libc::O_RDWR | libc::O_NOCTTY | libc::O_CLOEXEC;
+    // SAFETY: TIOCGPTPEER takes an integer.
+    owned(unsafe { libc::ioctl(master, libc::TIOCGPTPEER, flags) }.into())
 }
 
 /// Makes the terminal on standard input the controlling one of the calling session leader (tty_ioctl(4)).
@@ -171,11 +229,11 @@ fn whole_file() -> libc::flock {
 
 /// Takes every other capability out of what this process and its children can ever gain
 /// (PR_CAPBSET_DROP(2const)).
-pub(crate) fn bound_capabilities(wanted: Set) -> Result<(), Errno> {
+pub(crate) fn bound_capabilities(wanted: CapabilitySet) -> Result<(), Errno> {
     for number in 0..u64::BITS {
         // SAFETY: takes integers. A number that the kernel does not know answers -1.
         let has = unsafe { libc::prctl(libc::PR_CAPBSET_READ, libc::c_ulong::from(number)) };
-        if has == 1 && !wanted.has(number) {
+        if has == 1 && wanted.bits() & (1 << number) == 0 {
             // SAFETY: as above.
             let dropped =
                 unsafe { libc::prctl(libc::PR_CAPBSET_DROP, libc::c_ulong::from(number)) };
@@ -205,7 +263,7 @@ const CAPABILITY_VERSION: u32 = 0x2008_0522;
 
 /// Keeps of the capabilities that this process has those in the set, and passes none on but by the
 /// rules for root (capset(2)).
-pub(crate) fn keep_capabilities(wanted: Set) -> Result<(), Errno> {
+pub(crate) fn keep_capabilities(wanted: CapabilitySet) -> Result<(), Errno> {
     let ambient = libc::PR_CAP_AMBIENT_CLEAR_ALL as libc::c_ulong;
     let zero: libc::c_ulong = 0;
     // SAFETY: takes integers.
@@ -219,7 +277,7 @@ pub(crate) fn keep_capabilities(wanted: Set) -> Result<(), Errno> {
     let got = unsafe { libc::syscall(libc::SYS_capget, &raw const header, halves.as_mut_ptr()) };
     Errno::result(got)?;
     for (half, shift) in halves.iter_mut().zip([0, 32]) {
-        half.permitted &= (wanted.0 >> shift) as u32;
+        half.permitted &= (wanted.bits() >> shift) as u32;
         half.effective = half.permitted;
         half.inheritable = 0;
     }
@@ -230,13 +288,12 @@ pub(crate) fn keep_capabilities(wanted: Set) -> Result<(), Errno> {
 
 /// Sends a signal by its number, which may be a real-time one. It fails only when the process has
 /// ended.
-pub(crate) fn send_signal(process: nix::unistd::Pid, signal: i32) {
+pub(crate) fn send_signal(process: Pid, signal: i32) {
     // SAFETY: takes two integers.
     let _ = unsafe { libc::kill(process.as_raw(), signal) };
 }
 
-/// Filters the system calls of this process and of what it executes (seccomp(2)). It needs
-/// CAP_SYS_ADMIN here.
+/// Filters the system calls of this process and of what it executes (seccomp(2)).
 pub(crate) fn filter_calls(filter: &mut [libc::sock_filter]) -> Result<(), Errno> {
     let program = libc::sock_fprog {
         len: u16::try_from(filter.len()).map_err(|_| Errno::EINVAL)?,

@@ -8,7 +8,7 @@ use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
 use pontoon_api::quantity::Quantity;
 use pontoon_lifecycle::qos;
 use pontoon_runtime::{ContainerSpec, ImageUser, PullPolicy, ResourceLimits, RunAs};
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 /// The hostname of a pod: its own, or its name, cut to what a kernel takes. A pod in the node's
 /// network has the node's.
@@ -195,6 +195,20 @@ pub(crate) fn log_path(logs: &Path, container: &str, attempt: u32) -> PathBuf {
     logs.join(container).join(format!("{attempt}.log"))
 }
 
+/// Where a `mountPath` leads. As with kubelet and runc, it counts from the root also without a
+/// leading slash, and `..` takes the name before it away.
+pub(crate) fn mount_path(written: impl AsRef<Path>) -> PathBuf {
+    let mut path = PathBuf::from("/");
+    for part in written.as_ref().components() {
+        match part {
+            Component::Normal(name) => path.push(name),
+            Component::ParentDir => drop(path.pop()),
+            _ => {}
+        }
+    }
+    path
+}
+
 /// What a runtime is asked for.
 ///
 /// # Errors
@@ -213,6 +227,14 @@ pub(crate) fn spec(
         let words = words.into_iter().flatten();
         words.map(|word| environment::expand(word, &env)).collect()
     };
+    let mut mounts = match places.volumes {
+        Some(volumes) => volumes::mounts(volumes, facts.pod, container, &env)?,
+        None => Vec::new(),
+    };
+    for mount in &mut mounts {
+        mount.container_path = mount_path(&mount.container_path);
+    }
+    volumes::sort(&mut mounts);
     Ok(ContainerSpec {
         name: container.name.clone(),
         attempt,
@@ -224,10 +246,7 @@ pub(crate) fn spec(
             .as_ref()
             .filter(|path| !path.is_empty())
             .map(PathBuf::from),
-        mounts: match places.volumes {
-            Some(volumes) => volumes::mounts(volumes, facts.pod, container, &env)?,
-            None => Vec::new(),
-        },
+        mounts,
         limits: limits(container),
         oom_score_adj: oom_score_adj(facts.pod, container, memory_capacity),
         tty: container.tty.unwrap_or(false),
@@ -251,6 +270,20 @@ mod tests {
             json!({"metadata": {"name": "web", "namespace": "shop"}, "spec": spec}),
         )
         .unwrap()
+    }
+
+    #[test]
+    fn a_mount_path_counts_from_the_root() {
+        for written in [
+            "data",
+            "./data",
+            "/data/",
+            "/a/../data",
+            "../../data",
+            "//data/.",
+        ] {
+            assert_eq!(mount_path(written).to_str(), Some("/data"), "{written}");
+        }
     }
 
     #[test]

@@ -48,6 +48,7 @@ mod pods;
 mod policies;
 mod privileges;
 mod probes;
+mod protections;
 mod provisioner;
 mod published_logs;
 pub mod references;

@@ -10,6 +10,7 @@ mod access;
 pub mod archive;
 mod cache;
 mod compression;
+mod defaults;
 pub mod directory;
 mod flights;
 mod grants;

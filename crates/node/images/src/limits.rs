@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+/// Paths that one image declares with `VOLUME`. Each costs a mount; images have a handful.
+pub const DECLARED_VOLUMES: usize = 1000;
+
 /// Longest repository, in characters: the limit of Docker's references.
 pub const REPOSITORY_CHARS: usize = 255;
 

@@ -14,6 +14,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 
 mod counters;
+mod devices;
 mod disks;
 mod limits;
 mod resize;
@@ -26,7 +27,7 @@ use crate::contract::spec::ResourceLimits;
 use crate::limits::CGROUP_KILL_ROUNDS;
 
 /// Controllers of use here. `cpuacct` counts on version 1 what `cpu` counts on version 2.
-const CONTROLLERS: [&str; 6] = ["cpu", "cpuacct", "memory", "pids", "io", "blkio"];
+const CONTROLLERS: [&str; 7] = ["cpu", "cpuacct", "memory", "pids", "io", "blkio", "devices"];
 
 /// How often making a group is tried again when a parent vanishes meanwhile.
 const MAKE_ATTEMPTS: usize = 8;
@@ -437,8 +438,9 @@ fn parse_mounts(mountinfo: &str, controllers_of: impl Fn(&Path) -> String) -> Ve
             hierarchies.push(hierarchy);
         }
     }
-    // The first hierarchy lists a group's members, and containers of older agents have no `blkio`.
-    hierarchies.sort_by_key(|hierarchy| hierarchy.controllers.contains("blkio"));
+    // The first hierarchy lists a group's members, and containers of older agents lack these two.
+    let is_recent = |name: &String| name == "blkio" || name == "devices";
+    hierarchies.sort_by_key(|hierarchy| hierarchy.controllers.iter().any(is_recent));
     hierarchies
 }
 

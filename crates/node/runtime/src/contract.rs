@@ -16,6 +16,7 @@ pub mod exec;
 pub mod id;
 pub mod image;
 pub mod options;
+pub mod protections;
 pub mod spec;
 pub mod status;
 

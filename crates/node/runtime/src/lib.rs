@@ -4,7 +4,8 @@
 //! It has the [`Runtime`] trait with its types, a [`fake`] in memory for tests of the agent, and
 //! the [`conformance`] suite. The fake and every real runtime pass this suite. What several
 //! runtimes need is here too: [`log`] files, control groups ([`cgroup`]), [`records`] on disk,
-//! [`signals`], and what daemons over [`runc`] have in common.
+//! [`signals`], the [`oci`] description of a container, and what daemons over [`runc`] have in
+//! common.
 //!
 //! Nothing here starts a process. Restart policy, back-off and probes belong to the agent.
 //!
@@ -24,6 +25,7 @@ pub mod ipc;
 pub mod limits;
 pub mod log;
 pub mod mounts;
+pub mod oci;
 pub mod records;
 pub mod runc;
 pub mod signals;
@@ -36,6 +38,7 @@ pub use contract::exec::{ExecExit, ExecInput, ExecOutput, ExecSession, ExecSpec,
 pub use contract::id::{ContainerId, SandboxId};
 pub use contract::image::{ImageRequest, ImageStatus, ImageUser, StoredImage};
 pub use contract::options::{Propagation, StartOptions};
+pub use contract::protections::{AppArmor, Protection};
 pub use contract::spec::{
     ContainerSpec, Mount, PodIdentity, Privileges, ProcessScope, PullPolicy, ResourceLimits, RunAs,
     SandboxSpec, Seccomp,

@@ -46,3 +46,6 @@ pub const ATTEMPT_PAUSE: std::time::Duration = std::time::Duration::from_millis(
 /// Size of a pod's /dev/shm: Docker's and containerd's default. A pod that needs more mounts an
 /// `emptyDir` in memory there.
 pub const SHARED_MEMORY_BYTES: u64 = 64 << 20;
+
+/// Largest seccomp profile of a node, in bytes. Docker's own has 13 KiB.
+pub const SECCOMP_PROFILE_BYTES: u64 = 1 << 20;

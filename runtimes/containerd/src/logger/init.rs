@@ -1,7 +1,8 @@
 //! The first process of a pid namespace. It reaps, and it has no right to anything.
 //!
 //! Programs of the container see it as process 1. One that may trace others can take it over. So it
-//! has an empty root, the namespaces of the pod, no capability and nobody's uid.
+//! has an empty root, the namespaces of the pod, no capability, nobody's uid, and only the system
+//! calls that it needs.
 
 #![allow(unsafe_code)] // fork, _exit and close_range. Each site says why it is sound.
 
@@ -20,10 +21,11 @@ use nix::unistd::{
     ForkResult, Gid, Pid, Uid, dup2_stdin, dup2_stdout, fork, pipe2, pivot_root, setgroups,
     setresgid, setresuid, setsid,
 };
+use pontoon_runtime::oci::seccomp;
 use serde::{Deserialize, Serialize};
 use std::fs;
 use std::io;
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::path::{Path, PathBuf};
 
 use crate::layout::{self, ContainerDirectory, SandboxDirectory};
@@ -136,14 +138,18 @@ fn start(lifeline: Option<OwnedFd>, place: &Path, joined: &[PathBuf]) -> io::Res
             Err(io::Error::other(message))
         }
         ForkResult::Child => {
+            let told = io::stdout();
             let outcome = joined
                 .iter()
                 .try_for_each(|namespace| setns(namespace, CloneFlags::empty()))
                 .and_then(|()| keep_only(lifeline.as_ref(), &tell))
                 .and_then(|()| give_up_rights(place))
-                .and_then(|()| nix::unistd::write(io::stdout(), b"\n"));
-            if outcome.is_ok() {
-                reap(lifeline.is_some());
+                .and_then(|()| deaths());
+            if let Ok(deaths) = outcome
+                && seccomp::confine_reaper().is_ok()
+                && nix::unistd::write(&told, b"\n").is_ok()
+            {
+                reap(&deaths, lifeline.is_some());
             }
             // SAFETY: ends this process without running what the parent has registered for its end.
             unsafe { libc::_exit(1) }
@@ -181,27 +187,26 @@ fn give_up_rights(place: &Path) -> Result<(), Errno> {
     prctl::set_dumpable(false)
 }
 
-/// Reaps what the programs leave behind, until the lifeline ends.
-fn reap(has_lifeline: bool) {
-    let mut mask = SigSet::empty();
-    mask.add(Signal::SIGCHLD);
-    let signals = mask
-        .thread_block()
-        .and_then(|()| SignalFd::with_flags(&mask, SfdFlags::SFD_NONBLOCK));
-    let Ok(signals) = signals else { return };
-    let lifeline = io::stdin();
+/// Readable when a child has ended.
+fn deaths() -> Result<SignalFd, Errno> {
+    let mask = SigSet::from(Signal::SIGCHLD);
+    mask.thread_block()?;
+    SignalFd::with_flags(&mask, SfdFlags::SFD_NONBLOCK)
+}
+
+/// Reaps what the programs leave behind, until the lifeline ends. It cannot get more memory.
+fn reap(signals: &SignalFd, has_lifeline: bool) {
+    // SAFETY: `keep_only` has left descriptor 0 open, and nothing closes it.
+    let lifeline = unsafe { BorrowedFd::borrow_raw(0) };
     loop {
         while !matches!(
             waitpid(None, Some(WaitPidFlag::WNOHANG)),
             Ok(WaitStatus::StillAlive) | Err(_)
         ) {}
-        let mut fds = vec![PollFd::new(signals.as_fd(), PollFlags::POLLIN)];
-        if has_lifeline {
-            fds.push(PollFd::new(lifeline.as_fd(), PollFlags::POLLIN));
-        }
+        let mut fds = [signals.as_fd(), lifeline].map(|fd| PollFd::new(fd, PollFlags::POLLIN));
         // An interruption only means to look again.
-        let _ = poll(&mut fds, PollTimeout::NONE);
-        if fds.get(1).and_then(PollFd::any).unwrap_or(false) {
+        let _ = poll(&mut fds[..=usize::from(has_lifeline)], PollTimeout::NONE);
+        if has_lifeline && fds[1].any().unwrap_or(false) {
             return;
         }
         while let Ok(Some(_)) = signals.read_signal() {}

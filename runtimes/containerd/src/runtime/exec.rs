@@ -1,8 +1,9 @@
 //! Commands beside a container's program.
 
+use oci_spec::runtime::{Process, Spec};
 use pontoon_runtime::limits::EXEC_QUEUE_CHUNKS;
+use pontoon_runtime::oci;
 use pontoon_runtime::{ContainerState, ExecExit, ExecOutput, ExecSession, ExecSpec, RuntimeError};
-use serde_json::Value;
 use std::fs;
 use std::io;
 use std::path::PathBuf;
@@ -21,7 +22,6 @@ use crate::layout;
 use crate::limits::KILL_WAIT;
 use crate::proto::services::containers::v1::GetContainerRequest;
 use crate::proto::services::tasks::v1 as tasks;
-use crate::spec;
 
 /// Exit code of a command that was killed.
 const KILLED: i32 = 137;
@@ -95,9 +95,8 @@ pub(super) async fn exec(
     let number = NUMBER.fetch_add(1, Ordering::Relaxed);
     let id = format!("exec-{}-{number}", std::process::id());
     let marker = family::marker(&id);
-    let terminal = spec.terminal.map(|size| (size.columns, size.rows));
-    let document = document_of(inner, container).await?;
-    let process = spec::exec_process(&document, &spec.command, &spec.env, terminal, &marker);
+    let own = process_of(inner, container).await?;
+    let process = oci::exec_process(&own, &spec.command, &spec.env, spec.terminal, &marker);
     let fifos = Fifos::make(container.directory.path().join(&id), spec);
     let fifos = fifos.map_err(|error| unavailable("exec", error))?;
     let target = Target {
@@ -125,7 +124,7 @@ pub(super) async fn exec(
 }
 
 /// What runc was told of the container.
-async fn document_of(inner: &Inner, container: &Container) -> Result<Value, RuntimeError> {
+async fn process_of(inner: &Inner, container: &Container) -> Result<Process, RuntimeError> {
     let request = GetContainerRequest {
         id: container.id.to_string(),
     };
@@ -134,14 +133,17 @@ async fn document_of(inner: &Inner, container: &Container) -> Result<Value, Runt
     let answer = answer.map_err(|error| error.unavailable(&container.id))?;
     let document = answer.container.and_then(|found| found.spec);
     let bytes = document.map(|any| any.value).unwrap_or_default();
-    serde_json::from_slice(&bytes).map_err(|error| unavailable(&container.id, error))
+    let description: Spec =
+        serde_json::from_slice(&bytes).map_err(|error| unavailable(&container.id, error))?;
+    let process = description.process().clone();
+    process.ok_or_else(|| unavailable(&container.id, "its description has no process"))
 }
 
 async fn start(
     inner: &Inner,
     target: &Target,
     fifos: &Fifos,
-    process: Value,
+    process: Process,
 ) -> Result<(), CallError> {
     let mut client = inner.daemon.tasks_client();
     let request = tasks::ExecProcessRequest {
@@ -153,7 +155,7 @@ async fn start(
         stderr: fifos.name("stderr"),
         spec: Some(prost_types::Any {
             type_url: SPEC_TYPE.replace("Spec", "Process"),
-            value: process.to_string().into_bytes(),
+            value: serde_json::json!(process).to_string().into_bytes(),
         }),
     };
     inner.daemon.call(STEP_WAIT, client.exec(request)).await?;

@@ -131,14 +131,14 @@ async fn launch(
     let own = container.clone();
     let noted = blocking(move || ending::note(&own)).await?;
     noted.map_err(|error| unavailable(&container.id, error))?;
+    let declared = image.volumes(&*inner.library).await?;
     let mounts = snapshot(inner, container.id.as_str(), &image).await?;
     let prepared = {
         let (inner, sandbox, container) = (inner.clone(), sandbox.clone(), container.clone());
         let (spec, mounts) = (spec.clone(), mounts.clone());
         let work = move || {
-            prepare::prepare(
-                &inner, &sandbox, &container, &spec, &options, &image, &mounts,
-            )
+            let root = (&*mounts, &*declared);
+            prepare::prepare(&inner, &sandbox, &container, &spec, &options, &image, root)
         };
         blocking(work).await??
     };

@@ -3,7 +3,7 @@
 use pontoon_runtime::runc::{refusal, volumes};
 use pontoon_runtime::{
     ContainerId, ContainerSpec, ContainerState, ContainerStatus, ExitReason, Mount, ProcessScope,
-    RuntimeError, SandboxId, Seccomp, StartOptions, records, signals,
+    RuntimeError, SandboxId, Seccomp, StartOptions, oci, records, signals,
 };
 use std::path::Path;
 use std::sync::Arc;
@@ -118,6 +118,9 @@ async fn launch(
         let target = inner.container(target)?;
         target.pid().ok_or_else(|| target.not_running())?;
     }
+    if let pontoon_runtime::AppArmor::Profile(name) = &options.apparmor {
+        oci::apparmor::require(name)?;
+    }
     sandbox.tune(options).await?;
     let mounts = mounts(sandbox, spec);
     let body = spec::container(&Plan {
@@ -195,9 +198,6 @@ fn seccomp(asked: &Seccomp) -> Result<Option<String>, RuntimeError> {
     match asked {
         Seccomp::Unconfined => Ok(Some("unconfined".to_owned())),
         Seccomp::RuntimeDefault => Ok(None),
-        Seccomp::Profile(path) => std::fs::read_to_string(path).map(Some).map_err(|error| {
-            let message = format!("seccomp profile {}: {error}", path.display());
-            RuntimeError::StartError { message }
-        }),
+        Seccomp::Profile(path) => oci::seccomp::read(path).map(Some),
     }
 }

@@ -1,13 +1,11 @@
 //! Exec sessions: a helper process that enters the container, and tasks that carry its streams.
 
 use bytes::Bytes;
-use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use pontoon_runtime::limits::{EXEC_CHUNK_BYTES, EXEC_QUEUE_CHUNKS};
 use pontoon_runtime::{
     ContainerState, ExecExit, ExecInput, ExecOutput, ExecSession, ExecSpec, RuntimeError,
-    TerminalSize,
 };
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
@@ -16,7 +14,7 @@ use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, Interest};
 use tokio::net::unix::pipe;
 use tokio::process::{Child, Command};
 use tokio::sync::{mpsc, oneshot};
@@ -27,7 +25,7 @@ use crate::layout::{self, Durability};
 use crate::limits::SHIM_KILL_SECONDS;
 use crate::plan::{ExecRequest, StartFailure};
 use crate::shim::orders;
-use crate::syscall;
+use crate::{descriptors, syscall};
 
 /// End-of-file as typed on a terminal.
 const EOT: &[u8] = b"\x04";
@@ -54,7 +52,7 @@ pub(super) async fn exec(
     let (sender, output) = mpsc::channel(EXEC_QUEUE_CHUNKS);
     let (input, received) = mpsc::channel(EXEC_QUEUE_CHUNKS);
     let started = match spec.terminal {
-        Some(size) => with_terminal(command, size, received, sender.clone()),
+        Some(_) => with_terminal(command, received, sender.clone()).await,
         None => with_pipes(command, spec.stdin, received, sender.clone()),
     };
     let (child, carriers) = started.map_err(|error| unavailable("exec", error))?;
@@ -87,7 +85,7 @@ fn leave_request(container: &Container, spec: &ExecSpec) -> io::Result<PathBuf> 
     let request = ExecRequest {
         command: spec.command.clone(),
         env: spec.env.clone(),
-        terminal: spec.terminal.is_some(),
+        terminal: spec.terminal.map(|size| (size.columns, size.rows)),
     };
     layout::write_record(&path, &request, Durability::UntilReboot)?;
     Ok(path)
@@ -105,9 +103,9 @@ fn with_pipes(
     received: mpsc::Receiver<ExecInput>,
     sender: mpsc::Sender<ExecOutput>,
 ) -> io::Result<(Child, Carriers)> {
-    let stdin = if stdin { Stdio::piped() } else { Stdio::null() };
+    // Also an empty input is a pipe. A container must not get hold of the node's /dev/null.
     let mut child = command
-        .stdin(stdin)
+        .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()?;
@@ -126,46 +124,42 @@ fn with_pipes(
             ExecOutput::Stderr,
         )));
     }
-    let input = tokio::spawn(carry_to_pipe(child.stdin.take(), received));
+    let input = tokio::spawn(carry_to_pipe(
+        child.stdin.take().filter(|_| stdin),
+        received,
+    ));
     Ok((child, Carriers { outputs, input }))
 }
 
-fn with_terminal(
+/// The command makes its terminal in the container, and the helper sends the master.
+async fn with_terminal(
     mut command: Command,
-    size: TerminalSize,
     received: mpsc::Receiver<ExecInput>,
     sender: mpsc::Sender<ExecOutput>,
 ) -> io::Result<(Child, Carriers)> {
-    let pty = nix::pty::openpty(None, None)?;
-    syscall::set_terminal_size(pty.master.as_fd(), size.columns, size.rows)?;
-    fcntl(
-        &pty.master,
-        FcntlArg::F_SETFD(nix::fcntl::FdFlag::FD_CLOEXEC),
-    )?;
-    fcntl(
-        &pty.slave,
-        FcntlArg::F_SETFD(nix::fcntl::FdFlag::FD_CLOEXEC),
-    )?;
-    fcntl(
-        &pty.master,
-        FcntlArg::F_SETFL(OFlag::O_NONBLOCK | OFlag::O_RDWR),
-    )?;
-    let (stdin, stdout) = (pty.slave.try_clone()?, pty.slave.try_clone()?);
+    let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
     let child = command
-        .stdin(stdin)
-        .stdout(stdout)
-        .stderr(pty.slave)
+        .stdin(OwnedFd::from(theirs))
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
         .spawn()?;
-    // The command holds the last copies of the slave end: when it ends, reading the master ends.
     drop(command);
-    let reader = pipe::Receiver::from_owned_fd_unchecked(pty.master.try_clone()?)?;
-    let writer = pipe::Sender::from_owned_fd_unchecked(pty.master.try_clone()?)?;
+    ours.set_nonblocking(true)?;
+    let socket = tokio::net::UnixStream::from_std(ours)?;
+    let receive = || Ok(descriptors::receive(&socket, &mut [0])?);
+    let Some(master) = socket.async_io(Interest::READABLE, receive).await?.1 else {
+        // The helper has ended, and its file says why.
+        let (outputs, input) = (Vec::new(), tokio::spawn(async {}));
+        return Ok((child, Carriers { outputs, input }));
+    };
+    let reader = pipe::Receiver::from_owned_fd_unchecked(master.try_clone()?)?;
+    let writer = pipe::Sender::from_owned_fd_unchecked(master.try_clone()?)?;
     let outputs = vec![tokio::spawn(carry_output(
         reader,
         sender,
         ExecOutput::Stdout,
     ))];
-    let input = tokio::spawn(carry_to_terminal(writer, pty.master, received));
+    let input = tokio::spawn(carry_to_terminal(writer, master, received));
     Ok((child, Carriers { outputs, input }))
 }
 

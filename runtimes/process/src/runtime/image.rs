@@ -220,7 +220,10 @@ impl Shelf {
                 "files outside of volumes are kept in memory: {why}"
             ));
         }
-        Ok(Some(plan(spec, &image, layers, open.scratch, warnings)))
+        Ok(Some(ImagePlan {
+            volumes: image.volumes(&*open.library).await?,
+            ..plan(spec, &image, layers, open.scratch, warnings)
+        }))
     }
 }
 
@@ -256,12 +259,7 @@ fn plan(
     warnings: &mut Vec<String>,
 ) -> ImagePlan {
     let config = &image.config;
-    spec.command = config.program(&spec.command, &spec.args);
-    spec.args = Vec::new();
-    spec.env.splice(0..0, config.env.iter().cloned());
-    if spec.working_dir.is_none() {
-        spec.working_dir.clone_from(&config.working_dir);
-    }
+    config.complete(spec);
     let asked = config.stop_signal.as_deref();
     let stop_signal = asked.map_or(Some(signals::TERM), signals::number);
     if stop_signal.is_none() {
@@ -276,6 +274,7 @@ fn plan(
         scratch,
         user: config.user.clone(),
         stop_signal: stop_signal.unwrap_or(signals::TERM),
+        volumes: Vec::new(),
     }
 }
 

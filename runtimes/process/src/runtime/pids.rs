@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::sandbox::Sandbox;
-use super::{Inner, blocking, unavailable, watch};
+use super::{Inner, blocking, unavailable, users, watch};
 use crate::layout::{self, SandboxDirectory};
 use crate::limits::{SHIM_KILL_SECONDS, SHIM_START_SECONDS};
 use crate::plan::{FirstProcess, ProcessIdentity, StartedRecord};
@@ -75,9 +75,12 @@ async fn first_of_pod(
     if let Some((first, _)) = find(&sandbox.directory).map_err(failed)? {
         return Ok(first);
     }
+    let users = users::of(&sandbox.directory).map_err(failed)?;
     let mut command = watch::shim(inner, "pod");
     command
         .arg(sandbox.directory.path())
+        .args(&sandbox.record.spec.netns)
+        .args(users.map(|users| users.namespace))
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(Stdio::piped());

@@ -1,7 +1,7 @@
 //! What a shim needs before it starts: the plan of the container, and its control group.
 
 use pontoon_runtime::{
-    ContainerSpec, ResourceLimits, RuntimeError, SandboxSpec, StartOptions, sysctls,
+    ContainerSpec, ResourceLimits, RuntimeError, SandboxSpec, StartOptions, oci, sysctls,
 };
 use std::fs::File;
 use std::io;
@@ -9,8 +9,9 @@ use std::sync::Arc;
 
 use super::container::Container;
 use super::pids::{self, Pids};
+use super::protections::{self, Protections};
 use super::sandbox::Sandbox;
-use super::{Inner, blocking, privileges, unavailable};
+use super::{Inner, blocking, unavailable};
 use crate::layout::{self, Durability};
 use crate::plan::{CgroupPlan, ImagePlan, Isolation, LaunchPlan};
 
@@ -25,7 +26,11 @@ pub(super) async fn plan(
     let mut spec = spec;
     let mut warnings = Vec::new();
     let image = inner.shelf.complete(&mut spec, &mut warnings).await?;
-    warnings.extend(privileges::unheeded(&spec, image.is_some()));
+    let protections = {
+        let (inner, directory) = (inner.clone(), sandbox.directory.clone());
+        let (spec, options, is_image) = (spec.clone(), options.clone(), image.is_some());
+        blocking(move || protections::of(&inner, &directory, &spec, &options, is_image)).await??
+    };
     if !options.sysctls.is_empty() {
         let (sandbox, wanted) = (sandbox.clone(), options.sysctls.clone());
         let has_ipc = image.is_some() && !options.host_ipc;
@@ -43,6 +48,7 @@ pub(super) async fn plan(
         options,
         spec,
         image,
+        protections,
         warnings,
     };
     let log = {
@@ -65,6 +71,7 @@ struct Asked {
     spec: ContainerSpec,
     image: Option<ImagePlan>,
     pids: Pids,
+    protections: Protections,
     options: StartOptions,
     warnings: Vec<String>,
 }
@@ -80,15 +87,21 @@ fn prepare(
         spec,
         image,
         pids,
+        protections,
         options,
         warnings: found,
     } = asked;
     let directory = &container.directory;
     layout::make_private_directory(directory.path())?;
+    let mut limits_devices = false;
     let (cgroups, mut warnings) = match &inner.cgroups {
         Some(cgroups) => {
             let (group, warnings) =
                 cgroups.create(sandbox.id.as_str(), Some(&container.group), &spec.limits);
+            // Without this guard, the shim withholds every means to have a device.
+            limits_devices = image.is_some()
+                && !spec.privileges.privileged
+                && group.limit_devices(&oci::devices::rules(&spec)).is_ok();
             (group.plan(), warnings)
         }
         None => (
@@ -124,6 +137,9 @@ fn prepare(
         first_process: pids.first,
         ipc,
         options,
+        users: protections.users,
+        apparmor: protections.apparmor,
+        limits_devices,
         image,
         warnings,
         spec,

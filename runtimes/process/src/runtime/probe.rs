@@ -1,6 +1,7 @@
 //! What the node permits, asked of the shim and of the control groups, in words for a person.
 
-use pontoon_runtime::{Capabilities, Capability, Support};
+use pontoon_runtime::oci::apparmor;
+use pontoon_runtime::{Capabilities, Capability, Protection, Support};
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::Stdio;
@@ -133,4 +134,21 @@ pub(super) fn capabilities(
             Support::Yes("control groups or /proc".to_owned()),
         ),
     ])
+    .with(Protection::AppArmor, apparmor::support())
+    .with(Protection::UserNamespace, user_namespace(report))
+    .with(
+        Protection::RecursiveReadOnly,
+        namespace(&report.mount_namespace, "mount", "volumes can be written"),
+    )
+}
+
+fn user_namespace(report: &ProbeReport) -> Support {
+    match &report.user_namespace {
+        None if isolation(report).pid => Support::Yes("a user namespace per pod".to_owned()),
+        why => Support::No(format!(
+            "the node cannot give a pod its own users ({}); that needs an agent that runs as root, \
+             Linux 6.3, and a data directory on a file system with id-mapped mounts",
+            why.as_deref().unwrap_or("it has no pid namespaces")
+        )),
+    }
 }

@@ -55,7 +55,10 @@ pub(super) async fn recover(inner: &Arc<Inner>) -> io::Result<()> {
             fs::remove_dir_all(directory.path())?;
             continue;
         };
-        let state = if record.stands() && !directory.stopped().exists() {
+        let state = if record.stands()
+            && super::users::has_network(&directory, record.spec.netns.as_deref())
+            && !directory.stopped().exists()
+        {
             SandboxState::Ready
         } else {
             SandboxState::NotReady

@@ -135,7 +135,8 @@ pub(super) fn create(
         warnings,
         boot_id: Some(procfs::boot_id()),
     };
-    write(&directory, &record).map_err(|error| unavailable(directory.path().display(), error))?;
+    write(inner, &directory, &record)
+        .map_err(|error| unavailable(directory.path().display(), error))?;
     let sandbox = Arc::new(Sandbox::new(directory, record, SandboxState::Ready));
     inner
         .table
@@ -166,7 +167,7 @@ fn judge_network(inner: &Inner, spec: &SandboxSpec) -> Result<(), RuntimeError> 
 }
 
 /// The record comes last: without it the directory is rubbish to the next agent.
-fn write(directory: &SandboxDirectory, record: &SandboxRecord) -> io::Result<()> {
+fn write(inner: &Inner, directory: &SandboxDirectory, record: &SandboxRecord) -> io::Result<()> {
     layout::make_private_directory(&directory.containers())?;
     let hostname = Some(format!("{}\n", record.spec.hostname));
     let files = [
@@ -178,6 +179,9 @@ fn write(directory: &SandboxDirectory, record: &SandboxRecord) -> io::Result<()>
         if let Some(contents) = contents {
             layout::write_whole(&path, contents.as_bytes(), 0o644, Durability::UntilReboot)?;
         }
+    }
+    if record.spec.has_own_users() {
+        super::users::make(&inner.shim_command, directory)?;
     }
     layout::write_record(&directory.record(), record, Durability::UntilReboot)
 }

@@ -1,5 +1,5 @@
-//! What a container sees of files: volumes at their paths, the pod's resolv.conf and hosts, and
-//! below them either a private view of the node's file system or the root of an image ([`root`]).
+//! What a program of the node sees of files: a private view of the node's file system, with volumes
+//! at their paths and the pod's resolv.conf and hosts.
 //!
 //! A volume's path may not exist on the node. It is then made without touching the node: the
 //! nearest existing directory is covered by a memory file system in which every existing entry is
@@ -22,11 +22,6 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::path::{Component, Path, PathBuf};
 
 mod cover;
-mod devices;
-mod kernel;
-mod root;
-
-pub(super) use root::enter_layers;
 
 use crate::layout::ContainerDirectory;
 use crate::plan::{LaunchPlan, StartFailure};
@@ -56,28 +51,14 @@ pub(super) fn part() -> Result<(), nix::Error> {
     mount(None::<&str>, "/", None::<&str>, flags, None::<&str>)
 }
 
-/// Makes everything that the container sees, in the namespace of [`part`]. `terminal` is the
-/// program's own.
+/// Makes everything that the program sees, in the namespace of [`part`].
 pub(super) fn prepare(
     directory: &ContainerDirectory,
     plan: &LaunchPlan,
-    terminal: Option<&Path>,
     shared: Shared,
 ) -> Result<(), StartFailure> {
     // Every source is copied before the first target hides anything.
     let shown = sources(plan, shared)?;
-    match &plan.image {
-        Some(image) => root::prepare(directory, plan, image, terminal, shown),
-        None => prepare_host(directory, plan, shown),
-    }
-}
-
-/// The node's own files with the volumes among them.
-fn prepare_host(
-    directory: &ContainerDirectory,
-    plan: &LaunchPlan,
-    shown: Vec<Source<'_>>,
-) -> Result<(), StartFailure> {
     let failed = |what: &'static str| move |e: io::Error| StartFailure::preparation(what, e);
     let mut view = View::new(directory.stage());
     if plan.spec.privileges.read_only_root {
@@ -89,43 +70,30 @@ fn prepare_host(
     }
     view.fill(shown, plan)?;
     if plan.isolation.pid {
-        kernel::mount_proc().map_err(|e| failed("/proc")(e.into()))?;
+        let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
+        mount(Some("proc"), "/proc", Some("proc"), flags, None::<&str>)
+            .map_err(|e| failed("/proc")(e.into()))?;
     }
     Ok(())
 }
 
 /// The files of the pod's network and its volumes.
 fn sources(plan: &LaunchPlan, mut shared: Shared) -> Result<Vec<Source<'_>>, StartFailure> {
-    let is_image = plan.image.is_some();
     // On the node it is not made where there is no such file.
     let hostname = plan.hostname_file.clone();
-    let hostname = hostname.filter(|_| is_image || Path::new("/etc/hostname").is_file());
+    let hostname = hostname.filter(|_| Path::new("/etc/hostname").is_file());
     let files = [
         (&plan.resolv_conf, "/etc/resolv.conf"),
         (&plan.hosts, "/etc/hosts"),
         (&hostname, "/etc/hostname"),
     ];
-    let files = files.into_iter().filter_map(|(file, target)| {
-        let target = Path::new(target);
-        match file {
-            Some(file) => Some(Source::open(file, target, false)),
-            // An image has none that fits the node.
-            None if is_image && target.is_file() => Some(Source::open(target, target, true)),
-            None => None,
-        }
-    });
-    // A program that may make device files must not reach the node's disks by them.
-    let no_devices = is_image && !plan.spec.privileges.privileged;
+    let files = files
+        .into_iter()
+        .filter_map(|(file, target)| Some(Source::open(file.as_ref()?, Path::new(target), false)));
     let volumes = plan.spec.mounts.iter().map(|volume| {
         let mut source = Source::open(&volume.host_path, &volume.container_path, volume.read_only)?;
         if let Some(tree) = shared.remove(&volume.container_path) {
             source.tree = tree;
-        }
-        if no_devices && pontoon_runtime::Device::of(volume).is_none() {
-            syscall::restrict(source.tree.as_fd(), Restriction::NoDevices).map_err(|e| {
-                let what = format!("volume source {}", volume.host_path.display());
-                StartFailure::preparation(what, e.desc())
-            })?;
         }
         Ok(source)
     });

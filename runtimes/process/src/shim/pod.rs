@@ -1,93 +1,83 @@
 //! `pod`: the first process of a pid namespace that all containers of a pod share.
 //!
-//! It reaps orphans and does nothing else. The containers see it, so it has no rights and an empty
-//! root. When it is killed, the kernel ends every process of the pod.
+//! It reaps orphans and does nothing else. The containers see it, and one that may trace can take
+//! it over. So it has an empty root, no open file, no namespace of the node, no capability, and only
+//! the system calls that it needs. When it is killed, the kernel ends every process of the pod.
 
 use nix::errno::Errno;
 use nix::mount::{MntFlags, MsFlags, mount, umount2};
-use nix::sched::{CloneFlags, unshare};
-use nix::sys::signal::{SigSet, SigmaskHow, sigprocmask};
+use nix::sched::{CloneFlags, setns, unshare};
+use nix::sys::prctl;
+use nix::sys::signal::SigSet;
 use nix::sys::wait::{WaitPidFlag, waitpid};
-use nix::unistd::{ForkResult, fork, setsid};
-use std::fs::File;
-use std::io::{self, Read};
-use std::os::fd::OwnedFd;
-use std::path::PathBuf;
-use std::process::ExitCode;
+use nix::unistd::{Gid, Uid, setgroups, setresgid, setresuid, setsid};
+use pontoon_runtime::oci::capabilities::CapabilitySet;
+use pontoon_runtime::oci::seccomp;
+use std::convert::Infallible;
+use std::fs::{self, File};
+use std::os::fd::{AsFd, AsRawFd};
+use std::path::Path;
 
+use super::child::{self, Link};
 use super::{mounts, seal};
-use crate::capabilities::Set;
 use crate::layout::{self, Durability, SandboxDirectory};
-use crate::plan::ProcessIdentity;
+use crate::plan::{ProcessIdentity, StartFailure, Step};
 use crate::syscall;
 
-pub(super) fn pod(directory: PathBuf) -> ExitCode {
-    match start(&SandboxDirectory::new(directory)) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("{error}");
-            ExitCode::FAILURE
+/// The uid and gid of nobody.
+const NOBODY: u32 = 65534;
+
+/// Starts it in these namespaces, and leaves its record. A user namespace comes last.
+pub(super) fn start(directory: &SandboxDirectory, joined: &[&str]) -> Result<(), StartFailure> {
+    seal::seal().step("read-only program")?;
+    setsid().step("session")?;
+    let joined: Result<Vec<File>, _> = joined.iter().map(File::open).collect();
+    let joined = joined.step("namespaces")?;
+    fs::create_dir_all(directory.stage()).step("empty root")?;
+    let first = child::spawn(|link| {
+        empty_root(&directory.stage()).step("empty root")?;
+        unshare(CloneFlags::CLONE_NEWIPC | CloneFlags::CLONE_NEWUTS).step("namespaces")?;
+        for namespace in &joined {
+            setns(namespace, CloneFlags::empty()).step("namespaces")?;
         }
-    }
+        unshare(CloneFlags::CLONE_NEWPID).step("pid namespace")?;
+        link.sibling(0, || stay(link))
+    })?;
+    let record = ProcessIdentity::of(first.on_node).step("/proc")?;
+    layout::write_record(&directory.pids(), &record, Durability::UntilReboot).step("pids.json")
 }
 
-/// Starts it and leaves its record.
-fn start(directory: &SandboxDirectory) -> io::Result<()> {
-    seal::seal()?;
-    setsid()?;
-    let (ready, sign) = nix::unistd::pipe2(nix::fcntl::OFlag::O_CLOEXEC)?;
-    unshare(CloneFlags::CLONE_NEWPID)?;
-    // SAFETY: the process has one thread, so the child may do anything.
-    match unsafe { fork() }? {
-        ForkResult::Child => {
-            drop(ready);
-            if let Err(errno) = prepare(&directory.stage()) {
-                eprintln!("the pod's first process: {}", errno.desc());
-                std::process::exit(1)
-            }
-            let _ = nix::unistd::write(&sign, b"1");
-            stay(sign)
-        }
-        ForkResult::Parent { child } => {
-            drop(sign);
-            let mut told = Vec::new();
-            File::from(ready).read_to_end(&mut told)?;
-            if told.is_empty() {
-                return Err(io::Error::other("it ended at once"));
-            }
-            let record = ProcessIdentity::of(child.as_raw())?;
-            layout::write_record(&directory.pids(), &record, Durability::UntilReboot)
-        }
-    }
-}
-
-/// Leaves the node's files and every right behind.
-fn prepare(stage: &std::path::Path) -> Result<(), Errno> {
-    nix::sys::prctl::set_name(c"pontoon-pod")?;
-    std::fs::create_dir_all(stage).map_err(|_| Errno::EIO)?;
-    let null = File::options().read(true).write(true).open("/dev/null");
-    let null = null.map_err(|_| Errno::ENODEV)?;
+fn empty_root(stage: &Path) -> Result<(), Errno> {
     mounts::part()?;
-    let flags = MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
+    let flags = MsFlags::MS_RDONLY | MsFlags::MS_NOSUID | MsFlags::MS_NODEV | MsFlags::MS_NOEXEC;
     mount(Some("tmpfs"), stage, Some("tmpfs"), flags, Some("size=4k"))?;
     nix::unistd::chdir(stage)?;
     nix::unistd::pivot_root(".", ".")?;
     umount2(".", MntFlags::MNT_DETACH)?;
-    nix::unistd::chdir("/")?;
-    nix::unistd::dup2_stdin(&null)?;
-    nix::unistd::dup2_stdout(&null)?;
-    nix::unistd::dup2_stderr(&null)?;
-    syscall::bound_capabilities(Set(0))?;
-    syscall::keep_capabilities(Set(0))
+    nix::unistd::chdir("/")
 }
 
-fn stay(sign: OwnedFd) -> ! {
-    // Whoever waits for the sign sees its end.
-    drop(sign);
+fn give_up_rights() -> Result<(), Errno> {
+    syscall::bound_capabilities(CapabilitySet::NONE)?;
+    // A user namespace of one user has no other, and keeps its groups.
+    let (uid, gid) = (Uid::from_raw(NOBODY), Gid::from_raw(NOBODY));
+    let _ = setgroups(&[])
+        .and_then(|()| setresgid(gid, gid, gid))
+        .and_then(|()| setresuid(uid, uid, uid));
+    syscall::keep_capabilities(CapabilitySet::NONE)?;
+    prctl::set_no_new_privs()?;
+    prctl::set_dumpable(false)
+}
+
+fn stay(link: &Link) -> Result<Infallible, StartFailure> {
+    prctl::set_name(c"pontoon-pod").step("name")?;
     let all = SigSet::all();
-    // An error would leave signals their default effect, which the first process of a namespace is
-    // spared.
-    let _ = sigprocmask(SigmaskHow::SIG_BLOCK, Some(&all), None);
+    all.thread_block().step("signals")?;
+    syscall::close_others(0, link.as_fd()).step("descriptors")?;
+    give_up_rights().step("rights")?;
+    seccomp::confine_reaper().step("seccomp")?;
+    // The end of the socket tells the parent that all went well.
+    nix::unistd::close(link.as_fd().as_raw_fd()).step("socket")?;
     loop {
         let _ = all.wait();
         while matches!(waitpid(None, Some(WaitPidFlag::WNOHANG)), Ok(status) if status.pid().is_some())

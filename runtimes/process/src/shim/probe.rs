@@ -7,12 +7,14 @@ use nix::sys::wait::{WaitStatus, waitpid};
 use nix::unistd::{ForkResult, Uid, fork};
 use std::fs;
 use std::io;
+use std::os::fd::AsFd;
 use std::path::Path;
 use std::process::ExitCode;
 
-use super::mounts;
+use super::{container, mounts, users};
+use crate::limits::POD_ID_RANGE;
 use crate::plan::{OverlayReport, ProbeReport, Scratch};
-use crate::syscall;
+use crate::syscall::{self, Restriction};
 
 pub(super) fn probe(state: &Path) -> ExitCode {
     let report = ProbeReport {
@@ -21,6 +23,7 @@ pub(super) fn probe(state: &Path) -> ExitCode {
         uts_namespace: attempt(|| unshare(CloneFlags::CLONE_NEWUTS)),
         network_namespace: attempt(|| unshare(CloneFlags::CLONE_NEWNET)),
         set_user: attempt(set_user),
+        user_namespace: attempt(|| user_namespace(state)),
         overlay: overlay(state),
     };
     match serde_json::to_string(&report) {
@@ -78,8 +81,7 @@ fn mount_namespace() -> Result<(), Errno> {
     unshare(CloneFlags::CLONE_NEWNS)?;
     detach_mounts()?;
     let tree = syscall::clone_tree(Path::new("/etc"))?;
-    use std::os::fd::AsFd;
-    syscall::restrict(tree.as_fd(), syscall::Restriction::ReadOnly)?;
+    syscall::restrict(tree.as_fd(), Restriction::ReadOnly)?;
     syscall::attach_tree(tree.as_fd(), Path::new("/etc"))?;
     mount(
         Some("tmpfs"),
@@ -120,14 +122,31 @@ fn overlay(state: &Path) -> OverlayReport {
 
 /// Every step of a container's root, and a write in it.
 fn join_layers(place: &Path, scratch: Scratch) -> Result<(), Errno> {
-    let failed = |error: io::Error| error.raw_os_error().map_or(Errno::EIO, Errno::from_raw);
     mounts::part()?;
     fs::create_dir_all(place.join("layer/old")).map_err(failed)?;
     let layer = place.join("layer").canonicalize().map_err(failed)?;
-    mounts::enter_layers(&place.join("root"), &[layer], scratch, MsFlags::empty())
-        .map_err(failed)?;
+    let layers = (&[layer][..], scratch);
+    container::join_layers(&place.join("root"), layers, None, MsFlags::empty()).map_err(failed)?;
+    std::env::set_current_dir(pontoon_runtime::oci::ROOTFS).map_err(failed)?;
     fs::remove_dir("old").map_err(failed)?;
     fs::create_dir("old").map_err(failed)
+}
+
+/// A user namespace, and mounts that show files of the disk and of memory as those of its users.
+fn user_namespace(state: &Path) -> Result<(), Errno> {
+    mounts::part()?;
+    let open = |namespaces: &Path| fs::File::open(namespaces.join("user"));
+    let users = users::with_namespaces(POD_ID_RANGE.start, open).map_err(failed)?;
+    let disk = syscall::clone_tree(state)?;
+    let none = MsFlags::empty();
+    mount(Some("tmpfs"), state, Some("tmpfs"), none, None::<&str>)?;
+    [disk, syscall::clone_tree(state)?]
+        .iter()
+        .try_for_each(|tree| syscall::restrict(tree.as_fd(), Restriction::OwnersOf(users.as_fd())))
+}
+
+fn failed(error: io::Error) -> Errno {
+    error.raw_os_error().map_or(Errno::EIO, Errno::from_raw)
 }
 
 /// Any user but the present one; nobody's number is as good as another.

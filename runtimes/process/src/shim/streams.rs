@@ -17,11 +17,16 @@ use crate::limits::PIPE_READ_BYTES;
 
 /// What becomes the program's descriptors 0, 1 and 2.
 #[derive(Debug)]
-pub(super) struct ProgramEnds {
-    pub stdin: OwnedFd,
-    pub stdout: OwnedFd,
-    pub stderr: OwnedFd,
-    pub terminal: bool,
+pub(super) struct ProgramEnds([OwnedFd; 3]);
+
+impl ProgramEnds {
+    /// Makes them those of this process.
+    pub(super) fn connect(self) -> Result<(), Errno> {
+        let [stdin, stdout, stderr] = self.0;
+        nix::unistd::dup2_stdin(stdin)?;
+        nix::unistd::dup2_stdout(stdout)?;
+        nix::unistd::dup2_stderr(stderr)
+    }
 }
 
 /// One stream of output.
@@ -67,20 +72,9 @@ impl ShimEnds {
     /// Makes the streams and keeps this side of them.
     pub(super) fn program_ends(&mut self, spec: &ContainerSpec) -> io::Result<ProgramEnds> {
         if spec.tty {
-            let pty = nix::pty::openpty(None, None)?;
-            close_on_exec(&pty.master)?;
-            close_on_exec(&pty.slave)?;
-            let (stdin, stdout) = (pty.slave.try_clone()?, pty.slave.try_clone()?);
-            if spec.stdin {
-                self.input = Input::Terminal(pty.master.try_clone()?);
-            }
-            self.keep(pty.master, LogStream::Stdout)?;
-            return Ok(ProgramEnds {
-                stdin,
-                stdout,
-                stderr: pty.slave,
-                terminal: true,
-            });
+            // The program makes its terminal itself: see `keep_terminal`.
+            let null = || File::open("/dev/null").map(OwnedFd::from);
+            return Ok(ProgramEnds([null()?, null()?, null()?]));
         }
         let (from_stdout, stdout) = pipe2(OFlag::O_CLOEXEC)?;
         let (from_stderr, stderr) = pipe2(OFlag::O_CLOEXEC)?;
@@ -93,12 +87,19 @@ impl ShimEnds {
         } else {
             File::open("/dev/null")?.into()
         };
-        Ok(ProgramEnds {
-            stdin,
-            stdout,
-            stderr,
-            terminal: false,
-        })
+        Ok(ProgramEnds([stdin, stdout, stderr]))
+    }
+
+    /// Takes the master of the program's terminal.
+    pub(super) fn keep_terminal(
+        &mut self,
+        master: OwnedFd,
+        spec: &ContainerSpec,
+    ) -> io::Result<()> {
+        if spec.stdin {
+            self.input = Input::Terminal(master.try_clone()?);
+        }
+        self.keep(master, LogStream::Stdout)
     }
 
     /// Lets agents attach to the program.
@@ -178,9 +179,4 @@ fn is_readable(source: &OwnedFd) -> bool {
     use std::os::fd::AsFd;
     let mut fds = [PollFd::new(source.as_fd(), PollFlags::POLLIN)];
     poll(&mut fds, PollTimeout::ZERO) == Ok(1)
-}
-
-fn close_on_exec(fd: &OwnedFd) -> io::Result<()> {
-    fcntl(fd, FcntlArg::F_SETFD(nix::fcntl::FdFlag::FD_CLOEXEC))?;
-    Ok(())
 }

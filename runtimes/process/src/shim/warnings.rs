@@ -1,6 +1,7 @@
 //! What a program could not take on, found by looking at it, in words.
 
-use crate::capabilities::{self, Set};
+use pontoon_runtime::oci::capabilities::{self, CapabilitySet};
+
 use crate::plan::LaunchPlan;
 
 /// What the program itself could not take on, in words.
@@ -31,7 +32,7 @@ fn missing_groups(plan: &LaunchPlan, pid: i32) -> Option<String> {
         .collect();
     let missing: Vec<String> = wanted
         .iter()
-        .filter(|group| !have.contains(group))
+        .filter(|group| !have.contains(&plan.on_node(**group)))
         .map(ToString::to_string)
         .collect();
     (!missing.is_empty()).then(|| {
@@ -43,13 +44,13 @@ fn missing_groups(plan: &LaunchPlan, pid: i32) -> Option<String> {
 /// Capabilities that were asked for by name and that the agent has not got, or cannot take away.
 fn other_capabilities(plan: &LaunchPlan, pid: i32) -> Vec<String> {
     let asked = &plan.spec.privileges;
-    let added = capabilities::named(asked.added.iter().map(String::as_str));
-    let wanted = capabilities::wanted(asked, plan.image.is_some());
-    let (Ok(added), Ok(wanted), Some(have)) = (added, wanted, bounding_set(pid)) else {
+    let added = capabilities::named("add", &asked.added);
+    let wanted = capabilities::wanted_above(CapabilitySet::ALL, asked);
+    let (Ok(added), Ok(wanted), Some(have)) = (added, wanted, CapabilitySet::of_process(pid))
+    else {
         return Vec::new();
     };
-    let missing = added.without(have);
-    let left = wanted.map_or_else(Vec::new, |wanted| have.without(wanted));
+    let (missing, left) = (added.without(have).names(), have.without(wanted).names());
     let words = [
         (missing, "are not given, because the agent has not got them"),
         (
@@ -61,12 +62,4 @@ fn other_capabilities(plan: &LaunchPlan, pid: i32) -> Vec<String> {
     words
         .map(|(names, why)| format!("capabilities {} {why}", names.join(", ")))
         .collect()
-}
-
-fn bounding_set(pid: i32) -> Option<Set> {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    let set = status
-        .lines()
-        .find_map(|line| line.strip_prefix("CapBnd:"))?;
-    u64::from_str_radix(set.trim(), 16).ok().map(Set)
 }

@@ -2,7 +2,7 @@
 //! images as volumes.
 
 use super::{Current, Driver};
-use crate::{container, privileges, volumes};
+use crate::{container, privileges, protections, volumes};
 use k8s_openapi::api::core::v1::{Container, ImageVolumeSource, Pod};
 use pontoon_lifecycle::{Input, ephemeral};
 use pontoon_runtime::{
@@ -20,6 +20,9 @@ impl Driver {
             return Ok(options);
         };
         options.handler = self.other_handler(current)?;
+        protections::ask(pod, container, &mut options);
+        protections::check(&options, self.view.runtime.capabilities())?;
+        protections::check_selinux(pod, container, protections::selinux_enforces)?;
         options.host_ipc = spec.host_ipc == Some(true);
         options.sysctls = self.context.admission.sysctls(pod);
         options.target = self.target(pod, &container.name)?;
@@ -33,7 +36,7 @@ impl Driver {
             else {
                 options
                     .propagation
-                    .insert(mount.mount_path.clone().into(), way);
+                    .insert(container::mount_path(&mount.mount_path), way);
                 continue;
             };
             let message = format!("mountPropagation of volume {}: {error}", volume.name);

@@ -4,13 +4,14 @@ use super::{Driver, is_host_network, remove_tree};
 use crate::bandwidth;
 use crate::container;
 use crate::privileges;
+use crate::protections;
 use crate::published_logs;
 use crate::view::PodAddresses;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::name::PodUid;
 use pontoon_dns::resolv::{self, ClusterDns, HostAlias, PodDnsConfig, Policy, ResolvConf};
 use pontoon_lifecycle::Input;
-use pontoon_runtime::{PodIdentity, SandboxSpec};
+use pontoon_runtime::{PodIdentity, Protection, SandboxSpec};
 use std::net::IpAddr;
 
 /// The domain of services' names until a server has said another.
@@ -45,7 +46,12 @@ impl Driver {
         }
         self.limit_bandwidth(&pod).await?;
         logs.map_err(|error| format!("{}: {error}", self.view.logs.display()))?;
-        let spec = self.sandbox_spec(&pod, attempt, &place);
+        let mut spec = self.sandbox_spec(&pod, attempt, &place);
+        // With a runtime that cannot, each container waits and says why.
+        let runtime = self.view.runtime.capabilities();
+        if protections::has_own_users(&pod) && runtime.enforces(Protection::UserNamespace).is_ok() {
+            spec.set_own_users();
+        }
         let made = self.view.runtime.create_sandbox(&spec).await;
         let id = made.map_err(|error| error.to_string())?;
         let own = self.view.runtime.own_network(&id);

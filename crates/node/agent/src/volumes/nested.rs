@@ -2,6 +2,7 @@
 //! that it only reads, so they are made before, as kubelet does.
 
 use super::{Payload, is_made};
+use crate::container::mount_path;
 use k8s_openapi::api::core::v1::{Container, Pod, VolumeMount};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -21,7 +22,8 @@ pub(super) fn mount_points(pod: &Pod, volume: &str) -> MountPoints {
         let own = mounts(container).filter(|mount| mount.name == volume);
         for outer in own.filter(|mount| !has_sub_path(mount)) {
             for inner in mounts(container) {
-                let below = Path::new(&inner.mount_path).strip_prefix(&outer.mount_path);
+                let path = mount_path(&inner.mount_path);
+                let below = path.strip_prefix(mount_path(&outer.mount_path));
                 let is_inside = |path: &&Path| {
                     let mut parts = path.components();
                     !path.as_os_str().is_empty() && parts.all(|p| matches!(p, Component::Normal(_)))

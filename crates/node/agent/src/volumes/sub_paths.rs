@@ -81,7 +81,7 @@ impl Pins {
                 .with_file_name(PINS)
                 .join(format!("{}_{attempt}", container.name)),
             targets: parts
-                .map(|mount| PathBuf::from(&mount.mount_path))
+                .map(|mount| crate::container::mount_path(&mount.mount_path))
                 .collect(),
         }
     }

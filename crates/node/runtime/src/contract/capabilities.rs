@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::protections::Protection;
+
 /// One property of a container that differs between runtimes and nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Capability {
@@ -42,12 +44,37 @@ pub enum Support {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capabilities {
     entries: Vec<(Capability, Support)>,
+    #[serde(default)]
+    protections: Vec<(Protection, Support)>,
 }
 
 impl Capabilities {
     /// Collects what was probed. What is not mentioned counts as absent.
     pub fn new(entries: Vec<(Capability, Support)>) -> Self {
-        Self { entries }
+        Self {
+            entries,
+            protections: Vec::new(),
+        }
+    }
+
+    /// Adds what is known of a protection.
+    #[must_use]
+    pub fn with(mut self, protection: Protection, support: Support) -> Self {
+        self.protections.push((protection, support));
+        self
+    }
+
+    /// Makes sure that the runtime enforces a protection on this node.
+    ///
+    /// # Errors
+    /// The reason why it does not.
+    pub fn enforces(&self, protection: Protection) -> Result<(), &str> {
+        let mut known = self.protections.iter();
+        match known.find(|(name, _)| *name == protection) {
+            Some((_, Support::Yes(_))) => Ok(()),
+            Some((_, Support::No(why))) => Err(why),
+            None => Err("the runtime does not support it; use runtimeClassName: process"),
+        }
     }
 
     /// Whether the capability is there.

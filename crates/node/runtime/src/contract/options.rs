@@ -1,10 +1,11 @@
 //! What few containers need at their start.
 
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use super::id::ContainerId;
+use super::protections::AppArmor;
 
 /// Which way later mounts below a volume travel: `mountPropagation`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -31,6 +32,15 @@ pub struct StartOptions {
     pub sysctls: Vec<(String, String)>,
     /// By the path in the container. The caller has [shared](crate::mounts::share) the sources.
     pub propagation: BTreeMap<PathBuf, Propagation>,
+    /// Read-only volumes, by the path in the container, whose inner mounts must be read-only too.
+    pub recursive_read_only: BTreeSet<PathBuf>,
+    /// Its AppArmor profile.
+    pub apparmor: AppArmor,
+    /// Whether it must only start in a sandbox that has
+    /// [its own users](crate::SandboxSpec::set_own_users).
+    pub own_users: bool,
+    /// Whether nothing of /proc and /sys is hidden: `procMount: Unmasked`.
+    pub unmasked_proc: bool,
 }
 
 impl Propagation {

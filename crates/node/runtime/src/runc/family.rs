@@ -71,9 +71,13 @@ fn family(members: &[Member]) -> BTreeSet<i32> {
 
 /// Ends all of a command's family. It may take milliseconds, so it is not called where that matters.
 pub fn end(group: &Group, marker: &str) {
+    end_among(|| group.members(), marker);
+}
+
+/// As [`end`], among the processes that `candidates` lists anew for each round.
+pub fn end_among(candidates: impl Fn() -> Vec<i32>, marker: &str) {
     for _ in 0..ROUNDS {
-        let members = group.members();
-        let members: Vec<Member> = members
+        let members: Vec<Member> = candidates()
             .into_iter()
             .filter_map(|pid| Member::read(pid, marker))
             .collect();

@@ -1,7 +1,8 @@
 //! What containers of runc are isolated by on this node.
 
 use crate::cgroup::Cgroups;
-use crate::{Capabilities, Capability, Support};
+use crate::oci::apparmor;
+use crate::{Capabilities, Capability, Protection, Support};
 
 /// Probes the node. `roots` says what gives containers their root file systems.
 pub fn capabilities(cgroups: &Cgroups, roots: &str) -> Capabilities {
@@ -43,5 +44,5 @@ pub fn capabilities(cgroups: &Cgroups, roots: &str) -> Capabilities {
         false => Support::No("usage is not measured: control groups are missing".to_owned()),
     };
     entries.push((Capability::Stats, stats));
-    Capabilities::new(entries)
+    Capabilities::new(entries).with(Protection::AppArmor, apparmor::support())
 }

@@ -12,8 +12,9 @@ use std::os::fd::OwnedFd;
 use std::os::unix::fs::{MetadataExt, chown};
 use std::path::Path;
 
+use super::account::{Account, Accounts};
 use crate::limits::ACCOUNTS_BYTES;
-use crate::{Mount, RuntimeError};
+use crate::{ContainerSpec, Mount, RuntimeError};
 
 /// How a volume is shown.
 #[derive(Debug)]
@@ -64,6 +65,30 @@ pub fn read(volumes: &[Mount], file: &Path) -> Option<io::Result<String>> {
         open(&volume.host_path, flags | OFlag::O_PATH, Mode::empty())
             .and_then(|volume| open_below(&volume, rest))
     }))
+}
+
+/// Who a container's program runs as, by the files that it will see: those of its volumes, or else
+/// those below its root. `image_user` is the image's `USER[:GROUP]`.
+///
+/// # Errors
+/// [`RuntimeError::StartError`] when a file cannot be read, or lacks a name.
+pub fn account(
+    root: &OwnedFd,
+    spec: &ContainerSpec,
+    image_user: &str,
+) -> Result<Account, RuntimeError> {
+    let refused = |message| RuntimeError::StartError { message };
+    let text = |name: &str| {
+        let file = Path::new(name);
+        let text = read(&spec.mounts, file).unwrap_or_else(|| read_below(root, file));
+        text.map_err(|error| refused(format!("{name} of the container: {error}")))
+    };
+    let accounts = Accounts {
+        users: &text("/etc/passwd")?,
+        groups: &text("/etc/group")?,
+    };
+    let account = accounts.resolve(spec.run_as.as_ref(), image_user);
+    account.map_err(refused)
 }
 
 /// Reads a small file below a root. No link leads out of it.
@@ -148,4 +173,38 @@ fn open_below(root: &OwnedFd, file: &Path) -> nix::Result<File> {
 /// Whether a name is there, be it a link that leads nowhere.
 fn exists_in(directory: &OwnedFd, name: &Path) -> bool {
     nix::sys::stat::fstatat(directory, name, AtFlags::AT_SYMLINK_NOFOLLOW).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn a_link_of_an_image_does_not_lead_out_of_it() {
+        let root = tempfile::tempdir().unwrap();
+        fs::create_dir(root.path().join("etc")).unwrap();
+        std::os::unix::fs::symlink("../../../../etc/passwd", root.path().join("etc/group"))
+            .unwrap();
+        fs::write(root.path().join("etc/passwd"), "inside").unwrap();
+        let root = File::open(root.path()).unwrap().into();
+        let files = ["/etc/passwd", "/etc/group", "/etc/shadow", "/etc"];
+        let read = files.map(|file| read_below(&root, Path::new(file)).unwrap());
+        assert_eq!(read, ["inside", "inside", "", ""]);
+    }
+
+    #[test]
+    fn a_volume_covers_what_is_below_it() {
+        let volume = tempfile::tempdir().unwrap();
+        fs::write(volume.path().join("group"), "volume").unwrap();
+        let volumes = [Mount {
+            host_path: volume.path().to_owned(),
+            container_path: "/etc".into(),
+            read_only: true,
+        }];
+        let text = |file| read(&volumes, Path::new(file)).map(Result::unwrap);
+        assert_eq!(text("/etc/group").as_deref(), Some("volume"));
+        assert_eq!(text("/etc/passwd").as_deref(), Some(""));
+        assert_eq!(text("/other"), None);
+    }
 }

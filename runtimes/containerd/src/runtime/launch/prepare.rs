@@ -1,22 +1,25 @@
 //! The part of a start that happens in files: who the program runs as, what it sees, its limits.
 
+use oci_spec::runtime::{Capability, LinuxNamespaceType};
 use pontoon_images::Image;
+use pontoon_runtime::oci::capabilities::{self, CapabilitySet};
+use pontoon_runtime::oci::{self, Surroundings, apparmor, mounts};
+use pontoon_runtime::runc::account::Account;
+use pontoon_runtime::runc::volumes;
 use pontoon_runtime::{ContainerSpec, Mount, ProcessScope, RuntimeError};
 use pontoon_runtime::{StartOptions, signals, sysctls};
-use serde_json::Value;
+use serde_json::{Value, json};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
 use crate::handler::Handler;
 use crate::layout::{self, ContainerDirectory};
 use crate::logger::LoggerPlan;
 use crate::proto::types;
-use crate::rootfs;
+use crate::rootfs::{self, Access};
 use crate::runtime::container::{Container, ContainerRecord};
 use crate::runtime::sandbox::{self, Sandbox};
 use crate::runtime::{Inner, unavailable};
-use crate::spec::capabilities::{Capabilities, CapabilitySet};
-use crate::spec::{self, Namespaces, devices, mounts, seccomp};
-use pontoon_runtime::runc::account::{Account, Accounts};
 
 /// What the rest of a start needs.
 #[derive(Debug)]
@@ -39,15 +42,19 @@ pub(super) fn prepare(
     spec: &ContainerSpec,
     options: &StartOptions,
     image: &Image,
-    root: &[types::Mount],
+    (root, declared): (&[types::Mount], &[PathBuf]),
 ) -> Result<Prepared, RuntimeError> {
     let directory = &container.directory;
     let failed = |error: std::io::Error| unavailable(directory.path().display(), error);
     layout::make_private_directory(directory.path()).map_err(failed)?;
     let handler = handler(inner, options)?;
-    let account = account(spec, image, root, directory.path())?;
-    let (document, mut warnings) =
-        document(inner, sandbox, directory, spec, options, image, &account)?;
+    let mut around = surroundings(inner, sandbox, directory, spec, options)?;
+    let account;
+    (account, around.declared) = inspect(spec, image, (root, declared), directory.path())?;
+    let mut whole = spec.clone();
+    image.config.complete(&mut whole);
+    let mut warnings = leave_out(&mut whole, around.available)?;
+    let document = json!(oci::describe(&whole, options, &account, &around)?);
     let name = layout::group_of(&spec.name, spec.attempt);
     let group = inner
         .cgroups
@@ -112,85 +119,89 @@ fn target(inner: &Inner, options: &StartOptions) -> Result<Option<PathBuf>, Runt
     Ok(Some(target.directory.pid()))
 }
 
-/// Who the program runs as.
-fn account(
+/// Finds who the program runs as, and makes the directories of the image's volumes.
+fn inspect(
     spec: &ContainerSpec,
     image: &Image,
-    root: &[types::Mount],
+    (root, declared): (&[types::Mount], &[PathBuf]),
     place: &Path,
-) -> Result<Account, RuntimeError> {
-    let refused = |message| RuntimeError::StartError { message };
-    let files = ["/etc/passwd", "/etc/group"];
-    let read = rootfs::read_files(root, &spec.mounts, place, &files);
-    let read = read.map_err(|error| refused(format!("users of the image: {error}")))?;
-    let accounts = Accounts {
-        users: &read[0],
-        groups: &read[1],
+) -> Result<(Account, Vec<PathBuf>), RuntimeError> {
+    let refused = |error: std::io::Error| RuntimeError::StartError {
+        message: format!("the image's root: {error}"),
     };
-    let account = accounts.resolve(spec.run_as.as_ref(), &image.config.user);
-    account.map_err(refused)
+    let access = match declared {
+        [] => Access::Read,
+        _ => Access::Write,
+    };
+    let visited = rootfs::visit(root, place, access, |root| {
+        let opened = File::open(root).map_err(refused)?.into();
+        let account = volumes::account(&opened, spec, &image.config.user)?;
+        let made = mounts::make_declared(root, declared, &spec.mounts).map_err(refused)?;
+        Ok((account, made))
+    });
+    visited.map_err(refused)?
 }
 
-/// What runc is told, and what is left out of what was asked.
-fn document(
+/// Containerd can pass on only the rights that it has itself. Returns a sentence for each other one.
+fn leave_out(
+    spec: &mut ContainerSpec,
+    available: CapabilitySet,
+) -> Result<Vec<String>, RuntimeError> {
+    let mut warnings = Vec::new();
+    let withheld = capabilities::wanted(&spec.privileges)?.without(available);
+    if withheld != CapabilitySet::NONE {
+        warnings.push(format!(
+            "capabilities are left out, because containerd does not have them itself: CAP_{}",
+            withheld.names().join(", CAP_")
+        ));
+    }
+    if spec.oom_score_adj < 0 && !available.has(Capability::SysResource) {
+        warnings.push(format!(
+            "oom_score_adj of {} is left out: containerd may not lower it (CAP_SYS_RESOURCE)",
+            std::mem::take(&mut spec.oom_score_adj)
+        ));
+    }
+    Ok(warnings)
+}
+
+fn surroundings(
     inner: &Inner,
     sandbox: &Sandbox,
     directory: &ContainerDirectory,
     spec: &ContainerSpec,
     options: &StartOptions,
-    image: &Image,
-    account: &Account,
-) -> Result<(Value, Vec<String>), RuntimeError> {
-    let privileged = spec.privileges.privileged;
-    let available = CapabilitySet::of_process(inner.daemon.peer());
-    let capabilities = Capabilities::choose(&spec.privileges, available)?;
+) -> Result<Surroundings, RuntimeError> {
     let pod = &sandbox.record.spec;
-    let shm = match options.host_ipc {
-        true => PathBuf::from("/dev/shm"),
-        false => sandbox.directory.shm(),
+    let available = CapabilitySet::of_process(inner.daemon.peer()).unwrap_or(CapabilitySet::ALL);
+    let mut around = Surroundings::new(&pod.hostname, available, directory.path().join("rooms"));
+    let pid = match pod.processes {
+        ProcessScope::Container => Some(target(inner, options)?.unwrap_or_else(|| directory.pid())),
+        ProcessScope::Pod => Some(sandbox.directory.pid()),
+        ProcessScope::Node => None,
     };
-    let mut all = mounts::usual(&shm, privileged);
-    let rooms = directory.path().join("rooms");
-    all.extend(mounts::arrange(&all_mounts(sandbox, spec), &rooms)?);
-    let (mut document, warnings) = spec::write(&spec::Plan {
-        spec,
-        hostname: &pod.hostname,
-        image: &image.config,
-        account,
-        capabilities: &capabilities,
-        namespaces: Namespaces {
-            network: pod.netns.clone(),
-            ipc: ipc(sandbox, options),
-            uts: Some(sandbox.directory.uts()),
-            pid: match pod.processes {
-                ProcessScope::Container => {
-                    Some(target(inner, options)?.unwrap_or_else(|| directory.pid()))
-                }
-                ProcessScope::Pod => Some(sandbox.directory.pid()),
-                ProcessScope::Node => None,
-            },
-        },
-        mounts: all,
-        cgroup: &Path::new("/")
-            .join(&inner.config.cgroup_parent)
-            .join(sandbox.id.as_str())
-            .join(layout::group_of(&spec.name, spec.attempt)),
-        seccomp: seccomp::load(&spec.privileges.seccomp, capabilities.given)?,
-        devices: match privileged {
-            true => devices::below(Path::new("/dev")),
-            false => Vec::new(),
-        },
-        granted: spec.devices(),
-        // As Docker does: only version 2 shows a container nothing but its own groups.
-        own_cgroups: Path::new("/sys/fs/cgroup/cgroup.controllers").exists(),
-        may_protect: available.has("SYS_RESOURCE"),
-    })?;
-    mounts::propagate(&mut document, &options.propagation);
-    Ok((document, warnings))
+    let joined = [
+        (LinuxNamespaceType::Network, pod.netns.clone()),
+        (LinuxNamespaceType::Ipc, ipc(sandbox, options)),
+        (LinuxNamespaceType::Uts, Some(sandbox.directory.uts())),
+        (LinuxNamespaceType::Pid, pid),
+    ];
+    around.namespaces = joined.into_iter().filter(|(_, at)| at.is_some()).collect();
+    // As Docker does: only version 2 shows a container nothing but its own groups.
+    if Path::new("/sys/fs/cgroup/cgroup.controllers").exists() {
+        around.namespaces.push((LinuxNamespaceType::Cgroup, None));
+    }
+    if !options.host_ipc {
+        around.shared_memory = sandbox.directory.shm();
+    }
+    around.files = own_files(sandbox, spec);
+    let group = Path::new("/").join(&inner.config.cgroup_parent);
+    let group = group.join(sandbox.id.as_str());
+    around.cgroup = Some(group.join(layout::group_of(&spec.name, spec.attempt)));
+    around.apparmor = apparmor::choose(&options.apparmor, spec.privileges.privileged)?;
+    Ok(around)
 }
 
-/// The pod's own files first, so that a volume at the same path covers them.
-fn all_mounts(sandbox: &Sandbox, spec: &ContainerSpec) -> Vec<Mount> {
+fn own_files(sandbox: &Sandbox, spec: &ContainerSpec) -> Vec<Mount> {
     let directory = &sandbox.directory;
     let files = [
         (directory.resolv_conf(), "/etc/resolv.conf"),
@@ -203,7 +214,7 @@ fn all_mounts(sandbox: &Sandbox, spec: &ContainerSpec) -> Vec<Mount> {
         container_path: PathBuf::from(at),
         read_only: spec.privileges.read_only_root,
     });
-    own.chain(spec.mounts.iter().cloned()).collect()
+    own.collect()
 }
 
 /// The number of an image's stop signal: `SIGQUIT`, `QUIT`, `3` or `SIGRTMIN+3`. TERM where it says

@@ -117,8 +117,8 @@ impl Drop for ManyDescriptors {
 }
 
 /// An entry of a covered directory.
-pub(super) struct Shown {
-    pub(super) name: PathBuf,
+struct Shown {
+    name: PathBuf,
     kind: ShownKind,
 }
 
@@ -130,7 +130,7 @@ enum ShownKind {
 
 impl Shown {
     /// Copies every entry before the cover is mounted, so that no copy contains the cover.
-    pub(super) fn all(base: &Path) -> io::Result<Vec<Self>> {
+    fn all(base: &Path) -> io::Result<Vec<Self>> {
         let mut entries = Vec::new();
         for entry in fs::read_dir(base)? {
             let entry = entry?;
@@ -158,7 +158,7 @@ impl Shown {
         Ok(entries)
     }
 
-    pub(super) fn attach(self, stage: &Path) -> io::Result<()> {
+    fn attach(self, stage: &Path) -> io::Result<()> {
         let target = stage.join(self.name);
         match self.kind {
             ShownKind::Link(to) => symlink(to, target),

@@ -1,0 +1,34 @@
+# The AppArmor profile of containers whose pod names none. It permits what the other guards of a
+# container permit, except mounts, settings of the whole node, and access to other processes.
+profile pontoon-default flags=(attach_disconnected,mediate_deleted) {
+  capability,
+  file,
+  network,
+  unix,
+  umount,
+
+  signal (receive),
+  signal (send) peer=pontoon-default,
+  ptrace (readby, tracedby),
+  ptrace (read, trace) peer=pontoon-default,
+
+  deny mount,
+
+  # The kernel's ciphers (CVE-2026-31431). seccomp cannot see the family behind socketcall(2).
+  deny network alg,
+
+  # Of /proc, the directories of processes and /proc/sys/kernel/shm* can be written.
+  deny /proc/* w,
+  deny /proc/[^0-9s]*/** w,
+  deny /proc/s[^y]*/** w,
+  deny /proc/sys/[^k]** w,
+  deny /proc/sys/kernel/{?,??,[^s]??**,s[^h]?**,sh[^m]**} w,
+  deny /proc/{kcore,sysrq-trigger} rwklx,
+
+  # Of /sys, control groups can be written.
+  deny /sys/[^f]*/** wklx,
+  deny /sys/f[^s]*/** wklx,
+  deny /sys/fs/[^c]*/** wklx,
+  deny /sys/fs/c[^g]*/** wklx,
+  deny /sys/{firmware,kernel/security,devices/virtual/powercap}/** rwklx,
+}

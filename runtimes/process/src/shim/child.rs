@@ -1,0 +1,170 @@
+//! Forks a process that becomes a program, and learns how that went.
+//!
+//! A process enters a pid namespace only by a fork. So the first child often just prepares, and
+//! forks the program as its sibling. Both tell the parent over one socket, which closes when the
+//! program is executed.
+
+use nix::errno::Errno;
+use nix::sys::signal::{Signal, kill};
+use nix::sys::socket::{AddressFamily, SockFlag, SockType, socketpair};
+use nix::sys::wait::waitpid;
+use nix::unistd::{ForkResult, Pid, fork};
+use serde::{Deserialize, Serialize};
+use std::convert::Infallible;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::rc::Rc;
+
+use crate::limits::PIPE_READ_BYTES;
+use crate::plan::{StartFailure, Step};
+use crate::{descriptors, procfs, syscall};
+
+/// A program that has been executed.
+#[derive(Debug)]
+pub(super) struct Child {
+    /// The number by which its parent waits for it.
+    pub pid: Pid,
+    /// Its number on the node.
+    pub on_node: i32,
+    /// The number of its mount namespace.
+    pub mounts: u64,
+    /// The master of its terminal.
+    pub terminal: Option<OwnedFd>,
+}
+
+/// The children's end of the socket.
+#[derive(Clone, Debug)]
+pub(super) struct Link(Rc<OwnedFd>);
+
+#[derive(Debug, Serialize, Deserialize)]
+enum Message {
+    Born(Birth),
+    /// The master comes with it.
+    Terminal,
+    Failed(StartFailure),
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Birth {
+    pid: i32,
+    mounts: u64,
+    is_sibling: bool,
+}
+
+/// Runs `work` in a child, which ends with it. Returns when the program has been executed.
+pub(super) fn spawn(
+    work: impl FnOnce(&Link) -> Result<(), StartFailure>,
+) -> Result<Child, StartFailure> {
+    let (kind, flags) = (SockType::SeqPacket, SockFlag::SOCK_CLOEXEC);
+    let (ours, theirs) = socketpair(AddressFamily::Unix, kind, None, flags).step("socket")?;
+    // SAFETY: the process has one thread, so the child may do anything.
+    let first = match unsafe { fork() }.step("fork")? {
+        ForkResult::Parent { child } => child,
+        ForkResult::Child => {
+            drop(ours);
+            let link = Link(Rc::new(theirs));
+            match work(&link) {
+                Ok(()) => syscall::exit(0),
+                Err(failure) => link.fail(failure),
+            }
+        }
+    };
+    drop(theirs);
+    let (birth, terminal, failure) = listen(&ours);
+    let sibling = birth.filter(|birth| birth.is_sibling);
+    let pid = sibling.map_or(first, |birth| Pid::from_raw(birth.pid));
+    if pid != first {
+        reap(first);
+    }
+    if let (Some(birth), None) = (birth, &failure) {
+        return Ok(Child {
+            pid,
+            on_node: birth.pid,
+            mounts: birth.mounts,
+            terminal,
+        });
+    }
+    // It is not reaped yet, so the number is still its own.
+    let _ = kill(pid, Signal::SIGKILL);
+    reap(pid);
+    let killed = "it was killed before it was executed; its memory limit may be too low";
+    Err(failure.unwrap_or_else(|| StartFailure::preparation("the program", killed)))
+}
+
+/// Reads to the end. Of several failures the first is the cause of the others.
+fn listen(socket: &OwnedFd) -> (Option<Birth>, Option<OwnedFd>, Option<StartFailure>) {
+    let (mut birth, mut terminal, mut failure) = (None, None, None);
+    let mut buffer = [0; PIPE_READ_BYTES];
+    loop {
+        let (message, file) = match descriptors::receive(socket, &mut buffer) {
+            Err(Errno::EINTR) => continue,
+            Ok((0, _)) | Err(_) => return (birth, terminal, failure),
+            Ok((length, file)) => (serde_json::from_slice(&buffer[..length]), file),
+        };
+        match message {
+            Ok(Message::Born(born)) => birth = Some(born),
+            Ok(Message::Terminal) => terminal = file,
+            Ok(Message::Failed(cause)) => failure = failure.or(Some(cause)),
+            Err(error) => failure = failure.or(Some(StartFailure::preparation("start", error))),
+        }
+    }
+}
+
+fn reap(child: Pid) {
+    while waitpid(child, None) == Err(Errno::EINTR) {}
+}
+
+impl Link {
+    /// Says that this process becomes the program, in the mount namespace that it has.
+    pub(super) fn introduce(&self) -> Result<(), StartFailure> {
+        self.tell(&Message::Born(Birth {
+            pid: procfs::own_pid().step("/proc")?,
+            mounts: procfs::mounts_of("self").step("/proc")?,
+            is_sibling: false,
+        }));
+        Ok(())
+    }
+
+    /// Runs `program` in a new child of this process's parent. `mounts` is as in [`Child`].
+    pub(super) fn sibling(
+        &self,
+        mounts: u64,
+        program: impl FnOnce() -> Result<Infallible, StartFailure>,
+    ) -> Result<(), StartFailure> {
+        let Some(pid) = syscall::fork_sibling().step("fork")? else {
+            let Err(failure) = program();
+            self.fail(failure)
+        };
+        self.tell(&Message::Born(Birth {
+            pid: pid.as_raw(),
+            mounts,
+            is_sibling: true,
+        }));
+        Ok(())
+    }
+
+    /// Gives the parent the master of the program's terminal.
+    pub(super) fn send_terminal(&self, master: &OwnedFd) -> Result<(), Errno> {
+        descriptors::send(self, &encode(&Message::Terminal), master)
+    }
+
+    /// Tells the parent why there is no program, and ends this process.
+    pub(super) fn fail(&self, failure: StartFailure) -> ! {
+        self.tell(&Message::Failed(failure));
+        syscall::exit(1)
+    }
+
+    fn tell(&self, message: &Message) {
+        // A parent that is gone cannot be told anything.
+        let _ = nix::unistd::write(self, &encode(message));
+    }
+}
+
+impl AsFd for Link {
+    fn as_fd(&self) -> BorrowedFd<'_> {
+        self.0.as_fd()
+    }
+}
+
+fn encode(message: &Message) -> Vec<u8> {
+    serde_json::to_vec(message).expect("a message has only numbers and texts")
+}
