@@ -5,6 +5,7 @@ set -euo pipefail
 
 packages=(
   g++ make libclang-dev             # for the bindings of RocksDB; its C++ code is in the crate
+  libseccomp-dev                    # filters of system calls
   python3-venv curl                 # clients of the API, for tests
   iproute2 nftables conntrack       # the data plane
   iptables                          # other firewalls, for tests

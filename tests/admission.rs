@@ -182,20 +182,13 @@ fn what_a_runtime_cannot_do_is_named_before_a_pod_is_placed() {
     let servers = pontoon_tests::Servers::of(1);
     let path = servers.directory().join("deployment.yaml");
     let profile = "securityContext: {seccompProfile: {type: Localhost, localhostProfile: a.json}}";
+    let own_users = "hostUsers: false";
     for (runtime, image, more, field) in [
         ("docker", "host", "", Some("image: host")),
-        (
-            "process",
-            "web:1",
-            profile,
-            Some("a seccompProfile of type Localhost"),
-        ),
-        (
-            "process",
-            "host",
-            profile,
-            Some("seccompProfile with image: host"),
-        ),
+        ("docker", "web:1", own_users, Some("hostUsers: false")),
+        ("process", "host", own_users, Some("hostUsers: false")),
+        ("process", "web:1", own_users, None),
+        ("process", "web:1", profile, None),
         ("containerd", "web:1", profile, None),
         ("process", "host", "", None),
     ] {

@@ -166,6 +166,7 @@ fn each_heavy_library_has_one_owner() {
         ("rcgen", "identity, acme, gateway"),
         ("kube-cel", "expression"),
         ("bollard", "docker"),
+        ("libcontainer", "process"),
         ("hickory-server", "dns"),
         ("axum", "apiserver"),
         ("rtnetlink", "network"),

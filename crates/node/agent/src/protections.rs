@@ -15,7 +15,12 @@ pub(crate) fn has_own_users(pod: &Pod) -> bool {
 }
 
 /// Writes them into the options of a start.
-pub(crate) fn ask(pod: &Pod, container: &Container, options: &mut StartOptions) {
+pub(crate) fn ask(
+    pod: &Pod,
+    container: &Container,
+    runtime: &Capabilities,
+    options: &mut StartOptions,
+) {
     let own = container.security_context.as_ref();
     options.apparmor = apparmor(pod, container);
     options.own_users = has_own_users(pod);
@@ -23,7 +28,10 @@ pub(crate) fn ask(pod: &Pod, container: &Container, options: &mut StartOptions) 
     options.unmasked_proc =
         options.own_users && own.and_then(|c| c.proc_mount.as_deref()) == Some("Unmasked");
     let mounts = container.volume_mounts.iter().flatten();
-    let recursive = mounts.filter(|mount| mount.recursive_read_only.as_deref() == Some("Enabled"));
+    let recursive = mounts.filter(|mount| match mount.recursive_read_only.as_deref() {
+        Some("IfPossible") => runtime.enforces(Protection::RecursiveReadOnly).is_ok(),
+        other => other == Some("Enabled"),
+    });
     options.recursive_read_only = recursive.map(|one| mount_path(&one.mount_path)).collect();
 }
 
@@ -163,7 +171,7 @@ mod tests {
         for ((pod, container), protection) in cases {
             let mut options = StartOptions::default();
             assert_eq!(check(&options, &silent), Ok(()));
-            ask(&pod, &container, &mut options);
+            ask(&pod, &container, &silent, &mut options);
             assert!(check(&options, &silent).is_err(), "{protection:?}");
             let with = |support| check(&options, &silent.clone().with(protection, support));
             assert_eq!(with(Support::Yes(String::new())), Ok(()));

@@ -84,9 +84,11 @@ mod tests {
     #[test]
     fn every_range_is_given_once() {
         let mut taken = BTreeSet::new();
-        while let Some(first) = first_free(&taken, 4000) {
+        while let Some(first) = first_free(&taken, 4000 + taken.len()) {
             assert!(POD_ID_RANGE.contains(&(first + POD_IDS - 1)) && taken.insert(first));
         }
         assert_eq!(taken.len(), 4094);
+        taken.remove(&POD_ID_RANGE.start);
+        assert_eq!(first_free(&taken, 1), Some(POD_ID_RANGE.start));
     }
 }

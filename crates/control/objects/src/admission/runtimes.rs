@@ -35,27 +35,26 @@ fn unheeded(
     container: &Value,
 ) -> impl Iterator<Item = (&'static str, &'static str)> {
     let (is_process, is_host) = (runtime == "process", container["image"] == "host");
-    let seccomp = [container, spec]
-        .into_iter()
-        .find_map(|owner| owner["securityContext"]["seccompProfile"]["type"].as_str());
+    let is_daemon = matches!(runtime, "containerd" | "docker");
+    let is_recursive = |mount: &Value| mount["recursiveReadOnly"] == "Enabled";
     [
         (
-            is_host && matches!(runtime, "containerd" | "docker"),
+            is_host && is_daemon,
             "image: host",
             "the container does not start. Use runtimeClassName: process",
         ),
         (
-            is_process && !is_host && seccomp == Some("Localhost"),
-            "a seccompProfile of type Localhost",
-            "it has no effect. Use type: RuntimeDefault, or another runtime",
+            spec["hostUsers"] == false && (is_daemon || (is_process && is_host)),
+            "hostUsers: false",
+            "the container does not start. Use an image with runtimeClassName: process",
         ),
         (
-            is_process && is_host && seccomp.is_some_and(|kind| kind != "Unconfined"),
-            "seccompProfile with image: host",
-            "it has no effect",
+            runtime == "docker" && items(&container["volumeMounts"]).any(is_recursive),
+            "recursiveReadOnly: Enabled",
+            "the container does not start. Use another runtime",
         ),
         (
-            is_process && has_read_only_device(spec, container),
+            is_process && is_host && has_read_only_device(spec, container),
             "readOnly in the mount of a device",
             "the container can write to the device",
         ),

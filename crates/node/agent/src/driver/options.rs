@@ -20,8 +20,9 @@ impl Driver {
             return Ok(options);
         };
         options.handler = self.other_handler(current)?;
-        protections::ask(pod, container, &mut options);
-        protections::check(&options, self.view.runtime.capabilities())?;
+        let runtime = self.view.runtime.capabilities();
+        protections::ask(pod, container, runtime, &mut options);
+        protections::check(&options, runtime)?;
         protections::check_selinux(pod, container, protections::selinux_enforces)?;
         options.host_ipc = spec.host_ipc == Some(true);
         options.sysctls = self.context.admission.sysctls(pod);

@@ -21,7 +21,8 @@ fn a_hybrid_node_has_controllers_where_they_are_mounted() {
         [
             ("/sys/fs/cgroup/cpu,cpuacct", false),
             ("/sys/fs/cgroup/memory", false),
-            ("/sys/fs/cgroup/unified", true)
+            ("/sys/fs/cgroup/unified", true),
+            ("/sys/fs/cgroup/devices", false)
         ]
     );
     assert!(found[0].controllers.contains("cpuacct") && found[2].controllers.is_empty());

@@ -2,22 +2,17 @@
 
 /// Patterns below a pod's spec, in a pod or in a template.
 pub(in crate::kinds) const WITHOUT_EFFECT: &[&str] = &[
-    "hostUsers=false",
     "os.name=windows",
     "resourceClaims",
     "resources",
     "schedulingGroup",
     "setHostnameAsFQDN",
-    "securityContext.appArmorProfile",
     "securityContext.seLinuxOptions",
     "securityContext.windowsOptions",
     "containers[].lifecycle.stopSignal",
     "containers[].resources.claims",
-    "containers[].securityContext.appArmorProfile",
-    "containers[].securityContext.procMount=Unmasked",
     "containers[].securityContext.seLinuxOptions",
     "containers[].securityContext.windowsOptions",
-    "containers[].volumeMounts[].recursiveReadOnly",
     "volumes[].awsElasticBlockStore",
     "volumes[].azureDisk",
     "volumes[].azureFile",
