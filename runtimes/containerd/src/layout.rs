@@ -26,8 +26,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 pub(crate) use pontoon_runtime::records::{
-    is_file_name, make_private_directory, open_lock, read_record, take_lock, write_record,
-    write_whole,
+    make_private_directory, open_lock, read_record, write_record, write_whole,
 };
 
 macro_rules! directory {
@@ -51,7 +50,6 @@ macro_rules! directory {
 directory! {
     /// The state directory.
     StateDirectory {
-        lock = "lock";
         sandboxes = "sandboxes";
     }
 }

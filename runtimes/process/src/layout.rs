@@ -19,14 +19,14 @@
 //! ```
 
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use pontoon_runtime::ipc::Ipc;
 use pontoon_runtime::mounts::ImageVolume;
+pub(crate) use pontoon_runtime::records::{make_private_directory, open_lock, read_record};
 use pontoon_runtime::{ContainerId, SandboxId};
 
 /// Whether a write must survive a power cut.
@@ -123,7 +123,6 @@ impl StateDirectory {
     }
 
     member! {
-        lock = "lock";
         sandboxes = "sandboxes";
     }
 
@@ -140,21 +139,6 @@ pub(crate) fn sandbox_id(pod_uid: &str, attempt: u32) -> SandboxId {
 /// Name of a container. Container names are DNS labels, so the underscore cannot be part of one.
 pub(crate) fn container_id(sandbox: &SandboxId, name: &str, attempt: u32) -> ContainerId {
     ContainerId::new(format!("{sandbox}_{name}_{attempt}"))
-}
-
-/// Whether a uid or a name can be a file name: it is one path component of letters, digits, `-` and
-/// `.`.
-pub(crate) fn is_file_name(text: &str) -> bool {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'.';
-    !text.is_empty() && text.len() <= 128 && !text.starts_with('.') && text.bytes().all(plain)
-}
-
-/// Makes a directory and its parents, for the owner only: plans hold Secrets.
-pub(crate) fn make_private_directory(path: &Path) -> io::Result<()> {
-    fs::DirBuilder::new()
-        .recursive(true)
-        .mode(0o700)
-        .create(path)
 }
 
 /// Writes a file so that it appears whole or not at all.
@@ -192,51 +176,4 @@ pub(crate) fn write_record<T: Serialize>(
 ) -> io::Result<()> {
     let bytes = serde_json::to_vec(record).map_err(io::Error::other)?;
     write_whole(path, &bytes, 0o600, durability)
-}
-
-/// Reads a record; `None` when it is not there.
-pub(crate) fn read_record<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
-    match fs::read(path) {
-        Ok(bytes) => serde_json::from_slice(&bytes)
-            .map(Some)
-            .map_err(io::Error::other),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(error),
-    }
-}
-
-/// Opens a lock file, making it if need be.
-pub(crate) fn open_lock(path: &Path) -> io::Result<File> {
-    OpenOptions::new()
-        .read(true)
-        .write(true)
-        .create(true)
-        .truncate(false)
-        .mode(0o600)
-        .open(path)
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-    use super::*;
-
-    #[test]
-    fn names_that_leave_their_directory_are_refused() {
-        for bad in ["", ".", "..", "a/b", "a_b", "a b", ".hidden", "a\0"] {
-            assert!(!is_file_name(bad), "{bad:?}");
-        }
-        assert!(is_file_name("0a1b-2c.d"));
-    }
-
-    #[test]
-    fn a_record_is_read_as_written_and_absence_is_none() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("record.json");
-        assert_eq!(read_record::<Vec<u8>>(&path).unwrap(), None);
-        write_record(&path, &vec![1u8, 2], Durability::Synced).unwrap();
-        assert_eq!(read_record::<Vec<u8>>(&path).unwrap(), Some(vec![1, 2]));
-        fs::write(&path, "[1,").unwrap();
-        assert!(read_record::<Vec<u8>>(&path).is_err());
-    }
 }

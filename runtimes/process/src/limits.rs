@@ -34,12 +34,12 @@ pub const CGROUP_REMOVE_ATTEMPTS: usize = 50;
 pub const CGROUP_REMOVE_PAUSE_MILLIS: u64 = 4;
 
 /// Attempts to take the state directory before it counts as in use.
-pub const LOCK_ATTEMPTS: usize = 50;
+pub const LOCK_ATTEMPTS: usize = pontoon_runtime::limits::LOCK_ATTEMPTS;
 
 /// Pause between those attempts, in milliseconds.
-pub const LOCK_PAUSE_MILLIS: u64 = 10;
+pub const LOCK_PAUSE_MILLIS: u64 = pontoon_runtime::limits::ATTEMPT_PAUSE.as_millis() as u64;
 
-/// Pause before a failed reading of a container's end is repeated, in seconds. It fails only with the disk.
+/// Longest pause between two looks at processes that have outlived their shim, in seconds.
 pub const SETTLE_PAUSE_SECONDS: u64 = 1;
 
 /// Size of a container's /dev/shm in bytes: Docker's and containerd's default. A pod that needs

@@ -20,5 +20,8 @@ fn the_suite_passes_in_namespaces_of_an_ordinary_user() {
         "--mount",
         "--net",
         "--",
+        "sh",
+        "-c",
+        r#"busybox ip link set lo up && exec "$0" "$@""#,
     ]);
 }

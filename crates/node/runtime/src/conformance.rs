@@ -37,6 +37,7 @@ macro_rules! conformance_suite {
                 the_working_directory_is_given;
             stop: a_program_ends_by_term, a_program_that_heeds_term_ends_with_its_code,
                 a_deaf_program_is_killed_after_its_grace, without_grace_it_is_killed, stopping_is_idempotent,
+                a_program_without_a_handler_serves_its_clients, a_program_with_a_client_is_killed_after_its_grace,
                 descendants_die_when_the_container_is_stopped, descendants_die_when_the_program_ends,
                 removal_is_idempotent_and_refuses_what_runs, a_stopped_sandbox_runs_nothing;
             logs: both_streams_are_logged, a_last_line_without_an_end_is_partial,

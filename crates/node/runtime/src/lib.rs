@@ -2,9 +2,10 @@
 //! on.
 //!
 //! It has the [`Runtime`] trait with its types, a [`fake`] in memory for tests of the agent, and
-//! the [`conformance`] suite. The fake and every real runtime pass this suite. What several
-//! runtimes need is here too: [`log`] files, control groups ([`cgroup`]), [`records`] on disk,
-//! [`signals`], and what daemons over [`runc`] have in common.
+//! the [`conformance`] suite. The fake and every real runtime pass this suite. A real runtime is a
+//! back end of the [`driver`], which owns the life of its containers. What several back ends need
+//! is here too: [`log`] files, control groups ([`cgroup`]), [`records`] on disk, [`signals`], and
+//! what daemons over [`runc`] have in common.
 //!
 //! Nothing here starts a process. Restart policy, back-off and probes belong to the agent.
 //!
@@ -18,6 +19,7 @@
 pub mod cgroup;
 pub mod conformance;
 pub mod contract;
+pub mod driver;
 pub mod error;
 pub mod fake;
 pub mod ipc;

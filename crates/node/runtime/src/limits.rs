@@ -46,3 +46,21 @@ pub const ATTEMPT_PAUSE: std::time::Duration = std::time::Duration::from_millis(
 /// Size of a pod's /dev/shm: Docker's and containerd's default. A pod that needs more mounts an
 /// `emptyDir` in memory there.
 pub const SHARED_MEMORY_BYTES: u64 = 64 << 20;
+
+/// How long a call waits for a daemon that is away. A restart of the daemon takes a second or two,
+/// and a caller should not notice it.
+pub const SYNC_WAIT: std::time::Duration = std::time::Duration::from_secs(4);
+
+/// Pause before a container is inspected again after a failure of the disk or the daemon.
+pub const REFRESH_PAUSE: std::time::Duration = std::time::Duration::from_secs(1);
+
+/// How long a killed container may take to end before the caller is told. It takes milliseconds; a
+/// process that waits for a disk takes this long.
+pub const KILL_WAIT: std::time::Duration = std::time::Duration::from_secs(15);
+
+/// Pause between two looks at the connections of a container that is being stopped. Each look walks
+/// the kernel's table of connections, which takes milliseconds on a large machine.
+pub const DRAIN_PAUSE: std::time::Duration = std::time::Duration::from_millis(200);
+
+/// Pause between two attempts to remove a control group whose last process is being reaped.
+pub const CGROUP_REMOVE_PAUSE: std::time::Duration = std::time::Duration::from_millis(4);

@@ -1,6 +1,10 @@
 //! Files in the state directory of a runtime. They appear whole or not at all. All errors are those
 //! of the file system.
 
+use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, fcntl};
+use nix::libc;
+use nix::sys::statfs::{NSFS_MAGIC, statfs};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -61,6 +65,30 @@ pub fn read_record<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
     }
 }
 
+/// The directories in a directory; none when it is not there.
+pub fn directories(parent: &Path) -> io::Result<Vec<PathBuf>> {
+    let entries = match fs::read_dir(parent) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        entries => entries?.map(|entry| Ok(entry?.path())),
+    };
+    let mut paths = entries.collect::<io::Result<Vec<_>>>()?;
+    paths.retain(|path| path.is_dir());
+    Ok(paths)
+}
+
+/// Removes a directory with all that is in it. Absence is success.
+pub fn remove_directory(path: &Path) -> io::Result<()> {
+    match fs::remove_dir_all(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed,
+    }
+}
+
+/// Whether a path names a namespace. Once its mount has gone, it is an ordinary file.
+pub fn is_namespace(path: &Path) -> bool {
+    statfs(path).is_ok_and(|found| found.filesystem_type() == NSFS_MAGIC)
+}
+
 /// Opens a lock file, making it if need be.
 pub fn open_lock(path: &Path) -> io::Result<File> {
     OpenOptions::new()
@@ -75,15 +103,36 @@ pub fn open_lock(path: &Path) -> io::Result<File> {
 /// Takes a lock; `None` when another process has it. A process that the former owner was forking
 /// when it died holds a copy until it executes its program, so one refusal is not believed.
 pub async fn take_lock(path: &Path) -> io::Result<Option<File>> {
-    let lock = open_lock(path)?;
     for _ in 0..LOCK_ATTEMPTS {
-        match lock.try_lock() {
-            Ok(()) => return Ok(Some(lock)),
-            Err(TryLockError::WouldBlock) => tokio::time::sleep(ATTEMPT_PAUSE).await,
-            Err(TryLockError::Error(error)) => return Err(error),
+        let lock = open_lock(path)?;
+        if try_lock(&lock)? {
+            return Ok(Some(lock));
         }
+        drop(lock);
+        tokio::time::sleep(ATTEMPT_PAUSE).await;
     }
     Ok(None)
+}
+
+/// Linux has two kinds of locks that do not see each other. An older agent holds either, so this
+/// takes both.
+fn try_lock(file: &File) -> io::Result<bool> {
+    let whole = libc::flock {
+        l_type: libc::F_WRLCK as libc::c_short,
+        l_whence: libc::SEEK_SET as libc::c_short,
+        l_start: 0,
+        l_len: 0,
+        l_pid: 0,
+    };
+    match fcntl(file, FcntlArg::F_OFD_SETLK(&whole)) {
+        Err(Errno::EAGAIN | Errno::EACCES) => return Ok(false),
+        taken => taken?,
+    };
+    match file.try_lock() {
+        Ok(()) => Ok(true),
+        Err(TryLockError::WouldBlock) => Ok(false),
+        Err(TryLockError::Error(error)) => Err(error),
+    }
 }
 
 #[cfg(test)]

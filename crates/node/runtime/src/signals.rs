@@ -10,6 +10,9 @@ use crate::limits::{ATTEMPT_PAUSE, REST_ATTEMPTS};
 /// What asks a program to end when its image says nothing.
 pub const TERM: i32 = libc::SIGTERM;
 
+/// What no program can refuse.
+pub const KILL: i32 = libc::SIGKILL;
+
 /// The number of a signal; `None` when there is none of that name.
 pub fn number(name: &str) -> Option<i32> {
     let name = name.to_ascii_uppercase();

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use pontoon_runtime::limits::EXEC_QUEUE_CHUNKS;
-use pontoon_runtime::{ContainerState, ExecExit, ExecOutput, ExecSession, RuntimeError};
+use pontoon_runtime::{ExecExit, ExecOutput, ExecSession, RuntimeError};
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;
@@ -40,11 +40,6 @@ pub(super) async fn attach(
     inner: &Arc<Inner>,
     container: &Arc<Container>,
 ) -> Result<ExecSession, RuntimeError> {
-    if !matches!(container.status().state, ContainerState::Running { .. }) {
-        return Err(RuntimeError::NotRunning {
-            what: format!("container {}", container.id),
-        });
-    }
     let failed = |error: io::Error| unavailable("attach", error);
     let record = layout::read_record::<ContainerRecord>(&container.directory.plan());
     let record = record
@@ -82,12 +77,11 @@ pub(super) async fn attach(
         if container.has_ended() {
             carried.abort();
         }
-        let outcome = match container.status().state {
-            ContainerState::Exited(exit) => Ok(ExecExit {
-                exit_code: exit.exit_code,
-            }),
-            _ => Err(unavailable("attach", "the output was not read fast enough")),
-        };
+        let outcome = container
+            .exit_code()
+            .map(|exit_code| ExecExit { exit_code });
+        let outcome =
+            outcome.ok_or_else(|| unavailable("attach", "the output was not read fast enough"));
         // An error means that the caller has left.
         let _ = done.send(outcome);
     });

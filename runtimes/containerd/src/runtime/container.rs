@@ -1,13 +1,12 @@
-//! One attempt of one container in memory, and where its files are.
+//! What this runtime keeps of one attempt of one container.
 
 use jiff::Timestamp;
-use parking_lot::Mutex;
 use pontoon_runtime::cgroup::Group;
-use pontoon_runtime::{ContainerId, ContainerState, ContainerStatus, Exit, SandboxId};
+use pontoon_runtime::{ContainerState, signals};
 use serde::{Deserialize, Serialize};
-use tokio::sync::watch;
+use std::io;
 
-use super::Inner;
+use super::{Inner, driver};
 use crate::layout::{self, ContainerDirectory};
 
 /// `plan.json`: what of an attempt's specification is needed after its start.
@@ -43,73 +42,29 @@ pub(super) struct BegunRecord {
     pub boot_id: String,
 }
 
-pub(super) struct Container {
-    pub id: ContainerId,
-    pub sandbox: SandboxId,
-    pub directory: ContainerDirectory,
-    /// Held by whoever changes it in containerd, so that of several callers one acts and the others
-    /// see the outcome.
-    pub gate: tokio::sync::Mutex<()>,
-    state: Mutex<ContainerStatus>,
-    ended: watch::Sender<bool>,
+impl BegunRecord {
+    /// The state of the container while its program runs as this process.
+    pub(super) fn running(&self, pid: u32) -> ContainerState {
+        ContainerState::Running {
+            pid: i32::try_from(pid).ok(),
+            started_at: self.at,
+        }
+    }
 }
 
-impl Container {
-    pub(super) fn new(status: ContainerStatus, directory: ContainerDirectory) -> Self {
-        let ended = matches!(status.state, ContainerState::Exited(_));
-        Self {
-            id: status.id.clone(),
-            sandbox: status.sandbox.clone(),
-            directory,
-            gate: tokio::sync::Mutex::new(()),
-            state: Mutex::new(status),
-            ended: watch::Sender::new(ended),
-        }
-    }
+pub(super) type Container = driver::Container<Attempt>;
 
-    pub(super) fn status(&self) -> ContainerStatus {
-        self.state.lock().clone()
-    }
+/// Where the files of an attempt are.
+pub struct Attempt {
+    pub(super) directory: ContainerDirectory,
+}
 
-    pub(super) fn has_ended(&self) -> bool {
-        *self.ended.borrow()
-    }
-
-    pub(super) fn set_warnings(&self, warnings: Vec<String>) {
-        self.state.lock().warnings = warnings;
-    }
-
-    /// Records that its program runs, unless its end is known.
-    pub(super) fn set_running(&self, pid: u32, started_at: Timestamp) {
-        let mut status = self.state.lock();
-        if !matches!(status.state, ContainerState::Exited(_)) {
-            status.state = ContainerState::Running {
-                pid: i32::try_from(pid).ok(),
-                started_at,
-            };
-        }
-    }
-
-    /// Records the end; false when it was recorded before.
-    pub(super) fn set_exited(&self, exit: Exit) -> bool {
-        {
-            let mut status = self.state.lock();
-            if matches!(status.state, ContainerState::Exited(_)) {
-                return false;
-            }
-            status.state = ContainerState::Exited(exit);
-        }
-        self.ended.send_replace(true);
-        true
-    }
-
-    /// Resolves once the end is recorded.
-    pub(super) fn ended(&self) -> impl Future<Output = ()> + Send + 'static {
-        let mut ended = self.ended.subscribe();
-        async move {
-            // An error means that the container was removed, hence has ended.
-            let _ = ended.wait_for(|ended| *ended).await;
-        }
+impl Attempt {
+    /// The signal that asks its program to end.
+    pub(super) fn stop_signal(&self) -> io::Result<i32> {
+        let record = layout::read_record::<ContainerRecord>(&self.directory.plan())?;
+        let named = record.map(|record| record.stop_signal);
+        Ok(named.filter(|signal| *signal != 0).unwrap_or(signals::TERM))
     }
 }
 

@@ -3,14 +3,14 @@
 //! containerd forgets an end together with the task. So the order is: ask, write down, delete.
 
 use jiff::Timestamp;
-use pontoon_runtime::{Exit, ExitReason};
+use pontoon_runtime::{ContainerState, Exit, ExitReason, RuntimeError, signals};
 use std::io;
 use std::sync::Arc;
 use std::time::Instant;
 
 use super::attach;
 use super::container::{BegunRecord, Container, ContainerRecord};
-use super::{CallError, Inner, STEP_WAIT, blocking, orphans};
+use super::{CallError, Inner, STEP_WAIT, blocking, driver, orphans};
 use crate::daemon::unless_absent;
 use crate::layout;
 use crate::limits::{KILL_WAIT, LOG_WAIT, LOOK_PAUSE};
@@ -76,23 +76,15 @@ fn time(at: Option<prost_types::Timestamp>) -> Option<Timestamp> {
     Timestamp::new(at.seconds, at.nanos).ok()
 }
 
-/// As [`refresh_state`], for callers who do not hold the container's gate.
-pub(super) async fn look(inner: &Arc<Inner>, container: &Arc<Container>) -> Result<(), CallError> {
-    let _gate = container.gate.lock().await;
-    refresh_state(inner, container).await
-}
-
-/// Brings a container in memory to what containerd says of it, and buries it when it has ended. The
-/// caller holds its gate.
-pub(super) async fn refresh_state(
-    inner: &Arc<Inner>,
-    container: &Arc<Container>,
-) -> Result<(), CallError> {
+/// What containerd says of a container. The task of one that has ended is deleted.
+pub(super) async fn inspect(
+    inner: &Inner,
+    container: &Container,
+) -> Result<ContainerState, CallError> {
     let refused = |error: io::Error| CallError::Refused(error.to_string());
-    let begun =
-        layout::read_record::<BegunRecord>(&container.directory.begun()).map_err(refused)?;
-    let (Some(begun), false) = (begun, container.has_ended()) else {
-        return Ok(());
+    let begun = layout::read_record::<BegunRecord>(&container.directory.begun());
+    let Some(begun) = begun.map_err(refused)? else {
+        return Ok(ContainerState::Created);
     };
     let request = tasks::GetRequest {
         container_id: container.id.to_string(),
@@ -108,10 +100,10 @@ pub(super) async fn refresh_state(
         None => None,
         Some(process) => match process.status() {
             tasks::Status::Running | tasks::Status::Paused | tasks::Status::Pausing => {
-                container.set_running(process.pid, begun.at);
-                return Ok(());
+                return Ok(begun.running(process.pid));
             }
-            tasks::Status::Created => return resume(inner, container, &begun).await,
+            // The agent or containerd died between the mark and the start. The program never ran.
+            tasks::Status::Created => return start_task(inner, container, &begun).await,
             tasks::Status::Stopped => {
                 let at = time(process.exited_at).unwrap_or_else(Timestamp::now);
                 Some((process.exit_status, at))
@@ -131,44 +123,63 @@ pub(super) async fn refresh_state(
     // The agent before this one may have seen the end, and died before it cleaned up.
     let recorded = layout::read_record(&container.directory.exit()).map_err(refused)?;
     let exit = recorded.unwrap_or_else(|| witness.exit(Timestamp::now()));
-    if let Err(error) = layout::write_record(&container.directory.exit(), &exit) {
-        // A full disk must not keep a dead container running in the list.
-        tracing::warn!(container = %container.id, %error, "the end of a container is not recorded");
+    record(container, &exit);
+    match delete_task(inner, container.id.as_str()).await {
+        Ok(()) => await_logger(container).await,
+        Err(error) => {
+            tracing::warn!(container = %container.id, %error, "a task is deleted with its container");
+        }
     }
-    let deleted = delete_task(inner, container).await;
-    if deleted.is_ok() {
-        await_logger(container).await;
-    }
-    if container.set_exited(exit) {
-        inner.announce(container.status());
-    }
-    deleted
+    Ok(ContainerState::Exited(exit))
 }
 
-/// The agent died between its mark and the start, or containerd did. The program never ran.
-async fn resume(
-    inner: &Arc<Inner>,
+/// Executes the program of a task that was created and marked as begun.
+pub(super) async fn start_task(
+    inner: &Inner,
     container: &Container,
     begun: &BegunRecord,
-) -> Result<(), CallError> {
+) -> Result<ContainerState, CallError> {
     let request = tasks::StartRequest {
         container_id: container.id.to_string(),
         ..tasks::StartRequest::default()
     };
     let mut client = inner.daemon.tasks_client();
     let started = inner.daemon.call(STEP_WAIT, client.start(request)).await?;
-    container.set_running(started.pid, begun.at);
-    Ok(())
+    Ok(begun.running(started.pid))
 }
 
-/// Records an end that containerd has no part in.
-pub(super) fn record(inner: &Inner, container: &Container, exit: Exit) -> io::Result<()> {
-    note(container)?;
-    layout::write_record(&container.directory.exit(), &exit)?;
-    if container.set_exited(exit) {
-        inner.announce(container.status());
+/// Sends a signal to the program. KILL goes to all processes of the container.
+pub(super) async fn signal(
+    inner: &Arc<Inner>,
+    container: &Arc<Container>,
+    signal: i32,
+) -> Result<(), RuntimeError> {
+    match send(inner, container.id.as_str(), signal).await {
+        Ok(()) => Ok(()),
+        Err(error @ CallError::Gone(_)) => Err(error.unavailable(&container.id)),
+        // It has ended by itself, which may not be known yet.
+        Err(_) => driver::refresh(inner, container).await,
     }
-    Ok(())
+}
+
+async fn send(inner: &Inner, id: &str, signal: i32) -> Result<(), CallError> {
+    let request = tasks::KillRequest {
+        container_id: id.to_owned(),
+        signal: signal.unsigned_abs(),
+        all: signal == signals::KILL,
+        ..tasks::KillRequest::default()
+    };
+    let mut client = inner.daemon.tasks_client();
+    inner.daemon.call(STEP_WAIT, client.kill(request)).await
+}
+
+/// Writes an end down.
+pub(super) fn record(container: &Container, exit: &Exit) {
+    let path = container.directory.exit();
+    if let Err(error) = note(container).and_then(|()| layout::write_record(&path, exit)) {
+        // A full disk must not keep a dead container running in the list.
+        tracing::warn!(container = %container.id, %error, "the end of a container is not recorded");
+    }
 }
 
 /// Gives an attempt a record unless it has one, so that the next agent knows of it.
@@ -198,9 +209,9 @@ fn is_logged(container: &Container) -> bool {
 }
 
 /// Lets containerd forget the task.
-async fn delete_task(inner: &Inner, container: &Container) -> Result<(), CallError> {
+async fn delete_task(inner: &Inner, id: &str) -> Result<(), CallError> {
     let request = tasks::DeleteTaskRequest {
-        container_id: container.id.to_string(),
+        container_id: id.to_owned(),
     };
     let mut client = inner.daemon.tasks_client();
     let deleted = inner.daemon.call(STEP_WAIT, client.delete(request)).await;
@@ -223,11 +234,17 @@ async fn await_logger(container: &Container) {
     }
 }
 
-/// Removes all that containerd has of a container, whatever state it is in. The caller holds its
-/// gate.
+/// Removes what a failed start has made. The next start and the removal try again.
+pub(super) async fn undo_start(inner: &Inner, container: &Container) {
+    if let Err(error) = discard(inner, container).await {
+        tracing::debug!(container = %container.id, %error, "half a start is undone later");
+    }
+}
+
+/// Removes all that containerd has of a container, whatever state it is in.
 pub(super) async fn discard(inner: &Inner, container: &Container) -> Result<(), CallError> {
     kill_task(inner, container.id.as_str()).await?;
-    delete_task(inner, container).await?;
+    delete_task(inner, container.id.as_str()).await?;
     let (namespace, id) = (inner.config.namespace.clone(), container.id.clone());
     let ended = blocking(move || orphans::end(&namespace, id.as_str())).await;
     ended.map_err(|error| CallError::Refused(error.to_string()))?;
@@ -237,14 +254,7 @@ pub(super) async fn discard(inner: &Inner, container: &Container) -> Result<(), 
 
 /// Ends a task and everything in it.
 async fn kill_task(inner: &Inner, id: &str) -> Result<(), CallError> {
-    let mut client = inner.daemon.tasks_client();
-    let request = tasks::KillRequest {
-        container_id: id.to_owned(),
-        signal: nix::libc::SIGKILL as u32,
-        all: true,
-        ..tasks::KillRequest::default()
-    };
-    match inner.daemon.call(STEP_WAIT, client.kill(request)).await {
+    match send(inner, id, signals::KILL).await {
         Err(CallError::Absent) => return Ok(()),
         Err(CallError::Gone(why)) => return Err(CallError::Gone(why)),
         // One that has ended refuses, and the deletion shows whether it has.
@@ -254,6 +264,7 @@ async fn kill_task(inner: &Inner, id: &str) -> Result<(), CallError> {
         container_id: id.to_owned(),
         ..tasks::WaitRequest::default()
     };
+    let mut client = inner.daemon.tasks_client();
     let ended = inner.daemon.call(KILL_WAIT, client.wait(request)).await;
     unless_absent(ended.map(drop))
 }
@@ -261,12 +272,7 @@ async fn kill_task(inner: &Inner, id: &str) -> Result<(), CallError> {
 /// Removes all that containerd has of a container that no record explains.
 pub(super) async fn discard_stray(inner: &Inner, id: &str) -> Result<(), CallError> {
     kill_task(inner, id).await?;
-    let request = tasks::DeleteTaskRequest {
-        container_id: id.to_owned(),
-    };
-    let mut client = inner.daemon.tasks_client();
-    let deleted = inner.daemon.call(STEP_WAIT, client.delete(request)).await;
-    unless_absent(deleted.map(drop))?;
+    delete_task(inner, id).await?;
     discard_rest(inner, id).await
 }
 

@@ -1,7 +1,7 @@
 //! Commands beside a container's program.
 
 use pontoon_runtime::limits::EXEC_QUEUE_CHUNKS;
-use pontoon_runtime::{ContainerState, ExecExit, ExecOutput, ExecSession, ExecSpec, RuntimeError};
+use pontoon_runtime::{ExecExit, ExecOutput, ExecSession, ExecSpec, RuntimeError};
 use serde_json::Value;
 use std::fs;
 use std::io;
@@ -86,12 +86,6 @@ pub(super) async fn exec(
     container: &Arc<Container>,
     spec: &ExecSpec,
 ) -> Result<ExecSession, RuntimeError> {
-    let not_running = || RuntimeError::NotRunning {
-        what: format!("container {}", container.id),
-    };
-    if !matches!(container.status().state, ContainerState::Running { .. }) {
-        return Err(not_running());
-    }
     let number = NUMBER.fetch_add(1, Ordering::Relaxed);
     let id = format!("exec-{}-{number}", std::process::id());
     let marker = family::marker(&id);
@@ -109,7 +103,7 @@ pub(super) async fn exec(
     if let Err(error) = start(inner, &target, &fifos, process).await {
         let _ = delete(inner, &target).await;
         if container.has_ended() || error == CallError::Absent {
-            return Err(not_running());
+            return Err(container.not_running());
         }
         let program = spec.command.first().map_or("", String::as_str);
         let nowhere = layout::ContainerDirectory::new(fifos.directory.clone());

@@ -5,18 +5,16 @@
 //! time, finds what events did not say.
 
 use futures::StreamExt;
-use pontoon_runtime::{ContainerId, RuntimeEvent, SandboxId};
+use pontoon_runtime::{ContainerId, SandboxId};
 use prost::Message;
-use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::{Arc, Weak};
-use std::time::Duration;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep};
 use tonic::Streaming;
 
 use super::ending;
 use super::launch::{SANDBOX_LABEL, STATE_LABEL};
-use super::{CallError, Inner, within};
+use super::{CallError, Inner, driver, within};
 use crate::daemon::{Daemon, Link};
 use crate::limits::{KNOCK_PAUSE, LOOK_PERIOD, PULSE_PERIOD, PULSE_WAIT, RECONNECT_PAUSE};
 use crate::proto::services::containers::v1::ListContainersRequest;
@@ -44,7 +42,7 @@ pub(super) async fn follow(inner: Weak<Inner>, daemon: Daemon) {
             told.clone_from(&why);
         }
         if let Some(inner) = inner.upgrade() {
-            inner.settled.send_replace(false);
+            inner.table.set_synced(false);
         }
         daemon.set_link(Link::Down(why));
         sleep(RECONNECT_PAUSE).await;
@@ -67,7 +65,7 @@ async fn session(inner: &Weak<Inner>, daemon: &Daemon) -> Result<(), CallError> 
     };
     // Nobody is answered from memory before it is true again.
     look_at_all(&strong).await?;
-    strong.settled.send_replace(true);
+    strong.table.set_synced(true);
     drop(strong);
     tracing::debug!(%version, "containerd answers");
     let now = Instant::now();
@@ -159,60 +157,29 @@ fn heed(inner: &Arc<Inner>, event: &Envelope) {
     if event.topic == KNOCK || exit.id != exit.container_id {
         return;
     }
-    let Ok(container) = inner.container(&ContainerId::new(exit.container_id)) else {
-        return;
-    };
-    let inner = inner.clone();
-    tokio::spawn(async move {
-        if let Err(error) = ending::look(&inner, &container).await {
-            tracing::warn!(container = %container.id, %error, "the end of a container is not known yet");
-            repeat(inner, container).await;
-        }
-    });
-}
-
-/// Asks again until the end is known, or the container is gone, or containerd: then the next
-/// connection begins with a look at all.
-async fn repeat(inner: Arc<Inner>, container: Arc<super::Container>) {
-    let pause: Duration = PULSE_PERIOD;
-    while !container.has_ended() && inner.container(&container.id).is_ok() {
-        sleep(pause).await;
-        match ending::look(&inner, &container).await {
-            Ok(()) | Err(CallError::Gone(_)) => return,
-            Err(_) => {}
-        }
+    if let Ok(container) = inner.table.container(&ContainerId::new(exit.container_id)) {
+        tokio::spawn(driver::refresh_until_known(
+            Arc::downgrade(inner),
+            container,
+        ));
     }
 }
 
 /// Compares all that is known with what containerd has.
 async fn look_at_all(inner: &Arc<Inner>) -> Result<(), CallError> {
-    let (sandboxes, containers): (Vec<_>, Vec<_>) = {
-        let table = inner.table.lock();
-        (
-            table.sandboxes.values().cloned().collect(),
-            table.containers.values().cloned().collect(),
-        )
-    };
-    for container in &containers {
-        // One that is being changed by somebody else is seen by them.
-        let Ok(_gate) = container.gate.try_lock() else {
-            continue;
-        };
-        match ending::refresh_state(inner, container).await {
-            Err(CallError::Gone(why)) => return Err(CallError::Gone(why)),
-            Err(error) => {
-                tracing::warn!(container = %container.id, %error, "what a container does is not known");
-            }
-            Ok(()) => {}
+    for container in inner.table.containers() {
+        // Whoever changes a container sees its state.
+        if !container.is_busy()
+            && let Err(error) = driver::refresh(inner, &container).await
+        {
+            // A containerd that is away is not asked about each of the others.
+            within(PULSE_WAIT, inner.daemon.version_client().version(())).await?;
+            tracing::warn!(container = %container.id, %error, "what a container does is not known");
         }
     }
-    for sandbox in sandboxes {
-        if sandbox.is_ready() && !sandbox.stands() && sandbox.fail() {
-            // An error means that nobody listens.
-            let _ = inner
-                .events
-                .send(RuntimeEvent::SandboxNotReady(sandbox.id.clone()));
-        }
+    for sandbox in inner.table.sandboxes() {
+        let refreshed = driver::refresh_sandbox(&**inner, &sandbox).await;
+        refreshed.map_err(|error| CallError::Refused(error.to_string()))?;
     }
     sweep(inner).await
 }
@@ -226,13 +193,8 @@ async fn sweep(inner: &Arc<Inner>) -> Result<(), CallError> {
     };
     let mut client = inner.daemon.containers_client();
     let found = within(PULSE_WAIT, client.list(request)).await?.containers;
-    let known: BTreeSet<String> = {
-        let table = inner.table.lock();
-        table.containers.keys().map(ToString::to_string).collect()
-    };
-    for stray in found.into_iter().filter(|found| !known.contains(&found.id)) {
-        // It may have been started since it was listed, or be on its way out.
-        if inner.container(&ContainerId::new(stray.id.clone())).is_ok() {
+    for stray in found {
+        if inner.table.container(&ContainerId::new(&stray.id)).is_ok() {
             continue;
         }
         tracing::warn!(container = %stray.id, "a container that no pod explains is removed");
@@ -246,7 +208,7 @@ async fn sweep(inner: &Arc<Inner>) -> Result<(), CallError> {
 
 /// Removes the control groups of a sandbox that nobody knows.
 fn remove_groups(inner: &Inner, sandbox: &SandboxId) {
-    if inner.sandbox(sandbox).is_some() {
+    if inner.table.sandbox(sandbox).is_some() {
         return;
     }
     let found = inner.cgroups.found();
@@ -257,9 +219,9 @@ fn remove_groups(inner: &Inner, sandbox: &SandboxId) {
     }
     inner.cgroups.group(sandbox.as_str(), None).remove();
     inner.cgroups.remove_others(sandbox.as_str());
-    if inner.table.lock().sandboxes.is_empty() {
-        inner.cgroups.remove_empty_parents();
-    }
+    inner
+        .table
+        .if_empty(|| inner.cgroups.remove_empty_parents());
 }
 
 #[cfg(test)]

@@ -5,10 +5,7 @@
 
 use jiff::Timestamp;
 use pontoon_images::Image;
-use pontoon_runtime::{
-    ContainerSpec, ContainerState, ContainerStatus, Exit, ExitReason, RuntimeError, SandboxId,
-    StartOptions,
-};
+use pontoon_runtime::{ContainerSpec, ContainerState, RuntimeError, StartOptions};
 use std::sync::Arc;
 
 mod failure;
@@ -32,96 +29,14 @@ use pontoon_images::Library;
 /// The type of a runtime specification in containerd's API.
 pub(super) const SPEC_TYPE: &str = "types.containerd.io/opencontainers/runtime-spec/1/Spec";
 
-/// Starts an attempt, or tells what became of it.
+/// Starts an attempt that has no mark.
 pub(super) async fn start(
-    inner: &Arc<Inner>,
-    sandbox: &SandboxId,
-    spec: ContainerSpec,
-    options: StartOptions,
-) -> Result<ContainerStatus, RuntimeError> {
-    let container = admit(inner, sandbox, &spec)?;
-    let _gate = container.gate.lock().await;
-    if !matches!(container.status().state, ContainerState::Created) {
-        return Ok(container.status());
-    }
-    let current = inner.container(&container.id);
-    if !current.is_ok_and(|current| Arc::ptr_eq(&current, &container)) {
-        // It was removed while this call waited at the gate.
-        return Err(RuntimeError::Busy {
-            what: format!("container {}", container.id),
-        });
-    }
-    let lost = |error: CallError| error.unavailable(&container.id);
-    if container.directory.begun().exists() {
-        ending::refresh_state(inner, &container)
-            .await
-            .map_err(lost)?;
-        return Ok(container.status());
-    }
-    let sandbox = ready(inner, sandbox)?;
-    match launch(inner, &sandbox, &container, spec, options).await {
-        Ok(()) => Ok(container.status()),
-        // Whether its program runs is found out by the next look.
-        Err(error) if error.is_retryable() && container.directory.begun().exists() => Err(error),
-        Err(error) => {
-            if let Err(error) = ending::discard(inner, &container).await {
-                tracing::debug!(container = %container.id, %error, "half a start is undone later");
-            }
-            if error.is_retryable() {
-                return Err(error);
-            }
-            record_failure(inner, &container, &error).await?;
-            Err(error)
-        }
-    }
-}
-
-pub(super) fn ready(inner: &Inner, id: &SandboxId) -> Result<Arc<Sandbox>, RuntimeError> {
-    let found = inner.sandbox(id).filter(|sandbox| sandbox.is_ready());
-    found.ok_or_else(|| RuntimeError::NotFound {
-        what: format!("ready sandbox {id}"),
-    })
-}
-
-/// Finds the attempt in the table, or enters it.
-fn admit(
-    inner: &Inner,
-    sandbox: &SandboxId,
-    spec: &ContainerSpec,
-) -> Result<Arc<Container>, RuntimeError> {
-    if !layout::is_file_name(&spec.name) {
-        return Err(RuntimeError::NotPermitted {
-            message: format!("{:?} cannot be a container's name", spec.name),
-        });
-    }
-    let id = layout::container_id(sandbox, &spec.name, spec.attempt);
-    if let Ok(existing) = inner.container(&id) {
-        return Ok(existing);
-    }
-    let owner = ready(inner, sandbox)?;
-    let status = ContainerStatus {
-        id: id.clone(),
-        sandbox: sandbox.clone(),
-        pod_uid: owner.record.spec.pod.uid.clone(),
-        name: spec.name.clone(),
-        attempt: spec.attempt,
-        image: spec.image.clone(),
-        state: ContainerState::Created,
-        warnings: Vec::new(),
-    };
-    let directory = owner.directory.container(&spec.name, spec.attempt);
-    let container = Arc::new(Container::new(status, directory));
-    let mut table = inner.table.lock();
-    Ok(table.containers.entry(id).or_insert(container).clone())
-}
-
-async fn launch(
     inner: &Arc<Inner>,
     sandbox: &Arc<Sandbox>,
     container: &Arc<Container>,
     spec: ContainerSpec,
     options: StartOptions,
-) -> Result<(), RuntimeError> {
+) -> Result<ContainerState, RuntimeError> {
     let lost = |error: CallError| error.unavailable(&container.id);
     let image = inner.images.find(&spec.image).await?;
     if container.directory.plan().exists() {
@@ -157,24 +72,14 @@ async fn launch(
     let program = prepared.program.as_str();
     let created = inner.daemon.call(STEP_WAIT, client.create(request)).await;
     created.map_err(|error| judge(&container.directory, program, error))?;
-    let at = Timestamp::now();
     let begun = BegunRecord {
-        at,
+        at: Timestamp::now(),
         boot_id: layout::boot_id(),
     };
     layout::write_record(&container.directory.begun(), &begun)
         .map_err(|error| unavailable(&container.id, error))?;
-    let request = tasks::StartRequest {
-        container_id: container.id.to_string(),
-        ..tasks::StartRequest::default()
-    };
-    match inner.daemon.call(STEP_WAIT, client.start(request)).await {
-        Ok(started) => container.set_running(started.pid, at),
-        // It may have been started all the same.
-        Err(CallError::Gone(why)) => return Err(lost(CallError::Gone(why))),
-        Err(error) => return Err(judge(&container.directory, program, error)),
-    }
-    Ok(())
+    let started = ending::start_task(inner, container, &begun).await;
+    started.map_err(|error| judge(&container.directory, program, error))
 }
 
 /// A file system above an image.
@@ -257,30 +162,3 @@ pub(super) const STATE_LABEL: &str = "pontoon/state-dir";
 
 /// Says which sandbox it belongs to.
 pub(super) const SANDBOX_LABEL: &str = "pontoon/sandbox";
-
-/// Keeps the cause of a start that failed for good.
-async fn record_failure(
-    inner: &Arc<Inner>,
-    container: &Arc<Container>,
-    error: &RuntimeError,
-) -> Result<(), RuntimeError> {
-    let reason = match error {
-        RuntimeError::CannotRun { .. } => ExitReason::ContainerCannotRun,
-        RuntimeError::CommandNotFound { .. } | RuntimeError::StartError { .. } => {
-            ExitReason::StartError
-        }
-        // The attempt was never made: the image is missing, or the sandbox.
-        _ => return Ok(()),
-    };
-    let exit = Exit {
-        exit_code: 128,
-        signal: None,
-        reason,
-        message: error.to_string(),
-        started_at: None,
-        finished_at: Timestamp::now(),
-    };
-    let (inner, container) = (inner.clone(), container.clone());
-    let recorded = blocking(move || ending::record(&inner, &container, exit)).await?;
-    recorded.map_err(|error| unavailable("exit.json", error))
-}

@@ -4,23 +4,19 @@
 use jiff::Timestamp;
 use nix::mount::{MntFlags, umount2};
 use nix::sched::{CloneFlags, unshare};
-use nix::sys::statfs::statfs;
-use parking_lot::Mutex;
+use pontoon_runtime::driver::Backend;
 use pontoon_runtime::ipc::{Ipc, keep_namespace};
 use pontoon_runtime::mounts::ImageVolume;
 use pontoon_runtime::{
-    ContainerState, ContainerStatus, ProcessScope, RuntimeError, SandboxId, SandboxSpec,
-    SandboxState, SandboxStatus,
+    ContainerState, ProcessScope, RuntimeError, SandboxId, SandboxSpec, SandboxState, records,
 };
 use serde::{Deserialize, Serialize};
-use std::fs;
 use std::io;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::sync::Arc;
 
-use super::container::{Container, ContainerRecord};
-use super::{Inner, unavailable};
+use super::container::{Attempt, ContainerRecord};
+use super::{Inner, driver, unavailable};
 use crate::layout::{self, ContainerDirectory, SandboxDirectory};
 use crate::logger::POD_INIT;
 use crate::logger::init::PodInit;
@@ -37,67 +33,23 @@ pub(super) struct SandboxRecord {
     pub boot_id: String,
 }
 
-/// The kernel's magic number of the file system of namespaces (`linux/magic.h`).
-const NSFS_MAGIC: i64 = 0x6e73_6673;
+pub(super) type Sandbox = driver::Sandbox<Pod>;
 
-/// One sandbox in memory.
-pub(super) struct Sandbox {
-    pub id: SandboxId,
-    pub directory: SandboxDirectory,
-    pub record: SandboxRecord,
-    state: Mutex<SandboxState>,
+/// What the containers of a pod share.
+pub struct Pod {
+    pub(super) directory: SandboxDirectory,
+    pub(super) record: SandboxRecord,
 }
 
-impl Sandbox {
-    fn new(directory: SandboxDirectory, record: SandboxRecord, state: SandboxState) -> Self {
-        let id = layout::sandbox_id(&record.spec.pod.uid, record.spec.attempt);
-        Self {
-            id,
-            directory,
-            record,
-            state: Mutex::new(state),
-        }
-    }
-
-    pub(super) fn status(&self) -> SandboxStatus {
-        SandboxStatus {
-            id: self.id.clone(),
-            pod: self.record.spec.pod.clone(),
-            attempt: self.record.spec.attempt,
-            state: *self.state.lock(),
-            created_at: self.record.created_at,
-        }
-    }
-
-    pub(super) fn is_ready(&self) -> bool {
-        *self.state.lock() == SandboxState::Ready
-    }
-
-    /// Whether containers can be started in it. What a sandbox is made of besides files ends with the
-    /// machine, and a namespace that was named by a mount with the mount: the name is then an
-    /// ordinary file.
-    pub(super) fn stands(&self) -> bool {
-        let is_namespace = |path: &PathBuf| {
-            statfs(path).is_ok_and(|found| found.filesystem_type().0 == NSFS_MAGIC)
-        };
+impl Pod {
+    /// Whether containers can still be started in it. All but its files ends with the machine.
+    pub(super) fn is_intact(&self) -> bool {
         let namespaces = shared(&self.directory, &self.record.spec);
         self.record.boot_id == layout::boot_id()
             && !self.directory.stopped().exists()
-            && namespaces.iter().all(is_namespace)
+            && namespaces.iter().all(|path| records::is_namespace(path))
             && (self.record.spec.processes != ProcessScope::Pod
                 || init_of(&self.directory).is_some_and(|init| init.is_alive()))
-    }
-
-    /// Marks one that does not stand any longer; true when it was ready before.
-    pub(super) fn fail(&self) -> bool {
-        let mut state = self.state.lock();
-        std::mem::replace(&mut *state, SandboxState::NotReady) == SandboxState::Ready
-    }
-
-    /// Lets no container start in it from now on, whoever asks.
-    pub(super) fn close(&self) -> io::Result<()> {
-        *self.state.lock() = SandboxState::NotReady;
-        layout::write_whole(&self.directory.stopped(), b"", 0o600)
     }
 }
 
@@ -106,35 +58,26 @@ pub(super) fn init_of(directory: &SandboxDirectory) -> Option<PodInit> {
     layout::read_record(&directory.init()).ok().flatten()
 }
 
-/// Makes a sandbox, or finds it.
+/// Makes a sandbox. Blocks.
 pub(super) fn create(
     inner: &Inner,
+    id: &SandboxId,
     spec: SandboxSpec,
-    now: Timestamp,
-) -> Result<SandboxId, RuntimeError> {
-    let uid = &spec.pod.uid;
-    if !layout::is_file_name(uid) {
-        return Err(RuntimeError::NotPermitted {
-            message: format!("pod uid {uid:?} cannot be a directory's name"),
-        });
-    }
-    let id = layout::sandbox_id(uid, spec.attempt);
-    if inner.sandbox(&id).is_some() {
-        return Ok(id);
-    }
+    created_at: Timestamp,
+) -> Result<Pod, RuntimeError> {
     if let Some(netns) = spec.netns.as_ref().filter(|path| !path.exists()) {
         return Err(RuntimeError::NotFound {
             what: format!("network namespace {}", netns.display()),
         });
     }
-    let directory = inner.state.sandbox(&id);
+    let directory = inner.state.sandbox(id);
     let failed = |error: io::Error| unavailable(directory.path().display(), error);
     // What an interrupted attempt has left.
     remove(&directory).map_err(failed)?;
     let record = SandboxRecord {
         warnings: inner.cgroups.create(id.as_str(), None, &spec.limits).1,
         spec,
-        created_at: now,
+        created_at,
         boot_id: layout::boot_id(),
     };
     if let Err(error) = build(inner, &directory, &record) {
@@ -142,10 +85,7 @@ pub(super) fn create(
         let _ = remove(&directory);
         return Err(failed(error));
     }
-    let sandbox = Arc::new(Sandbox::new(directory, record, SandboxState::Ready));
-    let mut table = inner.table.lock();
-    table.sandboxes.entry(id.clone()).or_insert(sandbox);
-    Ok(id)
+    Ok(Pod { directory, record })
 }
 
 /// The record comes last: without it the directory is rubbish to the next agent.
@@ -215,16 +155,13 @@ pub(super) fn remove(directory: &SandboxDirectory) -> io::Result<()> {
         // What is not mounted, or not there, needs no unmounting.
         let _ = umount2(&path, MntFlags::MNT_DETACH);
     }
-    match fs::remove_dir_all(directory.path()) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
+    records::remove_directory(directory.path())
 }
 
-/// Reads the whole state directory.
+/// Adopts all that the state directory has.
 pub(super) fn recover(inner: &Inner) -> io::Result<()> {
-    for entry in fs::read_dir(inner.state.sandboxes())? {
-        let directory = SandboxDirectory::new(entry?.path());
+    for path in records::directories(&inner.state.sandboxes())? {
+        let directory = SandboxDirectory::new(path);
         let record = layout::read_record(&directory.record()).unwrap_or_else(|error| {
             let path = directory.path().display();
             tracing::warn!(%path, %error, "an unreadable sandbox is removed");
@@ -234,46 +171,35 @@ pub(super) fn recover(inner: &Inner) -> io::Result<()> {
             remove(&directory)?;
             continue;
         };
-        let sandbox = Arc::new(Sandbox::new(directory, record, SandboxState::Ready));
-        if !sandbox.stands() {
-            sandbox.fail();
-        }
-        let mut table = inner.table.lock();
-        table.sandboxes.insert(sandbox.id.clone(), sandbox.clone());
-        let containers = match fs::read_dir(sandbox.directory.containers()) {
-            // The agent died while it removed the sandbox. Whoever wants it gone asks again.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-            containers => containers?,
+        let pod = Pod { directory, record };
+        let (spec, at) = (pod.record.spec.clone(), pod.record.created_at);
+        let state = match pod.is_intact() {
+            true => SandboxState::Ready,
+            false => SandboxState::NotReady,
         };
-        for entry in containers {
-            let directory = ContainerDirectory::new(entry?.path());
-            if let Some(container) = recover_container(&sandbox, directory)? {
-                table.containers.insert(container.id.clone(), container);
-            }
+        let id = inner.sandbox_id(&spec);
+        let sandbox = inner.table.adopt_sandbox(id, &spec, at, state, pod);
+        for path in records::directories(&sandbox.directory.containers())? {
+            recover_container(inner, &sandbox, ContainerDirectory::new(path))?;
         }
     }
     Ok(())
 }
 
-/// One attempt as its directory knows it. Whether it runs only containerd can tell.
+/// Adopts an attempt as its directory knows it. Only containerd can tell whether it runs.
 fn recover_container(
+    inner: &Inner,
     sandbox: &Sandbox,
     directory: ContainerDirectory,
-) -> io::Result<Option<Arc<Container>>> {
+) -> io::Result<()> {
     let Some(record) = layout::read_record::<ContainerRecord>(&directory.plan())? else {
-        fs::remove_dir_all(directory.path())?;
-        return Ok(None);
+        return records::remove_directory(directory.path());
     };
+    let id = layout::container_id(&sandbox.id, &record.name, record.attempt);
+    let mut status = sandbox.attempt(id, &record.name, record.attempt, &record.image);
     let exit = layout::read_record(&directory.exit())?;
-    let status = ContainerStatus {
-        id: layout::container_id(&sandbox.id, &record.name, record.attempt),
-        sandbox: sandbox.id.clone(),
-        pod_uid: sandbox.record.spec.pod.uid.clone(),
-        name: record.name,
-        attempt: record.attempt,
-        image: record.image,
-        state: exit.map_or(ContainerState::Created, ContainerState::Exited),
-        warnings: record.warnings,
-    };
-    Ok(Some(Arc::new(Container::new(status, directory))))
+    status.state = exit.map_or(ContainerState::Created, ContainerState::Exited);
+    status.warnings = record.warnings;
+    inner.table.adopt_container(status, Attempt { directory });
+    Ok(())
 }

@@ -1,7 +1,7 @@
 //! Image volumes. Each has a snapshot, which keeps the layers when the image is removed.
 
+use pontoon_runtime::RuntimeError;
 use pontoon_runtime::mounts::ImageVolume;
-use pontoon_runtime::{RuntimeError, SandboxId};
 use std::path::PathBuf;
 
 use super::sandbox::Sandbox;
@@ -11,14 +11,13 @@ use crate::rootfs;
 /// Mounts an image for a sandbox, unless that has happened.
 pub(super) async fn mount(
     inner: &Inner,
-    sandbox: &SandboxId,
+    sandbox: &Sandbox,
     name: &str,
     image: &str,
 ) -> Result<PathBuf, RuntimeError> {
     let failed = |error| unavailable(name, error);
-    let sandbox = launch::ready(inner, sandbox)?;
     let volume = ImageVolume::make(&sandbox.directory.volumes(), name).map_err(failed)?;
-    let (root, key) = (volume.root(), key(&sandbox, &volume));
+    let (root, key) = (volume.root(), key(sandbox, &volume));
     if volume.is_mounted() {
         return Ok(root);
     }

@@ -1,18 +1,22 @@
 //! One attempt of one container, and how its state follows Docker's.
 
 use bollard::models::{self, ContainerStateStatusEnum as Status};
+use bollard::query_parameters::KillContainerOptions;
 use jiff::Timestamp;
-use pontoon_runtime::cgroup::{Cgroups, Group, quota_micros, shares};
+use parking_lot::Mutex;
+use pontoon_runtime::cgroup::{quota_micros, shares};
+use pontoon_runtime::driver::Backend;
 use pontoon_runtime::{
-    ContainerId, ContainerState, ContainerStatus, Exit, ExitReason, ResourceLimits, RuntimeError,
-    RuntimeEvent,
+    ContainerSpec, ContainerState, ContainerStatus, Exit, ExitReason, ProcessScope, ResourceLimits,
+    RuntimeError, signals,
 };
 use serde::{Deserialize, Serialize};
 use std::path::PathBuf;
-use tokio::sync::watch;
+use std::sync::Arc;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::{Inner, blocking, group_of, state};
+use super::{Inner, Sandbox, blocking, driver, state};
+use crate::daemon::CallError;
 use crate::logs::Log;
 
 /// Docker tells a signal as this plus its number.
@@ -23,6 +27,7 @@ pub(super) const KILLED: i32 = 137;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Record {
+    /// Its state is created or exited. Only Docker can tell whether it runs.
     pub status: ContainerStatus,
     /// Docker's id, from before the order to start: the program may have run.
     pub begun: Option<String>,
@@ -37,171 +42,144 @@ pub(super) struct Record {
     pub killed_instead: bool,
 }
 
-/// The task that copies the output of a running container.
-pub(super) type Copier = Option<AbortOnDropHandle<()>>;
+pub(super) type Container = driver::Container<Attempt>;
 
-pub(super) struct Container {
-    pub id: ContainerId,
-    pub directory: PathBuf,
-    pub record: watch::Sender<Record>,
-    /// Held by whoever changes its state, so that of several callers one acts.
-    pub gate: tokio::sync::Mutex<Copier>,
+/// What this runtime keeps of an attempt.
+pub struct Attempt {
+    pub(super) directory: PathBuf,
+    pub(super) record: Mutex<Record>,
+    /// The task that copies its output while it runs.
+    copier: Mutex<Option<AbortOnDropHandle<()>>>,
 }
 
-impl Container {
+impl Attempt {
     pub(super) fn new(directory: PathBuf, record: Record) -> Self {
         Self {
-            id: record.status.id.clone(),
             directory,
-            record: watch::Sender::new(record),
-            gate: tokio::sync::Mutex::default(),
+            record: Mutex::new(record),
+            copier: Mutex::default(),
         }
+    }
+
+    pub(super) fn describe(
+        sandbox: &Sandbox,
+        status: &ContainerStatus,
+        spec: &ContainerSpec,
+    ) -> Self {
+        let record = Record {
+            status: status.clone(),
+            begun: None,
+            log_path: spec.log_path.clone(),
+            tty: spec.tty,
+            stdin: spec.stdin,
+            stdin_once: spec.stdin_once,
+            stop_signal: signals::TERM,
+            is_first: sandbox.record.spec.processes == ProcessScope::Container,
+            killed_instead: false,
+        };
+        let name = format!("{}_{}", spec.name, spec.attempt);
+        Self::new(sandbox.directory.join(name), record)
     }
 
     pub(super) fn record(&self) -> Record {
-        self.record.borrow().clone()
+        self.record.lock().clone()
     }
 
-    pub(super) fn status(&self) -> ContainerStatus {
-        self.record.borrow().status.clone()
-    }
-
-    pub(super) fn is_new(&self) -> bool {
-        self.record.borrow().status.state == ContainerState::Created
-    }
-
-    pub(super) fn exit_code(&self) -> Option<i32> {
-        match &self.record.borrow().status.state {
-            ContainerState::Exited(exit) => Some(exit.exit_code),
-            _ => None,
-        }
-    }
-
-    /// Its program, while that runs.
-    pub(super) fn pid(&self) -> Option<i32> {
-        match self.record.borrow().status.state {
-            ContainerState::Running { pid, .. } => pid,
-            _ => None,
-        }
-    }
-
-    pub(super) fn group(&self, cgroups: &Cgroups) -> Result<Group, RuntimeError> {
-        let running = self.pid().zip(self.record().begun);
-        let path = running.and_then(|(pid, id)| group_of(pid, &id));
-        Ok(cgroups.group(&path.ok_or_else(|| self.not_running())?, None))
-    }
-
-    /// Docker writes the limits, so that systemd knows them where it keeps the control groups.
-    pub(super) async fn resize(
-        &self,
-        inner: &Inner,
-        limits: &ResourceLimits,
-    ) -> Result<(), RuntimeError> {
-        let (group, wanted) = (self.group(&inner.cgroups)?, limits.clone());
-        blocking(move || group.fits(&wanted)).await??;
-        let signed = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
-        let client = inner.daemon.ready().await?;
-        let body = models::ContainerUpdateBody {
-            memory: limits.memory_limit_bytes.map(signed),
-            memory_swap: limits.memory_limit_bytes.map(signed),
-            cpu_shares: limits.cpu_request_millis.map(shares).map(signed),
-            cpu_quota: limits.cpu_limit_millis.map(quota_micros).map(signed),
-            ..Default::default()
-        };
-        let updated = Box::pin(client.update_container(self.id.as_str(), body));
-        Ok(inner.daemon.call(updated).await?)
-    }
-
-    pub(super) fn not_running(&self) -> RuntimeError {
-        let what = format!("container {}", self.id);
-        RuntimeError::NotRunning { what }
-    }
-
-    /// Waits for its end; returns the exit code.
-    pub(super) async fn ended(&self) -> i32 {
-        let mut changes = self.record.subscribe();
-        loop {
-            if let Some(code) = self.exit_code() {
-                return code;
-            }
-            // The sender lives as long as `self`.
-            let _ = changes.changed().await;
-        }
-    }
-
-    /// Changes the record, in memory and on disk. The caller holds the gate.
+    /// Changes the record, in memory and on disk.
     pub(super) async fn save(&self, change: impl FnOnce(&mut Record)) -> Result<(), RuntimeError> {
-        self.record.send_modify(change);
+        change(&mut self.record.lock());
         state::save(&self.directory, self.record()).await
     }
 
-    /// Brings its state to what Docker says.
-    pub(super) async fn look(&self, inner: &Inner) -> Result<(), RuntimeError> {
-        self.refresh_state(inner, &mut *self.gate.lock().await)
-            .await
-    }
-
-    /// As [`Container::look`], for a caller who holds the gate.
-    pub(super) async fn refresh_state(
-        &self,
-        inner: &Inner,
-        copier: &mut Copier,
-    ) -> Result<(), RuntimeError> {
-        if self.exit_code().is_some() {
-            return Ok(());
-        }
-        let found = inner.daemon.inspect(self.id.as_str()).await?;
-        let record = self.record();
-        let Some((id, told)) = found.and_then(|found| found.id.zip(found.state)) else {
-            if record.begun.is_some() {
-                *copier = None;
-                self.end(inner, unknown(&record.status.state)).await;
-            }
-            return Ok(());
-        };
-        let Some(started_at) = time(told.started_at.as_deref()) else {
-            return Ok(());
-        };
-        let log = Log {
-            daemon: inner.daemon.clone(),
-            container: id.clone(),
-            path: record.log_path,
-            terminal: record.tty,
-        };
-        if matches!(
-            told.status,
-            Some(Status::RUNNING | Status::PAUSED | Status::RESTARTING)
-        ) {
-            copier.get_or_insert_with(|| AbortOnDropHandle::new(tokio::spawn(log.follow())));
-            let pid = told.pid.and_then(|pid| i32::try_from(pid).ok());
-            self.record.send_modify(|record| {
-                record.begun = Some(id);
-                record.status.state = ContainerState::Running { pid, started_at };
-            });
-            return Ok(());
-        }
-        if let Some(copier) = copier.take() {
-            copier.abort();
-            // Only one may write to the file.
-            let _ = copier.await;
-        }
-        log.finish().await?;
-        let instead = record.killed_instead.then_some(record.stop_signal);
-        self.end(inner, exit(&told, started_at, instead)).await;
-        Ok(())
-    }
-
-    /// Records its end and tells it. The caller holds the gate.
-    pub(super) async fn end(&self, inner: &Inner, exit: Exit) {
+    pub(super) async fn record_end(&self, exit: Exit) -> ContainerState {
         let mut record = self.record();
         record.status.state = ContainerState::Exited(exit);
         if let Err(error) = state::save(&self.directory, record.clone()).await {
             // A full disk must not keep a dead container running in the list.
-            tracing::warn!(container = %self.id, %error, "the end of a container is not recorded");
+            tracing::warn!(container = %record.status.id, %error, "the end of a container is not recorded");
         }
-        self.record.send_replace(record);
-        inner.announce(RuntimeEvent::ContainerExited(Box::new(self.status())));
+        record.status.state
     }
+}
+
+/// What Docker says of a container. Its output is copied while it runs.
+pub(super) async fn inspect(
+    inner: &Inner,
+    container: &Container,
+) -> Result<ContainerState, RuntimeError> {
+    let found = inner.daemon.inspect(container.id.as_str()).await?;
+    let record = container.record();
+    let Some((id, told)) = found.and_then(|found| found.id.zip(found.state)) else {
+        if record.begun.is_none() {
+            return Ok(ContainerState::Created);
+        }
+        *container.copier.lock() = None;
+        let exit = unknown(&container.status().state);
+        return Ok(container.record_end(exit).await);
+    };
+    let Some(started_at) = time(told.started_at.as_deref()) else {
+        return Ok(ContainerState::Created);
+    };
+    let log = Log {
+        daemon: inner.daemon.clone(),
+        container: id.clone(),
+        path: record.log_path,
+        terminal: record.tty,
+    };
+    if let Some(Status::RUNNING | Status::PAUSED | Status::RESTARTING) = told.status {
+        let copy = || AbortOnDropHandle::new(tokio::spawn(log.follow()));
+        container.copier.lock().get_or_insert_with(copy);
+        container.record.lock().begun = Some(id);
+        let pid = told.pid.and_then(|pid| i32::try_from(pid).ok());
+        return Ok(ContainerState::Running { pid, started_at });
+    }
+    let copier = container.copier.lock().take();
+    if let Some(copier) = copier {
+        copier.abort();
+        // Only one may write to the file.
+        let _ = copier.await;
+    }
+    log.finish().await?;
+    let instead = record.killed_instead.then_some(record.stop_signal);
+    Ok(container.record_end(exit(&told, started_at, instead)).await)
+}
+
+pub(super) async fn signal(
+    inner: &Arc<Inner>,
+    container: &Arc<Container>,
+    signal: i32,
+) -> Result<(), RuntimeError> {
+    let (client, signal) = (inner.daemon.ready().await?, signal.to_string());
+    let sent = client.kill_container(container.id.as_str(), Some(KillContainerOptions { signal }));
+    match inner.daemon.call(sent).await {
+        // It has ended by itself.
+        Err(CallError::Absent(_) | CallError::Conflict(_)) => {
+            driver::refresh(inner, container).await
+        }
+        answer => Ok(answer?),
+    }
+}
+
+/// Docker writes the limits, so that systemd knows them where it keeps the control groups.
+pub(super) async fn resize(
+    inner: &Inner,
+    container: &Arc<Container>,
+    limits: &ResourceLimits,
+) -> Result<(), RuntimeError> {
+    let (group, wanted) = (inner.group(container), limits.clone());
+    let group = group.ok_or_else(|| container.not_running())?;
+    blocking(move || group.fits(&wanted)).await??;
+    let signed = |number: u64| i64::try_from(number).unwrap_or(i64::MAX);
+    let client = inner.daemon.ready().await?;
+    let body = models::ContainerUpdateBody {
+        memory: limits.memory_limit_bytes.map(signed),
+        memory_swap: limits.memory_limit_bytes.map(signed),
+        cpu_shares: limits.cpu_request_millis.map(shares).map(signed),
+        cpu_quota: limits.cpu_limit_millis.map(quota_micros).map(signed),
+        ..Default::default()
+    };
+    let updated = Box::pin(client.update_container(container.id.as_str(), body));
+    Ok(inner.daemon.call(updated).await?)
 }
 
 /// Docker says year 1 for never.
@@ -230,26 +208,16 @@ fn exit(told: &models::ContainerState, started_at: Timestamp, instead: Option<i3
     }
 }
 
-/// The end of a container whose program was not executed.
-pub(super) fn never_ran(reason: ExitReason, message: String) -> Exit {
-    Exit {
-        exit_code: SIGNALLED,
-        signal: None,
-        reason,
-        message,
-        started_at: None,
-        finished_at: Timestamp::now(),
-    }
-}
-
 fn unknown(before: &ContainerState) -> Exit {
-    let message = "how it ended is not known: it was removed from Docker".to_owned();
     Exit {
         exit_code: KILLED,
+        signal: None,
+        reason: ExitReason::Unknown,
+        message: "how it ended is not known: it was removed from Docker".to_owned(),
         started_at: match before {
             ContainerState::Running { started_at, .. } => Some(*started_at),
             _ => None,
         },
-        ..never_ran(ExitReason::Unknown, message)
+        finished_at: Timestamp::now(),
     }
 }

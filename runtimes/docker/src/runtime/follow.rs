@@ -10,7 +10,7 @@ use std::sync::Arc;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval_at, sleep, timeout};
 
-use super::Inner;
+use super::{Inner, driver};
 use crate::daemon::{CallError, Removal, within};
 use crate::limits::{PULSE_PERIOD, PULSE_WAIT, RETRY_PAUSE, STEP_WAIT, SURVEY_PERIOD, SURVEY_WAIT};
 use crate::spec::OWNER;
@@ -26,7 +26,7 @@ pub(super) async fn follow(inner: Arc<Inner>) {
             },
             Err(cause) => Err(cause),
         };
-        inner.settled.send_replace(false);
+        inner.table.set_synced(false);
         inner.daemon.set_away(&cause);
         sleep(RETRY_PAUSE).await;
     }
@@ -56,7 +56,7 @@ async fn listen(inner: &Arc<Inner>, looks: &mut JoinSet<()>) -> Result<Infallibl
     if timeout(SURVEY_WAIT, first).await.is_err() {
         tracing::warn!("Docker does not answer about some containers; they count as unchanged");
     }
-    inner.settled.send_replace(true);
+    inner.table.set_synced(true);
     let mut events = inner.daemon.ready().await?.events(Some(options)).boxed();
     let mut period = interval_at(Instant::now() + SURVEY_PERIOD, SURVEY_PERIOD);
     loop {
@@ -92,10 +92,9 @@ async fn survey(inner: &Arc<Inner>, looks: &mut JoinSet<()>) -> Result<(), CallE
         .call(client.list_containers(Some(options)))
         .await?;
     let mut all: BTreeMap<String, Option<String>> = BTreeMap::new();
-    let table = inner.table.lock();
-    all.extend(table.sandboxes.keys().map(|id| (id.to_string(), None)));
-    all.extend(table.containers.keys().map(|id| (id.to_string(), None)));
-    drop(table);
+    let (sandboxes, containers) = (inner.table.sandboxes(), inner.table.containers());
+    all.extend(sandboxes.iter().map(|one| (one.id.to_string(), None)));
+    all.extend(containers.iter().map(|one| (one.id.to_string(), None)));
     for found in listed {
         for name in found.names.unwrap_or_default() {
             all.insert(name.trim_start_matches('/').to_owned(), found.id.clone());
@@ -115,12 +114,16 @@ async fn look(inner: Arc<Inner>, name: String, docker_id: Option<String>) {
     }
 }
 
-async fn compare(inner: &Inner, name: &str, docker_id: Option<String>) -> Result<(), RuntimeError> {
-    if let Ok(container) = inner.container(&ContainerId::new(name)) {
-        return container.look(inner).await;
+async fn compare(
+    inner: &Arc<Inner>,
+    name: &str,
+    docker_id: Option<String>,
+) -> Result<(), RuntimeError> {
+    if let Ok(container) = inner.table.container(&ContainerId::new(name)) {
+        return driver::refresh(inner, &container).await;
     }
-    if let Some(sandbox) = inner.sandbox(&SandboxId::new(name)) {
-        return sandbox.look(inner).await;
+    if let Some(sandbox) = inner.table.created_sandbox(&SandboxId::new(name)).await {
+        return driver::refresh_sandbox(&**inner, &sandbox).await;
     }
     // The label alone proves nothing: `docker commit` passes it on to other people's containers.
     let is_ours = name.starts_with(&format!("pontoon-{}_", inner.instance));

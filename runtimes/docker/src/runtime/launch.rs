@@ -1,102 +1,16 @@
 //! The start of a container.
 
 use pontoon_runtime::runc::{refusal, volumes};
-use pontoon_runtime::{
-    ContainerId, ContainerSpec, ContainerState, ContainerStatus, ExitReason, Mount, ProcessScope,
-    RuntimeError, SandboxId, Seccomp, StartOptions, records, signals,
-};
+use pontoon_runtime::{ContainerSpec, Mount, RuntimeError, Seccomp, StartOptions, signals};
 use std::path::Path;
-use std::sync::Arc;
 
-use super::container::{Record, never_ran};
 use super::{Container, Inner, Sandbox, accounts, state};
 use crate::daemon::{CallError, Removal};
 use crate::spec::{self, Plan};
 
-/// Starts an attempt, unless that has happened.
-pub(super) async fn start(
-    inner: &Inner,
-    sandbox: &SandboxId,
-    spec: &ContainerSpec,
-    options: &StartOptions,
-) -> Result<ContainerStatus, RuntimeError> {
-    let sandbox = inner
-        .sandbox(sandbox)
-        .ok_or_else(|| RuntimeError::NotFound {
-            what: format!("sandbox {sandbox}"),
-        })?;
-    let container = enter(inner, &sandbox, spec)?;
-    let mut gate = container.gate.lock().await;
-    container.refresh_state(inner, &mut gate).await?;
-    if !container.is_new() {
-        return Ok(container.status());
-    }
-    let launched = Box::pin(launch(inner, &sandbox, &container, spec, options)).await;
-    let Err(error) = launched else {
-        container.refresh_state(inner, &mut gate).await?;
-        return Ok(container.status());
-    };
-    let reason = match error {
-        RuntimeError::CannotRun { .. } => ExitReason::ContainerCannotRun,
-        RuntimeError::CommandNotFound { .. } | RuntimeError::StartError { .. } => {
-            ExitReason::StartError
-        }
-        _ => return Err(error),
-    };
-    container
-        .end(inner, never_ran(reason, error.to_string()))
-        .await;
-    Err(error)
-}
-
-/// Finds the attempt in the table, or enters it while its sandbox is ready.
-fn enter(
-    inner: &Inner,
-    sandbox: &Sandbox,
-    spec: &ContainerSpec,
-) -> Result<Arc<Container>, RuntimeError> {
-    if !records::is_file_name(&spec.name) {
-        let message = format!("{:?} cannot be a container's name", spec.name);
-        return Err(RuntimeError::NotPermitted { message });
-    }
-    let (pod, name) = (&sandbox.record, format!("{}_{}", spec.name, spec.attempt));
-    let id = ContainerId::new(format!("{}_{name}", pod.id));
-    let mut table = inner.table.lock();
-    if let Some(known) = table.containers.get(&id) {
-        return Ok(known.clone());
-    }
-    if sandbox.pid().is_none() {
-        let what = format!("sandbox {}", pod.id);
-        return Err(RuntimeError::NotRunning { what });
-    }
-    let record = Record {
-        status: ContainerStatus {
-            id: id.clone(),
-            sandbox: pod.id.clone(),
-            pod_uid: pod.spec.pod.uid.clone(),
-            name: spec.name.clone(),
-            attempt: spec.attempt,
-            image: spec.image.clone(),
-            state: ContainerState::Created,
-            warnings: Vec::new(),
-        },
-        begun: None,
-        log_path: spec.log_path.clone(),
-        tty: spec.tty,
-        stdin: spec.stdin,
-        stdin_once: spec.stdin_once,
-        stop_signal: signals::TERM,
-        is_first: pod.spec.processes == ProcessScope::Container,
-        killed_instead: false,
-    };
-    let container = Arc::new(Container::new(sandbox.directory.join(name), record));
-    table.containers.insert(id, container.clone());
-    Ok(container)
-}
-
 /// Makes a container in Docker and starts it. One of an interrupted start is replaced: an order to
 /// start it may still be on its way, and then finds nothing.
-async fn launch(
+pub(super) async fn start(
     inner: &Inner,
     sandbox: &Sandbox,
     container: &Container,
@@ -115,8 +29,7 @@ async fn launch(
     let (oom_score_adj, warning) = oom_score(spec.oom_score_adj, daemon.facts()?.may_protect);
     let account = accounts::resolve(inner, name, &image.id, &image.config.user, spec).await?;
     if let Some(target) = &options.target {
-        let target = inner.container(target)?;
-        target.pid().ok_or_else(|| target.not_running())?;
+        inner.table.running(target)?;
     }
     sandbox.tune(options).await?;
     let mounts = mounts(sandbox, spec);
@@ -163,6 +76,7 @@ async fn launch(
         record.status.warnings = made.warnings.iter().cloned().chain(warning).collect();
     });
     begun.await?;
+    container.set_warnings(container.record().status.warnings);
     let client = daemon.ready().await?;
     daemon
         .call(client.start_container(&made.id, None))

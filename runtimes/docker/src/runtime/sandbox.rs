@@ -1,17 +1,13 @@
 //! Sandboxes: a pause container, and the files that the containers of a pod share.
 
 use jiff::Timestamp;
-use parking_lot::Mutex;
-use pontoon_runtime::{
-    RuntimeError, RuntimeEvent, SandboxId, SandboxSpec, SandboxState, SandboxStatus, StartOptions,
-    records, sysctls,
-};
+use pontoon_runtime::{RuntimeError, SandboxId, SandboxSpec, StartOptions, records, sysctls};
 use serde::{Deserialize, Serialize};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::OnceLock;
 
-use super::{Inner, blocking, group_of, state, unavailable};
+use super::{Inner, blocking, driver, group_of, state, unavailable};
 use crate::daemon::{CallError, Removal};
 use crate::{pause, spec};
 
@@ -19,72 +15,40 @@ use crate::{pause, spec};
 pub(super) struct Record {
     pub id: SandboxId,
     pub spec: SandboxSpec,
-    created_at: Timestamp,
+    pub created_at: Timestamp,
 }
 
-/// It only moves downwards.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Phase {
-    /// Its pause container is being made.
-    Unfinished,
-    /// An earlier agent made it, and Docker has not said yet whether it stands.
-    Recovered,
-    Ready {
-        pid: i32,
-    },
-    Closed,
+pub(super) type Sandbox = driver::Sandbox<Pod>;
+
+/// What the containers of a pod share.
+pub struct Pod {
+    pub(super) record: Record,
+    pub(super) directory: PathBuf,
+    /// The process of its pause container. An adopted sandbox has none until Docker has answered.
+    pause: OnceLock<i32>,
 }
 
-pub(super) struct Sandbox {
-    pub record: Record,
-    pub directory: PathBuf,
-    pub phase: Mutex<Phase>,
-    /// Held by whoever changes the phase or the pause container.
-    pub gate: tokio::sync::Mutex<()>,
-}
-
-impl Sandbox {
-    pub(super) fn new(directory: PathBuf, record: Record, phase: Phase) -> Self {
+impl Pod {
+    pub(super) fn new(directory: PathBuf, record: Record) -> Self {
         Self {
             record,
             directory,
-            phase: Mutex::new(phase),
-            gate: tokio::sync::Mutex::default(),
-        }
-    }
-
-    pub(super) fn status(&self) -> SandboxStatus {
-        SandboxStatus {
-            id: self.record.id.clone(),
-            pod: self.record.spec.pod.clone(),
-            attempt: self.record.spec.attempt,
-            state: match *self.phase.lock() {
-                Phase::Recovered | Phase::Ready { .. } => SandboxState::Ready,
-                Phase::Unfinished | Phase::Closed => SandboxState::NotReady,
-            },
-            created_at: self.record.created_at,
-        }
-    }
-
-    /// The process of its pause container, while containers can be started in it.
-    pub(super) fn pid(&self) -> Option<i32> {
-        match *self.phase.lock() {
-            Phase::Ready { pid } => Some(pid),
-            _ => None,
+            pause: OnceLock::new(),
         }
     }
 
     /// Its network namespace, unless it shares the node's.
     pub(super) fn network(&self) -> Option<PathBuf> {
         self.record.spec.netns.as_ref()?;
-        self.pid().map(network_of)
+        self.pause.get().copied().map(network_of)
     }
 
     /// Sets kernel parameters in its namespaces.
     pub(super) async fn tune(&self, options: &StartOptions) -> Result<(), RuntimeError> {
+        let unknown = || unavailable(&self.record.id, "Docker has not said whether it runs");
+        let pid = self.pause.get().ok_or_else(unknown)?;
+        let ipc = (!options.host_ipc).then(|| PathBuf::from(format!("/proc/{pid}/ns/ipc")));
         let (wanted, network) = (options.sysctls.clone(), self.network());
-        let pid = self.pid().filter(|_| !options.host_ipc);
-        let ipc = pid.map(|pid| PathBuf::from(format!("/proc/{pid}/ns/ipc")));
         blocking(move || sysctls::apply(&wanted, network.as_deref(), ipc.as_deref())).await?
     }
 
@@ -97,24 +61,16 @@ impl Sandbox {
             .collect()
     }
 
-    /// Brings its phase to what Docker says.
-    pub(super) async fn look(&self, inner: &Inner) -> Result<(), RuntimeError> {
-        let _gate = self.gate.lock().await;
-        let before = *self.phase.lock();
-        if matches!(before, Phase::Unfinished | Phase::Closed) {
-            return Ok(());
-        }
-        let stands = |&pid: &i32| match before {
-            Phase::Recovered => self.has_its_network(pid),
-            // After `docker restart` the namespaces are other ones.
-            before => before == Phase::Ready { pid },
+    /// Whether its pause container runs, with the namespaces that the pod has.
+    pub(super) async fn is_intact(&self, inner: &Inner) -> Result<bool, CallError> {
+        let Some(pid) = self.ask(inner).await? else {
+            return Ok(false);
         };
-        let pid = self.ask(inner).await?.filter(stands);
-        *self.phase.lock() = pid.map_or(Phase::Closed, |pid| Phase::Ready { pid });
-        if pid.is_none() {
-            inner.announce(RuntimeEvent::SandboxNotReady(self.record.id.clone()));
-        }
-        Ok(())
+        Ok(match self.pause.get() {
+            // After `docker restart` the namespaces are other ones.
+            Some(known) => *known == pid,
+            None => self.has_its_network(pid) && self.pause.set(pid).is_ok(),
+        })
     }
 
     fn has_its_network(&self, pid: i32) -> bool {
@@ -163,28 +119,25 @@ fn network_of(pid: i32) -> PathBuf {
     PathBuf::from(format!("/proc/{pid}/ns/net"))
 }
 
-/// Makes a sandbox, finishes it, or finds it.
-pub(super) async fn create(inner: &Inner, spec: &SandboxSpec) -> Result<SandboxId, RuntimeError> {
-    let uid = &spec.pod.uid;
-    if !records::is_file_name(uid) {
-        let message = format!("pod uid {uid:?} cannot be a container's name");
-        return Err(RuntimeError::NotPermitted { message });
-    }
-    let id = SandboxId::new(format!("pontoon-{}_{uid}-{}", inner.instance, spec.attempt));
+/// Makes a sandbox. After a failure, the pause container is replaced by the next try or removed as
+/// a stray.
+pub(super) async fn create(
+    inner: &Inner,
+    id: &SandboxId,
+    spec: SandboxSpec,
+    created_at: Timestamp,
+) -> Result<Pod, RuntimeError> {
     let record = Record {
         id: id.clone(),
-        spec: spec.clone(),
-        created_at: Timestamp::now(),
+        spec,
+        created_at,
     };
-    let fresh = Sandbox::new(inner.directory.join(id.as_str()), record, Phase::Unfinished);
-    let sandbox = {
-        let mut table = inner.table.lock();
-        Arc::clone(table.sandboxes.entry(id.clone()).or_insert(fresh.into()))
-    };
-    let _gate = sandbox.gate.lock().await;
-    if *sandbox.phase.lock() == Phase::Unfinished {
-        let pid = sandbox.build(inner).await?;
-        *sandbox.phase.lock() = Phase::Ready { pid };
+    let mut pod = Pod::new(inner.directory.join(id.as_str()), record);
+    let built = pod.build(inner).await;
+    if built.is_err() {
+        // The error of the first step is the one to tell.
+        let _ = driver::remove_directory(&pod.directory).await;
     }
-    Ok(id)
+    pod.pause = built?.into();
+    Ok(pod)
 }

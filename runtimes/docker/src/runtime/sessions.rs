@@ -58,9 +58,9 @@ struct Session {
 pub(super) async fn exec(
     inner: &Inner,
     container: &Container,
+    group: Group,
     spec: &ExecSpec,
 ) -> Result<ExecSession, RuntimeError> {
-    let group = container.group(&inner.cgroups)?;
     let number = NUMBER.fetch_add(1, Ordering::Relaxed);
     let marker = family::marker(&format!("{}-{number}", Timestamp::now().as_millisecond()));
     let env = spec
@@ -106,7 +106,6 @@ pub(super) async fn attach(
     inner: &Inner,
     container: Arc<Container>,
 ) -> Result<ExecSession, RuntimeError> {
-    container.pid().ok_or_else(|| container.not_running())?;
     let attached = connect(&inner.daemon, &container, "stdout=1&stderr=1").await;
     let attached = attached.map_err(|error| unless_ended(&container, error))?;
     let session = Session {
@@ -227,7 +226,8 @@ impl Session {
         match &self.target {
             Target::Program(container) => {
                 let ended = timeout(KILL_WAIT, container.ended()).await;
-                ended.map_err(|_| CallError::gone("it has closed the streams of the container"))
+                let code = ended.ok().and(container.exit_code());
+                code.ok_or_else(|| CallError::gone("it has closed the streams of the container"))
             }
             Target::Command { id, .. } => {
                 match self.ask_until(id, |told| told.exit_code.is_some()).await {

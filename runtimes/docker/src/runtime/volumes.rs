@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 use tokio::io::AsyncWriteExt;
 
-use super::{Inner, state, unavailable};
+use super::{Inner, driver, state, unavailable};
 use crate::daemon::{CallError, Daemon, Removal};
 use crate::spec;
 
@@ -46,7 +46,7 @@ pub(super) async fn release(inner: &Inner, sandbox: &SandboxId) -> Result<(), Ru
             .remove(&reader(sandbox, &volume), Removal::Forced)
             .await?;
     }
-    state::remove(&directory).await
+    driver::remove_directory(&directory).await
 }
 
 fn directory(inner: &Inner, sandbox: &SandboxId) -> PathBuf {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use pontoon_runtime::limits::EXEC_QUEUE_CHUNKS;
-use pontoon_runtime::{ContainerState, ExecExit, ExecInput, ExecOutput, ExecSession, RuntimeError};
+use pontoon_runtime::{ExecExit, ExecInput, ExecOutput, ExecSession, RuntimeError};
 use std::io;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -18,11 +18,6 @@ use crate::limits::ATTACH_FRAME_BYTES;
 /// Connects to the shim. The session ends with the container, and dropping it leaves the program
 /// alone.
 pub(super) async fn attach(container: &Arc<Container>) -> Result<ExecSession, RuntimeError> {
-    if !matches!(container.status().state, ContainerState::Running { .. }) {
-        return Err(RuntimeError::NotRunning {
-            what: format!("container {}", container.id),
-        });
-    }
     let connected = connect(container).await;
     let (source, sink) = connected
         .map_err(|error| unavailable(format!("attach to container {}", container.id), error))?
@@ -61,12 +56,10 @@ async fn connect(container: &Container) -> io::Result<UnixStream> {
 }
 
 fn end_of(container: &Container) -> Result<ExecExit, RuntimeError> {
-    match container.status().state {
-        ContainerState::Exited(exit) => Ok(ExecExit {
-            exit_code: exit.exit_code,
-        }),
-        _ => Err(unavailable(&container.id, "the caller has left")),
-    }
+    let exit = container
+        .exit_code()
+        .map(|exit_code| ExecExit { exit_code });
+    exit.ok_or_else(|| unavailable(&container.id, "the caller has left"))
 }
 
 async fn carry_output(

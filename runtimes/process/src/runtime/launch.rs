@@ -1,8 +1,6 @@
 //! Starting a container: its directory, its control group, its shim.
 
-use pontoon_runtime::{
-    ContainerSpec, ContainerState, ContainerStatus, RuntimeError, SandboxId, StartOptions,
-};
+use pontoon_runtime::{ContainerSpec, RuntimeError, StartOptions};
 use std::fs;
 use std::io;
 use std::process::Stdio;
@@ -10,106 +8,20 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
 
-use super::container::{self, Container};
+use super::container::Container;
 use super::sandbox::Sandbox;
-use super::{Inner, image, prepare, recover, unavailable, watch};
-use crate::layout;
+use super::{Inner, prepare, unavailable, watch};
 use crate::limits::{SHIM_REPORT_BYTES, SHIM_START_SECONDS};
 use crate::plan::Report;
 
-/// Starts an attempt, or tells what became of it.
+/// Starts the shim of an attempt, and waits for its report.
 pub(super) async fn start(
-    inner: &Arc<Inner>,
-    sandbox: &SandboxId,
-    spec: ContainerSpec,
-    options: StartOptions,
-) -> Result<ContainerStatus, RuntimeError> {
-    image::judge(&spec.image)?;
-    let container = admit(inner, sandbox, &spec)?;
-    let _gate = container.gate.lock().await;
-    if !matches!(container.status().state, ContainerState::Created) {
-        return Ok(container.status());
-    }
-    if !inner
-        .container(&container.id)
-        .is_ok_and(|current| Arc::ptr_eq(&current, &container))
-    {
-        // It was removed while this call waited at the gate.
-        return Err(RuntimeError::Busy {
-            what: format!("container {}", container.id),
-        });
-    }
-    let Some(sandbox) = inner.sandbox(sandbox).filter(|sandbox| sandbox.is_ready()) else {
-        return Err(RuntimeError::NotFound {
-            what: format!("ready sandbox {sandbox}"),
-        });
-    };
-    let report = launch(inner, &sandbox, &container, spec, options).await?;
-    match report {
-        Report::Started | Report::Exists => {
-            recover::refresh_state(inner, &container)
-                .await
-                .map_err(|error| unavailable(&container.id, error))?;
-            Ok(container.status())
-        }
-        Report::Failed(failure) => {
-            recover::refresh_state(inner, &container)
-                .await
-                .map_err(|error| unavailable(&container.id, error))?;
-            Err(failure.into())
-        }
-        Report::Unable(message) => Err(unavailable("shim", message)),
-    }
-}
-
-/// Finds the attempt in the table, or enters it.
-fn admit(
-    inner: &Inner,
-    sandbox: &SandboxId,
-    spec: &ContainerSpec,
-) -> Result<Arc<Container>, RuntimeError> {
-    if !layout::is_file_name(&spec.name) {
-        return Err(RuntimeError::NotPermitted {
-            message: format!("{:?} cannot be a container's name", spec.name),
-        });
-    }
-    let id = container::id_of(sandbox, &spec.name, spec.attempt);
-    let mut table = inner.table.lock();
-    if let Some(existing) = table.containers.get(&id) {
-        return Ok(existing.clone());
-    }
-    let owner = table
-        .sandboxes
-        .get(sandbox)
-        .filter(|sandbox| sandbox.is_ready());
-    let owner = owner.ok_or_else(|| RuntimeError::NotFound {
-        what: format!("ready sandbox {sandbox}"),
-    })?;
-    let status = ContainerStatus {
-        id: id.clone(),
-        sandbox: sandbox.clone(),
-        pod_uid: owner.record.spec.pod.uid.clone(),
-        name: spec.name.clone(),
-        attempt: spec.attempt,
-        image: spec.image.clone(),
-        state: ContainerState::Created,
-        warnings: Vec::new(),
-    };
-    let container = Arc::new(Container::new(
-        status,
-        owner.directory.container(&spec.name, spec.attempt),
-    ));
-    table.containers.insert(id, container.clone());
-    Ok(container)
-}
-
-async fn launch(
     inner: &Arc<Inner>,
     sandbox: &Arc<Sandbox>,
     container: &Arc<Container>,
     spec: ContainerSpec,
     options: StartOptions,
-) -> Result<Report, RuntimeError> {
+) -> Result<(), RuntimeError> {
     let log = prepare::plan(inner, sandbox, container, spec, options).await?;
     let mut command = watch::shim(inner, "run");
     command
@@ -137,11 +49,16 @@ async fn launch(
     let line = line
         .map_err(|error| unavailable("shim", error))?
         .map_err(|error| unavailable("shim", error))?;
-    serde_json::from_slice(&line).map_err(|error| {
+    let report = serde_json::from_slice(&line).map_err(|error| {
         let complaint = fs::read_to_string(container.directory.shim_log()).unwrap_or_default();
         unavailable(
             "shim ended without a report",
             format!("{error} {complaint}"),
         )
-    })
+    })?;
+    match report {
+        Report::Started | Report::Exists => Ok(()),
+        Report::Failed(failure) => Err(failure.into()),
+        Report::Unable(message) => Err(unavailable("shim", message)),
+    }
 }

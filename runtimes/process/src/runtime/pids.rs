@@ -54,7 +54,8 @@ pub(super) async fn of(
 }
 
 fn program_of(inner: &Inner, id: &ContainerId) -> Result<ProcessIdentity, RuntimeError> {
-    let started = layout::read_record::<StartedRecord>(&inner.container(id)?.directory.started());
+    let started =
+        layout::read_record::<StartedRecord>(&inner.table.container(id)?.directory.started());
     let program = started
         .map_err(|error| unavailable(id, error))?
         .map(|started| started.program);

@@ -6,16 +6,17 @@
 
 use jiff::Timestamp;
 use nix::sys::signal::Signal;
-use pontoon_runtime::{ContainerState, ContainerStatus, Exit, ExitReason, SandboxState};
-use std::fs;
+use pontoon_runtime::driver::Backend;
+use pontoon_runtime::{ContainerState, Exit, ExitReason, SandboxState, records};
+use std::fs::File;
 use std::io;
 use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::container::{self, Container, Shim};
-use super::sandbox::{Sandbox, SandboxRecord};
-use super::{Inner, watch};
+use super::container::{Attempt, Container, Shim};
+use super::sandbox::{Pod, Sandbox, SandboxRecord};
+use super::{Inner, driver, watch};
 use crate::layout::{self, ContainerDirectory, Durability, SandboxDirectory};
 use crate::limits::SHIM_START_SECONDS;
 use crate::plan::{LaunchPlan, ShimRecord, StartedRecord};
@@ -42,38 +43,28 @@ enum Found {
     Lost,
 }
 
-/// Reads the whole state directory.
+/// Adopts all that the state directory has.
 pub(super) async fn recover(inner: &Arc<Inner>) -> io::Result<()> {
-    for entry in fs::read_dir(inner.state.sandboxes())? {
-        let directory = SandboxDirectory::new(entry?.path());
+    for path in records::directories(&inner.state.sandboxes())? {
+        let directory = SandboxDirectory::new(path);
         let record: Option<SandboxRecord> = layout::read_record(&directory.record()).unwrap_or_else(|error| {
             tracing::warn!(path = %directory.path().display(), %error, "unreadable sandbox is removed");
             None
         });
         let Some(record) = record else {
             directory.release();
-            fs::remove_dir_all(directory.path())?;
+            records::remove_directory(directory.path())?;
             continue;
         };
-        let state = if record.stands() && !directory.stopped().exists() {
-            SandboxState::Ready
-        } else {
-            SandboxState::NotReady
+        let (spec, at) = (record.spec.clone(), record.created_at);
+        let (id, pod) = (inner.sandbox_id(&spec), Pod::new(directory, record));
+        let state = match pod.is_intact() {
+            true => SandboxState::Ready,
+            false => SandboxState::NotReady,
         };
-        let sandbox = Arc::new(Sandbox::new(directory, record, state));
-        inner
-            .table
-            .lock()
-            .sandboxes
-            .insert(sandbox.id.clone(), sandbox.clone());
-        let containers = match fs::read_dir(sandbox.directory.containers()) {
-            // The agent died while it removed the sandbox, or made it. Whoever wants it gone asks
-            // again.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
-            containers => containers?,
-        };
-        for entry in containers {
-            recover_container(inner, &sandbox, ContainerDirectory::new(entry?.path())).await?;
+        let sandbox = inner.table.adopt_sandbox(id, &spec, at, state, pod);
+        for path in records::directories(&sandbox.directory.containers())? {
+            recover_container(inner, &sandbox, ContainerDirectory::new(path)).await?;
         }
     }
     Ok(())
@@ -85,57 +76,49 @@ async fn recover_container(
     directory: ContainerDirectory,
 ) -> io::Result<()> {
     let Some(plan) = layout::read_record::<LaunchPlan>(&directory.plan())? else {
-        return fs::remove_dir_all(directory.path());
+        return records::remove_directory(directory.path());
     };
-    let status = ContainerStatus {
-        id: container::id_of(&sandbox.id, &plan.spec.name, plan.spec.attempt),
-        sandbox: sandbox.id.clone(),
-        pod_uid: sandbox.record.spec.pod.uid.clone(),
-        name: plan.spec.name,
-        attempt: plan.spec.attempt,
-        image: plan.spec.image,
-        state: ContainerState::Created,
-        warnings: plan.warnings,
-    };
-    let container = Arc::new(Container::new(status, directory));
-    inner
-        .table
-        .lock()
-        .containers
-        .insert(container.id.clone(), container.clone());
-    refresh_state(inner, &container).await
+    let (spec, id) = (&plan.spec, inner.container_id(&sandbox.id, &plan.spec));
+    let mut status = sandbox.attempt(id, &spec.name, spec.attempt, &spec.image);
+    status.warnings = plan.warnings;
+    let attempt = Attempt::new(directory, &status);
+    let container = inner.table.adopt_container(status, attempt);
+    let refreshed = driver::refresh(inner, &container).await;
+    refreshed.map_err(io::Error::other)
 }
 
-/// Brings a container in memory to what its directory says, and watches it if it runs.
-pub(super) async fn refresh_state(
+/// What the directory of an attempt says. A shim that runs is watched from then on.
+pub(super) async fn inspect(
     inner: &Arc<Inner>,
     container: &Arc<Container>,
-) -> io::Result<()> {
+) -> io::Result<ContainerState> {
+    if container.is_running() {
+        let is_watched = container.shim.lock().is_some();
+        return match is_watched {
+            true => Ok(container.status().state),
+            false => end_of(inner, container).await,
+        };
+    }
     let looks = SHIM_START_SECONDS * 1000 / STARTING_PAUSE_MILLIS;
     for _ in 0..looks {
         match look(&container.directory)? {
-            Found::Nothing => return Ok(()),
+            Found::Nothing => return Ok(ContainerState::Created),
             Found::Starting => {
                 tokio::time::sleep(Duration::from_millis(STARTING_PAUSE_MILLIS)).await
             }
             Found::Running(started, shim) => {
-                let shim = Arc::new(shim);
                 let plan: Option<LaunchPlan> = layout::read_record(&container.directory.plan())?;
                 let mut warnings = plan.map(|plan| plan.warnings).unwrap_or_default();
                 warnings.extend(started.warnings);
-                let state = ContainerState::Running {
+                container.set_warnings(warnings);
+                watch::watch(inner, container.clone(), Arc::new(shim));
+                return Ok(ContainerState::Running {
                     pid: Some(started.program.pid),
                     started_at: started.started_at,
-                };
-                container.set_running(state, warnings, shim.clone());
-                watch::watch(inner, container.clone(), shim);
-                return Ok(());
+                });
             }
-            Found::Ended(exit) => {
-                conclude(inner, container, exit);
-                return Ok(());
-            }
-            Found::Lost => return settle_dead(inner, container).await,
+            Found::Ended(exit) => return Ok(ContainerState::Exited(exit)),
+            Found::Lost => return end_of(inner, container).await,
         }
     }
     Err(io::Error::new(
@@ -171,22 +154,34 @@ fn adopt(record: ShimRecord) -> Option<Shim> {
     procfs::is_alive(record.pid, record.start).then_some(Shim { pidfd })
 }
 
-/// Records the end of a container whose shim has ended, properly or not.
-pub(super) async fn settle_dead(inner: &Arc<Inner>, container: &Arc<Container>) -> io::Result<()> {
+/// The end of a container whose shim has ended, properly or not.
+async fn end_of(inner: &Inner, container: &Arc<Container>) -> io::Result<ContainerState> {
     if let Some(exit) = layout::read_record(&container.directory.exit())? {
-        conclude(inner, container, exit);
-        return Ok(());
+        return Ok(ContainerState::Exited(exit));
     }
-    let (theirs, group) = (container.clone(), inner.group_of(container));
-    let exit =
-        tokio::task::spawn_blocking(move || bury(&theirs.directory, group.as_ref())).await??;
-    conclude(inner, container, exit);
-    Ok(())
+    let (directory, group) = (container.directory.clone(), inner.group(container));
+    let exit = tokio::task::spawn_blocking(move || bury(&directory, group.as_ref())).await??;
+    Ok(ContainerState::Exited(exit))
 }
 
-fn conclude(inner: &Inner, container: &Container, exit: Exit) {
-    if container.set_exited(exit) {
-        inner.announce(container.status());
+/// Claims an attempt as a shim does, so that a shim on its way runs nothing. Blocks.
+pub(super) fn abandon(directory: &ContainerDirectory, exit: Exit) -> io::Result<Exit> {
+    if let Some(recorded) = layout::read_record(&directory.exit())? {
+        return Ok(recorded);
+    }
+    // No shim starts without a plan.
+    if directory.plan().exists() {
+        File::create_new(directory.begun())?;
+        record_end(directory, &exit);
+    }
+    Ok(exit)
+}
+
+fn record_end(directory: &ContainerDirectory, exit: &Exit) {
+    if let Err(error) = layout::write_record(&directory.exit(), exit, Durability::Synced) {
+        // A full disk must not keep a dead container running in the list. The next agent finds it
+        // dead too.
+        tracing::warn!(path = %directory.path().display(), %error, "the end of a container is not recorded");
     }
 }
 
@@ -232,11 +227,7 @@ fn bury(directory: &ContainerDirectory, group: Option<&crate::cgroup::Group>) ->
         started_at: started.map(|started| started.started_at),
         finished_at: Timestamp::now(),
     };
-    if let Err(error) = layout::write_record(&directory.exit(), &exit, Durability::Synced) {
-        // A full disk must not keep a dead container running in the list; the next agent comes to
-        // the same end.
-        tracing::warn!(path = %directory.path().display(), %error, "the end of a container is not recorded");
-    }
+    record_end(directory, &exit);
     Ok(exit)
 }
 

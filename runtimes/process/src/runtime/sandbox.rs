@@ -1,16 +1,14 @@
 //! Sandboxes: a directory, the files of the pod's network, and a control group.
 
 use jiff::Timestamp;
-use nix::sys::statfs::statfs;
 use parking_lot::Mutex;
 use pontoon_runtime::ipc::Ipc;
-use pontoon_runtime::{RuntimeError, SandboxId, SandboxSpec, SandboxState, SandboxStatus};
+use pontoon_runtime::records::is_namespace;
+use pontoon_runtime::{RuntimeError, SandboxId, SandboxSpec};
 use serde::{Deserialize, Serialize};
 use std::io;
-use std::path::PathBuf;
-use std::sync::Arc;
 
-use super::{Inner, unavailable};
+use super::{Inner, driver, unavailable};
 use crate::layout::{self, Durability, SandboxDirectory};
 use crate::procfs;
 
@@ -27,60 +25,34 @@ pub(super) struct SandboxRecord {
     pub boot_id: Option<String>,
 }
 
-/// The kernel's magic number of the file system of namespaces (`linux/magic.h`).
-const NSFS_MAGIC: i64 = 0x6e73_6673;
+pub(super) type Sandbox = driver::Sandbox<Pod>;
 
-impl SandboxRecord {
-    /// Whether containers can still be started in it. What a sandbox is made of besides files ends
-    /// with the machine, and a namespace that was named by a mount with the mount: the name is then
-    /// an ordinary file.
-    pub(super) fn stands(&self) -> bool {
-        let same_boot = |made_in: &String| *made_in == procfs::boot_id();
-        let is_namespace = |path: &PathBuf| {
-            statfs(path).is_ok_and(|found| found.filesystem_type().0 == NSFS_MAGIC)
-        };
-        self.boot_id.as_ref().is_none_or(same_boot)
-            && self.spec.netns.as_ref().is_none_or(is_namespace)
-    }
-}
-
-/// One sandbox in memory.
-pub(super) struct Sandbox {
-    pub id: SandboxId,
-    pub directory: SandboxDirectory,
-    pub record: SandboxRecord,
+/// What the containers of a pod share.
+pub struct Pod {
+    pub(super) directory: SandboxDirectory,
+    pub(super) record: SandboxRecord,
     /// Held while the process that keeps the pod's pid namespace is started or ended.
-    pub pids_gate: tokio::sync::Mutex<()>,
+    pub(super) pids_gate: tokio::sync::Mutex<()>,
     /// Held while the pod's shared memory is made.
     ipc_gate: Mutex<()>,
-    state: Mutex<SandboxState>,
 }
 
-impl Sandbox {
-    pub(super) fn new(
-        directory: SandboxDirectory,
-        record: SandboxRecord,
-        state: SandboxState,
-    ) -> Self {
-        let id = layout::sandbox_id(&record.spec.pod.uid, record.spec.attempt);
+impl Pod {
+    pub(super) fn new(directory: SandboxDirectory, record: SandboxRecord) -> Self {
         Self {
-            id,
             directory,
             record,
             pids_gate: tokio::sync::Mutex::new(()),
             ipc_gate: Mutex::new(()),
-            state: Mutex::new(state),
         }
     }
 
-    pub(super) fn status(&self) -> SandboxStatus {
-        SandboxStatus {
-            id: self.id.clone(),
-            pod: self.record.spec.pod.clone(),
-            attempt: self.record.spec.attempt,
-            state: *self.state.lock(),
-            created_at: self.record.created_at,
-        }
+    /// Whether containers can still be started in it. All but its files ends with the machine.
+    pub(super) fn is_intact(&self) -> bool {
+        let same_boot = |made_in: &String| *made_in == procfs::boot_id();
+        self.record.boot_id.as_ref().is_none_or(same_boot)
+            && self.record.spec.netns.as_deref().is_none_or(is_namespace)
+            && !self.directory.stopped().exists()
     }
 
     /// The pod's shared memory, which is made for the first container that needs it. Blocks.
@@ -91,13 +63,8 @@ impl Sandbox {
         Ok(ipc)
     }
 
-    pub(super) fn is_ready(&self) -> bool {
-        *self.state.lock() == SandboxState::Ready
-    }
-
-    /// Lets no container start in it from now on, whoever asks.
-    pub(super) fn close(&self) -> io::Result<()> {
-        *self.state.lock() = SandboxState::NotReady;
+    /// Tells the next agent that no container may start in it. Blocks.
+    pub(super) fn mark_stopped(&self) -> io::Result<()> {
         layout::write_whole(
             &self.directory.stopped(),
             b"",
@@ -107,43 +74,27 @@ impl Sandbox {
     }
 }
 
-/// Makes a sandbox, or finds it.
+/// Makes a sandbox. Blocks.
 pub(super) fn create(
     inner: &Inner,
+    id: &SandboxId,
     spec: SandboxSpec,
-    now: Timestamp,
-) -> Result<SandboxId, RuntimeError> {
-    let uid = &spec.pod.uid;
-    if !layout::is_file_name(uid) {
-        return Err(RuntimeError::NotPermitted {
-            message: format!("pod uid {uid:?} cannot be a directory's name"),
-        });
-    }
-    let id = layout::sandbox_id(uid, spec.attempt);
-    if inner.sandbox(&id).is_some() {
-        return Ok(id);
-    }
+    created_at: Timestamp,
+) -> Result<Pod, RuntimeError> {
     judge_network(inner, &spec)?;
-    let directory = inner.state.sandbox(&id);
+    let directory = inner.state.sandbox(id);
     let warnings = match &inner.cgroups {
         Some(cgroups) => cgroups.create(id.as_str(), None, &spec.limits).1,
         None => Vec::new(),
     };
     let record = SandboxRecord {
         spec,
-        created_at: now,
+        created_at,
         warnings,
         boot_id: Some(procfs::boot_id()),
     };
     write(&directory, &record).map_err(|error| unavailable(directory.path().display(), error))?;
-    let sandbox = Arc::new(Sandbox::new(directory, record, SandboxState::Ready));
-    inner
-        .table
-        .lock()
-        .sandboxes
-        .entry(id.clone())
-        .or_insert(sandbox);
-    Ok(id)
+    Ok(Pod::new(directory, record))
 }
 
 fn judge_network(inner: &Inner, spec: &SandboxSpec) -> Result<(), RuntimeError> {

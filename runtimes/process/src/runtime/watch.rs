@@ -2,8 +2,9 @@
 
 use nix::libc;
 use nix::sys::wait::{Id, WaitPidFlag, waitid};
+use pontoon_runtime::driver::{self, Backend};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
@@ -11,7 +12,6 @@ use tokio::process::Command;
 
 use super::Inner;
 use super::container::{Container, Shim};
-use super::recover;
 use crate::cgroup::Group;
 use crate::limits::{CGROUP_REMOVE_PAUSE_MILLIS, SETTLE_PAUSE_SECONDS};
 
@@ -47,27 +47,18 @@ impl AsFd for Pidfd {
     }
 }
 
-/// Starts the task that records the container's end. It holds the runtime weakly and ends with the
-/// container.
+/// Starts the task that tells the driver of the container's end. It holds the back end weakly.
 pub(super) fn watch(inner: &Arc<Inner>, container: Arc<Container>, shim: Arc<Shim>) {
-    let weak: Weak<Inner> = Arc::downgrade(inner);
+    let weak = Arc::downgrade(inner);
+    *container.shim.lock() = Some(shim.clone());
     tokio::spawn(async move {
         await_end(Pidfd(shim)).await;
-        let group = weak.upgrade().and_then(|inner| inner.group_of(&container));
+        let group = weak.upgrade().and_then(|inner| inner.group(&container));
         if let Some(group) = group.filter(|_| !container.directory.exit().exists()) {
             await_empty(group).await;
         }
-        loop {
-            let Some(inner) = weak.upgrade() else { return };
-            match recover::settle_dead(&inner, &container).await {
-                Ok(()) => return,
-                Err(error) => {
-                    tracing::warn!(container = %container.id, %error, "the end of a container is not known");
-                }
-            }
-            drop(inner);
-            tokio::time::sleep(Duration::from_secs(SETTLE_PAUSE_SECONDS)).await;
-        }
+        *container.shim.lock() = None;
+        driver::refresh_until_known(weak, container).await;
     });
 }
 

@@ -184,8 +184,8 @@ impl Supervisor {
     /// Asks the program to end.
     ///
     /// The kernel spares the first process of a pid namespace the signals that it does not handle.
-    /// A program that handles none would then run until its grace is over, so it is killed instead.
-    /// That is what the signal does elsewhere.
+    /// Such a program is killed instead, which is what the signal does elsewhere. The driver asks
+    /// only when the program has no clients left.
     fn ask_to_end(&mut self) {
         let is_spared = self.family == Family::OfProgram
             && !pontoon_runtime::signals::is_expected(self.program.as_raw(), self.stop_signal);

@@ -1,5 +1,7 @@
 //! Stopping and removing.
 
+use std::net::TcpListener;
+use std::pin::pin;
 use std::time::Duration;
 
 use super::case::{Case, FifoReader, Subject, in_time, tell_fifo};
@@ -8,6 +10,7 @@ use crate::contract::capabilities::Capability;
 use crate::contract::id::ContainerId;
 use crate::contract::status::{ContainerState, ExitReason, SandboxState};
 use crate::error::RuntimeError;
+use crate::limits::DRAIN_PAUSE;
 
 /// A grace that is never waited out.
 const LONG: Duration = Duration::from_secs(600);
@@ -48,6 +51,52 @@ pub async fn a_deaf_program_is_killed_after_its_grace<S: Subject>(case: Case<S>)
     assert_eq!((exit.exit_code, exit.signal), (137, Some(9)));
     assert!(begun.elapsed() >= Duration::from_millis(300));
     case.finish().await;
+}
+
+/// A process 1 without a handler runs on while its child has a client, and ends when that leaves.
+/// The client ends at once, although it is such a process too and has the same connection.
+pub async fn a_program_without_a_handler_serves_its_clients<S: Subject>(case: Case<S>) {
+    if case.subject.has_images() {
+        let (server, client) = connect(&case).await;
+        let mut stop = pin!(case.stop(&server, LONG));
+        let early = tokio::time::timeout(3 * DRAIN_PAUSE, &mut stop).await;
+        assert!(early.is_err(), "it has ended with a client: {early:?}");
+        let (server, client) = tokio::join!(stop, case.stop(&client, LONG));
+        assert_eq!((server.exit_code, server.signal), (143, Some(15)));
+        assert_eq!(client.exit_code, 143);
+    }
+    case.finish().await;
+}
+
+/// A client does not prolong the grace period.
+pub async fn a_program_with_a_client_is_killed_after_its_grace<S: Subject>(case: Case<S>) {
+    if case.subject.has_images() {
+        let (server, _client) = connect(&case).await;
+        let begun = std::time::Instant::now();
+        let exit = case.stop(&server, Duration::from_millis(300)).await;
+        assert_eq!((exit.exit_code, exit.signal), (137, Some(9)));
+        assert!(begun.elapsed() >= Duration::from_millis(300));
+    }
+    case.finish().await;
+}
+
+/// Starts a server below a shell, and a client in another container. Returns after an answer.
+async fn connect<S: Subject>(case: &Case<S>) -> (ContainerId, ContainerId) {
+    let free = TcpListener::bind("0.0.0.0:0").and_then(|listener| listener.local_addr());
+    let port = free.expect("a port is free").port();
+    let script = format!("nc -ll -p {port} -e cat; exit 1");
+    let server = case.run(&Program::Script { script }).await;
+    let (request, answer) = (case.fifo("request"), case.fifo("answer"));
+    let (_asked, mut answered) = (tell_fifo(&request), FifoReader::open(&answer));
+    let script = format!(
+        "exec <>{request:?} >{answer:?}; until nc 127.0.0.1 {port}; do sleep 0.02; done; exit 1"
+    );
+    let mut client = case.container(&Program::Script { script });
+    client.name = "client".to_owned();
+    client.log_path.set_file_name("client-0.log");
+    let client = case.start(&client).await.expect("it starts");
+    answered.await_writer().await;
+    (server.id, client.id)
 }
 
 /// Without grace it is killed at once.
@@ -175,9 +224,11 @@ pub async fn a_stopped_sandbox_runs_nothing<S: Subject>(case: Case<S>) {
     );
     assert_eq!(inventory.sandboxes[0].state, SandboxState::NotReady);
     second.attempt = 1;
-    case.start(&second)
+    let error = case
+        .start(&second)
         .await
         .expect_err("the sandbox is stopped");
+    assert!(matches!(error, RuntimeError::NotFound { .. }), "{error:?}");
     case.runtime()
         .stop_sandbox(&case.sandbox)
         .await

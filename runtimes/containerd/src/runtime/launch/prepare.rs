@@ -104,7 +104,7 @@ fn target(inner: &Inner, options: &StartOptions) -> Result<Option<PathBuf>, Runt
     let Some(id) = &options.target else {
         return Ok(None);
     };
-    let target = inner.container(id)?;
+    let target = inner.table.container(id)?;
     if target.has_ended() {
         let what = format!("container {id}");
         return Err(RuntimeError::NotRunning { what });

@@ -1,0 +1,167 @@
+//! Stopping and removing. The table forgets an entry last, so that each call can be repeated.
+
+use futures::future::join_all;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::start::{abandon, never_started};
+use super::table::not_found;
+use super::{Backend, ContainerOf, SandboxOf, blocking, connections, detach, synced, unavailable};
+use crate::limits::{DRAIN_PAUSE, KILL_WAIT};
+use crate::{ContainerId, ContainerStatus, ExitReason, RuntimeError, SandboxId, signals};
+
+pub(super) async fn stop_container<B: Backend>(
+    backend: &Arc<B>,
+    id: &ContainerId,
+    grace: Duration,
+) -> Result<ContainerStatus, RuntimeError> {
+    let container = synced(&**backend).await?.container(id)?;
+    stop(backend, &container, grace).await?;
+    Ok(container.status())
+}
+
+pub(super) async fn remove_container<B: Backend>(
+    backend: &Arc<B>,
+    id: &ContainerId,
+) -> Result<(), RuntimeError> {
+    let Ok(container) = synced(&**backend).await?.container(id) else {
+        return Ok(());
+    };
+    let backend = backend.clone();
+    detach(async move { remove(&backend, &container).await }).await
+}
+
+pub(super) async fn stop_sandbox<B: Backend>(
+    backend: &Arc<B>,
+    id: &SandboxId,
+) -> Result<(), RuntimeError> {
+    let Some(sandbox) = synced(&**backend).await?.created_sandbox(id).await else {
+        return Ok(());
+    };
+    let _gate = sandbox.gate.lock().await;
+    shut_down(backend, &sandbox).await.map(drop)
+}
+
+pub(super) async fn remove_sandbox<B: Backend>(
+    backend: &Arc<B>,
+    id: &SandboxId,
+) -> Result<(), RuntimeError> {
+    let Some(sandbox) = synced(&**backend).await?.created_sandbox(id).await else {
+        return Ok(());
+    };
+    let backend = backend.clone();
+    detach(async move {
+        let _gate = sandbox.gate.lock().await;
+        if !shut_down(&backend, &sandbox).await? {
+            return Ok(());
+        }
+        let table = backend.table();
+        for container in table.containers_of(&sandbox.id) {
+            remove(&backend, &container).await?;
+        }
+        backend.remove_sandbox(&sandbox).await?;
+        table.entries.lock().sandboxes.remove(&sandbox.id);
+        table.if_empty(|| backend.remove_shared());
+        Ok(())
+    })
+    .await
+}
+
+/// Lets no container start in a sandbox, and kills all at once. The caller holds its gate. False if
+/// the sandbox was removed while the caller waited there.
+async fn shut_down<B: Backend>(
+    backend: &Arc<B>,
+    sandbox: &SandboxOf<B>,
+) -> Result<bool, RuntimeError> {
+    let current = backend.table().sandbox(&sandbox.id);
+    if !current.is_some_and(|current| Arc::ptr_eq(&current, sandbox)) {
+        return Ok(false);
+    }
+    sandbox.close();
+    backend.close_sandbox(sandbox).await?;
+    let containers = backend.table().containers_of(&sandbox.id);
+    let stops = containers.iter();
+    for outcome in join_all(stops.map(|one| stop(backend, one, Duration::ZERO))).await {
+        match outcome {
+            Ok(()) | Err(RuntimeError::NotFound { .. }) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    backend.stop_sandbox(sandbox).await?;
+    Ok(true)
+}
+
+/// Asks the program to end, and kills the container after the grace period.
+async fn stop<B: Backend>(
+    backend: &Arc<B>,
+    container: &ContainerOf<B>,
+    grace: Duration,
+) -> Result<(), RuntimeError> {
+    // A start that is under way finishes first.
+    let gate = container.gate.lock().await;
+    if !backend.table().holds(container) {
+        return Err(not_found(&container.id));
+    }
+    if never_started(backend, container).await? {
+        let message = "it was stopped before its program ran".to_owned();
+        abandon(&**backend, container, ExitReason::StartError, message).await?;
+    }
+    drop(gate);
+    if !container.has_ended() && !grace.is_zero() {
+        let rest = terminate(backend, container, grace).await?;
+        // The kill follows if the time runs out.
+        let _ = timeout(rest, container.ended()).await;
+    }
+    if !container.has_ended() {
+        backend.kill(container).await?;
+    }
+    let why = "it was killed and has not ended; a process of it may be stuck in the kernel";
+    let ended = timeout(KILL_WAIT, container.ended()).await;
+    ended.map_err(|_| unavailable(&container.id, why))
+}
+
+/// Asks the program to end. Returns the rest of the grace period.
+///
+/// The kernel drops a signal for a process 1 that does not handle it. Under Kubernetes such a
+/// program serves its clients until the grace period is over. Here it serves them too, but it ends
+/// as soon as it has none.
+async fn terminate<B: Backend>(
+    backend: &Arc<B>,
+    container: &ContainerOf<B>,
+    grace: Duration,
+) -> Result<Duration, RuntimeError> {
+    let pid = match container.pid().zip(backend.init_stop_signal(container)) {
+        Some((pid, signal)) if !blocking(move || signals::is_expected(pid, signal)).await? => pid,
+        _ => return backend.terminate(container).await.map(|()| grace),
+    };
+    let begun = Instant::now();
+    loop {
+        let group = backend.group(container);
+        if !blocking(move || connections::has_clients(pid, group.as_ref())).await? {
+            backend.terminate_unhandled(container).await?;
+            return Ok(grace.saturating_sub(begun.elapsed()));
+        }
+        sleep(DRAIN_PAUSE.min(grace.saturating_sub(begun.elapsed()))).await;
+        if container.has_ended() || begun.elapsed() >= grace {
+            return Ok(Duration::ZERO);
+        }
+    }
+}
+
+async fn remove<B: Backend>(
+    backend: &Arc<B>,
+    container: &ContainerOf<B>,
+) -> Result<(), RuntimeError> {
+    let _gate = container.gate.lock().await;
+    let table = backend.table();
+    if !table.holds(container) {
+        return Ok(());
+    }
+    if !never_started(backend, container).await? && container.is_running() {
+        return Err(container.in_use());
+    }
+    backend.remove(container).await?;
+    table.entries.lock().containers.remove(&container.id);
+    Ok(())
+}
