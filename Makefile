@@ -1,5 +1,5 @@
-# All commands for people and for CI. Each target installs what it needs: Debian packages, and Python
-# clients in target/venv.
+# All commands for people and for CI. Each target installs what it needs: Debian packages, Python
+# clients in target/venv, and an emulated machine in target/guest.
 
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
@@ -21,8 +21,12 @@ images: ## Builds nginx, an API and PostgreSQL from Debian's packages into image
 	examples/shop/build.sh $(TARGET)/images
 
 .PHONY: test
-test: engines clients images ## Runs all tests: unit, property, scripted, and end to end with real clients
+test: engines clients images guest ## Runs all tests: unit, property, scripted, and end to end with real clients
 	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace
+
+.PHONY: test-guest
+test-guest: guest ## Runs the whole suites of the runtimes with control groups v2. CASES="limits:: stop::" runs a part
+	PONTOON_GUEST_CASES="$(or $(CASES),all)" $(CARGO) test --workspace --test '*_conformance' version_2 -- --nocapture
 
 .PHONY: quick
 quick: packages ## Runs the tests that need no cluster: about a minute after the build
@@ -34,7 +38,7 @@ lint: packages ## Checks format and lints, and changes nothing
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 
 .PHONY: verify
-verify: lint engines clients images ## Checks format, lints, documentation and tests, and changes nothing
+verify: lint engines clients images guest ## Checks format, lints, documentation and tests, and changes nothing
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps
 	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace
 
@@ -107,6 +111,12 @@ packages:
 .PHONY: engines
 engines:
 	@deploy/packages.sh --test
+
+.PHONY: guest
+guest: $(TARGET)/guest/initramfs
+
+$(TARGET)/guest/initramfs: tests/guest/build.sh tests/guest/init.sh | packages
+	tests/guest/build.sh $(TARGET)/guest
 
 .PHONY: clients
 clients: $(VENV)/.ready

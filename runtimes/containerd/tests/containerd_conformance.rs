@@ -7,10 +7,26 @@ mod daemon;
 #[path = "support/subject.rs"]
 mod subject_under_test;
 
+use pontoon_runtime::conformance::Case;
+use pontoon_runtime::conformance::limits::every_limit_is_enforced;
 use subject_under_test::ContainerdSubject;
 
 async fn subject() -> ContainerdSubject {
-    ContainerdSubject::new(daemon::Daemon::shared()).await
+    let daemon = daemon::Daemon::shared();
+    if pontoon_test_guest::is_inside() {
+        // A guest runs one case at a time, and each would start a daemon. This one ends with the guest.
+        std::mem::forget(daemon.clone());
+    }
+    ContainerdSubject::new(daemon).await
 }
 
 pontoon_runtime::conformance_suite!(subject);
+
+/// The same suite on a kernel that has only control groups v2, whatever this machine has.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_suite_passes_with_control_groups_of_version_2() {
+    if pontoon_test_guest::is_inside() {
+        return every_limit_is_enforced(Case::new(subject().await).await).await;
+    }
+    pontoon_test_guest::run(&[]);
+}

@@ -6,6 +6,8 @@
 #[path = "subject_support/subject.rs"]
 mod subject_under_test;
 
+use pontoon_runtime::conformance::Case;
+use pontoon_runtime::conformance::limits::every_limit_is_enforced;
 use subject_under_test::{ProcessSubject, run_as_ordinary_user};
 
 pontoon_runtime::conformance_suite!(ProcessSubject::with_images);
@@ -21,4 +23,13 @@ fn the_suite_passes_in_namespaces_of_an_ordinary_user() {
         "--net",
         "--",
     ]);
+}
+
+/// The same suite on a kernel that has only control groups v2, whatever this machine has.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_suite_passes_with_control_groups_of_version_2() {
+    if pontoon_test_guest::is_inside() {
+        return every_limit_is_enforced(Case::new(ProcessSubject::with_images().await).await).await;
+    }
+    pontoon_test_guest::run(&[]);
 }

@@ -28,6 +28,22 @@ async fn can<S: Subject>(case: &Case<S>, capability: Capability, spec: &mut Cont
     false
 }
 
+/// The runtime claims every limit, so the other cases of this module judge them. This case is not
+/// part of the suite. It is for a node that is known to have all controllers.
+pub async fn every_limit_is_enforced<S: Subject>(case: Case<S>) {
+    let claimed = case.runtime().capabilities().clone();
+    for capability in [
+        Capability::MemoryLimit,
+        Capability::CpuLimit,
+        Capability::PidsLimit,
+        Capability::KillDescendants,
+        Capability::Stats,
+    ] {
+        assert!(claimed.has(capability), "{capability:?}: {claimed:?}");
+    }
+    case.finish().await;
+}
+
 /// Beyond its memory limit a container is killed, and told so.
 pub async fn too_much_memory_is_oom_killed<S: Subject>(case: Case<S>) {
     let mut spec = case.container(&Program::EatMemory);
