@@ -28,5 +28,7 @@ async fn the_suite_passes_with_control_groups_of_version_2() {
     if pontoon_test_guest::is_inside() {
         return every_limit_is_enforced(Case::new(subject().await).await).await;
     }
-    pontoon_test_guest::run(&[]);
+    // A case takes several seconds there. These modules depend least on the kernel, so they are left
+    // to `make test-guest`.
+    pontoon_test_guest::run(&["start::", "logs::", "exec::", "attach::", "recovery::"]);
 }

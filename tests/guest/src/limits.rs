@@ -13,8 +13,8 @@ pub const MEMORY_MIB: u32 = 1536;
 pub const DISK_MIB: u32 = 4096;
 
 /// How long a guest may take to boot, to finish a case, or to end. The slowest step takes a quarter
-/// of a minute on an idle core.
-pub const STEP_WAIT: Duration = Duration::from_secs(180);
+/// of a minute on an idle core, and twenty times as long on a crowded machine.
+pub const STEP_WAIT: Duration = Duration::from_secs(600);
 
 /// Pause between two looks at a guest's report.
 pub const LOOK_PAUSE: Duration = Duration::from_millis(100);

@@ -15,9 +15,9 @@ const QEMU_OPTIONS: [&str; 8] = [
     "-nodefaults -no-user-config -display none -nic none -no-reboot",
     // Software emulation of a plain processor is the same on every machine, and needs no KVM.
     "-machine q35 -accel tcg -cpu qemu64,+rdrand -smp 1",
-    // While the guest computes, its clock counts instructions, one for each nanosecond. So neither
+    // While the guest computes, its clock counts instructions, one in two nanoseconds. So neither
     // the emulation nor a busy machine uses up the time limits and CPU quotas of a case.
-    "-icount shift=0,sleep=on",
+    "-icount shift=1,sleep=on",
     "-serial file:console",
     "-serial file:report",
     "-drive file=disk,format=raw,if=virtio,cache=unsafe",
