@@ -156,7 +156,7 @@ impl Services for Inner {
         &self.capabilities
     }
 
-    fn own_network(&self, sandbox: &Sandbox) -> Option<PathBuf> {
+    fn own_network(&self, sandbox: &Arc<Sandbox>) -> Option<PathBuf> {
         users::network_of(&sandbox.directory)
     }
 
