@@ -23,7 +23,14 @@ pub fn dotted(name: &str) -> String {
 /// Whether each pod can have its own value of the parameters whose dotted names begin like this.
 #[must_use]
 pub fn is_namespaced(name: &str) -> bool {
-    name.starts_with("net.") || OF_IPC.iter().any(|start| name.starts_with(start))
+    name.starts_with("net.") || is_of_ipc(name)
+}
+
+/// Whether a parameter belongs to the ipc namespace.
+#[must_use]
+pub fn is_of_ipc(name: &str) -> bool {
+    let name = dotted(name);
+    OF_IPC.iter().any(|start| name.starts_with(start))
 }
 
 /// Sets parameters in these namespaces. `None` stands for that of the node. Blocks.

@@ -32,8 +32,10 @@ pub(super) async fn plan(
         blocking(move || protections::of(&inner, &directory, &spec, &options, is_image)).await??
     };
     if !options.sysctls.is_empty() {
-        let (sandbox, wanted) = (sandbox.clone(), options.sysctls.clone());
+        let (sandbox, mut wanted) = (sandbox.clone(), options.sysctls.clone());
         let has_ipc = image.is_some() && !options.host_ipc;
+        // Only the pod's own root may set those of its ipc namespace: see `shim::container`.
+        wanted.retain(|(name, _)| protections.users.is_none() || !sysctls::is_of_ipc(name));
         blocking(move || tune(&sandbox, &wanted, has_ipc)).await??;
     }
     let asked = Asked {

@@ -62,7 +62,7 @@ pub(super) fn start(
     }
     let mounts = procfs::mounts_of("self").step("/proc")?;
     link.sibling(mounts, || init.create(&description, &root, link))?;
-    init.before_pivot(|| volumes::attach(&root, volumes, process_of(&description)?))
+    init.before_pivot(|| volumes::attach(&root, volumes, plan, process_of(&description)?))
 }
 
 /// Starts a command beside the container's program, in a child of the caller.

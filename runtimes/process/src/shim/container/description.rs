@@ -1,11 +1,11 @@
 //! The OCI description of a container, and what of it this node cannot give.
 
 use oci_spec::runtime::{Capability, LinuxNamespaceType, Mount as OciMount, Process, Spec};
-use pontoon_runtime::Mount;
 use pontoon_runtime::oci::capabilities::CapabilitySet;
 use pontoon_runtime::oci::{self, Surroundings, mounts};
 use pontoon_runtime::runc::account::Account;
 use pontoon_runtime::runc::volumes::account;
+use pontoon_runtime::{Mount, sysctls};
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
@@ -34,7 +34,18 @@ pub(super) fn of(
     around.files = own_files(plan);
     around.declared = declared;
     around.apparmor.clone_from(&plan.apparmor);
-    Ok(oci::describe(&plan.spec, &plan.options, account, &around)?)
+    let mut description = oci::describe(&plan.spec, &plan.options, account, &around)?;
+    // The agent sets all other kernel parameters. These only the pod's own root may set.
+    let asked = plan
+        .options
+        .sysctls
+        .iter()
+        .filter(|(name, _)| sysctls::is_of_ipc(name));
+    let asked = asked.map(|(name, value)| (sysctls::dotted(name), value.clone()));
+    if let (Some(linux), Some(_)) = (description.linux_mut(), &plan.users) {
+        linux.set_sysctl(Some(asked.collect()));
+    }
+    Ok(description)
 }
 
 /// Describes a container whose shim is of a version that wrote no description. It is good for

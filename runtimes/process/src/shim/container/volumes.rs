@@ -1,9 +1,9 @@
 //! The mounts of a description that show files of the node.
 //!
-//! They are copied while the caller has the agent's rights, and attached after libcontainer has made
-//! /dev. libcontainer would attach them before that, and then make the links and devices of /dev by
-//! path, in a volume that another container can change or that is the node's own /dev. It also knows
-//! neither the propagation of single mounts nor mounts with other owners.
+//! They are attached after libcontainer has made /dev. libcontainer would attach them before that,
+//! and then make the links and devices of /dev by path, in a volume that another container can
+//! change or that is the node's own /dev. It also knows neither the propagation of single mounts nor
+//! mounts with other owners.
 //!
 //! Every place is found by `pathrs`, so no link leads out of the root (CVE-2021-30465).
 
@@ -25,13 +25,16 @@ use crate::plan::{LaunchPlan, StartFailure, Step};
 use crate::shim::mounts::Shared;
 use crate::syscall::{self, Restriction};
 
-/// A copy of a mount that is attached nowhere yet.
+/// A bind mount of the description.
 pub(super) struct Volume {
-    tree: OwnedFd,
     mount: Mount,
+    /// The copy of its source, if that cannot be made later. The kernel lists mounts in the order in
+    /// which they were copied, and some programs expect inner ones last.
+    tree: Option<OwnedFd>,
 }
 
-/// Takes them out of the description, and copies their sources. The working directory is the bundle.
+/// Takes them out of the description. The caller has the agent's rights, and the bundle as its
+/// working directory.
 pub(super) fn take(
     description: &mut Spec,
     plan: &LaunchPlan,
@@ -61,7 +64,9 @@ pub(super) fn take(
             }
         };
         let copy = has(&mount, "rshared").then(|| shared.remove(&at)).flatten();
-        let tree = detach(&mount, copy, plan, users).step(what)?;
+        let is_last_chance = copy.is_some() || users.is_some();
+        let tree = is_last_chance.then(|| detach(&mount, copy, plan, users));
+        let tree = tree.transpose().step(what)?;
         volumes.push(Volume { tree, mount });
     }
     description.set_mounts(Some(left));
@@ -120,13 +125,15 @@ fn detach(
 pub(super) fn attach(
     path: &Path,
     volumes: Vec<Volume>,
+    plan: &LaunchPlan,
     process: &Process,
 ) -> Result<(), StartFailure> {
     complete_dev(&path.join("dev"), process).step("/dev")?;
     let root = Root::open(path).step("the image's root")?;
-    for volume in volumes {
-        let at = volume.mount.destination().clone();
-        attach_one(path, &root, volume).step(format_args!("volume at {}", at.display()))?;
+    for Volume { mount, tree } in volumes {
+        let what = format!("volume at {}", mount.destination().display());
+        let tree = tree.map_or_else(|| detach(&mount, None, plan, None), Ok);
+        attach_one(path, &root, mount, &tree.step(&what)?).step(what)?;
     }
     let what = format_args!("working directory {}", process.cwd().display());
     let inside = safe_path::scoped_resolve(path, process.cwd()).step(what)?;
@@ -146,23 +153,23 @@ fn complete_dev(dev: &Path, process: &Process) -> io::Result<()> {
     }
 }
 
-fn attach_one(path: &Path, root: &Root, mut volume: Volume) -> io::Result<()> {
+fn attach_one(path: &Path, root: &Root, mut mount: Mount, tree: &OwnedFd) -> io::Result<()> {
     // Only a guess, which also follows links to what does not exist yet. `pathrs` has the last word.
-    let inside = safe_path::scoped_resolve(path, volume.mount.destination())?;
+    let inside = safe_path::scoped_resolve(path, mount.destination())?;
     if inside.as_os_str().is_empty() {
         return Err(io::Error::other("it would cover the container's root"));
     }
     // A volume must not stand in for files of the kernel (CVE-2019-16884).
-    volume.mount.set_destination(Path::new("/").join(&inside));
+    mount.set_destination(Path::new("/").join(&inside));
     let judge = libcontainer::rootfs::Mount::new();
-    let judged = judge.check_proc_mount(path, &volume.mount);
+    let judged = judge.check_proc_mount(path, &mount);
     judged.map_err(|error| io::Error::other(error.to_string()))?;
-    let is_directory = is_directory(&volume.tree)?;
+    let is_directory = is_directory(tree)?;
     let place = find_or_make(root, &inside, is_directory)?;
     match (is_directory, self::is_directory(&place)?) {
         (true, false) => Err(io::Error::other("a directory cannot be shown over a file")),
         (false, true) => Err(io::Error::other("a file cannot be shown over a directory")),
-        _ => Ok(syscall::attach_tree_on(volume.tree.as_fd(), place.as_fd())?),
+        _ => Ok(syscall::attach_tree_on(tree.as_fd(), place.as_fd())?),
     }
 }
 
