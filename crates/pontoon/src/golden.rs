@@ -22,6 +22,7 @@ use crate::server_record::{self, Found, ServerRecord};
 use pontoon_api::Revision;
 use pontoon_consensus::{Consensus, Tuning};
 use pontoon_identity::{KeySource, Wrapping};
+use pontoon_objects::admission::cluster_defaults;
 use pontoon_state::level::LEVEL;
 use pontoon_state::records::{Member, Record as _, Wish};
 use pontoon_state::{Command, Key, Replica as _, RequestTag, Transaction, encode, invariant};
@@ -244,6 +245,8 @@ async fn go_on(archive: &Path) {
             Some(REQUEST.what)
         );
         assert_eq!(view.compacted(), COMPACTED);
+        // An upgrade restricts nothing: the start does not take it for a new cluster.
+        assert_eq!(cluster_defaults::first_labels(&view), json!({}));
         // The member's record and two objects came before the first.
         let begin = COMPACTED.0 - 3 + 1;
         let end = COUNTS[1] + life * 2 * SNAPSHOT_ENTRIES;

@@ -8,14 +8,15 @@ use crate::request::{Caller, FieldValidation, Target, WriteOptions};
 use crate::server::ApiServer;
 use pontoon_api::decode::Document;
 use pontoon_api::kinds;
+use pontoon_objects::admission::cluster_defaults;
 use pontoon_state::records::{self, Wish};
 use pontoon_state::{Key, Progress, level};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
-/// Kubernetes' initial namespaces.
-const NAMESPACES: [&str; 4] = ["default", "kube-system", "kube-public", "kube-node-lease"];
+/// Kubernetes' initial namespaces, beside the one with the cluster's defaults.
+const NAMESPACES: [&str; 3] = ["default", "kube-public", "kube-node-lease"];
 
 /// The runtimes that nodes can have. A pod chooses one by the RuntimeClass of the same name.
 const RUNTIMES: [&str; 3] = ["process", "containerd", "docker"];
@@ -34,6 +35,11 @@ async fn make(server: &ApiServer, silent: &BTreeSet<u64>) -> Result<(), VerbErro
         identity: administrator("system:apiserver"),
         request: None,
     };
+    // It comes first: a store counts as new only while no namespace has objects.
+    let labels = cluster_defaults::first_labels(&server.verbs.replica.view());
+    let metadata = json!({"name": cluster_defaults::NAMESPACE, "labels": labels});
+    let body = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
+    create(server, &caller, "v1", "Namespace", "", body).await?;
     for name in NAMESPACES {
         let body = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}});
         create(server, &caller, "v1", "Namespace", "", body).await?;

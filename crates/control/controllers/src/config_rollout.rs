@@ -8,6 +8,7 @@ use crate::controller::{Context, Controller, EventType, Plan, PlanError};
 use crate::glance::mentions;
 use crate::{daemon_set, deployment, stateful_set};
 use pontoon_api::rollout::{CONFIG, ON_CONFIG_CHANGE, PREFIX};
+use pontoon_objects::json::config_sources;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -60,7 +61,7 @@ impl Controller for ConfigRollout {
             .collect();
         let mut used = BTreeSet::new();
         if annotations[ON_CONFIG_CHANGE] == "true" {
-            sources(&workload["spec"]["template"]["spec"], &mut used);
+            used = config_sources(&workload["spec"]["template"]["spec"]);
         }
         let (mut entries, mut changed) = (Vec::new(), Vec::new());
         for (resource, name) in used {
@@ -109,27 +110,6 @@ fn annotated<'a>(
         .into_iter()
         .flat_map(move |resource| view.list(resource, namespace));
     workloads.filter(|workload| mentions(workload, PREFIX))
-}
-
-/// Finds the sources of variables and volumes in a pod's spec, as resource and name.
-fn sources<'a>(value: &'a Value, found: &mut BTreeSet<(&'static str, &'a str)>) {
-    value
-        .as_array()
-        .into_iter()
-        .flatten()
-        .for_each(|item| sources(item, found));
-    for (member, value) in value.as_object().into_iter().flatten() {
-        let name = || value["name"].as_str().or(value["secretName"].as_str());
-        match member.as_str() {
-            "configMap" | "configMapRef" | "configMapKeyRef" => {
-                found.extend(name().map(|name| ("configmaps", name)))
-            }
-            "secret" | "secretRef" | "secretKeyRef" => {
-                found.extend(name().map(|name| ("secrets", name)))
-            }
-            _ => sources(value, found),
-        }
-    }
 }
 
 /// A Secret's digest includes its uid, so who reads only the workload cannot test guesses of it.

@@ -15,7 +15,9 @@
 
 pub mod claims;
 mod classes;
+pub mod cluster_defaults;
 mod configured;
+mod host_image;
 mod lifecycle;
 mod limit_ranges;
 mod network_policies;
@@ -49,6 +51,7 @@ const MUTATIONS: &[Mutation] = &[
     crate::access::certificates::mutate,
     // The default storage class.
     claims::mutate,
+    cluster_defaults::mutate,
 ];
 
 /// What the cluster's users have set up: policies and webhooks.
@@ -68,7 +71,9 @@ const VALIDATIONS: &[Validation] = &[
     crate::access::certificates::validate,
     // Growth that a storage class does not allow.
     claims::validate,
+    cluster_defaults::validate,
     pod_security::validate,
+    host_image::validate,
     // These only warn.
     network_policies::validate,
     runtimes::validate,

@@ -5,6 +5,7 @@ use pontoon_api::limits::OBJECT_BYTES;
 use pontoon_state::encoding::Encoded;
 use pontoon_state::{Key, encode};
 use serde_json::{Map, Value, json};
+use std::collections::BTreeSet;
 
 /// How the refusal of one large object begins.
 pub const OBJECT_TOO_LARGE: &str = "Request entity too large: the object has";
@@ -84,6 +85,34 @@ pub fn set_condition(object: &mut Value, condition: Value) {
 /// The items of a list; none when it is absent.
 pub fn items(list: &Value) -> std::slice::Iter<'_, Value> {
     list.as_array().map_or(&[][..], Vec::as_slice).iter()
+}
+
+/// The ConfigMaps and Secrets from which a pod's spec takes variables and volumes, as resource and
+/// name.
+pub fn config_sources(spec: &Value) -> BTreeSet<(&'static str, &str)> {
+    let mut found = BTreeSet::new();
+    sources(spec, &mut found);
+    found
+}
+
+fn sources<'a>(value: &'a Value, found: &mut BTreeSet<(&'static str, &'a str)>) {
+    value
+        .as_array()
+        .into_iter()
+        .flatten()
+        .for_each(|item| sources(item, found));
+    for (member, value) in value.as_object().into_iter().flatten() {
+        let name = || value["name"].as_str().or(value["secretName"].as_str());
+        match member.as_str() {
+            "configMap" | "configMapRef" | "configMapKeyRef" => {
+                found.extend(name().map(|name| ("configmaps", name)))
+            }
+            "secret" | "secretRef" | "secretKeyRef" => {
+                found.extend(name().map(|name| ("secrets", name)))
+            }
+            _ => sources(value, found),
+        }
+    }
 }
 
 /// Binds a pod to a node.

@@ -6,6 +6,7 @@ mod accounts;
 mod exchange;
 mod golden;
 mod grpc_only;
+mod host_image;
 mod node;
 mod once;
 mod rest_only;

@@ -1,13 +1,18 @@
 //! Pod Security admission: the labels of a namespace hold its pods to a standard (KEP-2579).
+//! The defaults of the cluster stand in for labels that a namespace lacks.
 
 mod checks;
 
+pub(super) use checks::containers;
+
+use super::cluster_defaults;
 use crate::json::namespace_key;
 use crate::limits::PODS_CHECKED_ON_LABELLING;
 use crate::{Review, Stop};
 use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
+use pontoon_state::View;
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -42,7 +47,9 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     let Some(pod) = pod_in(review, object) else {
         return Ok(());
     };
-    let labels = Labels::in_force(review);
+    let own = Labels::stored(review);
+    let is_default = !own.0.contains_key("enforce");
+    let labels = own.with_defaults(review.view, &target.namespace);
     let breach = |mode: &str| {
         let standard = labels.standard(mode);
         let found = checks::violations(standard, pod);
@@ -64,7 +71,13 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     if target.is("", "pods")
         && let Some(breach) = breach("enforce")
     {
-        return Err(target.forbidden(format!("violates {breach}")).into());
+        let mut why = format!("violates {breach}");
+        if is_default {
+            why += &format!(
+                ". This level is the cluster's default; the label {PREFIX}enforce gives the namespace another"
+            );
+        }
+        return Err(target.forbidden(why).into());
     }
     if let Some(breach) = breach("warn") {
         review.warn(format!("would violate {breach}"));
@@ -78,7 +91,7 @@ pub(super) fn pod_in<'a>(review: &Review<'_>, object: &'a Value) -> Option<&'a V
     let pointer = match (kind.group, kind.plural, review.target.subresource.as_str()) {
         // A pod from before the label can still lose its finalizers, and change its labels.
         ("", "pods", "" | "ephemeralcontainers") => {
-            let images = |pod| checks::containers(pod).map(|container| &container["image"]);
+            let images = |pod| containers(pod).map(|container| &container["image"]);
             let runs_the_same = review.old.is_some_and(|old| images(old).eq(images(object)));
             return (!runs_the_same).then_some(object);
         }
@@ -105,7 +118,10 @@ fn namespace(review: &Review<'_>, object: &Value) -> Result<(), Stop> {
     if !errors.is_empty() {
         return Err(review.target.refused(Refusal::Invalid(errors)).into());
     }
-    let (new, old) = (new.standard("enforce"), old.standard("enforce"));
+    let [new, old] = [new, old].map(|labels| {
+        let labels = labels.with_defaults(review.view, &review.target.name);
+        labels.standard("enforce")
+    });
     if new.level > old.level || (new.level != Level::Privileged && new.minor != old.minor) {
         warn_of_pods(review, new)?;
     }
@@ -199,7 +215,7 @@ impl Labels {
     }
 
     /// Those of the request's namespace. A stored namespace is not decoded for them.
-    fn in_force(review: &Review<'_>) -> Self {
+    fn stored(review: &Review<'_>) -> Self {
         let key = namespace_key(&review.target.namespace);
         match review.view.get(&key) {
             Some(stored) => Self::new(
@@ -211,6 +227,26 @@ impl Labels {
             ),
             None => Self::of(&review.find(&key).unwrap_or_default()),
         }
+    }
+
+    /// Adds the cluster's defaults. The namespace of the cluster's own add-ons has none: drivers
+    /// and agents need the node.
+    fn with_defaults(mut self, view: &View, namespace: &str) -> Self {
+        if namespace == cluster_defaults::NAMESPACE {
+            return self;
+        }
+        for (mode, label) in cluster_defaults::POD_SECURITY {
+            let Some(default) = cluster_defaults::get(view, label) else {
+                continue;
+            };
+            // Without a label of its own, `warn` is at least as strict as `enforce`.
+            let is_weaker = mode == "warn"
+                && level(default).is_some_and(|warn| warn < self.standard("enforce").level);
+            if !is_weaker {
+                self.0.entry(mode.into()).or_insert_with(|| default.into());
+            }
+        }
+        self
     }
 
     /// The standard of `enforce`, `audit` or `warn`. A level that is not known is the strictest.

@@ -91,7 +91,7 @@ pub(super) fn violations(standard: Standard, pod: &Value) -> Vec<(&'static str, 
     checks.found
 }
 
-pub(super) fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
+pub(in crate::admission) fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
     ["initContainers", "containers", "ephemeralContainers"]
         .into_iter()
         .flat_map(|list| items(&pod["spec"][list]))

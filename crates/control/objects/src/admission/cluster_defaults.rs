@@ -1,0 +1,119 @@
+//! What holds for namespaces that have no label of their own. The defaults are labels of the
+//! namespace `kube-system`, so all servers share them, backups have them, and nobody can delete
+//! their object.
+//!
+//! A cluster that lacks one of these labels has no such rule.
+
+use super::host_image;
+use crate::json::{meta_mut, namespace_key};
+use crate::{Review, Stop};
+use pontoon_api::FieldError;
+use pontoon_api::kind::Refusal;
+use pontoon_api::validation::Path;
+use pontoon_state::View;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+
+/// The namespace whose labels are the defaults.
+pub const NAMESPACE: &str = "kube-system";
+
+const PREFIX: &str = "pontoon/default-";
+
+/// The default of [`host_image::LABEL`].
+pub(super) const HOST_IMAGE: &str = "pontoon/default-host-image";
+
+/// Each mode of Pod Security, and the label with its default level.
+pub(super) const POD_SECURITY: [(&str, &str); 3] = [
+    ("enforce", "pontoon/default-pod-security"),
+    ("warn", "pontoon/default-pod-security-warn"),
+    ("audit", "pontoon/default-pod-security-audit"),
+];
+
+/// The labels with which [`NAMESPACE`] is created.
+///
+/// A store with objects in namespaces belongs to a cluster that is in use, and gets no new rule.
+#[must_use]
+pub fn first_labels(view: &View) -> Value {
+    if view.iter().any(|object| !object.key.namespace.is_empty()) {
+        json!({})
+    } else {
+        json!({HOST_IMAGE: host_image::RESTRICTED})
+    }
+}
+
+/// The value of a default.
+pub(super) fn get<'a>(view: &'a View, label: &str) -> Option<&'a str> {
+    let labels = &view.get(&namespace_key(NAMESPACE))?.meta.labels;
+    labels.get(label).map(|value| &**value)
+}
+
+/// Keeps [`HOST_IMAGE`]. The cluster sets it, so a manifest of the namespace does not have it, and
+/// `kubectl replace` would open all nodes.
+pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
+    if review.target.is("", "namespaces")
+        && review.target.name == NAMESPACE
+        && let Some(kept) = review.old.and_then(|old| label(old, HOST_IMAGE))
+        && object["metadata"]["labels"][HOST_IMAGE].is_null()
+    {
+        let labels = meta_mut(object)?.entry("labels").or_insert(Value::Null);
+        if labels.is_null() || labels.is_object() {
+            labels[HOST_IMAGE] = kept.into();
+            review.warn(format!(
+                "the label {HOST_IMAGE}={kept} stays: it can be changed, but not removed"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Checks changes of the defaults and of [`host_image::LABEL`]. The right to write a Namespace is
+/// not enough for them.
+pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    let Some(new) = object.filter(|_| review.target.is("", "namespaces")) else {
+        return Ok(());
+    };
+    let old = review.old.unwrap_or(&Value::Null);
+    let changed: BTreeSet<&str> = [old, new]
+        .into_iter()
+        .filter_map(|namespace| namespace["metadata"]["labels"].as_object())
+        .flat_map(|labels| labels.keys().map(String::as_str))
+        .filter(|key| key.starts_with(PREFIX) || *key == host_image::LABEL)
+        .filter(|key| label(old, key) != label(new, key))
+        .collect();
+    if let Some(key) = changed.first()
+        && !host_image::is_administrator(review)
+    {
+        let why = format!("only a cluster administrator may change the label {key}");
+        return Err(review.target.forbidden(why).into());
+    }
+    let errors: Vec<_> = changed
+        .into_iter()
+        .filter_map(|key| mistake(&review.target.name, key, label(new, key)?))
+        .collect();
+    if errors.is_empty() {
+        return Ok(());
+    }
+    Err(review.target.refused(Refusal::Invalid(errors)).into())
+}
+
+fn label<'a>(namespace: &'a Value, key: &str) -> Option<&'a str> {
+    namespace["metadata"]["labels"][key].as_str()
+}
+
+fn mistake(namespace: &str, key: &str, value: &str) -> Option<FieldError> {
+    let levels = POD_SECURITY.map(|(_, label)| label);
+    let one_of = |values: &[&str]| {
+        (!values.contains(&value)).then(|| format!("must be one of {}", values.join(", ")))
+    };
+    let detail = if key != host_image::LABEL && namespace != NAMESPACE {
+        format!("the defaults of the cluster are labels of the namespace {NAMESPACE}")
+    } else if key == host_image::LABEL || key == HOST_IMAGE {
+        one_of(&[host_image::ALLOWED, host_image::RESTRICTED])?
+    } else if levels.contains(&key) {
+        one_of(&["privileged", "baseline", "restricted"])?
+    } else {
+        format!("the defaults are {HOST_IMAGE}, {}", levels.join(", "))
+    };
+    let path = format!("metadata.labels[{key}]");
+    Some(FieldError::invalid(&Path::new(&path), value, detail))
+}

@@ -1,0 +1,232 @@
+//! Who may run `image: host`, which is root on the node.
+//!
+//! In a restricted namespace, only cluster administrators decide what such a container runs. Each
+//! write is judged by its writer, so a stored template with this image has passed this step, and
+//! controllers may make pods from it.
+
+use super::cluster_defaults;
+use super::pod_security::containers;
+use crate::access::{self, Access};
+use crate::json::{config_sources, items, namespace_key};
+use crate::{Catalogue, Operation, Origin, Review, Stop, Target};
+use pontoon_api::rollout;
+use pontoon_state::{Key, Object};
+use serde_json::Value;
+
+/// The label of a namespace that says who may run the image there.
+pub(super) const LABEL: &str = "pontoon/host-image";
+/// Everybody who may create pods.
+pub(super) const ALLOWED: &str = "allowed";
+/// Only cluster administrators.
+pub(super) const RESTRICTED: &str = "restricted";
+
+const IMAGE: &str = "host";
+const REPLICA_SETS: &str = "replicasets.apps";
+const REVISIONS: &str = "controllerrevisions.apps";
+
+/// Each resource that holds a pod or its template, and where. Owners come first, so that a refusal
+/// names the object that a person wrote.
+const HOLDERS: [(&str, &str); 10] = [
+    ("deployments.apps", "/spec/template"),
+    ("statefulsets.apps", "/spec/template"),
+    ("daemonsets.apps", "/spec/template"),
+    ("cronjobs.batch", "/spec/jobTemplate/spec/template"),
+    ("jobs.batch", "/spec/template"),
+    (REPLICA_SETS, "/spec/template"),
+    ("replicationcontrollers", "/spec/template"),
+    (REVISIONS, "/data/spec/template"),
+    ("podtemplates", "/template"),
+    ("pods", ""),
+];
+
+pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    let Some(object) = object.filter(|_| is_restricted(review)) else {
+        return Ok(());
+    };
+    let objection = match review.request.origin {
+        Origin::Server => None,
+        Origin::Controller => of_controller(review, object),
+        Origin::Client if review.user.in_group("system:masters") => None,
+        Origin::Client => of_client(review, object).filter(|_| !is_administrator(review)),
+    };
+    let Some(objection) = objection else {
+        return Ok(());
+    };
+    let namespace = &review.target.namespace;
+    let why = format!(
+        "{objection}. That image is root on the node, so only cluster administrators may use it in this namespace. \
+         An administrator allows it with `kubectl label namespace {namespace} {LABEL}={ALLOWED} --overwrite`"
+    );
+    Err(review.target.forbidden(why).into())
+}
+
+/// Whether the writer has the right in the whole cluster. A RoleBinding does not give it.
+pub(super) fn is_administrator(review: &Review<'_>) -> bool {
+    let right = access::Request {
+        verb: "administer",
+        group: "cluster.pontoon",
+        resource: "host-image",
+        ..access::Request::default()
+    };
+    Access::of(review.view).allows(review.user, &right)
+}
+
+/// A value that is not known restricts. A namespace that comes in the same apply has no say yet:
+/// only an administrator can have labelled it.
+fn is_restricted(review: &Review<'_>) -> bool {
+    let namespace = &review.target.namespace;
+    if namespace.is_empty() {
+        return false;
+    }
+    let stored = review.view.get(&namespace_key(namespace));
+    let own = stored.and_then(|stored| stored.meta.labels.get(LABEL));
+    own.map(|value| &**value)
+        .or_else(|| cluster_defaults::get(review.view, cluster_defaults::HOST_IMAGE))
+        .is_some_and(|value| value != ALLOWED)
+}
+
+/// What a request has to do with the image, if only an administrator may make it.
+fn of_client(review: &Review<'_>, object: &Value) -> Option<String> {
+    let (key, old) = (review.target.key(), review.old);
+    let resource = &*key.resource;
+    if review.operation == Operation::Connect {
+        let enters = matches!(&*review.target.subresource, "exec" | "attach");
+        // The stream goes to the pod that was found a moment ago. If it is gone, nothing is known.
+        let is_safe = || {
+            review
+                .view
+                .get(&key)
+                .is_some_and(|pod| stored(pod).is_none())
+        };
+        return (enters && !is_safe()).then(|| "the pod runs image: host".to_owned());
+    }
+    match resource {
+        "configmaps" | "secrets" => {
+            let is_same = |old: &Value| {
+                ["data", "binaryData"]
+                    .iter()
+                    .all(|at| old[at] == object[at])
+            };
+            let user = (!old.is_some_and(is_same)).then(|| user_of(review, &key))??;
+            Some(format!("{user} runs image: host with its data"))
+        }
+        "horizontalpodautoscalers.autoscaling" => {
+            let is_same = old.is_some_and(|old| old["spec"] == object["spec"]);
+            let scaled = &object["spec"]["scaleTargetRef"];
+            let scales_host = !is_same && stored(referred(review, scaled)?).is_some();
+            scales_host.then(|| "it scales a workload that runs image: host".to_owned())
+        }
+        _ => {
+            let mut both = [object].into_iter().chain(old);
+            let container = both.find_map(|object| host_container(pod_of(resource, object)?))?;
+            let is_harmless = old.is_some_and(|old| starts_nothing(old, object));
+            (!is_harmless).then(|| format!("container {} uses image: host", container["name"]))
+        }
+    }
+}
+
+/// A controller starts the image only for an owner whose own template has it. Otherwise a user
+/// could get it from a webhook that injects containers, or let a Deployment adopt or revive an
+/// administrator's ReplicaSet.
+fn of_controller(review: &Review<'_>, object: &Value) -> Option<String> {
+    let is_set = review.target.is("apps", "replicasets");
+    let starts = review.old.is_none_or(|old| {
+        let owner = controller(object);
+        let is_adopted = owner.is_some() && owner != controller(old);
+        is_set && (is_adopted || (old["spec"]["replicas"] == 0 && object["spec"]["replicas"] != 0))
+    });
+    if !starts {
+        return None;
+    }
+    let container = host_container(pod_of(&review.target.key().resource, object)?)?;
+    let owner = controller(object).and_then(|owner| referred(review, owner));
+    let is_asked_for = owner.is_some_and(|owner| {
+        // Below its partition, a StatefulSet makes pods of an earlier template.
+        let mut earlier = review.view.owned_by(&owner.meta.uid);
+        stored(owner).is_some()
+            || earlier.any(|owned| &*owned.key.resource == REVISIONS && stored(owned).is_some())
+    });
+    (!is_asked_for).then(|| {
+        let name = &container["name"];
+        format!("container {name} uses image: host, and the template of its owner does not")
+    })
+}
+
+/// Whether an update changes only status, plain metadata, or replicas to fewer.
+fn starts_nothing(old: &Value, new: &Value) -> bool {
+    let decisive = |object: &Value| {
+        let mut object = object.clone();
+        let metadata = object["metadata"].take();
+        object["status"].take();
+        if let Some(spec) = object["spec"].as_object_mut() {
+            spec.remove("replicas");
+        }
+        // These say to which template a Deployment goes back.
+        let mut marks = metadata["annotations"]
+            .as_object()
+            .cloned()
+            .unwrap_or_default();
+        marks.retain(|key, _| key.starts_with(rollout::PREFIX));
+        (object, marks, controller_in(&metadata).cloned())
+    };
+    let replicas = |object: &Value| object["spec"]["replicas"].as_i64().unwrap_or(1);
+    replicas(new) <= replicas(old) && decisive(old) == decisive(new)
+}
+
+/// A pod or a workload with the image that takes variables or files from this ConfigMap or Secret.
+fn user_of(review: &Review<'_>, source: &Key) -> Option<String> {
+    let name = format!("\"{}\"", source.name);
+    let name = memchr::memmem::Finder::new(&name);
+    let holders = HOLDERS.iter();
+    let mut holders =
+        holders.flat_map(|(resource, _)| review.view.list(resource, Some(&source.namespace)));
+    let user = holders.find(|holder| {
+        let pod = name.find(&holder.json).and_then(|_| stored(holder));
+        pod.is_some_and(|pod| {
+            config_sources(&pod["spec"]).contains(&(&*source.resource, &*source.name))
+        })
+    })?;
+    Some(format!("{}/{}", user.key.resource, user.key.name))
+}
+
+/// The pod or the template of a stored object, if it has the image. Others are not decoded.
+fn stored(object: &Object) -> Option<Value> {
+    memchr::memmem::find(&object.json, b"\"host\"")?;
+    let value = object.value().ok()?;
+    let pod = pod_of(&object.key.resource, &value)?;
+    host_container(pod).map(|_| pod.clone())
+}
+
+fn pod_of<'a>(resource: &str, object: &'a Value) -> Option<&'a Value> {
+    let (_, pointer) = HOLDERS.iter().find(|(holder, _)| *holder == resource)?;
+    object.pointer(pointer)
+}
+
+/// After a change of its image, a container still runs the image that its status names.
+fn host_container(pod: &Value) -> Option<&Value> {
+    let statuses = ["initContainerStatuses", "containerStatuses"];
+    let statuses = statuses.iter().flat_map(|list| items(&pod["status"][list]));
+    containers(pod)
+        .chain(statuses)
+        .find(|container| container["image"] == IMAGE)
+}
+
+fn controller(object: &Value) -> Option<&Value> {
+    controller_in(&object["metadata"])
+}
+
+fn controller_in(metadata: &Value) -> Option<&Value> {
+    items(&metadata["ownerReferences"]).find(|owner| owner["controller"] == true)
+}
+
+/// The object of the request's namespace that a reference names.
+fn referred<'a>(review: &Review<'a>, reference: &Value) -> Option<&'a Object> {
+    let text = |member: &str| reference[member].as_str();
+    let kind = Catalogue::of(review.view)
+        .by_reference(text("apiVersion").unwrap_or("v1"), text("kind")?)?;
+    let target = Target::new(kind, &review.target.namespace, text("name")?);
+    review.view.get(&target.key()).map(|found| &**found)
+}
+
+#[cfg(test)]
+mod tests;
