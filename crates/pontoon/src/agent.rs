@@ -5,6 +5,7 @@
 //! down.
 
 mod address;
+pub(crate) mod host_image;
 mod housekeeping;
 mod options;
 mod power;

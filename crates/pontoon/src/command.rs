@@ -11,6 +11,15 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+/// Settings that people look for among the flags of a server.
+const CLUSTER_DEFAULTS: &str = "\
+Defaults for namespaces are stored in the cluster, so they are the same on all servers. Set one with
+`pontoon label namespace kube-system --overwrite LABEL=VALUE`:
+  pontoon/default-pod-security        The Pod Security level that is enforced: privileged, baseline or restricted
+  pontoon/default-pod-security-warn   The level that gives warnings
+  pontoon/default-pod-security-audit  The level that is noted in the audit log
+  pontoon/default-host-image          restricted (only cluster administrators run image: host) or allowed";
+
 /// Everything that can be typed.
 pub(crate) fn command() -> Command {
     let with_settings = |command: Command| command.args(settings::arguments());
@@ -28,13 +37,17 @@ pub(crate) fn command() -> Command {
         .subcommand(
             Command::new("dev")
                 .about("Run a whole cluster in this process: no root, no Docker")
+                .after_help(CLUSTER_DEFAULTS)
                 .arg(keep_pods)
+                .arg(agent::host_image::argument())
                 .args(settings::dev_arguments())
                 .args(crate::gateway::arguments()),
         )
-        .subcommand(with_settings(Command::new("server").about(
-            "Run a server: the replicated store, the API, controllers and the scheduler",
-        )))
+        .subcommand(with_settings(
+            Command::new("server")
+                .about("Run a server: the replicated store, the API, controllers and the scheduler")
+                .after_help(CLUSTER_DEFAULTS),
+        ))
         .subcommand(
             Command::new("agent")
                 .about("Run a node of a cluster whose servers are elsewhere")
@@ -66,6 +79,7 @@ pub(crate) fn run() -> ExitCode {
         Some(("dev", given)) => with_config(given, "dev", |config| {
             dev::run(
                 config,
+                agent::host_image::is_off(given),
                 crate::gateway::settings(given),
                 given.get_flag("keep-pods"),
             )

@@ -25,6 +25,7 @@ use tokio::sync::watch;
 /// Runs a cluster until it is told to end.
 pub(crate) fn run(
     mut config: Config,
+    refuses_host_image: bool,
     gateway: pontoon_gateway::Settings,
     keep_pods: bool,
 ) -> anyhow::Result<()> {
@@ -38,6 +39,7 @@ pub(crate) fn run(
     let listener = wiring::bind(config.listen, "--listen")?;
     let mut ground = Ground::of_dev(&config)?;
     ground.agent.gateway = Some(crate::gateway::prepare(&data_dir, gateway)?);
+    ground.agent.refuses_host_image = refuses_host_image;
     let holder_dir = data_dir.join("holder");
     let place = enter(&holder_dir)?;
     let inside = matches!(place, NetworkHome::Inside(_));

@@ -30,7 +30,7 @@ pub enum Rule {
     Taints,
     /// Node selector and required node affinity.
     Affinity,
-    /// The handler of the pod's RuntimeClass.
+    /// The handler of the pod's RuntimeClass, and `image: host`.
     Runtime,
     /// The volumes of the pod's claims.
     Volumes,

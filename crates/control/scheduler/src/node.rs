@@ -5,6 +5,8 @@ use crate::selector::Labels;
 use crate::shape::{Effect, Taint};
 use crate::wake::Wake;
 use k8s_openapi::api::core::v1::Node;
+use std::borrow::Borrow;
+use std::collections::BTreeMap;
 
 /// A node's description. Two that are equal are the same to every rule.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -16,6 +18,7 @@ pub struct Description {
     pub avoided: Vec<Taint>,
     pub unschedulable: bool,
     pub handlers: Vec<String>,
+    pub refuses_host_image: bool,
     pub allocatable: Amounts,
 }
 
@@ -37,6 +40,12 @@ const IMPLIED: [(&str, &str, &str); 6] = [
         "node.kubernetes.io/network-unavailable",
     ),
 ];
+
+/// Whether a node's agent runs with `--host-image off`. A node without the label takes such pods.
+pub fn refuses_host_image<T: Borrow<str> + Ord>(labels: &BTreeMap<T, T>) -> bool {
+    let runs = labels.get("pontoon/runs-host-image");
+    runs.is_some_and(|runs| runs.borrow() == "false")
+}
 
 impl Description {
     /// Reads a node. One that never reported a Ready condition counts as not ready.
@@ -71,8 +80,10 @@ impl Description {
         let mut allocatable =
             Amounts::read(status.allocatable.as_ref().or(status.capacity.as_ref()));
         allocatable.0.entry(PODS.to_owned()).or_insert(0);
+        let labels = node.metadata.labels.clone().unwrap_or_default();
         Self {
-            labels: node.metadata.labels.clone().unwrap_or_default(),
+            refuses_host_image: refuses_host_image(&labels),
+            labels,
             taints,
             avoided,
             unschedulable: spec.unschedulable.unwrap_or(false),
@@ -96,7 +107,8 @@ impl Description {
         if self.allocatable != before.allocatable {
             wake |= Wake::NODE_RESOURCES;
         }
-        if self.handlers != before.handlers {
+        if self.handlers != before.handlers || self.refuses_host_image != before.refuses_host_image
+        {
             wake |= Wake::NODE_RUNTIMES;
         }
         wake

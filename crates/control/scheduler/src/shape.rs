@@ -174,6 +174,8 @@ pub(crate) struct NodeConstraint {
     pub terms: Option<Vec<NodeTerm>>,
     pub tolerations: Vec<Toleration>,
     pub handler: Handler,
+    /// Whether a container has `image: host`.
+    pub uses_host_image: bool,
     pub volumes: Needs,
 }
 
@@ -318,11 +320,17 @@ fn constraint(
             .map(NodeTerm::new)
             .collect()
     });
+    let mut containers = spec
+        .init_containers
+        .iter()
+        .flatten()
+        .chain(&spec.containers);
     let constraint = NodeConstraint {
         selector,
         terms,
         tolerations,
         handler,
+        uses_host_image: containers.any(|container| container.image.as_deref() == Some("host")),
         volumes: Needs::default(),
     };
     match class {

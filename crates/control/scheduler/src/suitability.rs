@@ -1,6 +1,7 @@
 //! Whether a node suits a pod by its name, labels and taints, whatever runs there. DaemonSets ask
 //! this before they create a pod.
 
+use crate::node::refuses_host_image;
 use crate::selector::Labels;
 use crate::shape::{Effect, NodeConstraint, Shape, Taint};
 use k8s_openapi::api::core::v1::{Pod, Taint as ApiTaint};
@@ -64,6 +65,7 @@ impl NodeRules {
                 .any(|taint| taint.effect == effect && !rules.tolerates(&taint))
         };
         if !is_selected
+            || (rules.uses_host_image && refuses_host_image(labels))
             || self.name.as_ref().is_some_and(|own| own != name)
             || repels(Effect::NoExecute)
         {
@@ -73,5 +75,24 @@ impl NodeRules {
         } else {
             Suitability::Suited
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_node_that_refuses_the_host_image_suits_only_other_images() {
+        let judge = |image: &str, runs: &str| {
+            let pod = json!({"spec": {"containers": [{"name": "c", "image": image}]}});
+            let labels = [("pontoon/runs-host-image".into(), runs.into())];
+            NodeRules::of(&serde_json::from_value(pod).unwrap()).judge("n", &labels.into(), &[])
+        };
+        assert_eq!(judge("host", "false"), Suitability::Unsuited);
+        assert_eq!(judge("host", "true"), Suitability::Suited);
+        assert_eq!(judge("app", "false"), Suitability::Suited);
     }
 }

@@ -1,7 +1,8 @@
 //! Which pods the node takes. It has the last word, because a pod can name its node itself.
 
 use crate::node::Capacity;
-use k8s_openapi::api::core::v1::{Pod, Sysctl};
+use crate::options::Options;
+use k8s_openapi::api::core::v1::{Container, Pod, Sysctl};
 use parking_lot::Mutex;
 use pontoon_lifecycle::fit::{Refusal, Room};
 use pontoon_lifecycle::resize::Pending;
@@ -28,6 +29,7 @@ pub(crate) struct Admission {
     room: Mutex<Room>,
     /// Dotted names, or their beginnings with `*`.
     unsafe_sysctls: Vec<String>,
+    refuses_host_image: bool,
     /// Changes when room may have become free.
     pub(crate) freed: watch::Sender<()>,
     /// True once the machine shuts down.
@@ -35,7 +37,7 @@ pub(crate) struct Admission {
 }
 
 impl Admission {
-    pub(crate) fn new(capacity: &Capacity, unsafe_sysctls: Vec<String>) -> Self {
+    pub(crate) fn new(capacity: &Capacity, options: &Options) -> Self {
         let pods = i64::try_from(capacity.pods).unwrap_or(i64::MAX);
         Self {
             room: Mutex::new(Room::new(
@@ -43,7 +45,8 @@ impl Admission {
                 capacity.allocatable_cpu_millis(),
                 capacity.allocatable_memory_bytes(),
             )),
-            unsafe_sysctls,
+            unsafe_sysctls: options.unsafe_sysctls.clone(),
+            refuses_host_image: options.refuses_host_image,
             freed: watch::Sender::new(()),
             closed: watch::Sender::new(false),
         }
@@ -65,7 +68,33 @@ impl Admission {
                 ),
             });
         }
+        self.admit_images(pod)?;
         self.room.lock().admit(pod)
+    }
+
+    /// Checks the images of the containers without which a pod cannot run.
+    pub(crate) fn admit_images(&self, pod: &Pod) -> Result<(), Refusal> {
+        let mut containers = pod.spec.iter().flat_map(|spec| {
+            spec.init_containers
+                .iter()
+                .flatten()
+                .chain(&spec.containers)
+        });
+        containers.try_for_each(|container| self.admit_image(container))
+    }
+
+    /// Comes before each start too: a pod's images can change, and it can get more containers.
+    pub(crate) fn admit_image(&self, container: &Container) -> Result<(), Refusal> {
+        if !self.refuses_host_image || container.image.as_deref() != Some("host") {
+            return Ok(());
+        }
+        Err(Refusal {
+            reason: "HostImageForbidden",
+            message: format!(
+                "container {} uses image: host, and this node runs with --host-image off",
+                container.name
+            ),
+        })
     }
 
     /// Counts a pod that an earlier agent took.

@@ -256,7 +256,7 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
     let capacity = Capacity::measure(&config.directory, pods, reserve);
     Ok(Context {
         capacity,
-        admission: Admission::new(&capacity, options.unsafe_sysctls.clone()),
+        admission: Admission::new(&capacity, &options),
         reporter: Arc::new(Reporter::new(config.node.clone(), config.world.clone())),
         services: Arc::new(Services::new(config.node.clone(), config.names.clone())),
         nodes: Arc::default(),

@@ -275,6 +275,11 @@ impl Driver {
         let current = self.snapshot();
         let spec = Self::container_spec(&current.pod, container)
             .ok_or_else(|| refused(format!("the pod has no container {container}")))?;
+        let admitted = self.context.admission.admit_image(&spec);
+        admitted.map_err(|refusal| StartFailure::Refused {
+            reason: refusal.reason.to_owned(),
+            message: refusal.message,
+        })?;
         let sandbox = self.sandbox.lock().clone();
         let sandbox = sandbox.ok_or_else(|| refused("the sandbox is gone".to_owned()))?;
         let namespace = current.pod.metadata.namespace.as_deref();

@@ -147,6 +147,12 @@ pub(crate) async fn object(
         );
     }
     all.extend(labels.clone());
+    // The scheduler reads it. It is sent with either value, because a server removes no label.
+    let runs_host_image = !context.options.refuses_host_image;
+    all.insert(
+        "pontoon/runs-host-image".to_owned(),
+        runs_host_image.to_string(),
+    );
     let settings = context.settings.read().clone();
     let pod_cidr = settings.map(|s| s.pod_cidr).filter(|cidr| !cidr.is_empty());
     Node {

@@ -10,6 +10,8 @@ pub struct Options {
     /// Kernel parameters that pods may set beside the safe ones: dotted names, or their beginnings
     /// with `*`.
     pub unsafe_sysctls: Vec<String>,
+    /// The node runs no container with `image: host`.
+    pub refuses_host_image: bool,
     /// Without it the node serves no Ingress and no Gateway.
     pub gateway: Option<std::sync::Arc<parking_lot::Mutex<pontoon_gateway::Supervisor>>>,
     /// With an absolute path such as /var/log, the logs of containers are in `pods/` and

@@ -318,6 +318,15 @@ impl Pods {
         let now = self.context.world.now();
         let machine = Machine::new(assignment.pod.clone(), node, recovered, now);
         let is_taken = !matches!(first, Input::Reject(_));
+        let first = match self.context.admission.admit_images(&assignment.pod) {
+            // An earlier agent took the pod, with other settings.
+            Err(refusal) if is_taken && !machine.phase().is_terminal() => Input::Fail {
+                reason: refusal.reason,
+                message: refusal.message,
+                grace: Duration::MAX,
+            },
+            _ => first,
+        };
         if is_taken && !machine.phase().is_terminal() && runtime.uses_files() {
             self.context.admission.keep(&assignment.pod);
         }

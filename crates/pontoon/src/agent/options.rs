@@ -152,6 +152,7 @@ pub(crate) fn arguments() -> Vec<Arg> {
         )
         .env("PONTOON_KUBELET_DIR"),
     ];
+    flags.push(super::host_image::argument());
     flags.extend(super::housekeeping::arguments());
     flags.extend(crate::gateway::arguments());
     flags
@@ -216,6 +217,7 @@ fn agent(matches: &ArgMatches) -> anyhow::Result<pontoon_agent::Options> {
     let mut options = pontoon_agent::Options::default();
     let allowed = matches.get_many::<String>("allowed-unsafe-sysctls");
     options.unsafe_sysctls = allowed.into_iter().flatten().cloned().collect();
+    options.refuses_host_image = super::host_image::is_off(matches);
     options.housekeeping = super::housekeeping::read(matches);
     options.log_root = directory("container-logs", "/var/log")?;
     options.kubelet_dir = directory("kubelet-dir", "/var/lib/kubelet")?;

@@ -1,10 +1,18 @@
-//! Runtime classes: the node must publish the handler.
+//! Runtimes: the node must publish the handler of the pod's class, and must not refuse its image.
 
 use super::{Refusal, Rule};
 use crate::cluster::NodeEntry;
 use crate::shape::{Handler, NodeConstraint};
 
 pub fn admits(constraint: &NodeConstraint, node: &NodeEntry) -> bool {
+    has_handler(constraint, node) && !refuses_image(constraint, node)
+}
+
+fn refuses_image(constraint: &NodeConstraint, node: &NodeEntry) -> bool {
+    constraint.uses_host_image && node.description.refuses_host_image
+}
+
+fn has_handler(constraint: &NodeConstraint, node: &NodeEntry) -> bool {
     match &constraint.handler {
         Handler::Default => true,
         Handler::Named(handler) => node.description.handlers.contains(handler),
@@ -13,7 +21,11 @@ pub fn admits(constraint: &NodeConstraint, node: &NodeEntry) -> bool {
 }
 
 pub fn refusal(constraint: &NodeConstraint, node: &NodeEntry) -> Option<Refusal> {
-    if admits(constraint, node) {
+    if refuses_image(constraint, node) {
+        let words = "node(s) refused image: host (--host-image off)";
+        return Some(Refusal::new(Rule::Runtime, words));
+    }
+    if has_handler(constraint, node) {
         return None;
     }
     let words = match &constraint.handler {

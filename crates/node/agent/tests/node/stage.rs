@@ -295,7 +295,11 @@ impl Stage {
     }
 
     pub async fn agent(&self) -> Agent {
-        Agent::start(Config {
+        Agent::start(self.config()).await.unwrap()
+    }
+
+    pub fn config(&self) -> Config {
+        Config {
             node: NodeName::new("n1"),
             directory: self.directory.path().to_owned(),
             memory: Memory::Kept,
@@ -311,9 +315,7 @@ impl Stage {
             },
             pods: None,
             resolv_conf: "nameserver 192.0.2.53\n".to_owned(),
-        })
-        .await
-        .unwrap()
+        }
     }
 
     /// Waits for the agent to dial and greets it.
