@@ -20,6 +20,7 @@ mod encryption;
 mod gateway;
 mod grpc;
 mod ha;
+mod host_image;
 mod https;
 mod image;
 mod killed_agent;

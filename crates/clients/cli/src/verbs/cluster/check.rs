@@ -1,5 +1,6 @@
 //! `cluster check`: what is wrong with this machine or with a cluster, and what to do about it.
 
+mod admission;
 mod firewall;
 mod machine;
 mod members;
@@ -91,8 +92,12 @@ impl Findings {
     /// Says that a subject is well, unless something was found.
     fn otherwise(&mut self, subject: &'static str, words: impl Into<String>) {
         if self.0.iter().all(|(_, other, _)| *other != subject) {
-            self.0.push((Verdict::Ok, subject, words.into()));
+            self.ok(subject, words);
         }
+    }
+
+    fn ok(&mut self, subject: &'static str, words: impl Into<String>) {
+        self.0.push((Verdict::Ok, subject, words.into()));
     }
 
     fn warning(&mut self, subject: &'static str, words: impl Into<String>) {

@@ -1,6 +1,6 @@
 //! The servers and nodes of a cluster.
 
-use super::{Findings, server, server_url};
+use super::{Findings, admission, server, server_url};
 use crate::verbs::cluster::members::Shown;
 use crate::{error::CliError, fields, session::Session};
 use jiff::Timestamp;
@@ -62,6 +62,7 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
     }
     findings.otherwise("nodes", format!("{0} of {0} are ready.", nodes.len()));
     findings.otherwise("time", "No clock of a server or a node is known to differ.");
+    admission::check(session, &mut findings).await;
     Ok(findings)
 }
 
