@@ -6,7 +6,8 @@ use crate::{AUTHORITY, NAMESPACE, secret};
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine as _};
 use hickory_proto::rr::{Name, TSigner, rdata::tsig::TsigAlgorithm};
 use instant_acme::{ChallengeType, ExternalAccountKey, LetsEncrypt};
-use reqwest::{Certificate, Url};
+use pontoon_trust::Trust;
+use reqwest::Url;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -49,7 +50,7 @@ pub struct Authority {
     pub(crate) directory: Url,
     pub(crate) email: Option<String>,
     /// They replace the roots of the system.
-    pub(crate) roots: Vec<Certificate>,
+    pub(crate) roots: Option<Trust>,
     pub(crate) binding: Option<ExternalAccountKey>,
     pub(crate) name_server: Option<NameServer>,
     /// A digest of the settings that an account is made with.
@@ -94,14 +95,10 @@ impl Settings {
                 "must be one address, such as ops@example.com",
             ));
         }
-        let roots = match self
-            .get("ca")
-            .map(|pem| Certificate::from_pem_bundle(pem.as_bytes()))
-        {
-            None => Vec::new(),
-            Some(Ok(roots)) if !roots.is_empty() => roots,
-            Some(_) => return Err(wrong("ca", "must hold certificates in PEM")),
-        };
+        let roots = self.get("ca").map(|pem| Trust::from_pem(pem.as_bytes()));
+        let roots = roots
+            .transpose()
+            .map_err(|_| wrong("ca", "must hold certificates in PEM"))?;
         let directory = self.directory()?;
         Ok(Authority {
             account: secret::digest(&json!([directory.as_str(), email, self.get("eab-id")])),

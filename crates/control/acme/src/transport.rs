@@ -9,6 +9,7 @@ use futures::future::BoxFuture;
 use instant_acme::{BodyWrapper, BytesResponse, Error, HttpClient};
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
+use pontoon_trust::offering_http;
 use reqwest::{Client, ClientBuilder, Url, redirect};
 use std::sync::Arc;
 
@@ -41,8 +42,9 @@ impl Transport {
         ) {
             builder = builder.no_proxy();
         }
-        if !authority.roots.is_empty() {
-            builder = builder.tls_certs_only(authority.roots.clone());
+        if let Some(roots) = authority.roots.clone() {
+            let tls = offering_http(roots.tls().with_no_client_auth());
+            builder = builder.tls_backend_preconfigured(tls);
         }
         Ok(Self {
             client: builder.build()?,

@@ -3,23 +3,25 @@
 //! A server need not be a node, so it cannot use the address of a service. It chooses a ready pod
 //! and goes through the tunnel of that pod's node. TLS runs from end to end inside the tunnel.
 
-mod trust;
 mod webhooks;
 
-pub(crate) use trust::trusting;
 pub(crate) use webhooks::WebhookClient;
 
 use crate::rest::proxy;
 use crate::server::ApiServer;
 use axum::body::Body;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
 use pontoon_state::{Key, Object};
-use rustls::ClientConfig;
+use pontoon_trust::Trust;
+use rustls::client::WantsClientCert;
 use rustls::pki_types::ServerName;
+use rustls::{ClientConfig, ConfigBuilder};
 use serde_json::Value;
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -38,6 +40,21 @@ pub(crate) struct Destination {
 pub(crate) enum Route {
     Direct(String),
     Pod(Arc<Object>, u32),
+}
+
+/// TLS that trusts the certificates of a `caBundle` (PEM in base64), or the system's if it is empty.
+pub(crate) fn trusting(
+    bundle: &str,
+) -> Result<ConfigBuilder<ClientConfig, WantsClientCert>, String> {
+    static SYSTEM: LazyLock<Trust> = LazyLock::new(Trust::system);
+    let pem = STANDARD
+        .decode(bundle)
+        .map_err(|error| format!("caBundle: {error}"))?;
+    if pem.is_empty() {
+        return Ok(SYSTEM.clone().tls());
+    }
+    let trust = Trust::from_pem(&pem).map_err(|_| "caBundle has no certificate in PEM")?;
+    Ok(trust.tls())
 }
 
 impl Destination {

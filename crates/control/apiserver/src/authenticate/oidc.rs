@@ -11,7 +11,8 @@ use crate::limits::{OIDC_DOCUMENT_BYTES, OIDC_KEYS_AGE, OIDC_PAUSE, OIDC_TIMEOUT
 use jiff::Timestamp;
 use parking_lot::RwLock;
 use pontoon_identity::id_token::{BadIdToken, IdToken, Provider};
-use reqwest::{Certificate, Client, Url};
+use pontoon_trust::{Trust, offering_http};
+use reqwest::{Client, Url};
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,10 +62,9 @@ impl Oidc {
             _ => return Err(wrong()),
         };
         if let Some(pem) = authorities {
-            let found = Certificate::from_pem_bundle(pem)
-                .ok()
-                .filter(|found| !found.is_empty());
-            builder = builder.tls_certs_only(found.ok_or(OidcError::Authority)?);
+            let trust = Trust::from_pem(pem).map_err(|_| OidcError::Authority)?;
+            let tls = offering_http(trust.tls().with_no_client_auth());
+            builder = builder.tls_backend_preconfigured(tls);
         }
         Ok(Self {
             provider,
