@@ -30,7 +30,8 @@ pub(crate) fn command() -> Command {
                 .about("Run a whole cluster in this process: no root, no Docker")
                 .arg(keep_pods)
                 .args(settings::dev_arguments())
-                .args(crate::gateway::arguments()),
+                .args(crate::gateway::arguments())
+                .args(crate::credential_providers::arguments()),
         )
         .subcommand(with_settings(Command::new("server").about(
             "Run a server: the replicated store, the API, controllers and the scheduler",
@@ -64,6 +65,7 @@ pub(crate) fn run() -> ExitCode {
     };
     match matches.subcommand() {
         Some(("dev", given)) => with_config(given, "dev", |config| {
+            crate::credential_providers::install(given)?;
             dev::run(
                 config,
                 crate::gateway::settings(given),
@@ -75,6 +77,7 @@ pub(crate) fn run() -> ExitCode {
             told(restore::run(&restore::Options::read(given)))
         }
         Some(("agent", given)) => with_config(given, "agent", |config| {
+            crate::credential_providers::install(given)?;
             agent::run(&config, &agent::Options::read(given)?)
         }),
         Some(("config", given)) => match given.subcommand_matches("show") {

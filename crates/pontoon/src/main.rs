@@ -10,6 +10,7 @@ mod agent;
 mod certificates;
 mod command;
 mod config;
+mod credential_providers;
 mod dev;
 mod exposition;
 mod gateway;

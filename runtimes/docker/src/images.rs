@@ -11,12 +11,15 @@ use futures::{StreamExt, TryStreamExt};
 use pontoon_images::logins::Login;
 use pontoon_images::reference::Version;
 use pontoon_images::{Engine, ImageConfig, Kept, Reference};
+use pontoon_runtime::progress::{self, Progress};
 use pontoon_runtime::{RuntimeError, StoredImage};
 use std::io;
 
 use crate::daemon::{CallError, Daemon};
 use crate::limits::{LOAD_WAIT, PULL_SILENCE};
 use crate::pause;
+
+mod steps;
 
 /// The images that have a name, in order of name.
 pub(crate) async fn list(daemon: &Daemon) -> Result<Vec<StoredImage>, CallError> {
@@ -120,17 +123,26 @@ impl Engine for Daemon {
         // For a digest that it has, Docker's pull succeeds with any login.
         if matches!(name.version(), Version::Digest(_)) && self.find(name).await?.is_some() {
             let asked = client.inspect_registry_image(&image, credentials);
-            return self.call(asked).await.map(drop).map_err(refused);
-        }
-        let mut progress = client
-            .create_image(Some(options), None, credentials)
-            .boxed();
-        loop {
-            let step = self.call_within(PULL_SILENCE, progress.try_next()).await;
-            if step.map_err(refused)?.is_none() {
-                return Ok(());
+            self.call(asked).await.map_err(refused)?;
+        } else {
+            let mut messages = client
+                .create_image(Some(options), None, credentials)
+                .boxed();
+            let mut steps = steps::Steps::default();
+            loop {
+                let next = self.call_within(PULL_SILENCE, messages.try_next()).await;
+                let Some(message) = next.map_err(refused)? else {
+                    break;
+                };
+                steps.take(message).into_iter().for_each(progress::report);
             }
         }
+        if let Ok(pulled) = self.call(client.inspect_image(&image)).await
+            && let Some(Ok(size_bytes)) = pulled.size.map(u64::try_from)
+        {
+            progress::report(Progress::Pulled { size_bytes });
+        }
+        Ok(())
     }
 
     async fn load(

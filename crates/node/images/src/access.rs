@@ -6,12 +6,16 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use reqwest::header::{HeaderMap, HeaderValue, WWW_AUTHENTICATE};
-use reqwest::{Client, Url};
+use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue, WWW_AUTHENTICATE};
+use reqwest::{Client, RequestBuilder, Response, StatusCode, Url};
 use serde::Deserialize;
+use std::time::Duration;
+use tokio::time::timeout;
 
+use crate::limits::REDIRECTS;
 use crate::logins::Login;
-use crate::registry::{RegistryError, limited};
+use crate::registry::answer::{self, Reason};
+use crate::registry::{RegistryError, is_same_server, limited};
 
 /// What is known of the right to ask one registry for one repository.
 #[derive(Debug)]
@@ -20,8 +24,24 @@ pub struct Access {
     candidates: Vec<Option<Login>>,
     next: usize,
     pass: Option<HeaderValue>,
+    /// The candidate that `pass` came from.
+    used: usize,
     worked: bool,
     challenge: Option<Challenge>,
+    /// Why the token server refused the last candidate.
+    refusal: Reason,
+}
+
+/// How a token is asked for.
+#[derive(Clone, Copy)]
+pub struct Asking<'a> {
+    pub client: &'a Client,
+    /// For a challenge that names no scope.
+    pub repository: &'a str,
+    /// Whether the challenge came without encryption. Only then may its answer go so too.
+    pub is_plain: bool,
+    /// How long the token server may take.
+    pub patience: Duration,
 }
 
 /// What a registry wants to see.
@@ -45,8 +65,10 @@ impl Access {
             candidates,
             next: 0,
             pass: None,
+            used: 0,
             worked: false,
             challenge: None,
+            refusal: Reason::default(),
         }
     }
 
@@ -63,45 +85,53 @@ impl Access {
     /// The login that the registry wanted to see; `None` if everybody may have the image.
     pub fn login(&self) -> Option<&Login> {
         self.pass.as_ref()?;
-        self.candidates.get(self.next.checked_sub(1)?)?.as_ref()
+        self.candidates.get(self.used)?.as_ref()
     }
 
-    /// Finds something else to send, because the registry refused `sent`.
+    /// Finds something else to send, because the registry refused `sent`. Says whether there is
+    /// something. A candidate is spent only by an answer, not by a failure on the way.
+    ///
+    /// # Errors
+    /// Those of the token server, and its refusal if it gave a reason.
     pub async fn renew(
         &mut self,
-        client: &Client,
+        asking: Asking<'_>,
         sent: Option<&HeaderValue>,
         headers: &HeaderMap,
-        (scope, plain): (&str, bool),
-    ) -> Result<(), RegistryError> {
+    ) -> Result<bool, RegistryError> {
         if self.pass.as_ref() != sent {
-            return Ok(()); // another request was first
+            return Ok(true); // another request was first
         }
         if let Some(challenge) = Challenge::read(headers) {
             self.challenge = Some(challenge);
         }
         let Some(challenge) = &self.challenge else {
-            return Err(RegistryError::Denied);
+            return Ok(false);
         };
         if self.worked && self.pass.is_some() {
-            self.next -= 1;
+            self.next = self.used;
         }
         self.worked = false;
         while let Some(candidate) = self.candidates.get(self.next) {
-            self.next += 1;
-            match challenge
-                .answer(client, candidate.as_ref(), scope, plain)
-                .await
-            {
+            match challenge.answer(asking, candidate.as_ref()).await {
                 Ok(pass) => {
+                    self.used = self.next;
+                    self.next += 1;
                     self.pass = Some(pass);
-                    return Ok(());
+                    self.refusal = Reason::default();
+                    return Ok(true);
                 }
-                Err(RegistryError::Denied) => {}
+                Err(RegistryError::Denied(reason)) => {
+                    self.next += 1;
+                    self.refusal = reason;
+                }
                 Err(error) => return Err(error),
             }
         }
-        Err(RegistryError::Denied)
+        match self.refusal.is_empty() {
+            true => Ok(false),
+            false => Err(RegistryError::Denied(self.refusal.clone())),
+        }
     }
 }
 
@@ -133,58 +163,85 @@ impl Challenge {
 
     async fn answer(
         &self,
-        client: &Client,
+        asking: Asking<'_>,
         login: Option<&Login>,
-        usual_scope: &str,
-        plain: bool,
     ) -> Result<HeaderValue, RegistryError> {
-        let (realm, service, scope) = match (self, login) {
-            (Self::Basic, None) => return Err(RegistryError::Denied),
-            (Self::Basic, Some(login)) => return basic(login),
-            (
-                Self::Token {
-                    realm,
-                    service,
-                    scope,
-                },
-                _,
-            ) => (realm, service, scope),
+        let Self::Token {
+            realm,
+            service,
+            scope,
+        } = self
+        else {
+            return basic(login.ok_or_else(|| RegistryError::Denied(Reason::default()))?);
         };
         let bad = |message: String| RegistryError::Answer(message);
-        let mut url: Url = realm
+        let url: Url = realm
             .parse()
             .map_err(|_| bad(format!("it names {realm:?} as the address for tokens")))?;
-        if url.scheme() != "https" && !plain {
+        if url.scheme() != "https" && !asking.is_plain {
             let message = format!("it wants logins sent to {realm:?}, which is not encrypted");
             return Err(bad(message));
         }
-        let scope: &str = scope.as_deref().unwrap_or(usual_scope);
-        let mut pairs: Vec<(&str, &str)> = vec![("scope", scope)];
+        let usual_scope = format!("repository:{}:pull", asking.repository);
+        let mut pairs = vec![("scope", scope.as_deref().unwrap_or(&usual_scope))];
         pairs.extend(service.as_deref().map(|service| ("service", service)));
-        let request = match login.and_then(|login| login.identity_token.as_deref()) {
-            Some(token) => {
-                pairs.extend([
-                    ("grant_type", "refresh_token"),
-                    ("refresh_token", token),
-                    ("client_id", "pontoon"),
-                ]);
-                let mut form: Url = url.clone();
-                form.query_pairs_mut().clear().extend_pairs(pairs);
-                let kind = "application/x-www-form-urlencoded";
-                let body: String = form.query().unwrap_or_default().to_owned();
-                client.post(url).header("content-type", kind).body(body)
+        let server = format!("its token server {}", answer::host(&url));
+        let asked = async { token(ask(asking.client, url, pairs, login).await?).await };
+        let asked = timeout(asking.patience, asked).await;
+        match asked.unwrap_or(Err(RegistryError::Silent(asking.patience))) {
+            Ok(pass) => Ok(pass),
+            Err(denied @ RegistryError::Denied(_)) => Err(denied),
+            Err(error @ (RegistryError::Network(_) | RegistryError::Silent(_))) => {
+                Err(error.elsewhere(&format!("{server} cannot be reached")))
             }
-            None => {
-                url.query_pairs_mut().extend_pairs(pairs);
-                let request = client.get(url);
-                match login {
-                    Some(login) => request.header("authorization", basic(login)?),
-                    None => request,
-                }
-            }
-        };
-        token(request).await
+            Err(error @ RegistryError::Busy { .. }) => Err(error.elsewhere(&server)),
+            Err(error) => Err(bad(format!("{server}: {error}"))),
+        }
     }
+}
+
+/// Asks a token server. A redirect to another host is followed without the login.
+async fn ask(
+    client: &Client,
+    realm: Url,
+    mut pairs: Vec<(&str, &str)>,
+    login: Option<&Login>,
+) -> Result<Response, RegistryError> {
+    let mut url: Url = realm.clone();
+    let form: Option<String> = match login.and_then(|login| login.identity_token.as_deref()) {
+        Some(token) => {
+            pairs.extend([
+                ("grant_type", "refresh_token"),
+                ("refresh_token", token),
+                ("client_id", "pontoon"),
+            ]);
+            let mut form: Url = realm.clone();
+            form.query_pairs_mut().clear().extend_pairs(pairs);
+            form.query().map(ToOwned::to_owned)
+        }
+        None => {
+            url.query_pairs_mut().extend_pairs(pairs);
+            None
+        }
+    };
+    for _ in 0..=REDIRECTS {
+        let login: Option<&Login> = login.filter(|_| is_same_server(&realm, &url));
+        let request: RequestBuilder = match (login, &form) {
+            (None, _) => client.get(url),
+            (Some(login), None) => client.get(url).header(AUTHORIZATION, basic(login)?),
+            (Some(_), Some(form)) => client
+                .post(url)
+                .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
+                .body(form.clone()),
+        };
+        let response = request.send().await.map_err(RegistryError::network)?;
+        match answer::redirect(&response) {
+            Some(next) => url = next,
+            None => return Ok(response),
+        }
+    }
+    let message = format!("it redirects more than {REDIRECTS} times");
+    Err(RegistryError::Answer(message))
 }
 
 fn basic(login: &Login) -> Result<HeaderValue, RegistryError> {
@@ -207,24 +264,23 @@ struct Token {
     access_token: Option<String>,
 }
 
-async fn token(request: reqwest::RequestBuilder) -> Result<HeaderValue, RegistryError> {
-    let response = request.send().await.map_err(RegistryError::network)?;
-    let status = response.status();
+async fn token(response: Response) -> Result<HeaderValue, RegistryError> {
+    let status: StatusCode = response.status();
     if matches!(status.as_u16(), 400 | 401 | 403) {
-        return Err(RegistryError::Denied);
+        return Err(RegistryError::Denied(Reason::read(response).await));
     }
     if !status.is_success() {
-        let message = format!("its server for tokens answered {status}");
-        return Err(RegistryError::Answer(message));
+        return Err(RegistryError::of(response, "it").await);
     }
     let body = limited(response).await?;
-    let token: Option<Token> = serde_json::from_slice(&body).ok();
-    let token = token.and_then(|token| token.token.or(token.access_token));
-    let Some(token) = token.filter(|token| !token.is_empty()) else {
-        let message = "its server for tokens sent none".to_owned();
-        return Err(RegistryError::Answer(message));
-    };
-    secret(format!("Bearer {token}"))
+    let sent: Option<Token> = serde_json::from_slice(&body).ok();
+    let tokens = sent
+        .into_iter()
+        .flat_map(|sent| [sent.token, sent.access_token]);
+    match tokens.flatten().find(|token| !token.is_empty()) {
+        Some(token) => secret(format!("Bearer {token}")),
+        None => Err(RegistryError::Answer("it sent no token".to_owned())),
+    }
 }
 
 #[cfg(test)]

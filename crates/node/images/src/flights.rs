@@ -1,17 +1,20 @@
 //! The same work for several callers at once is done once, and all get its result.
 //!
-//! Whoever waits drives the work. It stops when the last one has gone.
+//! Whoever waits drives the work. It stops when the last one has gone. Each one that waits
+//! gets its reports of progress.
 
 use futures::FutureExt;
-use futures::future::{BoxFuture, Shared, WeakShared};
+use futures::future::{BoxFuture, WeakShared};
 use parking_lot::Mutex;
+use pontoon_runtime::progress::{self, Observer};
 use std::collections::HashMap;
 use std::fmt;
 
 type Work<T> = BoxFuture<'static, T>;
+type Flight<T> = (WeakShared<Work<T>>, Observer);
 
 /// What is being done, by a key that says all that makes a difference.
-pub struct Flights<T: Clone>(Mutex<HashMap<String, WeakShared<Work<T>>>>);
+pub struct Flights<T: Clone>(Mutex<HashMap<String, Flight<T>>>);
 
 impl<T: Clone> fmt::Debug for Flights<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -29,19 +32,21 @@ impl<T: Clone> Default for Flights<T> {
 
 impl<T: Clone + Send + Sync + 'static> Flights<T> {
     /// Joins the work of a key, or begins it.
-    pub fn join(&self, key: String, begin: impl FnOnce() -> Work<T>) -> Shared<Work<T>> {
+    pub fn join(&self, key: String, begin: impl FnOnce() -> Work<T>) -> Work<T> {
         let mut running = self.0.lock();
-        if let Some(work) = running.get(&key).and_then(WeakShared::upgrade)
+        if let Some((work, observer)) = running.get(&key)
+            && let Some(work) = work.upgrade()
             && work.peek().is_none()
         {
-            return work;
+            return progress::relay(work, observer.clone()).boxed();
         }
-        running.retain(|_, work| work.upgrade().is_some_and(|work| work.peek().is_none()));
-        let work: Shared<Work<T>> = begin().shared();
+        running.retain(|_, (work, _)| work.upgrade().is_some_and(|work| work.peek().is_none()));
+        let (work, observer) = progress::observe(begin());
+        let work = work.boxed().shared();
         if let Some(weak) = work.downgrade() {
-            running.insert(key, weak);
+            running.insert(key, (weak, observer.clone()));
         }
-        work
+        progress::relay(work, observer).boxed()
     }
 }
 

@@ -25,12 +25,14 @@ pub mod delegated;
 mod refusal;
 mod store;
 
-use refusal::absent;
+use refusal::{absent, remark};
 use store::Store;
 
 const NEVER_ABSENT: &str = "it is not on this node, and its pull policy is Never";
 const NEVER_PRIVATE: &str = "it is on this node, but it is private and this pod has no login for \
                              it; its pull policy Never forbids to ask the registry";
+const ALWAYS_LOADED: &str = "the node has a loaded image of this name, but a pod uses it only with \
+                             imagePullPolicy IfNotPresent or Never";
 
 /// Where this node keeps what images need besides the library.
 #[derive(Clone, Debug)]
@@ -68,7 +70,8 @@ impl<L: Library> Images<L> {
     }
 
     /// Makes sure that an image is on this node and unpacked, and fetches it when the policy asks.
-    /// All pods that want the same image at once with the same logins share one pull.
+    /// All pods that want the same image at once with the same logins share one pull. It reports
+    /// its [progress](pontoon_runtime::progress) to each of them.
     ///
     /// A private image that is there is given to a pod without a question only if the pod has a
     /// login with which it was fetched before. Else its registry is asked, as kubelet does.
@@ -102,9 +105,19 @@ impl<L: Library> Images<L> {
         let pull = self.pulls.join(key, || {
             let (store, reference) = (Arc::clone(&self.store), reference.clone());
             let name: String = name.to_owned();
-            async move { store.pull(&name, &reference, &logins).await }.boxed()
+            async move { store.pull(&name, &reference, logins).await }.boxed()
         });
-        let image: Image = pull.await?;
+        let image: Image = match pull.await {
+            Ok(image) => image,
+            Err(error) => {
+                let is_always = request.policy == PullPolicy::Always;
+                let is_ignored = is_always && self.store.is_loaded(&reference).await;
+                return Err(remark(
+                    error,
+                    is_ignored.then_some(ALWAYS_LOADED).as_slice(),
+                ));
+            }
+        };
         let status = status(&reference, &image);
         Ok((image, status))
     }

@@ -81,3 +81,35 @@ pub const REMEMBERED_LOGINS: usize = 100;
 /// How often one request is sent with another login or token. Few pods have more than two logins
 /// for a registry.
 pub const LOGIN_ATTEMPTS: usize = 10;
+
+/// Redirects that one request follows, as in Go's client and so in containerd.
+pub const REDIRECTS: usize = 10;
+
+/// How long one request waits in all because a registry sends `Retry-After`. Limits on rates are
+/// mostly per minute. A longer wait fails the pull, so that the pod shows the reason.
+pub const BUSY_TIME: Duration = Duration::from_secs(60);
+
+/// The same for a mirror. It is short, because the next host may answer at once.
+pub const BUSY_MIRROR_TIME: Duration = Duration::from_secs(5);
+
+/// How often one request is sent to a server that answers each time with `Retry-After`.
+pub const BUSY_ATTEMPTS: u32 = 8;
+
+/// How much of the body of a refusal is read, in bytes. The title of a proxy's page lies within it.
+pub const REASON_BYTES: usize = 64 * 1024;
+
+/// How long the body of a refusal may take. It usually comes in one packet with its headers.
+pub const REASON_TIME: Duration = Duration::from_secs(5);
+
+/// Longest reason of a server or a program in an error, in characters. Vulnerability gates write
+/// about 300, and the reasons of several mirrors must fit into a pod's message of 4 KiB.
+pub const REASON_CHARS: usize = 500;
+
+/// How long a credential provider or helper may run: kubelet's limit for providers.
+pub const CREDENTIAL_TIME: Duration = Duration::from_secs(60);
+
+/// Most output of a credential provider or helper, in bytes. Tokens have a few KiB.
+pub const CREDENTIAL_BYTES: u64 = 1024 * 1024;
+
+/// Bytes of a download between two reports of progress, so that not each packet wakes all pods.
+pub const PROGRESS_BYTES: u64 = 64 * 1024;

@@ -68,11 +68,13 @@ pub struct Logins {
     entries: Vec<(ImagePattern, Login)>,
     /// A program that the file names instead of logins.
     helpers: Vec<(Option<ImagePattern>, String)>,
+    /// Only then are its helpers run.
+    is_of_node: bool,
 }
 
 /// For which images a login is: `*.example.com:5000/team`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct ImagePattern {
+pub(crate) struct ImagePattern {
     host: String,
     path: String,
 }
@@ -130,7 +132,10 @@ impl Logins {
                 cred_helpers: None,
             }
         };
-        let mut logins = Self::default();
+        let mut logins = Self {
+            is_of_node: owner == Owner::Node,
+            ..Self::default()
+        };
         for (address, entry) in file.auths.unwrap_or_default() {
             if let Some(login) = read(&address, entry, owner)? {
                 logins.entries.push((ImagePattern::of(&address), login));
@@ -141,9 +146,27 @@ impl Logins {
             .sort_by(|(one, _), (other, _)| other.cmp(one));
         let helpers = file.cred_helpers.unwrap_or_default().into_iter();
         let helpers = helpers.map(|(address, helper)| (Some(ImagePattern::of(&address)), helper));
+        let mut helpers: Vec<(Option<ImagePattern>, String)> = helpers.collect();
+        helpers.sort_by(|(one, _), (other, _)| other.cmp(one));
         let store = file.creds_store.map(|store| (None, store));
-        logins.helpers = helpers.chain(store).collect();
+        logins.helpers = helpers.into_iter().chain(store).collect();
         Ok(logins)
+    }
+
+    /// Logins by the patterns of their images, as a credential provider gives them.
+    pub(crate) fn of_patterns(logins: impl Iterator<Item = (String, Login)>) -> Self {
+        let entries = logins.map(|(pattern, login)| (ImagePattern::of(&pattern), login));
+        let mut entries: Vec<(ImagePattern, Login)> = entries.collect();
+        entries.sort_by(|(one, _), (other, _)| other.cmp(one));
+        Self {
+            entries,
+            ..Self::default()
+        }
+    }
+
+    /// Whether this is the node's own file, and no pull secret.
+    pub(crate) fn is_of_node(&self) -> bool {
+        self.is_of_node
     }
 
     /// The logins for a repository with its host, such as `docker.io/library/redis`.
@@ -153,14 +176,15 @@ impl Logins {
         entries.filter_map(move |(place, login)| place.covers(&wanted).then_some(login))
     }
 
-    /// The program that would know a login for a repository. It is not run.
+    /// The credential helper that knows a login for a repository. An empty name means none.
     #[must_use]
     pub fn helper(&self, repository: &str) -> Option<&str> {
         let wanted = ImagePattern::of(repository);
         let fits =
             |place: &Option<ImagePattern>| place.as_ref().is_none_or(|place| place.covers(&wanted));
         let found = self.helpers.iter().find(|(place, _)| fits(place));
-        found.map(|(_, helper)| helper.as_str())
+        let helper = found.map(|(_, helper)| helper.as_str());
+        helper.filter(|helper| !helper.is_empty())
     }
 }
 
@@ -200,7 +224,7 @@ fn decode(auth: &str) -> Option<(String, String)> {
 
 impl ImagePattern {
     /// Docker's own registry has several names, and old entries name the version of its API.
-    fn of(address: &str) -> Self {
+    pub(crate) fn of(address: &str) -> Self {
         let address = address.split_once("://").map_or(address, |(_, rest)| rest);
         let (host, path) = address.split_once('/').unwrap_or((address, ""));
         let path = match path.trim_end_matches('/') {
@@ -220,7 +244,7 @@ impl ImagePattern {
         }
     }
 
-    fn covers(&self, image: &Self) -> bool {
+    pub(crate) fn covers(&self, image: &Self) -> bool {
         let (own, own_port) = self.host.split_once(':').unwrap_or((&self.host, ""));
         let (host, port) = image.host.split_once(':').unwrap_or((&image.host, ""));
         own_port == port

@@ -7,14 +7,18 @@
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt, stream};
+use parking_lot::Mutex;
+use pontoon_runtime::progress::{self, Progress};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 use crate::image::{Digest, Image};
+use crate::keyring::Keyring;
 use crate::library::{Ingest, Library, LibraryError};
-use crate::limits::{IDLE_ATTEMPTS, INDEX_DEPTH, PARALLEL_DOWNLOADS, RETRY_TIME};
-use crate::logins::{Login, Logins};
+use crate::limits::{IDLE_ATTEMPTS, INDEX_DEPTH, PARALLEL_DOWNLOADS, PROGRESS_BYTES, RETRY_TIME};
+use crate::logins::Login;
 use crate::manifest::{BadDocument, Descriptor, Document, assemble, stated_type};
 use crate::platform::Platform;
 use crate::reference::{Reference, Version};
@@ -29,9 +33,9 @@ pub enum PullError {
     #[error(transparent)]
     Settings(#[from] BadSettings),
     /// No registry gave it.
-    #[error("{what}: {}", .causes.join("; "))]
+    #[error("{what}{}", .causes.join("; "))]
     Registries {
-        /// What was asked for.
+        /// Which part was asked for, with a colon. It is empty for the image as a whole.
         what: String,
         /// What each registry said, with its address.
         causes: Vec<String>,
@@ -71,6 +75,43 @@ pub struct Sources<'a, L: ?Sized> {
     reference: &'a Reference,
     registries: Vec<Registry>,
     silence: Duration,
+    downloads: Mutex<Downloads>,
+}
+
+/// How much of the missing layers has arrived.
+#[derive(Default)]
+struct Downloads {
+    done_bytes: BTreeMap<Digest, u64>,
+    total_bytes: u64,
+}
+
+impl Downloads {
+    fn begin(&mut self, layers: &[&Descriptor]) {
+        for layer in layers {
+            self.done_bytes.insert(layer.digest.clone(), 0);
+            self.total_bytes = self.total_bytes.saturating_add(layer.size);
+        }
+        if !layers.is_empty() {
+            self.report();
+        }
+    }
+
+    fn reached(&mut self, blob: &Descriptor, offset: u64) {
+        if let Some(done) = self.done_bytes.get_mut(&blob.digest)
+            && (offset.abs_diff(*done) >= PROGRESS_BYTES || offset == blob.size)
+        {
+            *done = offset;
+            self.report();
+        }
+    }
+
+    fn report(&self) {
+        let done = self.done_bytes.values().copied();
+        progress::report(Progress::Downloading {
+            done_bytes: done.fold(0, u64::saturating_add),
+            total_bytes: Some(self.total_bytes),
+        });
+    }
 }
 
 impl<'a, L: Library + ?Sized> Sources<'a, L> {
@@ -78,11 +119,11 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
     ///
     /// # Errors
     /// [`PullError::Settings`], [`PullError::Registries`].
-    pub fn open(
+    pub async fn open(
         library: &'a L,
         reference: &'a Reference,
         settings: &Path,
-        logins: &[Logins],
+        keyring: &mut Keyring,
         silence: Duration,
     ) -> Result<Self, PullError> {
         let mut registries: Vec<Registry> = Vec::new();
@@ -91,13 +132,12 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
                 Some(mirror) => format!("{mirror}/{}", reference.repository()),
                 None => reference.place(),
             };
-            let logins = logins.iter().flat_map(|file| file.matching(&place));
-            let logins: Vec<Login> = logins.cloned().collect();
+            let logins: Vec<Login> = keyring.logins(&place).await;
             let base: String = endpoint.base.clone();
             let names = (reference.registry(), reference.repository());
             let registry = Registry::new(endpoint, names, logins, silence);
             registries.push(registry.map_err(|error| PullError::Registries {
-                what: format!("cannot ask the registry of {reference}"),
+                what: String::new(),
                 causes: vec![format!("{base}: {error}")],
                 last: error,
             })?);
@@ -107,6 +147,7 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
             reference,
             registries,
             silence,
+            downloads: Mutex::default(),
         })
     }
 
@@ -161,7 +202,22 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
         let config: Bytes = self.library.read(&at.digest).await?;
         let config = stored::fitting(node, &config)?;
         let image: Image = assemble(target, manifest, (at, layers), config)?;
-        let downloads = layers.iter().map(|layer| self.blob(layer).boxed());
+        let mut missing: Vec<&Descriptor> = Vec::new();
+        for layer in layers {
+            let is_repeated = missing.iter().any(|other| other.digest == layer.digest);
+            if !is_repeated && self.library.size(&layer.digest).await?.is_none() {
+                missing.push(layer);
+            }
+        }
+        self.downloads.lock().begin(&missing);
+        let downloads = missing.into_iter().map(|layer| {
+            let download = async move {
+                self.blob(layer).await?;
+                self.downloads.lock().reached(layer, layer.size);
+                Ok(())
+            };
+            download.boxed()
+        });
         let downloads: Vec<BoxFuture<'_, Result<(), PullError>>> = downloads.collect();
         let mut downloads = stream::iter(downloads).buffer_unordered(PARALLEL_DOWNLOADS);
         while let Some(downloaded) = downloads.next().await {
@@ -185,10 +241,7 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
                 Err(Failure::Library(error)) => return Err(error.into()),
             }
         }
-        Err(failures.into_error(format!(
-            "failed to resolve reference \"{}\"",
-            self.reference
-        )))
+        Err(failures.into_error(String::new()))
     }
 
     async fn ask(&self, registry: &Registry) -> Result<(Digest, Option<String>), Failure> {
@@ -233,11 +286,7 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
                 Err(error) => failures.add(registry, error),
             }
         }
-        let what = format!(
-            "failed to fetch the manifest {digest} of {}",
-            self.reference
-        );
-        Err(failures.into_error(what))
+        Err(failures.into_error(format!("manifest {}: ", short(digest))))
     }
 
     async fn store(&self, digest: &Digest, bytes: Bytes) -> Result<(), LibraryError> {
@@ -269,8 +318,7 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
                 Err(Failure::Library(error)) => return Err(error.into()),
             }
         }
-        let what = format!("failed to fetch {} of {}", blob.digest, self.reference);
-        Err(failures.into_error(what))
+        Err(failures.into_error(format!("blob {}: ", short(&blob.digest))))
     }
 
     /// Reads a blob from one registry. What another one sent before may be wrong, so damage of a
@@ -345,12 +393,18 @@ impl<'a, L: Library + ?Sized> Sources<'a, L> {
             // One piece too many is written, so that the library finds the blob damaged.
             if !piece.is_empty() {
                 ingest.write(piece).await?;
+                self.downloads.lock().reached(blob, ingest.offset());
             }
             if ingest.offset() > blob.size {
                 return Ok(());
             }
         }
     }
+}
+
+/// A digest as Docker shows it.
+fn short(digest: &Digest) -> &str {
+    digest.hex().get(..12).unwrap_or_default()
 }
 
 /// Who is at fault decides whether the next registry is asked.
@@ -381,18 +435,13 @@ impl Failures {
     }
 
     fn into_error(self, what: String) -> PullError {
+        let mut causes = Vec::from_iter(self.0.iter().map(|(base, why)| format!("{base}: {why}")));
         let last = self.0.last().map(|(_, error)| error.clone());
-        let causes = self
-            .0
-            .iter()
-            .map(|(base, error)| format!("{base}: {error}"));
-        PullError::Registries {
-            what,
-            causes: causes.collect(),
-            last: last.unwrap_or_else(|| {
-                let message = "no registry in its hosts.toml may be asked for this".to_owned();
-                RegistryError::Settings(message)
-            }),
-        }
+        let last: RegistryError = last.unwrap_or_else(|| {
+            let message = "no registry in its hosts.toml may be asked for this".to_owned();
+            causes.push(message.clone());
+            RegistryError::Settings(message)
+        });
+        PullError::Registries { what, causes, last }
     }
 }

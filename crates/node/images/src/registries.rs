@@ -219,9 +219,11 @@ fn endpoint(address: &str, fields: Fields, base: &Path) -> Result<Endpoint, Stri
         headers: headers(&fields.header)?,
         connect_time: match fields.dial_timeout.as_deref() {
             None => CONNECT_TIME,
-            Some(text) => duration(text).ok_or_else(|| {
-                format!("dial_timeout: {text:?} is not a duration such as \"5s\" or \"500ms\"")
-            })?,
+            Some(text) => duration(text)
+                .filter(|time| !time.is_zero())
+                .ok_or_else(|| {
+                    format!("dial_timeout: {text:?} is not a duration such as \"5s\" or \"500ms\"")
+                })?,
         },
         authorities: fields.ca.all().iter().map(|file| base.join(file)).collect(),
         certificates: fields.client.all().into_iter().map(certificate).collect(),
@@ -249,8 +251,12 @@ fn headers(table: &Table) -> Result<Vec<(String, String)>, String> {
 }
 
 /// A duration as Go writes it: numbers with units, one after another.
-fn duration(text: &str) -> Option<Duration> {
-    let mut rest: &str = text;
+pub(crate) fn duration(text: &str) -> Option<Duration> {
+    let mut rest: &str = match text {
+        "" => return None,
+        "0" => "",
+        text => text,
+    };
     let mut total: f64 = 0.0;
     while !rest.is_empty() {
         let digits = rest.find(|c: char| !c.is_ascii_digit() && c != '.')?;
@@ -271,9 +277,7 @@ fn duration(text: &str) -> Option<Duration> {
         total += number.parse::<f64>().ok()? * seconds;
         rest = after;
     }
-    Duration::try_from_secs_f64(total)
-        .ok()
-        .filter(|duration| !duration.is_zero())
+    Duration::try_from_secs_f64(total).ok()
 }
 
 #[cfg(test)]

@@ -1,77 +1,44 @@
 //! One registry or mirror, asked for one repository (OCI's distribution specification).
+//!
+//! Invariant: logins, their tokens and the headers of `hosts.toml` go only to the endpoint's own
+//! host. Logins also go to the token server that this host names. A host that a redirect leads to
+//! is asked as nobody.
 
 use bytes::{Bytes, BytesMut};
 use futures::StreamExt;
 use futures::stream::BoxStream;
+use pontoon_trust::{Trust, offering_http};
 use reqwest::header::{
-    ACCEPT, CONTENT_RANGE, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, RANGE,
+    ACCEPT, AUTHORIZATION, CONTENT_RANGE, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue, RANGE,
 };
-use reqwest::{Certificate, Client, Identity, Method, Response, StatusCode, Url};
-use std::error::Error;
+use reqwest::{Client, Method, RequestBuilder, Response, StatusCode, Url, redirect};
+use rustls::ClientConfig;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use std::collections::HashMap;
+use std::fmt::Display;
 use std::fs;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{sleep, timeout};
 
-use crate::access::Access;
+use crate::access::{Access, Asking};
 use crate::image::Digest;
-use crate::limits::{DOCUMENT_BYTES, IDLE_ATTEMPTS, LOGIN_ATTEMPTS, RETRY_TIME};
+use crate::limits::{
+    BUSY_ATTEMPTS, BUSY_MIRROR_TIME, BUSY_TIME, DOCUMENT_BYTES, IDLE_ATTEMPTS, LOGIN_ATTEMPTS,
+    REDIRECTS, RETRY_TIME,
+};
 use crate::logins::Login;
 use crate::manifest::{DOCKER_INDEX, DOCKER_MANIFEST, OCI_INDEX, OCI_MANIFEST};
 use crate::registries::Endpoint;
 
-/// What went wrong with one registry.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum RegistryError {
-    /// It does not have it.
-    #[error("not found")]
-    Absent,
-    /// It does not show it to this login, or to nobody.
-    #[error("pull access denied")]
-    Denied,
-    /// No connection, or a broken one. It may work again.
-    #[error("{0}")]
-    Network(String),
-    /// It sent nothing for too long.
-    #[error("it sent nothing for {} seconds", .0.as_secs_f32())]
-    Silent(Duration),
-    /// It answered something of no use.
-    #[error("{0}")]
-    Answer(String),
-    /// Its settings on this node are wrong.
-    #[error("{0}")]
-    Settings(String),
-}
+pub mod answer;
+mod error;
 
-impl RegistryError {
-    /// The causes in one line. Addresses are left out, because those of blobs can have secrets.
-    pub fn network(error: reqwest::Error) -> Self {
-        let error = error.without_url();
-        let mut text: String = error.to_string();
-        let mut source: Option<&dyn Error> = error.source();
-        while let Some(cause) = source {
-            let cause_text = cause.to_string();
-            if !text.contains(&cause_text) {
-                text = format!("{text}: {cause_text}");
-            }
-            source = cause.source();
-        }
-        // rustls' word for an answer that is not TLS.
-        if text.contains("InvalidContentType") {
-            text = "it does not speak TLS; to use plain HTTP, write server = \"http://HOST:PORT\" \
-                    into its hosts.toml on the node"
-                .to_owned();
-        }
-        Self::Network(text)
-    }
-
-    /// Whether the same request can succeed a moment later.
-    #[must_use]
-    pub fn may_pass(&self) -> bool {
-        matches!(self, Self::Network(_) | Self::Silent(_))
-    }
-}
+use answer::Reason;
+pub use error::RegistryError;
 
 /// Asks one endpoint for one repository.
 #[derive(Debug)]
@@ -81,8 +48,20 @@ pub struct Registry {
     repository: String,
     /// The registry whose images a mirror is asked for.
     namespace: Option<String>,
-    access: Mutex<Access>,
+    access: Arc<Mutex<Access>>,
+    /// For the hosts that redirects lead to, by origin.
+    elsewhere: parking_lot::Mutex<HashMap<String, Arc<Mutex<Access>>>>,
     silence: Duration,
+}
+
+/// What is asked for, at whichever host.
+#[derive(Clone, Copy)]
+struct Request<'a> {
+    method: &'a Method,
+    /// Below the repository: `manifests/TAG` or `blobs/DIGEST`.
+    path: &'a str,
+    /// The first byte.
+    offset: u64,
 }
 
 /// What a registry says of a tag or a digest.
@@ -111,7 +90,8 @@ impl Registry {
             client: client(&endpoint)?,
             repository: repository.to_owned(),
             namespace: endpoint.mirror.as_ref().map(|_| registry.to_owned()),
-            access: Mutex::new(Access::new(logins)),
+            access: Arc::new(Mutex::new(Access::new(logins))),
+            elsewhere: parking_lot::Mutex::default(),
             endpoint,
             silence,
         })
@@ -126,7 +106,29 @@ impl Registry {
     /// pull.
     pub async fn head(&self, version: &str) -> Result<Head, RegistryError> {
         let path = format!("manifests/{version}");
-        let response: Response = self.repeat(Method::HEAD, &path).await?;
+        // The answer to HEAD has no body with a reason, and some registries do not know the method.
+        let response: Response = match self.repeat(Method::HEAD, &path).await {
+            Ok(response) => response,
+            // Most mirrors lack most images.
+            Err(error @ RegistryError::Absent(_)) if self.endpoint.mirror.is_some() => {
+                return Err(error);
+            }
+            Err(RegistryError::Busy { .. }) => {
+                let request = Request {
+                    method: &Method::GET,
+                    path: &path,
+                    offset: 0,
+                };
+                self.follow(request).await?
+            }
+            Err(
+                RegistryError::Absent(_)
+                | RegistryError::Denied(_)
+                | RegistryError::Forbidden(_)
+                | RegistryError::Refused(_),
+            ) => self.repeat(Method::GET, &path).await?,
+            Err(error) => return Err(error),
+        };
         let text = |name: &str| response.headers().get(name)?.to_str().ok();
         Ok(Head {
             digest: text("docker-content-digest").and_then(|text| text.parse().ok()),
@@ -167,61 +169,137 @@ impl Registry {
     async fn repeat(&self, method: Method, path: &str) -> Result<Response, RegistryError> {
         for attempt in 1..IDLE_ATTEMPTS {
             match self.send(method.clone(), path, 0).await {
-                Err(RegistryError::Network(_)) => sleep(RETRY_TIME * attempt).await,
+                Err(RegistryError::Network(_) | RegistryError::Busy { wait: None, .. }) => {
+                    sleep(RETRY_TIME * attempt).await;
+                }
                 other => return other,
             }
         }
         self.send(method, path, 0).await
     }
 
-    /// Sends a request, with as many logins as it takes.
+    /// Sends a request, and again after each wait that a server asks for.
     async fn send(
         &self,
         method: Method,
         path: &str,
         offset: u64,
     ) -> Result<Response, RegistryError> {
-        let url: Url = self.address(path)?;
-        let scope = format!("repository:{}:pull", self.repository);
+        let request = Request {
+            method: &method,
+            path,
+            offset,
+        };
+        let mut left: Duration = match self.endpoint.mirror {
+            Some(_) => BUSY_MIRROR_TIME,
+            None => BUSY_TIME,
+        };
+        for _ in 1..BUSY_ATTEMPTS {
+            match self.follow(request).await {
+                Err(RegistryError::Busy {
+                    wait: Some(wait), ..
+                }) if wait <= left => {
+                    left -= wait;
+                    sleep(wait.max(RETRY_TIME)).await;
+                }
+                other => return other,
+            }
+        }
+        self.follow(request).await
+    }
+
+    /// Sends a request, and follows its redirects.
+    async fn follow(&self, request: Request<'_>) -> Result<Response, RegistryError> {
+        let first: Url = self.address(request.path)?;
+        let mut url: Url = first.clone();
+        for _ in 0..=REDIRECTS {
+            let is_own: bool = is_same_server(&first, &url);
+            let placed = |error: RegistryError| match is_own {
+                true => error,
+                false => error.elsewhere(&format!("it redirects to {}", answer::host(&url))),
+            };
+            let response = self.authorized(request, &url, is_own).await;
+            let response: Response = response.map_err(placed)?;
+            if matches!(response.status().as_u16(), 200 | 206) {
+                return Ok(response);
+            }
+            let Some(next) = answer::redirect(&response) else {
+                return Err(placed(RegistryError::of(response, "it").await));
+            };
+            if url.scheme() == "https" && next.scheme() != "https" {
+                let host: String = answer::host(&next);
+                let message = format!("it redirects to {host}, which is not encrypted");
+                return Err(RegistryError::Answer(message));
+            }
+            url = next;
+        }
+        let message = format!("it redirects more than {REDIRECTS} times");
+        Err(RegistryError::Answer(message))
+    }
+
+    /// Asks one host, with as many logins as it takes. A refusal of the last one is an answer too.
+    async fn authorized(
+        &self,
+        request: Request<'_>,
+        url: &Url,
+        is_own: bool,
+    ) -> Result<Response, RegistryError> {
+        let (access, repository) = match is_own {
+            true => (Arc::clone(&self.access), None),
+            false => (self.access_elsewhere(url), repository_in(url)),
+        };
+        let asking = Asking {
+            client: &self.client,
+            repository: repository.unwrap_or(&self.repository),
+            is_plain: url.scheme() == "http",
+            patience: self.endpoint.connect_time + self.silence,
+        };
         for _ in 0..LOGIN_ATTEMPTS {
-            let pass: Option<HeaderValue> = self.access.lock().await.pass();
-            let mut request = self.client.request(method.clone(), url.clone());
-            for (name, value) in &self.endpoint.headers {
-                request = request.header(name, value);
-            }
-            if path.starts_with("manifests/") {
-                let types = [OCI_INDEX, DOCKER_INDEX, OCI_MANIFEST, DOCKER_MANIFEST];
-                request = request.header(ACCEPT, types.join(", "));
-            }
-            if offset > 0 {
-                request = request.header(RANGE, format!("bytes={offset}-"));
-            }
+            let pass: Option<HeaderValue> = access.lock().await.pass();
+            let mut builder: RequestBuilder = self.builder(request, url, is_own);
             if let Some(pass) = &pass {
-                request = request.header("authorization", pass);
+                builder = builder.header(AUTHORIZATION, pass);
             }
-            let patience = self.endpoint.connect_time + self.silence;
-            let response = timeout(patience, request.send()).await;
+            let response = timeout(asking.patience, builder.send()).await;
             let response = response.map_err(|_| RegistryError::Silent(self.silence))?;
             let response = response.map_err(RegistryError::network)?;
             let status = response.status();
             if !matches!(status, StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN) {
                 if pass.is_some() {
-                    self.access.lock().await.accepted();
+                    access.lock().await.accepted();
                 }
-                return checked(response);
+                return Ok(response);
             }
-            let plain = self.endpoint.base.starts_with("http://");
-            let mut access = self.access.lock().await;
-            let renewed = access.renew(
-                &self.client,
-                pass.as_ref(),
-                response.headers(),
-                (&scope, plain),
-            );
-            let renewed = timeout(patience, renewed).await;
-            renewed.map_err(|_| RegistryError::Silent(self.silence))??;
+            let mut access = access.lock().await;
+            if !access
+                .renew(asking, pass.as_ref(), response.headers())
+                .await?
+            {
+                return Ok(response);
+            }
         }
-        Err(RegistryError::Denied)
+        Err(RegistryError::Denied(Reason::default()))
+    }
+
+    fn access_elsewhere(&self, url: &Url) -> Arc<Mutex<Access>> {
+        let nobody = || Arc::new(Mutex::new(Access::new(Vec::new())));
+        let origin: String = url.origin().ascii_serialization();
+        Arc::clone(self.elsewhere.lock().entry(origin).or_insert_with(nobody))
+    }
+
+    fn builder(&self, request: Request<'_>, url: &Url, is_own: bool) -> RequestBuilder {
+        let mut builder = self.client.request(request.method.clone(), url.clone());
+        for (name, value) in self.endpoint.headers.iter().filter(|_| is_own) {
+            builder = builder.header(name, value);
+        }
+        if request.path.starts_with("manifests/") {
+            let types = [OCI_INDEX, DOCKER_INDEX, OCI_MANIFEST, DOCKER_MANIFEST];
+            builder = builder.header(ACCEPT, types.join(", "));
+        }
+        if request.offset > 0 {
+            builder = builder.header(RANGE, format!("bytes={}-", request.offset));
+        }
+        builder
     }
 
     fn address(&self, path: &str) -> Result<Url, RegistryError> {
@@ -236,14 +314,16 @@ impl Registry {
     }
 }
 
-fn checked(response: Response) -> Result<Response, RegistryError> {
-    let status = response.status();
-    match status.as_u16() {
-        200 | 206 => Ok(response),
-        404 | 410 => Err(RegistryError::Absent),
-        408 | 429 | 500..=599 => Err(RegistryError::Network(format!("it answered {status}"))),
-        _ => Err(RegistryError::Answer(format!("it answered {status}"))),
-    }
+/// Whether a redirect stays at its server. A step from port 80 to port 443 does.
+pub fn is_same_server(from: &Url, to: &Url) -> bool {
+    let is_upgrade = to.scheme() == "https" && from.port().is_none() && to.port().is_none();
+    from.origin() == to.origin() || is_upgrade && from.host() == to.host()
+}
+
+/// The repository in the address of a manifest or a blob.
+fn repository_in(url: &Url) -> Option<&str> {
+    let (_, below) = url.path().split_once("/v2/")?;
+    below.rsplitn(3, '/').nth(2)
 }
 
 /// The first byte of `bytes START-END/SIZE`.
@@ -268,41 +348,14 @@ pub async fn limited(response: Response) -> Result<Bytes, RegistryError> {
 }
 
 /// A client with the settings of an endpoint. One that is asked by HTTPS is not left for plain
-/// HTTP.
+/// HTTP. It follows no redirect, because each host gets other headers.
 fn client(endpoint: &Endpoint) -> Result<Client, RegistryError> {
-    // The library builds its own TLS, with the provider of the process. All of Pontoon uses ring.
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let wrong = |field: &str, file: &Path, error: &dyn std::fmt::Display| {
-        RegistryError::Settings(format!("{field}: {}: {error}", file.display()))
-    };
-    let read =
-        |field: &str, file: &Path| fs::read(file).map_err(|error| wrong(field, file, &error));
     let mut builder = Client::builder()
         .user_agent(concat!("pontoon/", env!("CARGO_PKG_VERSION")))
         .connect_timeout(endpoint.connect_time)
         .https_only(endpoint.base.starts_with("https://"))
-        .tls_danger_accept_invalid_certs(endpoint.skip_verify);
-    let mut authorities: Vec<Certificate> = Vec::new();
-    for file in &endpoint.authorities {
-        let found = Certificate::from_pem_bundle(&read("ca", file)?);
-        authorities.extend(found.map_err(|error| wrong("ca", file, &error))?);
-    }
-    if !authorities.is_empty() {
-        builder = builder.tls_certs_merge(authorities);
-    }
-    match endpoint.certificates.as_slice() {
-        [] => {}
-        [(file, key)] => {
-            let mut pem: Vec<u8> = read("client", file)?;
-            if let Some(key) = key {
-                pem.push(b'\n');
-                pem.extend(read("client", key)?);
-            }
-            let identity = Identity::from_pem(&pem);
-            builder = builder.identity(identity.map_err(|error| wrong("client", file, &error))?);
-        }
-        [_, (file, _), ..] => return Err(wrong("client", file, &"only one certificate is used")),
-    }
+        .redirect(redirect::Policy::none())
+        .tls_backend_preconfigured(offering_http(tls(endpoint)?));
     for (name, value) in &endpoint.headers {
         if HeaderName::try_from(name).is_err() || HeaderValue::try_from(value).is_err() {
             let message = format!("header.{name} cannot be sent");
@@ -318,6 +371,34 @@ fn client(endpoint: &Endpoint) -> Result<Client, RegistryError> {
             RegistryError::Network(message) => RegistryError::Settings(message),
             other => other,
         })
+}
+
+/// Whom an endpoint's `ca` and `skip_verify` trust, and its `client` certificate.
+fn tls(endpoint: &Endpoint) -> Result<ClientConfig, RegistryError> {
+    let wrong = |field: &str, file: &Path, error: &dyn Display| {
+        RegistryError::Settings(format!("{field}: {}: {error}", file.display()))
+    };
+    let read =
+        |field: &str, file: &Path| fs::read(file).map_err(|error| wrong(field, file, &error));
+    let mut trust: Trust = match endpoint.skip_verify {
+        true => Trust::unverified(),
+        false => Trust::system(),
+    };
+    for file in &endpoint.authorities {
+        let named = Trust::from_pem(&read("ca", file)?);
+        trust = trust.or(named.map_err(|error| wrong("ca", file, &error))?);
+    }
+    let (file, key_file) = match endpoint.certificates.as_slice() {
+        [] => return Ok(trust.tls().with_no_client_auth()),
+        [(file, key)] => (file, key.as_ref().unwrap_or(file)),
+        [_, (file, _), ..] => return Err(wrong("client", file, &"only one certificate is used")),
+    };
+    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&read("client", file)?).collect();
+    let chain = chain.map_err(|error| wrong("client", file, &error))?;
+    let key = PrivateKeyDer::from_pem_slice(&read("client", key_file)?);
+    let key = key.map_err(|_| wrong("client", key_file, &"it has no private key in PEM"))?;
+    let config = trust.tls().with_client_auth_cert(chain, key);
+    config.map_err(|error| wrong("client", file, &error))
 }
 
 /// A web proxy is not asked for what listens on this machine.

@@ -24,6 +24,7 @@ pub mod ipc;
 pub mod limits;
 pub mod log;
 pub mod mounts;
+pub mod progress;
 pub mod records;
 pub mod runc;
 pub mod signals;

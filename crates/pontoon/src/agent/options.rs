@@ -154,6 +154,7 @@ pub(crate) fn arguments() -> Vec<Arg> {
     ];
     flags.extend(super::housekeeping::arguments());
     flags.extend(crate::gateway::arguments());
+    flags.extend(crate::credential_providers::arguments());
     flags
 }
 

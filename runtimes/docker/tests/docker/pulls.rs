@@ -1,6 +1,7 @@
 //! Docker fetches from a real registry, with the logins of pods.
 
 use pontoon_runtime::conformance::{Subject, sample};
+use pontoon_runtime::progress::{Progress, observe};
 use pontoon_runtime::{ImageRequest, PullPolicy, RuntimeError};
 use serde_json::json;
 use std::path::Path;
@@ -82,8 +83,13 @@ async fn a_private_image_is_fetched_with_the_pods_login_and_stays_private() {
     let pull = async |image: &str, policy, passwords: &[&str]| {
         runtime.pull_image(&request(image, policy, passwords)).await
     };
-    let pulled = pull(&image, PullPolicy::IfNotPresent, &["wrong", PASSWORD]).await;
-    let exact = pulled.unwrap().id;
+    let (pulled, progress) = observe(pull(&image, PullPolicy::IfNotPresent, &["wrong", PASSWORD]));
+    let exact = pulled.await.unwrap().id;
+    let last = *progress.borrow();
+    assert!(
+        matches!(last, Some(Progress::Pulled { size_bytes: 1.. })),
+        "{last:?}"
+    );
     for name in [&image, &exact] {
         assert_eq!(
             pull(name, PullPolicy::Never, &[PASSWORD]).await.unwrap().id,

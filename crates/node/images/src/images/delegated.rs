@@ -10,15 +10,17 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use pontoon_runtime::progress::{self, Progress};
 use pontoon_runtime::{ImageRequest, ImageStatus, PullPolicy, RuntimeError};
 
-use super::refusal::{absent, refuse_archive, unavailable};
-use super::{NEVER_ABSENT, NEVER_PRIVATE, flight, read, store, user};
+use super::refusal::{absent, refuse_archive, remark, unavailable};
+use super::{ALWAYS_LOADED, NEVER_ABSENT, NEVER_PRIVATE, flight, read, store, user};
 use crate::archive::repack::repack;
 use crate::cache::Cache;
 use crate::flights::Flights;
 use crate::grants::Grants;
 use crate::image::{Digest, ImageConfig};
+use crate::keyring::Keyring;
 use crate::logins::{Login, Logins, Owner};
 use crate::platform::Platform;
 use crate::reference::Reference;
@@ -40,7 +42,8 @@ pub trait Engine: Send + Sync + 'static {
     /// The image of a name, if the engine has it.
     async fn find(&self, name: &Reference) -> Result<Option<Kept>, RuntimeError>;
 
-    /// Fetches an image. The refusal of a registry is [`RuntimeError::ImageNotFound`].
+    /// Fetches an image. The refusal of a registry is [`RuntimeError::ImageNotFound`]. The engine
+    /// may [report](progress::report) how far it is.
     async fn pull(&self, name: &Reference, login: Option<&Login>) -> Result<(), RuntimeError>;
 
     /// Reads an archive in the form of `docker save` with `manifest.json`.
@@ -106,19 +109,36 @@ impl<E: Engine> Delegated<E> {
         }
         let pulled = self.pulls.join(flight(&name, &logins), || {
             let (engine, grants) = (Arc::clone(&self.engine), Arc::clone(&self.grants));
-            let (name, place) = (name.clone(), name.place());
-            let logins = logins.iter().flat_map(|file| file.matching(&place));
-            let logins: Vec<Login> = logins.cloned().collect();
-            let cache = Arc::clone(&self.cache);
+            let (name, cache) = (name.clone(), Arc::clone(&self.cache));
             async move {
+                progress::report(Progress::Resolving);
                 let before = engine.find(&name).await?.map(|kept| kept.id);
-                let kept = pull(&*engine, &grants, &name, &logins).await?;
+                let mut keyring = Keyring::new(logins);
+                let logins: Vec<Login> = keyring.logins(&name.place()).await;
+                let kept = pull(&*engine, &grants, &name, &logins).await;
+                let kept = kept.map_err(|error| remark(error, keyring.failures()))?;
                 cache.pulled(&name, before.as_ref(), &kept.id);
                 Ok(kept)
             }
             .boxed()
         });
-        pulled.await.map(status)
+        match pulled.await {
+            Ok(kept) => Ok(status(kept)),
+            Err(error) => {
+                let is_always = request.policy == PullPolicy::Always;
+                let is_ignored = is_always && self.is_loaded(&name).await;
+                Err(remark(
+                    error,
+                    is_ignored.then_some(ALWAYS_LOADED).as_slice(),
+                ))
+            }
+        }
+    }
+
+    /// Whether the name leads to an image that no pull of this node has brought.
+    async fn is_loaded(&self, name: &Reference) -> bool {
+        let kept = self.engine.find(name).await.ok().flatten();
+        kept.is_some_and(|kept| !self.cache.has(name, &kept.id))
     }
 
     /// The image of a container that is about to start. Nothing is fetched.

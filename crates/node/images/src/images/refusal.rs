@@ -1,8 +1,10 @@
-//! Errors in the words of a runtime, with what a person can do.
+//! Errors in the words of a runtime, with what a person can do. Their messages do not name the
+//! image: the caller knows it.
 
 use pontoon_runtime::RuntimeError;
 
 use crate::archive::ArchiveError;
+use crate::keyring::Keyring;
 use crate::library::LibraryError;
 use crate::puller::PullError;
 use crate::reference::Reference;
@@ -25,18 +27,15 @@ pub fn unavailable(error: impl ToString) -> RuntimeError {
 /// An image that cannot be used is as good as none; what fails on the node may pass.
 pub fn refuse(image: &str, error: ImageError) -> RuntimeError {
     match error {
-        ImageError::Library(LibraryError::Node { .. }) => {
-            unavailable(format!("image {image:?}: {error}"))
-        }
+        ImageError::Library(LibraryError::Node { .. }) => unavailable(error),
         _ => absent(image, error.to_string()),
     }
 }
 
-/// `helper` is a program that might know a login, and is not run.
 pub fn refuse_pull(
     image: &str,
     reference: &Reference,
-    helper: Option<&str>,
+    keyring: &Keyring,
     error: PullError,
 ) -> RuntimeError {
     let text = error.to_string();
@@ -45,24 +44,33 @@ pub fn refuse_pull(
         PullError::Settings(_) => return unavailable(text),
         PullError::Registries { last, .. } => last,
     };
-    match last {
-        RegistryError::Absent => absent(image, text),
-        RegistryError::Denied => {
+    let refusal: RuntimeError = match last {
+        RegistryError::Denied(_) if keyring.failures().is_empty() => {
             let registry = reference.registry();
-            let advice = match helper {
-                None => format!(
-                    "the repository does not exist, or the pod needs a login for {registry} in its \
-                     imagePullSecrets"
-                ),
-                Some(helper) => format!(
-                    "a file with logins names the program {helper:?} instead of a login for \
-                     {registry}, and programs are not run; write the login into its \"auths\""
-                ),
-            };
+            let advice = format!(
+                "the repository does not exist, or the pod needs a login for {registry} in its \
+                 imagePullSecrets"
+            );
             absent(image, format!("{text} ({advice})"))
         }
+        RegistryError::Absent(_) | RegistryError::Denied(_) | RegistryError::Forbidden(_) => {
+            absent(image, text)
+        }
         _ => unavailable(text),
+    };
+    remark(refusal, keyring.failures())
+}
+
+/// Adds remarks to the message of a pull that failed.
+pub fn remark(mut error: RuntimeError, remarks: &[impl AsRef<str>]) -> RuntimeError {
+    if let RuntimeError::ImageNotFound { message, .. } | RuntimeError::Unavailable { message } =
+        &mut error
+    {
+        for remark in remarks {
+            *message = format!("{message} ({})", remark.as_ref());
+        }
     }
+    error
 }
 
 pub fn refuse_archive(error: ArchiveError) -> RuntimeError {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pontoon_runtime::RuntimeError;
+use pontoon_runtime::progress::{self, Progress};
 
 use super::ImageSettings;
 use super::refusal::{refuse, refuse_archive, refuse_pull, unavailable};
@@ -16,6 +17,7 @@ use crate::archive::{self, Loaded};
 use crate::cache::Cache;
 use crate::grants::Grants;
 use crate::image::{Digest, Image};
+use crate::keyring::Keyring;
 use crate::library::{Library, LibraryError};
 use crate::logins::{Login, Logins, Owner};
 use crate::platform::Platform;
@@ -115,21 +117,16 @@ impl<L: Library> Store<L> {
         &self,
         name: &str,
         reference: &Reference,
-        logins: &[Logins],
+        logins: Vec<Logins>,
     ) -> Result<Image, RuntimeError> {
+        progress::report(Progress::Resolving);
         let _hold = self.hold().await?;
-        let helper = logins
-            .iter()
-            .find_map(|file| file.helper(&reference.place()));
-        let refused = |error: PullError| refuse_pull(name, reference, helper, error);
-        let registries = &self.settings.registries;
-        let sources = Sources::open(&*self.library, reference, registries, logins, self.silence);
-        let pulled: Pulled = sources
-            .map_err(refused)?
-            .pull(&self.node)
-            .await
-            .map_err(refused)?;
+        let mut keyring = Keyring::new(logins);
+        let pulled = self.fetch(reference, &mut keyring).await;
+        let pulled: Pulled =
+            pulled.map_err(|error| refuse_pull(name, reference, &keyring, error))?;
         let image: Image = pulled.image;
+        progress::report(Progress::Unpacking);
         let unpacked = self.library.unpack(&image).await;
         unpacked.map_err(|error| refuse(name, error.into()))?;
         self.grant(reference, &image.target, pulled.login.as_ref())?;
@@ -139,7 +136,26 @@ impl<L: Library> Store<L> {
         named.await.map_err(unavailable)?;
         self.cache.pulled(reference, before.as_ref(), &image.target);
         tracing::info!(image = %reference, digest = %image.target, "pulled an image");
+        if let Ok(size_bytes) = stored::size(&*self.library, &image).await {
+            progress::report(Progress::Pulled { size_bytes });
+        }
         Ok(image)
+    }
+
+    async fn fetch(
+        &self,
+        reference: &Reference,
+        keyring: &mut Keyring,
+    ) -> Result<Pulled, PullError> {
+        let registries = &self.settings.registries;
+        let sources = Sources::open(&*self.library, reference, registries, keyring, self.silence);
+        sources.await?.pull(&self.node).await
+    }
+
+    /// Whether the name leads to an image that no pull of this node has brought.
+    pub async fn is_loaded(&self, reference: &Reference) -> bool {
+        let target = self.target_of(reference).await.ok().flatten();
+        target.is_some_and(|target| !self.cache.has(reference, &target))
     }
 
     fn grant(

@@ -6,9 +6,11 @@ use super::*;
 use crate::directory::DirectoryLibrary;
 use crate::sample::{self, Sample, Tar};
 
+mod habits;
 mod hostile;
 mod logins;
 mod mock;
+mod progress;
 mod pulls;
 mod real;
 

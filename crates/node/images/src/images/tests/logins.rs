@@ -6,7 +6,7 @@ use base64::engine::general_purpose::STANDARD;
 use super::mock::{Mock, Reply, Request, registry};
 use super::*;
 
-fn config(host: &str, user: &str) -> String {
+pub(super) fn config(host: &str, user: &str) -> String {
     let auth = STANDARD.encode(format!("{user}:secret"));
     format!(r#"{{"auths": {{"{host}": {{"auth": "{auth}"}}}}}}"#)
 }
@@ -81,7 +81,7 @@ async fn a_private_image_is_for_pods_with_its_login() {
 }
 
 #[tokio::test]
-async fn identity_tokens_are_exchanged_and_helpers_are_not_run() {
+async fn identity_tokens_are_exchanged_and_the_helpers_of_pods_are_not_run() {
     let (mock, node) = private().await;
     let token = r#"{"auths": {"ex.org": {"identitytoken": "long-lived"}}}"#;
     let policy = PullPolicy::Always;
@@ -123,5 +123,27 @@ async fn a_mirror_does_not_see_the_login_of_the_registry() {
         requests
             .iter()
             .all(|request| request.header("authorization").is_empty())
+    );
+}
+
+#[tokio::test]
+async fn a_credential_provider_is_asked_only_for_a_pull_and_its_login_is_for_all_pods() {
+    let (mock, node) = private().await;
+    for registry in ["provided.test", "broken.test"] {
+        node.set(registry, &format!("server = \"http://{}\"", mock.address));
+    }
+    let plugin = crate::providers::tests::Plugin::new(
+        r#"case "$request" in *broken*) echo "no identity" >&2; exit 3;; esac
+           answer Image '"0s"' provided.test"#,
+    );
+    let providers = plugin.providers("[provided.test, broken.test]", "1h");
+    providers.install();
+    node.pull("provided.test/a:1").await.expect("its login");
+    node.pull("provided.test/a:1").await.expect("it is there");
+    assert_eq!(plugin.images(), ["provided.test/a"]);
+    let message = node.pull("broken.test/a").await.expect_err("no login");
+    assert!(
+        message.contains("pull access denied") && message.contains("no identity"),
+        "{message}"
     );
 }

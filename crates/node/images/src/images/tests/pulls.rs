@@ -46,8 +46,7 @@ async fn mirrors_are_asked_in_order_and_settings_need_no_restart() {
     node.set("docker.io", &hosts(""));
     let message = node.pull("redis").await.expect_err("nobody has it");
     assert!(
-        message.contains("failed to resolve reference \"docker.io/library/redis:latest\"")
-            && message.contains("not found"),
+        message.matches("redis").count() == 1 && message.contains("/v2: not found"),
         "{message}"
     );
     node.set(

@@ -28,10 +28,14 @@ fn run(program: &str, arguments: &[&str]) -> Vec<u8> {
 
 /// Starts a registry that only Ann may use. Its certificate lies in `certificate.pem`.
 fn start(place: &Path) -> Registry {
-    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).expect("a certificate");
+    // It is marked as an authority, as `openssl req -x509` does.
+    let mut params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).expect("a name");
+    params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+    let key = rcgen::KeyPair::generate().expect("a key");
+    let certificate = params.self_signed(&key).expect("a certificate");
     let file = |name: &str| place.join(name).display().to_string();
-    std::fs::write(file("certificate.pem"), made.cert.pem()).expect("written");
-    std::fs::write(file("key.pem"), made.signing_key.serialize_pem()).expect("written");
+    std::fs::write(file("certificate.pem"), certificate.pem()).expect("written");
+    std::fs::write(file("key.pem"), key.serialize_pem()).expect("written");
     std::fs::write(file("users"), run("htpasswd", &["-Bbn", "ann", "secret"])).expect("written");
     let config = serde_json::json!({
         "version": "0.1",
@@ -76,6 +80,9 @@ async fn images_come_from_dockers_registry_with_tls_and_a_login() {
 
     let message = node.pull(&image).await.expect_err("an unknown authority");
     assert!(message.contains("certificate"), "{message}");
+    node.set(&registry.address, "skip_verify = true");
+    let message = node.pull(&image).await.expect_err("no login");
+    assert!(message.contains("authentication required"), "{message}");
     let certificate = node.path().join("certificate.pem");
     node.set(&registry.address, &format!("ca = {certificate:?}"));
     let message = node.pull(&image).await.expect_err("no login");
