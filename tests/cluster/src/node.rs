@@ -7,7 +7,7 @@ use pontoon_apiserver::{
     serve::{Service, serve_stream},
 };
 use pontoon_wire::node::v1 as wire;
-use pontoon_wire::pontoon::v1::{Image, ImagesResponse};
+use pontoon_wire::pontoon::v1::{Image, ImagesResponse, PullProgress};
 use prost::Message as _;
 use serde_json::json;
 use std::sync::Arc;
@@ -99,22 +99,28 @@ async fn answer_tunnel(mut nodes: NodesClient<Channel>, open: wire::OpenTunnel) 
             say(Frame::ExitCode(code.unwrap_or(0))).await;
         }
         Request::Images(images) => {
-            let mut bytes = 0;
+            let mut archive = Vec::new();
             while matches!(images.order, Some(Order::Load(_)))
                 && let Ok(Some(message)) = input.message().await
                 && let Some(Frame::Stdin(piece)) = message.frame
             {
-                bytes += piece.len();
+                archive.extend_from_slice(&piece);
             }
             let name = match images.order {
                 Some(Order::Pull(name) | Order::Remove(name)) => name,
+                _ if archive == b"latest" => "docker.io/library/web:latest".to_owned(),
                 _ => "docker.io/library/web:1".to_owned(),
             };
+            let progress = PullProgress {
+                text: "unpacking".to_owned(),
+                ..PullProgress::default()
+            };
+            say(Frame::Stderr(progress.encode_to_vec().into())).await;
             let image = Image {
                 runtime: "process".to_owned(),
                 names: vec![name],
                 digest: format!("sha256:{}", "0a".repeat(32)),
-                size_bytes: bytes as u64,
+                size_bytes: archive.len() as u64,
             };
             let answer = ImagesResponse {
                 images: vec![image],

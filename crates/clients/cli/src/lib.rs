@@ -27,6 +27,7 @@ mod limits;
 mod manifests;
 mod pods;
 mod progress;
+mod pulls;
 mod resources;
 mod rights;
 mod session;

@@ -35,6 +35,16 @@ impl Progress {
         }
     }
 
+    /// As [`Progress::set`], for something that does not borrow the spinner.
+    pub fn setter(&self) -> impl Fn(String) + Send + use<> {
+        let bar = self.0.clone();
+        move |message| {
+            if let Some(bar) = &bar {
+                bar.set_message(message);
+            }
+        }
+    }
+
     /// Steps aside while something is printed.
     pub fn pause<T>(&self, print: impl FnOnce() -> T) -> T {
         match &self.0 {

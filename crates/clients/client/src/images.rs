@@ -4,15 +4,50 @@ use crate::{Client, ClientError, failover::Call, limits};
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
 use pontoon_wire::pontoon::v1::{
-    Image, ImagesOrder, ImagesRequest, images_client::ImagesClient, images_request::Part,
+    Image, ImagesOrder, ImagesRequest, PullProgress, image_transfers_client::ImageTransfersClient,
+    images_client::ImagesClient, images_request::Part, images_update::Update,
 };
 use std::sync::{Arc, Mutex};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::Request;
+use tonic::{Code, Request, Response};
 
 fn part(part: Part) -> ImagesRequest {
     ImagesRequest { part: Some(part) }
+}
+
+/// The messages of a call, which begin with its order, and the way to add more.
+fn begin(order: ImagesOrder) -> (mpsc::Sender<ImagesRequest>, ReceiverStream<ImagesRequest>) {
+    let (sender, receiver) = mpsc::channel(limits::INPUT_MESSAGES);
+    sender
+        .try_send(part(Part::Order(order)))
+        .expect("the channel is new and has room");
+    (sender, ReceiverStream::new(receiver))
+}
+
+/// Sends an archive while it waits for the answer.
+async fn feeding<T>(
+    sender: mpsc::Sender<ImagesRequest>,
+    archive: Option<impl Stream<Item = std::io::Result<Bytes>> + Unpin>,
+    answer: impl Future<Output = T>,
+) -> T {
+    let feed = async move {
+        if let Some(mut archive) = archive {
+            while let Some(piece) = archive.next().await {
+                let Ok(piece) = piece else { return };
+                if sender.send(part(Part::Archive(piece))).await.is_err() {
+                    return;
+                }
+            }
+            let _ = sender.send(part(Part::Complete(true))).await;
+        }
+    };
+    tokio::pin!(feed, answer);
+    tokio::select! {
+        biased;
+        answer = &mut answer => answer,
+        () = &mut feed => answer.await,
+    }
 }
 
 impl Client {
@@ -42,32 +77,51 @@ impl Client {
         let send = |connection, request: Request<ImagesOrder>| {
             let archive = archive.lock().ok().and_then(|mut archive| archive.take());
             async move {
-                let (sender, receiver) = mpsc::channel(limits::INPUT_MESSAGES);
-                sender
-                    .try_send(part(Part::Order(request.into_inner())))
-                    .expect("the channel is new and has room");
-                let feed = async move {
-                    if let Some(mut archive) = archive {
-                        while let Some(piece) = archive.next().await {
-                            let Ok(piece) = piece else { return };
-                            if sender.send(part(Part::Archive(piece))).await.is_err() {
-                                return;
-                            }
-                        }
-                        let _ = sender.send(part(Part::Complete(true))).await;
-                    }
-                };
+                let (sender, messages) = begin(request.into_inner());
                 let mut client = ImagesClient::new(connection);
-                let answer = client.manage(ReceiverStream::new(receiver));
-                tokio::pin!(feed, answer);
-                tokio::select! {
-                    biased;
-                    answer = &mut answer => answer,
-                    () = &mut feed => answer.await,
-                }
+                feeding(sender, archive, client.manage(messages)).await
             }
         };
         let answer = self.call(Call::WriteStream, order, send).await?;
         Ok(answer.images)
+    }
+
+    /// As [`Client::load_images`], for orders that take long: the deadline is only for their start.
+    /// `on_progress` hears how far a pull is. Older servers and nodes do not tell that.
+    ///
+    /// # Errors
+    /// See [`ClientError`].
+    pub async fn follow_images<S>(
+        &self,
+        order: ImagesOrder,
+        archive: S,
+        mut on_progress: impl FnMut(PullProgress),
+    ) -> Result<Vec<Image>, ClientError>
+    where
+        S: Stream<Item = std::io::Result<Bytes>> + Send + Unpin + 'static,
+    {
+        let send = |connection, request: Request<ImagesOrder>| async move {
+            let (sender, messages) = begin(request.into_inner());
+            match ImageTransfersClient::new(connection).follow(messages).await {
+                Ok(answer) => Ok(answer.map(|updates| Some((sender, updates)))),
+                Err(status) if status.code() == Code::Unimplemented => Ok(Response::new(None)),
+                Err(status) => Err(status),
+            }
+        };
+        let begun = self.call(Call::WriteStream, order.clone(), send).await?;
+        let Some((sender, mut updates)) = begun else {
+            return self.load_images(order, archive).await;
+        };
+        let answer = async {
+            while let Some(update) = updates.message().await? {
+                match update.update {
+                    Some(Update::Progress(progress)) => on_progress(progress),
+                    Some(Update::Result(result)) => return Ok(result.images),
+                    None => {}
+                }
+            }
+            Err(ClientError::Malformed("it has no result".to_owned()))
+        };
+        feeding(sender, Some(archive), answer).await
     }
 }

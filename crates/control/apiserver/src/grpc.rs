@@ -18,6 +18,7 @@ use http::{Request, Response};
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::node::v1::nodes_server::NodesServer;
 use pontoon_wire::pontoon::v1::cluster_server::ClusterServer;
+use pontoon_wire::pontoon::v1::image_transfers_server::ImageTransfersServer;
 use pontoon_wire::pontoon::v1::images_server::ImagesServer;
 use pontoon_wire::pontoon::v1::join_server::JoinServer;
 use pontoon_wire::pontoon::v1::objects_server::ObjectsServer;
@@ -111,6 +112,10 @@ fn routes(server: &Arc<ApiServer>) -> Routes {
     )))
     .add_service(
         ImagesServer::new(images::ImagesFront::new(server.clone()))
+            .max_decoding_message_size(MAX_MESSAGE_BYTES),
+    )
+    .add_service(
+        ImageTransfersServer::new(images::ImagesFront::new(server.clone()))
             .max_decoding_message_size(MAX_MESSAGE_BYTES),
     )
     .add_service(JoinServer::new(join::JoinFront::new(server.clone())))

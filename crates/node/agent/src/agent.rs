@@ -271,6 +271,7 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
         names: config.names,
         pressure: Pressure::default(),
         meter: Meter::default(),
+        pulls: crate::driver::pulls::Pulls::default(),
         devices: devices.transpose()?,
         node: config.node,
         world: config.world,

@@ -1,6 +1,7 @@
 //! What every part of the agent shares.
 
 use crate::admission::Admission;
+use crate::driver::pulls::Pulls;
 use crate::housekeeping::Pressure;
 use crate::ledger::{Ledger, Settings};
 use crate::node::Capacity;
@@ -57,6 +58,7 @@ pub(crate) struct Context {
     pub(crate) csi: crate::csi::Csi,
     pub(crate) pressure: Pressure,
     pub(crate) meter: Meter,
+    pub(crate) pulls: Pulls,
     /// `None` on a node without plugins.
     pub(crate) devices: Option<Arc<Devices>>,
     pub(crate) names: Arc<dyn Names>,

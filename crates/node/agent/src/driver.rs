@@ -14,11 +14,10 @@ use crate::view::{Attempt, PodAddresses, PodView};
 use crate::volumes::{self, VolumeError, sub_paths};
 use k8s_openapi::api::core::v1::{Container, Pod, Service};
 use parking_lot::{Mutex, RwLock};
-use pontoon_lifecycle::{Action, Exit, Input, StartFailure, ephemeral};
+use pontoon_lifecycle::{Action, Exit, Input, PullStep, StartFailure, ephemeral};
 use pontoon_network::dataplane::PodAttachment;
 use pontoon_runtime::{
-    Capability, ContainerId, ContainerState, ContainerStatus, ImageRequest, ImageUser, PullPolicy,
-    RuntimeError, SandboxId,
+    Capability, ContainerId, ContainerState, ContainerStatus, ImageUser, RuntimeError, SandboxId,
 };
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,10 +25,12 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::mpsc;
 
 mod bounds;
 mod host_ports;
 mod options;
+pub(crate) mod pulls;
 mod resize;
 mod sandbox;
 mod tokens;
@@ -56,17 +57,15 @@ pub(crate) struct Driver {
     image_users: Mutex<BTreeMap<String, ImageUser>>,
 }
 
-fn image_failed(container: String, policy: PullPolicy, error: &RuntimeError) -> Input {
-    let reason = match error {
-        RuntimeError::ImageNotFound { .. } if policy == PullPolicy::Never => "ErrImageNeverPull",
-        RuntimeError::InvalidImageName { .. } => "InvalidImageName",
-        _ => "ErrImagePull",
-    };
-    Input::ImageFailed {
-        container,
-        reason: reason.to_owned(),
-        message: error.to_string(),
-    }
+/// What an action tells its pod's task. One queue keeps the order of a pull's steps and its end.
+#[derive(Debug)]
+pub(crate) enum Answer {
+    Input(Input),
+    Pull {
+        container: String,
+        image: String,
+        step: PullStep,
+    },
 }
 
 /// What a runtime's exit is to a machine.
@@ -96,12 +95,16 @@ impl Driver {
     }
 
     /// Carries out an action and returns the answers to it. The caller handles reports, events and
-    /// the end of the pod.
-    pub(crate) async fn carry_out(&self, action: Action) -> Vec<Input> {
+    /// the end of the pod. The steps of a pull go to `answers` at once.
+    pub(crate) async fn carry_out(
+        &self,
+        action: Action,
+        answers: &mpsc::Sender<Answer>,
+    ) -> Vec<Input> {
         match action {
             Action::CreateSandbox { attempt } => vec![self.create_sandbox(attempt).await],
             Action::PrepareVolumes => vec![self.prepare_volumes().await],
-            Action::EnsureImage { container } => vec![self.ensure_image(container).await],
+            Action::EnsureImage { container } => vec![self.ensure_image(container, answers).await],
             Action::StartContainer { container, attempt } => self.start(container, attempt).await,
             Action::PostStart { container, attempt } => {
                 let failure = self.post_start(&container).await.err();
@@ -222,34 +225,6 @@ impl Driver {
     fn volumes_directory(&self) -> std::path::PathBuf {
         let uid = &self.view.pod.uid;
         self.context.pod_directory(uid).join("volumes")
-    }
-
-    async fn ensure_image(&self, container: String) -> Input {
-        let pod = self.snapshot().pod;
-        let Some(spec) = Self::container_spec(&pod, &container) else {
-            return Input::Tick;
-        };
-        let image = spec.image.clone().unwrap_or_default();
-        if let Some(failed) = self.pull_volumes(&pod, &spec).await {
-            return failed;
-        }
-        let policy = container::pull_policy(spec.image_pull_policy.as_deref());
-        let request = ImageRequest {
-            image,
-            policy,
-            logins: self.snapshot().references.logins(&pod),
-        };
-        match self.view.runtime.pull_image(&request).await {
-            Ok(status) => {
-                let mut users = self.image_users.lock();
-                users.insert(container.clone(), status.user);
-                Input::ImageReady {
-                    container,
-                    image_id: status.id,
-                }
-            }
-            Err(error) => image_failed(container, policy, &error),
-        }
     }
 
     async fn start(&self, container: String, attempt: u32) -> Vec<Input> {

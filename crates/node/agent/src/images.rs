@@ -3,9 +3,10 @@
 use crate::context::Context;
 use bytes::Bytes;
 use futures::StreamExt as _;
+use pontoon_runtime::progress::Progress;
 use pontoon_runtime::{ImageRequest, PullPolicy, Runtime, RuntimeError, StoredImage};
 use pontoon_wire::node::v1::images_tunnel::Order;
-use pontoon_wire::pontoon::v1::{Image, ImagesResponse};
+use pontoon_wire::pontoon::v1::{Image, ImagesResponse, PullProgress};
 use std::io;
 use std::sync::Arc;
 use tokio::sync::mpsc;
@@ -40,7 +41,8 @@ pub(crate) async fn carry_out(
                 policy: PullPolicy::Always,
                 logins: Vec::new(),
             };
-            let pulled = runtime.pull_image(&request).await.map_err(words)?;
+            let failed = |error| format!("failed to pull image {image:?}: {}", cause(&error));
+            let pulled = runtime.pull_image(&request).await.map_err(failed)?;
             vec![Image {
                 digest: pulled.id,
                 ..named(&*runtime, vec![image])
@@ -49,6 +51,33 @@ pub(crate) async fn carry_out(
         None => return Err("this node does not know the order".to_owned()),
     };
     Ok(ImagesResponse { images })
+}
+
+/// Why a pull failed, without the name of the image. A failure of the network is
+/// [`RuntimeError::Unavailable`] too, so the runtime is not blamed.
+pub(crate) fn cause(error: &RuntimeError) -> String {
+    match error {
+        RuntimeError::InvalidImageName { message, .. }
+        | RuntimeError::ImageNotFound { message, .. }
+        | RuntimeError::Unavailable { message } => message.clone(),
+        other => other.to_string(),
+    }
+}
+
+/// The progress of a pull as a client gets it.
+pub(crate) fn for_client(progress: Progress) -> PullProgress {
+    let (done_bytes, total_bytes) = match progress {
+        Progress::Downloading {
+            done_bytes,
+            total_bytes,
+        } => (done_bytes, total_bytes.unwrap_or_default()),
+        _ => (0, 0),
+    };
+    PullProgress {
+        text: progress.to_string(),
+        done_bytes,
+        total_bytes,
+    }
 }
 
 fn words(error: RuntimeError) -> String {

@@ -263,3 +263,18 @@ pub const USAGE_AT_ONCE_COUNT: usize = 16;
 
 /// The least time between two writes of a topic to the ledger. Each writes the whole topic.
 pub const TOPIC_SAVE_PAUSE: Duration = Duration::from_millis(500);
+
+/// How long a pull runs before its progress is in the pod's status, and the shortest pause between
+/// two such reports of a node. Each one is a write to the cluster's log.
+pub(crate) const PULL_PAUSE_FIRST: Duration = Duration::from_secs(2);
+
+/// The pause between two reports of a pull is at least its age divided by this. So a pull of ten
+/// minutes has about 25 reports.
+pub(crate) const PULL_PAUSE_AGE_DIVISOR: u32 = 5;
+
+/// The longest pause between two reports of a pull. A full node then writes two in a second.
+pub(crate) const PULL_PAUSE_MAX: Duration = Duration::from_secs(60);
+
+/// The pause between two reports to `pontoon image pull`. They are not stored, and a person reads
+/// them.
+pub(crate) const PULL_FRAME_PAUSE: Duration = Duration::from_millis(200);

@@ -1,7 +1,7 @@
 //! One task per pod: it feeds the pod's machine and has its actions carried out.
 
 use crate::context::Context;
-use crate::driver::{Current, Driver, exit_of};
+use crate::driver::{Answer, Current, Driver, exit_of};
 use crate::ledger::PodEntry;
 use crate::limits::POD_INPUTS_COUNT;
 use crate::metrics;
@@ -82,8 +82,8 @@ pub(crate) struct PodTask {
     /// The trace of the write that last assigned the pod: what is done for it goes on with it.
     trace: String,
     messages: mpsc::Receiver<Message>,
-    inputs: mpsc::Receiver<Input>,
-    answers: mpsc::Sender<Input>,
+    inputs: mpsc::Receiver<Answer>,
+    answers: mpsc::Sender<Answer>,
     actions: JoinSet<()>,
     /// Ends that were seen before the start they belong to was answered.
     early: BTreeMap<(String, u32), Exit>,
@@ -173,7 +173,14 @@ impl PodTask {
                     Some(message) => self.take(message),
                     None => return,
                 },
-                Some(input) = self.inputs.recv() => self.answer(input),
+                Some(answer) = self.inputs.recv() => match answer {
+                    Answer::Input(input) => self.answer(input),
+                    Answer::Pull { container, image, step } => {
+                        let now = self.context.world.now();
+                        let actions = self.machine.handle_pull(now, &container, &image, step);
+                        self.act_on(actions, now);
+                    }
+                },
                 () = self.context.sleep_until(timer) => self.feed(Input::Tick),
                 Ok(()) = freed.changed(), if self.wanted.is_some() => self.resize_again(),
                 Some(joined) = self.actions.join_next() => {
@@ -326,7 +333,7 @@ impl PodTask {
                 tokio::time::sleep(pontoon_lifecycle::limits::STOP_RETRY).await;
             }
             // The task may be over: then nobody needs to know.
-            let _ = answers.send(Input::SandboxLost).await;
+            let _ = answers.send(Answer::Input(Input::SandboxLost)).await;
         });
     }
 
@@ -379,6 +386,10 @@ impl PodTask {
         };
         let now: Timestamp = self.context.world.now();
         let actions = self.machine.handle(now, input);
+        self.act_on(actions, now);
+    }
+
+    fn act_on(&mut self, actions: Vec<Action>, now: Timestamp) {
         let uid = &self.driver.view.pod.uid;
         self.context.services.set_standing(uid, self.standing());
         self.driver.view.stage.send_replace(self.stage());
@@ -435,9 +446,9 @@ impl PodTask {
                     pontoon_telemetry::trace::adopt(&span, &self.trace);
                 }
                 let steps = async move {
-                    for input in driver.carry_out(other).await {
+                    for input in driver.carry_out(other, &answers).await {
                         // The task may be over: then nobody needs to know.
-                        let _ = answers.send(input).await;
+                        let _ = answers.send(Answer::Input(input)).await;
                     }
                 };
                 self.actions.spawn(steps.instrument(span));

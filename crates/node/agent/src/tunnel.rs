@@ -10,8 +10,8 @@ mod node;
 use crate::context::Context;
 use crate::images;
 use crate::limits::{
-    FORWARD_CONNECT_TIMEOUT, LOG_CHUNK_BYTES, TUNNEL_END_TIMEOUT, TUNNEL_FRAMES_COUNT,
-    TUNNELS_COUNT,
+    FORWARD_CONNECT_TIMEOUT, LOG_CHUNK_BYTES, PULL_FRAME_PAUSE, TUNNEL_END_TIMEOUT,
+    TUNNEL_FRAMES_COUNT, TUNNELS_COUNT,
 };
 use crate::logs;
 use crate::metrics;
@@ -19,7 +19,7 @@ use crate::pods::Pods;
 use crate::session::{Connection, Dial};
 use crate::view::PodView;
 use bytes::Bytes;
-use pontoon_runtime::{ExecInput, ExecOutput, ExecSession, ExecSpec, TerminalSize};
+use pontoon_runtime::{ExecInput, ExecOutput, ExecSession, ExecSpec, TerminalSize, progress};
 use pontoon_wire::TUNNEL_ENDS;
 use pontoon_wire::node::v1::nodes_client::NodesClient;
 use pontoon_wire::node::v1::{
@@ -257,6 +257,18 @@ async fn serve_images(
     let Tunnel { up, down } = tunnel;
     let (sender, archive) = mpsc::channel(TUNNEL_FRAMES_COUNT);
     let order = images::carry_out(context, &request.runtime, request.order, archive);
+    let (order, mut observer) = progress::observe(order);
+    let outward = async {
+        while observer.changed().await.is_ok() {
+            let latest = observer.borrow_and_update().map(images::for_client);
+            let frame = Frame::Stderr(latest.unwrap_or_default().encode_to_vec().into());
+            if send(up, frame).await.is_err() {
+                return Gone;
+            }
+            tokio::time::sleep(PULL_FRAME_PAUSE).await;
+        }
+        std::future::pending().await
+    };
     let inward = async {
         let mut sender = Some(sender);
         while let Ok(Some(frame)) = down.message().await {
@@ -277,6 +289,7 @@ async fn serve_images(
     };
     let done = tokio::select! {
         done = order => done,
+        gone = outward => return Err(gone),
         gone = inward => return Err(gone),
     };
     match done {

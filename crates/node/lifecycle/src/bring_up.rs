@@ -4,8 +4,10 @@ use crate::action::{Action, EventType};
 use crate::input::ProbeKind;
 use crate::limits::GRACE_MIN;
 use crate::machine::{Machine, Provision, Why};
+use crate::pull::Fetch;
 use crate::slot::{Role, Run};
 use jiff::Timestamp;
+use std::time::Duration;
 
 impl Machine {
     /// Asks for everything that is missing and not under way. What does not depend on each other is asked for at once:
@@ -98,8 +100,14 @@ impl Machine {
         if self.is_held_back(index, now) {
             return;
         }
+        let spec = self.spec_of(&self.slots[index].name);
+        let image = spec.and_then(|spec| spec.image.clone()).unwrap_or_default();
         let slot = &mut self.slots[index];
         slot.run = Run::Fetching;
+        slot.fetch = Fetch {
+            image,
+            ..Fetch::default()
+        };
         slot.not_before = None;
         slot.pull_turns_at = None;
         self.out.push(Action::EnsureImage {
@@ -143,7 +151,7 @@ impl Machine {
         let pod = self.full_name();
         let message = format!(
             "back-off {} restarting failed container={name} pod={pod}",
-            go_duration(wait.as_secs())
+            go_duration(wait)
         );
         self.slots[index].wait("CrashLoopBackOff", Some(message), until);
         let message = format!("Back-off restarting failed container {name} in pod {pod}");
@@ -158,10 +166,9 @@ impl Machine {
         }
         slot.pull_turns_at = None;
         let name = slot.name.clone();
-        let image = self.spec_of(&name).and_then(|spec| spec.image.clone());
-        let backing_off = format!("Back-off pulling image \"{}\"", image.unwrap_or_default());
-        if let Some(waiting) = &mut self.slots[index].waiting {
-            let cause = waiting.message.take().unwrap_or_default();
+        let backing_off = format!("Back-off pulling image \"{}\"", slot.fetch.image);
+        if let Some(waiting) = &mut slot.waiting {
+            let cause = &slot.fetch.failure;
             waiting.message = Some(format!("{backing_off}: {}: {cause}", waiting.reason));
             waiting.reason = "ImagePullBackOff".to_owned();
         }
@@ -229,10 +236,14 @@ impl Machine {
     }
 }
 
-/// Go's way to write a duration of whole seconds: `10s`, `1m20s`, `5m0s`.
-fn go_duration(seconds: u64) -> String {
-    match (seconds / 60, seconds % 60) {
-        (0, seconds) => format!("{seconds}s"),
-        (minutes, seconds) => format!("{minutes}m{seconds}s"),
+/// Go's way to write a duration of whole milliseconds: `759ms`, `2.5s`, `1m20s`, `5m0s`.
+pub(crate) fn go_duration(time: Duration) -> String {
+    let millis = time.as_millis();
+    let seconds = (millis % 60_000) as f64 / 1000.0;
+    match (millis / 3_600_000, millis / 60_000 % 60) {
+        _ if (1..1000).contains(&millis) => format!("{millis}ms"),
+        (0, 0) => format!("{seconds}s"),
+        (0, minutes) => format!("{minutes}m{seconds}s"),
+        (hours, minutes) => format!("{hours}h{minutes}m{seconds}s"),
     }
 }

@@ -92,7 +92,7 @@ pub enum Input {
         container: String,
         /// `ErrImagePull`, `ErrImageNeverPull` or `InvalidImageName`.
         reason: String,
-        /// Why.
+        /// Why. The machine adds the name of the container's image.
         message: String,
     },
     /// Answers `StartContainer`.

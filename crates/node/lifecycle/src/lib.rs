@@ -28,6 +28,7 @@ pub mod limits;
 pub mod machine;
 pub mod phase;
 mod probe;
+mod pull;
 pub mod qos;
 pub mod resize;
 pub mod restart;
@@ -43,3 +44,4 @@ pub use input::{
 };
 pub use machine::{Machine, TimerReason};
 pub use phase::Phase;
+pub use pull::PullStep;

@@ -5,6 +5,7 @@ use crate::limits::{
     RESTART_BACKOFF_FIRST, RESTART_BACKOFF_MAX, UNAVAILABLE_RETRY_FIRST, UNAVAILABLE_RETRY_MAX,
 };
 use crate::probe::Prober;
+use crate::pull::Fetch;
 use crate::restart::{Backoff, Doubling, Policy};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, ResourceRequirements};
@@ -92,6 +93,7 @@ pub(crate) struct Slot {
     pub(crate) resources: Option<ResourceRequirements>,
     /// What was found for the attempt to come.
     pub(crate) next_image_id: Option<String>,
+    pub(crate) fetch: Fetch,
     /// How the newest attempt ended, unless it lives.
     pub(crate) ended: Option<Ended>,
     /// How the attempt before it ended.
@@ -131,6 +133,7 @@ impl Slot {
             image: container.image.clone().unwrap_or_default(),
             image_id: String::new(),
             next_image_id: None,
+            fetch: Fetch::default(),
             resources: container.resources.clone(),
             ended: None,
             previous: None,
@@ -294,6 +297,13 @@ impl Slot {
             message,
         });
         self.not_before = Some(until);
+    }
+
+    /// Notes that its image is there.
+    pub(crate) fn forget_pull_error(&mut self) {
+        if self.waits_for("ErrImagePull") || self.waits_for("ImagePullBackOff") {
+            self.waiting = None;
+        }
     }
 
     /// The word under which it waits at present.

@@ -59,6 +59,13 @@ fn states<'a>(slot: &'a Slot, before: &str, over: bool) -> (ContainerState, Opti
     if let Run::Running { started_at, .. } = slot.run {
         return (running(started_at), slot.previous.as_ref());
     }
+    if let Some(progress) = &slot.fetch.progress
+        && slot.run == Run::Fetching
+        && !over
+    {
+        let last = slot.ended.as_ref().or(slot.previous.as_ref());
+        return (waiting(before, Some(progress.clone())), last);
+    }
     match (&slot.waiting, &slot.ended) {
         (Some(why), ended) if !over => (
             waiting(&why.reason, why.message.clone()),

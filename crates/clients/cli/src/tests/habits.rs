@@ -348,6 +348,8 @@ async fn images_are_managed_on_every_node_and_a_node_that_is_away_stops_no_other
         loaded,
         "docker.io/library/web:1 loaded on node one (process)\n"
     );
+    let latest = at.run_with("image load -", "latest").await.errors;
+    assert!(latest.contains("imagePullPolicy: IfNotPresent"), "{latest}");
     assert_eq!(
         at.run("image rm web:1 --node one").await.fine(),
         "web:1 removed on node one (process)\n"

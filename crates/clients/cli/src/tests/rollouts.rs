@@ -92,3 +92,19 @@ async fn a_rollout_has_a_history_and_can_be_undone() {
         "deployment.apps/web resumed\n"
     );
 }
+
+#[tokio::test]
+async fn a_wait_for_a_workload_names_the_pull_of_its_pod() {
+    let at = Harness::new().await;
+    let pull = "Pulling image \"two\": 1.0 of 4.0 MB (25%)";
+    let mut pod = super::pod("web-1", "Pending");
+    pod["status"]["containerStatuses"][0]["state"] =
+        json!({"waiting": {"reason": "ContainerCreating", "message": pull}});
+    at.cluster.put(pod);
+    let mut manifest = deployment(0);
+    manifest["metadata"] = json!({"name": "web"});
+    let line = "apply -f - --wait --timeout 2s";
+    let told = at.run_with(line, &manifest.to_string()).await.errors;
+    let expected = "web: 1.0 of 4.0 MB (25%), pulling image \"two\" (pod web-1); ";
+    assert!(told.contains(expected), "{told}");
+}

@@ -5,16 +5,19 @@ use crate::{
     error::CliError,
     exit, fields,
     output::{json, table},
+    progress::Progress,
     session::Session,
 };
 use bytes::Bytes;
-use futures::{Stream, StreamExt as _};
+use futures::{Stream, StreamExt as _, stream::BoxStream};
 use pontoon_client::{
-    Selection,
-    messages::{Image, ImagesOrder, images_order::Order},
+    ClientError, Selection,
+    messages::{Image, ImagesOrder, PullProgress, images_order::Order},
 };
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
+use std::task::Poll;
+use tokio::sync::watch;
 use tokio_util::io::ReaderStream;
 
 /// What there is to do with images.
@@ -93,14 +96,8 @@ impl Images {
         match self {
             Self::List(args) => list(&args, session, console).await,
             Self::Load(args) => load(&args, session, console).await,
-            Self::Pull(args) => {
-                let order = Order::Pull(args.image.clone());
-                each(&args.place, &order, "pulled", session, console).await
-            }
-            Self::Rm(args) => {
-                let order = Order::Remove(args.image.clone());
-                each(&args.place, &order, "removed", session, console).await
-            }
+            Self::Pull(args) => pull(&args, session, console).await,
+            Self::Rm(args) => remove(&args, session, console).await,
         }
     }
 }
@@ -198,19 +195,63 @@ fn rows(node: &str, image: &Image) -> Vec<Vec<String>> {
     names.into_iter().map(row).collect()
 }
 
-/// Gives all nodes the same order at the same time.
-async fn each(
-    place: &PlaceArgs,
-    order: &Order,
-    done: &str,
-    session: &Session,
-    console: &mut Console,
-) -> Result<u8, CliError> {
-    let nodes = place.find(session).await?;
+/// All nodes pull at the same time. The spinner shows the first one that has not finished.
+async fn pull(args: &NameArgs, session: &Session, console: &mut Console) -> Result<u8, CliError> {
+    let nodes = args.place.find(session).await?;
+    let progress = Progress::new(console.terminal(), "pulling".to_owned());
+    // What each node said last; none when it has finished.
+    let states = watch::Sender::new(vec![Some(String::new()); nodes.len()]);
+    let note = |index: usize, state: Option<String>| {
+        states.send_modify(|states| states[index] = state);
+        progress.set(pulling(&nodes, &states.borrow()));
+    };
+    let (order, note) = (Order::Pull(args.image.clone()), &note);
+    let answers = nodes.iter().enumerate().map(|(index, node)| {
+        let order = args.place.order(node, &order);
+        async move {
+            let heard = |told: PullProgress| note(index, Some(told.text));
+            let nothing = futures::stream::empty();
+            let answer = session.client.follow_images(order, nothing, heard).await;
+            note(index, None);
+            answer
+        }
+    });
+    let answers = futures::future::join_all(Vec::from_iter(answers)).await;
+    drop(progress);
+    tell_all(console, &nodes, answers, "pulled")
+}
+
+fn pulling(nodes: &[String], states: &[Option<String>]) -> String {
+    let mut busy = nodes.iter().zip(states);
+    let first = busy.find_map(|(node, state)| Some((node, state.as_deref()?)));
+    let mut text = match first {
+        None => "pulling".to_owned(),
+        Some((node, "")) => format!("pulling on node {node}"),
+        Some((node, state)) => format!("pulling on node {node}: {state}"),
+    };
+    if nodes.len() > 1 {
+        let finished = states.iter().filter(|state| state.is_none()).count();
+        text += &format!("; {finished} of {} nodes have finished", nodes.len());
+    }
+    text
+}
+
+async fn remove(args: &NameArgs, session: &Session, console: &mut Console) -> Result<u8, CliError> {
+    let nodes = args.place.find(session).await?;
+    let order = Order::Remove(args.image.clone());
     let answers = nodes
         .iter()
-        .map(|node| session.client.images(place.order(node, order)));
+        .map(|node| session.client.images(args.place.order(node, &order)));
     let answers = futures::future::join_all(answers).await;
+    tell_all(console, &nodes, answers, "removed")
+}
+
+fn tell_all(
+    console: &mut Console,
+    nodes: &[String],
+    answers: Vec<Result<Vec<Image>, ClientError>>,
+    done: &str,
+) -> Result<u8, CliError> {
     let mut code = exit::OK;
     for (node, answer) in nodes.iter().zip(answers) {
         match answer {
@@ -239,17 +280,61 @@ async fn load(args: &LoadArgs, session: &Session, console: &mut Console) -> Resu
             "write the archive to a file, or name one node with --node",
         ));
     }
+    // A pipe has no size.
+    let file = tokio::fs::metadata(&args.file).await.ok();
+    let total_bytes = file.filter(|file| !standard && file.is_file());
+    let total_bytes = total_bytes.map(|file| file.len());
     let mut code = exit::OK;
+    let mut latest: Option<String> = None;
     for node in nodes {
         let input = if standard { console.take_input() } else { None };
         let archive = open(&args.file, input).await?;
+        let progress = Progress::new(console.terminal(), format!("loading on node {node}"));
+        let archive = counted(archive, total_bytes, &node, progress.setter());
         let order = args.place.order(&node, &Order::Load(true));
-        match session.client.load_images(order, archive).await {
-            Ok(images) => tell(console, &node, &images, "loaded")?,
+        let answer = session.client.follow_images(order, archive, drop).await;
+        drop(progress);
+        match answer {
+            Ok(images) => {
+                tell(console, &node, &images, "loaded")?;
+                let mut names = images.into_iter().flat_map(|image| image.names);
+                latest = latest.or(names.find(|name| name.ends_with(":latest")));
+            }
             Err(error) => code = failed(console, &node, &error),
         }
     }
+    if let Some(name) = latest {
+        console.note(&format!(
+            "Warning: pods ignore the loaded {name} and ask its registry, because the tag latest \
+             makes imagePullPolicy Always. Set imagePullPolicy: IfNotPresent, or use another tag."
+        ));
+    }
     Ok(code)
+}
+
+/// The same archive. It shows how much of it has gone to a node.
+fn counted(
+    mut archive: impl Stream<Item = std::io::Result<Bytes>> + Send + Unpin + 'static,
+    total_bytes: Option<u64>,
+    node: &str,
+    show: impl Fn(String) + Send + 'static,
+) -> BoxStream<'static, std::io::Result<Bytes>> {
+    let (node, mut sent_bytes) = (node.to_owned(), 0_u64);
+    let counting = futures::stream::poll_fn(move |context| {
+        let piece = std::task::ready!(archive.poll_next_unpin(context));
+        if let Some(Ok(piece)) = &piece {
+            sent_bytes += piece.len() as u64;
+        }
+        let sent = sent_bytes as f64 / 1e6;
+        let state = match (&piece, total_bytes.map(|bytes| bytes as f64 / 1e6)) {
+            (None, _) => "unpacking".to_owned(),
+            (_, Some(total)) => format!("{sent:.1} of {total:.1} MB ({:.0}%)", sent / total * 1e2),
+            (_, None) => format!("{sent:.1} MB so far"),
+        };
+        show(format!("loading on node {node}: {state}"));
+        Poll::Ready(piece)
+    });
+    counting.boxed()
 }
 
 /// The archive in pieces.
@@ -269,4 +354,32 @@ async fn open(
         }
     };
     Ok(ReaderStream::with_capacity(input, PIECE_BYTES).boxed())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pull_shows_the_first_node_that_has_not_finished() {
+        let nodes = ["a", "b", "c"].map(str::to_owned);
+        let states = [None, Some("unpacking".to_owned()), Some(String::new())];
+        assert_eq!(
+            pulling(&nodes, &states),
+            "pulling on node b: unpacking; 1 of 3 nodes have finished"
+        );
+        assert_eq!(pulling(&nodes[2..], &states[2..]), "pulling on node c");
+    }
+
+    #[tokio::test]
+    async fn a_load_shows_how_much_has_gone() {
+        let pieces = [1, 3].map(|megabytes| Ok(Bytes::from(vec![0; megabytes * 1_000_000])));
+        let (sender, shown) = std::sync::mpsc::channel();
+        let show = move |text| sender.send(text).expect("it is heard");
+        let archive = counted(futures::stream::iter(pieces), Some(4_000_000), "a", show);
+        assert_eq!(archive.count().await, 2);
+        let states = ["1.0 of 4.0 MB (25%)", "4.0 of 4.0 MB (100%)", "unpacking"];
+        let expected = states.map(|state| format!("loading on node a: {state}"));
+        assert_eq!(Vec::from_iter(shown.try_iter()), expected);
+    }
 }

@@ -1,7 +1,7 @@
 //! Pods.
 
 use super::{Facts, Story, counted, said};
-use crate::fields;
+use crate::{fields, pulls};
 use jiff::Timestamp;
 use pontoon_api::kinds::duration::since;
 use serde_json::Value;
@@ -18,7 +18,7 @@ pub(super) fn story(pod: &Value, facts: &Facts, now: Timestamp) -> Story {
     let story = match phase {
         "Succeeded" => Story::well("is done: every container ended without an error."),
         "Failed" => failed(pod, now),
-        _ => match troubled(pod, &facts.owners, now) {
+        _ => match troubled(pod, &facts.owners, now).or_else(|| pulling(pod, on)) {
             Some(story) => story,
             None if phase == "Running" => running(pod, events, now),
             None => starting(pod, on),
@@ -174,13 +174,12 @@ fn troubled(pod: &Value, owners: &[Value], now: Timestamp) -> Option<Story> {
                     story.next(format!("pontoon edit {changeable}"))
                 });
             }
-            "ErrImagePull" | "ImagePullBackOff" | "InvalidImageName" | "ErrImageNeverPull" => {
-                let pointer = fields::text(status, "/image");
+            _ if let Some(failure) = pulls::failure(status) => {
                 return Some(
                     Story::new(format!(
                         "waits: the image of container {container} cannot be pulled."
                     ))
-                    .because(format!("{reason} of {pointer:?}: {message}"))
+                    .because(failure)
                     .next(format!(
                         "pontoon set image {} {container}=IMAGE",
                         changeable(pod, owners)
@@ -205,6 +204,13 @@ fn troubled(pod: &Value, owners: &[Value], now: Timestamp) -> Option<Story> {
         }
     }
     None
+}
+
+/// The containers whose images are on their way, if there are any.
+fn pulling(pod: &Value, on: &str) -> Option<Story> {
+    let pulls: Vec<&str> = statuses(pod).filter_map(pulls::progress).collect();
+    let story = Story::new(format!("waits: node {on} is pulling an image for it."));
+    (!pulls.is_empty()).then(|| pulls.into_iter().fold(story, Story::because))
 }
 
 /// What to change for a pod to be another: the outermost that made it.

@@ -1,19 +1,25 @@
-//! `pontoon.v1.Images`: the images that a node keeps, through the session of the node.
+//! `pontoon.v1.Images` and `ImageTransfers`: the images that a node keeps, through the session of
+//! the node.
 
 use super::convert::caller;
 use crate::error::VerbError;
 use crate::limits::TUNNEL_OPEN;
 use crate::server::ApiServer;
+use futures::stream::BoxStream;
+use futures::{StreamExt as _, TryStreamExt as _};
 use pontoon_wire::node::v1 as node;
 use pontoon_wire::node::v1::images_tunnel::Order as NodeOrder;
 use pontoon_wire::node::v1::tunnel_frame::Frame;
 use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::pontoon::v1::image_transfers_server::ImageTransfers;
 use pontoon_wire::pontoon::v1::images_server::Images;
 use prost::Message as _;
 use std::sync::Arc;
+use tokio::sync::mpsc;
 use tonic::{Request, Response, Status, Streaming};
 use wire::images_order::Order;
 use wire::images_request::Part;
+use wire::images_update::Update;
 
 pub(super) struct ImagesFront {
     server: Arc<ApiServer>,
@@ -46,12 +52,30 @@ impl Images for ImagesFront {
         &self,
         request: Request<Streaming<wire::ImagesRequest>>,
     ) -> Result<Response<wire::ImagesResponse>, Status> {
+        let mut updates = self.follow(request).await?.into_inner();
+        while let Some(update) = updates.try_next().await? {
+            if let Some(Update::Result(images)) = update.update {
+                return Ok(Response::new(images));
+            }
+        }
+        Err(Status::internal("the order ended without a result"))
+    }
+}
+
+#[tonic::async_trait]
+impl ImageTransfers for ImagesFront {
+    type FollowStream = BoxStream<'static, Result<wire::ImagesUpdate, Status>>;
+
+    async fn follow(
+        &self,
+        request: Request<Streaming<wire::ImagesRequest>>,
+    ) -> Result<Response<Self::FollowStream>, Status> {
         let identity = caller(&request)?.identity;
         self.server
             .verbs
             .permit_administration(&identity, "images")
             .await?;
-        let _permit = self.server.gates.watch(&identity)?;
+        let permit = self.server.gates.watch(&identity)?;
         let mut input = request.into_inner();
         let first = tokio::time::timeout(TUNNEL_OPEN, input.message()).await;
         let first = first.map_err(|_| Status::deadline_exceeded("no order came"))??;
@@ -62,46 +86,74 @@ impl Images for ImagesFront {
         };
         let node = order.node.clone();
         let tunnel = self.server.nodes.images(&node, for_node(order)?).await?;
-        let (send, mut receive, _open) = tunnel.split();
-        let up = async {
+        let updates = async_stream::try_stream! {
+            let _permit = permit;
+            let (send, mut receive, _open) = tunnel.split();
+            let mut up = Box::pin(pass_archive(input, &send));
             loop {
-                let frame = match input.message().await {
-                    Ok(Some(message)) => match message.part {
-                        Some(Part::Archive(bytes)) => Frame::Stdin(bytes),
-                        Some(Part::Complete(_)) => Frame::StdinClosed(true),
-                        _ => continue,
-                    },
-                    // The node answers what was complete; the rest ends with this call.
-                    Ok(None) => return std::future::pending::<Status>().await,
-                    Err(status) => return status,
+                let next = tokio::select! {
+                    next = next_update(&node, &mut receive) => next,
+                    status = &mut up => Err(status),
                 };
-                let frame = node::TunnelFrame { frame: Some(frame) };
-                if send.send(frame).await.is_err() {
-                    // The answer says why.
-                    return std::future::pending::<Status>().await;
+                let update = next?;
+                let is_last = matches!(update, Update::Result(_));
+                yield wire::ImagesUpdate { update: Some(update) };
+                if is_last {
+                    break;
                 }
             }
         };
-        let answer = async {
-            let mut said = Vec::new();
-            while let Some(frame) = receive.recv().await {
-                match frame.frame {
-                    Some(Frame::Stdout(bytes)) => said.extend_from_slice(&bytes),
-                    Some(Frame::ExitCode(_)) => return Ok(said),
-                    Some(Frame::Error(error)) => return Err(VerbError::BadRequest(error)),
-                    Some(Frame::Lost(why)) => return Err(VerbError::Unavailable(why)),
-                    _ => {}
-                }
-            }
-            let lost = format!("the answer of node {node} broke off");
-            Err(VerbError::Unavailable(lost))
-        };
-        let said = tokio::select! {
-            said = answer => said?,
-            status = up => return Err(status),
-        };
-        let images = wire::ImagesResponse::decode(&*said)
-            .map_err(|error| Status::internal(format!("the answer of node {node}: {error}")))?;
-        Ok(Response::new(images))
+        Ok(Response::new(updates.boxed()))
     }
+}
+
+/// Passes an archive on to the node. It ends only if the call breaks.
+async fn pass_archive(
+    mut input: Streaming<wire::ImagesRequest>,
+    send: &mpsc::Sender<node::TunnelFrame>,
+) -> Status {
+    loop {
+        let frame = match input.message().await {
+            Ok(Some(message)) => match message.part {
+                Some(Part::Archive(bytes)) => Frame::Stdin(bytes),
+                Some(Part::Complete(_)) => Frame::StdinClosed(true),
+                _ => continue,
+            },
+            // The node answers what was complete; the rest ends with this call.
+            Ok(None) => return std::future::pending().await,
+            Err(status) => return status,
+        };
+        let frame = node::TunnelFrame { frame: Some(frame) };
+        if send.send(frame).await.is_err() {
+            // The answer says why.
+            return std::future::pending().await;
+        }
+    }
+}
+
+/// The node's next report of progress, or its result.
+async fn next_update(
+    node: &str,
+    receive: &mut mpsc::Receiver<node::TunnelFrame>,
+) -> Result<Update, Status> {
+    let mut said = Vec::new();
+    while let Some(frame) = receive.recv().await {
+        let update = match frame.frame {
+            Some(Frame::Stdout(bytes)) => {
+                said.extend_from_slice(&bytes);
+                continue;
+            }
+            Some(Frame::Stderr(bytes)) if said.is_empty() => {
+                wire::PullProgress::decode(bytes).map(Update::Progress)
+            }
+            Some(Frame::ExitCode(_)) => wire::ImagesResponse::decode(&*said).map(Update::Result),
+            Some(Frame::Error(error)) => return Err(VerbError::BadRequest(error).into()),
+            Some(Frame::Lost(why)) => return Err(VerbError::Unavailable(why).into()),
+            _ => continue,
+        };
+        let unread = |error| Status::internal(format!("the answer of node {node}: {error}"));
+        return update.map_err(unread);
+    }
+    let lost = format!("the answer of node {node} broke off");
+    Err(VerbError::Unavailable(lost).into())
 }

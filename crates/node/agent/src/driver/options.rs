@@ -2,12 +2,10 @@
 //! images as volumes.
 
 use super::{Current, Driver};
-use crate::{container, privileges, volumes};
+use crate::{privileges, volumes};
 use k8s_openapi::api::core::v1::{Container, ImageVolumeSource, Pod};
-use pontoon_lifecycle::{Input, ephemeral};
-use pontoon_runtime::{
-    ContainerId, ImageRequest, ProcessScope, Propagation, SandboxId, StartOptions, mounts,
-};
+use pontoon_lifecycle::ephemeral;
+use pontoon_runtime::{ContainerId, ProcessScope, Propagation, SandboxId, StartOptions, mounts};
 
 impl Driver {
     pub(super) fn start_options(
@@ -73,25 +71,6 @@ impl Driver {
         }
     }
 
-    /// Fetches the images that a container mounts. Returns the first failure.
-    pub(super) async fn pull_volumes(&self, pod: &Pod, container: &Container) -> Option<Input> {
-        for (_, source) in images(pod, container) {
-            let request = ImageRequest {
-                image: source.reference.clone().unwrap_or_default(),
-                policy: container::pull_policy(source.pull_policy.as_deref()),
-                logins: self.snapshot().references.logins(pod),
-            };
-            if let Err(error) = self.view.runtime.pull_image(&request).await {
-                return Some(super::image_failed(
-                    container.name.clone(),
-                    request.policy,
-                    &error,
-                ));
-            }
-        }
-        None
-    }
-
     /// Makes each image volume of a container a link to the runtime's directory with its files.
     pub(super) async fn link_images(
         &self,
@@ -125,7 +104,10 @@ impl Driver {
     }
 }
 
-fn images<'a>(pod: &'a Pod, container: &'a Container) -> Vec<(&'a str, &'a ImageVolumeSource)> {
+pub(super) fn images<'a>(
+    pod: &'a Pod,
+    container: &'a Container,
+) -> Vec<(&'a str, &'a ImageVolumeSource)> {
     let all = volumes::mounted(pod, container);
     all.filter_map(|(_, volume)| Some((&*volume.name, volume.image.as_ref()?)))
         .collect()

@@ -1,6 +1,7 @@
 //! Resize in place. Machine, driver and ledger see only amounts for which the node has room.
 
 use super::{Assignment, PodTask};
+use crate::driver::Answer;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_lifecycle::Input;
@@ -43,7 +44,9 @@ impl PodTask {
         self.actions.spawn(async move {
             let failure = driver.resize(&pod).await.err();
             // The task may be over: then nobody needs to know.
-            let _ = answers.send(Input::Resized { failure }).await;
+            let _ = answers
+                .send(Answer::Input(Input::Resized { failure }))
+                .await;
         });
     }
 }

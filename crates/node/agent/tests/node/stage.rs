@@ -13,6 +13,7 @@ use pontoon_agent::{Agent, Config, Connection, Dial, Memory, Names, Reserve};
 use pontoon_api::name::NodeName;
 use pontoon_client::transport::Trace;
 use pontoon_network::fake::FakeDataplane;
+use pontoon_runtime::Runtime;
 use pontoon_runtime::fake::FakeRuntime;
 use pontoon_wire::node::v1::nodes_server::{Nodes, NodesServer};
 use pontoon_wire::node::v1::{
@@ -295,12 +296,16 @@ impl Stage {
     }
 
     pub async fn agent(&self) -> Agent {
+        self.agent_with(Arc::new(self.runtime.clone())).await
+    }
+
+    pub async fn agent_with(&self, runtime: Arc<dyn Runtime>) -> Agent {
         Agent::start(Config {
             node: NodeName::new("n1"),
             directory: self.directory.path().to_owned(),
             memory: Memory::Kept,
             dial: self.lines.clone(),
-            runtimes: vec![Arc::new(self.runtime.clone())],
+            runtimes: vec![runtime],
             dataplane: self.dataplane.clone(),
             names: self.askers.clone(),
             world: self.world.clone(),

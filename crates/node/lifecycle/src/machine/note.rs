@@ -242,13 +242,15 @@ impl Machine {
         slot.next_image_id = Some(image_id);
         slot.pull_backoff.succeeded();
         slot.pull_turns_at = None;
-        if slot.waits_for("ErrImagePull") || slot.waits_for("ImagePullBackOff") {
-            slot.waiting = None;
+        slot.forget_pull_error();
+        if slot.fetch.is_pulled {
+            return;
         }
+        let image = slot.fetch.image.clone();
         let Some(spec) = self.spec_of(name) else {
             return;
         };
-        let image = spec.image.clone().unwrap_or_default();
+        // A runtime that tells no steps has followed the policy.
         let message = if spec.image_pull_policy.as_deref() == Some("Always") {
             format!("Successfully pulled image \"{image}\"")
         } else {
@@ -267,12 +269,13 @@ impl Machine {
         }
         slot.run = Run::Idle;
         let wait = slot.pull_backoff.failed();
-        slot.wait(reason, Some(message.clone()), later(now, wait));
+        let image = slot.fetch.image.clone();
+        let status = format!("image \"{image}\": {message}");
+        slot.wait(reason, Some(status), later(now, wait));
+        slot.fetch.failure.clone_from(&message);
         if reason == "ErrImagePull" {
             slot.pull_turns_at = Some(later(now, PULL_ERROR_SHOWN));
         }
-        let image = self.spec_of(name).and_then(|spec| spec.image.clone());
-        let image = image.unwrap_or_default();
         let first = match reason {
             "InvalidImageName" => {
                 format!("Failed to apply default image tag \"{image}\": {message}")

@@ -4,7 +4,7 @@
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerState, ContainerStatus, Pod, PodStatus};
 use pontoon_lifecycle::{
-    Action, Exit, Input, Machine, NodeFacts, ProbeKind, ProbeOutcome, Recovered,
+    Action, Exit, Input, Machine, NodeFacts, ProbeKind, ProbeOutcome, PullStep, Recovered,
     RecoveredContainer, RecoveredState, StartFailure,
 };
 use std::fmt::Write;
@@ -70,6 +70,14 @@ impl Stage {
             "update" => {
                 let pod = serde_json::from_str(body).unwrap();
                 self.feed(Input::Updated(Box::new(pod)));
+            }
+            "pull" => self.pull(&words),
+            "messages" => {
+                let statuses = self.status.iter().flat_map(|s| &s.container_statuses);
+                let waits = statuses.flatten().filter_map(|s| s.state.clone()?.waiting);
+                for waiting in waits {
+                    writeln!(self.out, "{}", waiting.message.unwrap_or_default()).unwrap();
+                }
             }
             "advance" => self.advance(words[1].parse().unwrap()),
             "status" => {
@@ -223,6 +231,23 @@ impl Stage {
                 reason: reason.to_owned(),
                 message,
             },
+        }
+    }
+
+    /// `pull CONTAINER IMAGE began | waiting | done MILLISECONDS [BYTES] | HOW FAR`
+    fn pull(&mut self, words: &[&str]) {
+        let step = match words[3] {
+            "began" => PullStep::Began,
+            "waiting" => PullStep::Waiting,
+            "done" => PullStep::Done {
+                took: Duration::from_millis(words[4].parse().unwrap()),
+                size_bytes: words.get(5).map(|bytes| bytes.parse().unwrap()),
+            },
+            _ => PullStep::Arriving(words[3..].join(" ")),
+        };
+        let machine = self.machine.as_mut().unwrap();
+        for action in machine.handle_pull(self.now, words[1], words[2], step) {
+            self.write(&action);
         }
     }
 

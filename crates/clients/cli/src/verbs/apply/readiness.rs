@@ -5,13 +5,14 @@ use crate::{
     error::CliError,
     exit, fields,
     progress::Progress,
+    pulls,
     session::{Found, Session},
     verbs::rollout::status,
     watching::{self, Watched},
 };
 use serde_json::Value;
-use std::{ops::ControlFlow, time::Duration};
-use tokio::time::Instant;
+use std::{fmt, ops::ControlFlow, time::Duration};
+use tokio::{sync::watch, time::Instant};
 
 /// Waits for each in turn; all share one time limit.
 pub async fn wait(
@@ -31,7 +32,7 @@ pub async fn wait(
             name: name.to_owned(),
         };
         let left = end.saturating_duration_since(Instant::now());
-        let mut last = String::new();
+        let awaited = watch::Sender::new(Awaited::default());
         let ready = watching::until(session, &watched, Some(left), |object| {
             let Some(object) = object else {
                 return Err(CliError::usage(format!(
@@ -46,14 +47,17 @@ pub async fn wait(
             match readiness(fields::built_in_kind(object), object)? {
                 Readiness::Ready => Ok(ControlFlow::Break(())),
                 Readiness::Waiting(why) => {
-                    progress.set(format!("{shown}: {why}"));
-                    last = why;
+                    awaited.send_modify(|awaited| awaited.state = why);
                     Ok(ControlFlow::Continue(()))
                 }
             }
-        })
-        .await?;
+        });
+        let ready = tokio::select! {
+            ready = ready => ready?,
+            never = Box::pin(show(session, found, &awaited, (&progress, &shown))) => never,
+        };
         if ready.is_none() {
+            let last = awaited.borrow().to_string();
             return Err(CliError::hinted(
                 format!("timed out waiting for {shown}: {last}"),
                 format!("`pontoon why {shown}` explains what it waits for"),
@@ -62,6 +66,51 @@ pub async fn wait(
         progress.pause(|| console.line(&format!("{shown} ready")))?;
     }
     Ok(exit::OK)
+}
+
+/// What an object waits for.
+#[derive(Debug, Default)]
+struct Awaited {
+    /// What the object itself says.
+    state: String,
+    /// What one of its pods says of a pull.
+    pull: Option<String>,
+}
+
+impl fmt::Display for Awaited {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.pull {
+            Some(pull) => write!(f, "{pull}; {}", self.state),
+            None => f.write_str(&self.state),
+        }
+    }
+}
+
+/// Shows what an object waits for, until this is dropped. Its pods are watched only if it waits.
+async fn show<T>(
+    session: &Session,
+    found: &Found,
+    awaited: &watch::Sender<Awaited>,
+    (progress, shown): (&Progress, &str),
+) -> T {
+    let (mut changes, mut first) = (awaited.subscribe(), awaited.subscribe());
+    changes.mark_changed();
+    let draw = async {
+        while changes.changed().await.is_ok() {
+            let text = changes.borrow_and_update().to_string();
+            if !text.is_empty() {
+                progress.set(format!("{shown}: {text}"));
+            }
+        }
+    };
+    let follow = async {
+        if first.wait_for(|now| !now.state.is_empty()).await.is_ok() {
+            let tell = |pull| awaited.send_modify(|awaited| awaited.pull = pull);
+            pulls::follow(session, found, tell).await;
+        }
+    };
+    tokio::join!(draw, follow);
+    std::future::pending().await
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -114,6 +163,7 @@ fn readiness(kind: &str, object: &Value) -> Result<Readiness, CliError> {
                 }
                 "Succeeded" => Readiness::Ready,
                 _ if ready => Readiness::Ready,
+                _ if let Some(pull) = pulls::of_pod(object) => Readiness::Waiting(pull),
                 "" => Readiness::Waiting("pending".to_owned()),
                 phase => Readiness::Waiting(phase.to_lowercase()),
             }

@@ -1,0 +1,167 @@
+//! The images that a container needs, and what its pod is told while they are pulled.
+//!
+//! Progress becomes part of the pod's status, so each report is a write to the cluster's log. A
+//! short pull has none. The pause between reports grows with the age of the pull, and with the
+//! number of pulls on the node.
+
+use super::{Answer, Driver, options};
+use crate::limits::{PULL_PAUSE_AGE_DIVISOR, PULL_PAUSE_FIRST, PULL_PAUSE_MAX};
+use crate::{container, images};
+use pontoon_lifecycle::{Input, PullStep};
+use pontoon_runtime::progress::{self, Observer, Progress};
+use pontoon_runtime::{ImageRequest, ImageStatus, PullPolicy, RuntimeError};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::mpsc;
+
+/// Counts the pulls that the containers of a node wait for: each holds a clone.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Pulls(Arc<()>);
+
+/// Tells a pod's task the steps of one pull.
+struct Steps<'a> {
+    container: &'a str,
+    image: &'a str,
+    answers: &'a mpsc::Sender<Answer>,
+    has_begun: bool,
+}
+
+impl Pulls {
+    /// The pause before the next report of a pull of this age.
+    fn pause(&self, age: Duration) -> Duration {
+        // The node itself has one.
+        let count = u32::try_from(Arc::strong_count(&self.0) - 1).unwrap_or(u32::MAX);
+        let pause = (PULL_PAUSE_FIRST * count).max(age / PULL_PAUSE_AGE_DIVISOR);
+        pause.min(PULL_PAUSE_MAX)
+    }
+}
+
+impl Steps<'_> {
+    async fn tell(&self, step: PullStep) {
+        let answer = Answer::Pull {
+            container: self.container.to_owned(),
+            image: self.image.to_owned(),
+            step,
+        };
+        // The task may be over: then nobody needs to know.
+        let _ = self.answers.send(answer).await;
+    }
+
+    async fn begin(&mut self) {
+        if !self.has_begun {
+            self.tell(PullStep::Began).await;
+            self.has_begun = true;
+        }
+    }
+}
+
+impl Driver {
+    pub(super) async fn ensure_image(
+        &self,
+        container: String,
+        answers: &mpsc::Sender<Answer>,
+    ) -> Input {
+        let pod = self.snapshot().pod;
+        let Some(spec) = Self::container_spec(&pod, &container) else {
+            return Input::Tick;
+        };
+        let request = |image: &Option<String>, policy: &Option<String>| ImageRequest {
+            image: image.clone().unwrap_or_default(),
+            policy: container::pull_policy(policy.as_deref()),
+            logins: self.snapshot().references.logins(&pod),
+        };
+        for (volume, source) in options::images(&pod, &spec) {
+            let request = request(&source.reference, &source.pull_policy);
+            if let Err(error) = self.pull(&container, &request, answers).await {
+                let (image, cause) = (&request.image, images::cause(&error));
+                return Input::ImageFailed {
+                    container,
+                    reason: reason(request.policy, &error).to_owned(),
+                    message: format!("its volume {volume} needs image {image:?}: {cause}"),
+                };
+            }
+        }
+        let request = request(&spec.image, &spec.image_pull_policy);
+        match self.pull(&container, &request, answers).await {
+            Ok(status) => {
+                let mut users = self.image_users.lock();
+                users.insert(container.clone(), status.user);
+                Input::ImageReady {
+                    container,
+                    image_id: status.id,
+                }
+            }
+            Err(error) => Input::ImageFailed {
+                container,
+                reason: reason(request.policy, &error).to_owned(),
+                message: images::cause(&error),
+            },
+        }
+    }
+
+    async fn pull(
+        &self,
+        container: &str,
+        request: &ImageRequest,
+        answers: &mpsc::Sender<Answer>,
+    ) -> Result<ImageStatus, RuntimeError> {
+        let mut steps = Steps {
+            container,
+            image: &request.image,
+            answers,
+            has_begun: false,
+        };
+        let began = self.context.world.clock().monotonic();
+        let age = || self.context.world.clock().monotonic().saturating_sub(began);
+        let (pull, observer) = progress::observe(self.view.runtime.pull_image(request));
+        let pulled = tokio::select! {
+            biased;
+            pulled = pull => pulled,
+            never = self.follow(&mut steps, observer.clone(), age) => never,
+        };
+        let Some(last) = *observer.borrow() else {
+            return pulled;
+        };
+        steps.begin().await;
+        if pulled.is_ok() {
+            let size_bytes = match last {
+                Progress::Pulled { size_bytes } => Some(size_bytes),
+                _ => None,
+            };
+            let took = age();
+            steps.tell(PullStep::Done { took, size_bytes }).await;
+        }
+        pulled
+    }
+
+    /// Tells the beginning and the progress of a pull, until it is dropped.
+    async fn follow<T>(
+        &self,
+        steps: &mut Steps<'_>,
+        mut observer: Observer,
+        age: impl Fn() -> Duration,
+    ) -> T {
+        if observer.wait_for(Option::is_some).await.is_err() {
+            return std::future::pending().await;
+        }
+        let pulls: Pulls = self.context.pulls.clone();
+        steps.begin().await;
+        tokio::time::sleep(PULL_PAUSE_FIRST).await;
+        loop {
+            let step = match *observer.borrow() {
+                None | Some(Progress::Resolving) => PullStep::Waiting,
+                Some(progress) => PullStep::Arriving(progress.to_string()),
+            };
+            steps.tell(step).await;
+            tokio::time::sleep(pulls.pause(age())).await;
+        }
+    }
+}
+
+fn reason(policy: PullPolicy, error: &RuntimeError) -> &'static str {
+    match error {
+        RuntimeError::ImageNotFound { .. } if policy == PullPolicy::Never => "ErrImageNeverPull",
+        RuntimeError::InvalidImageName { .. } => "InvalidImageName",
+        _ => "ErrImagePull",
+    }
+}
