@@ -41,7 +41,8 @@ pub(crate) fn command() -> Command {
                 .arg(keep_pods)
                 .arg(agent::host_image::argument())
                 .args(settings::dev_arguments())
-                .args(crate::gateway::arguments()),
+                .args(crate::gateway::arguments())
+                .args(crate::credential_providers::arguments()),
         )
         .subcommand(with_settings(
             Command::new("server")
@@ -77,6 +78,7 @@ pub(crate) fn run() -> ExitCode {
     };
     match matches.subcommand() {
         Some(("dev", given)) => with_config(given, "dev", |config| {
+            crate::credential_providers::install(given)?;
             dev::run(
                 config,
                 agent::host_image::is_off(given),
@@ -89,6 +91,7 @@ pub(crate) fn run() -> ExitCode {
             told(restore::run(&restore::Options::read(given)))
         }
         Some(("agent", given)) => with_config(given, "agent", |config| {
+            crate::credential_providers::install(given)?;
             agent::run(&config, &agent::Options::read(given)?)
         }),
         Some(("config", given)) => match given.subcommand_matches("show") {

@@ -27,6 +27,7 @@ pub mod limits;
 pub mod log;
 pub mod mounts;
 pub mod oci;
+pub mod progress;
 pub mod records;
 pub mod runc;
 pub mod signals;

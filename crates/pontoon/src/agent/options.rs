@@ -155,6 +155,7 @@ pub(crate) fn arguments() -> Vec<Arg> {
     flags.push(super::host_image::argument());
     flags.extend(super::housekeeping::arguments());
     flags.extend(crate::gateway::arguments());
+    flags.extend(crate::credential_providers::arguments());
     flags
 }
 

@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, missing_docs)]
 
 mod host_image;
+mod pulls;
 mod stage;
 mod tokens;
 

@@ -13,6 +13,7 @@ use pontoon_agent::{Agent, Config, Connection, Dial, Memory, Names, Reserve};
 use pontoon_api::name::NodeName;
 use pontoon_client::transport::Trace;
 use pontoon_network::fake::FakeDataplane;
+use pontoon_runtime::Runtime;
 use pontoon_runtime::fake::FakeRuntime;
 use pontoon_wire::node::v1::nodes_server::{Nodes, NodesServer};
 use pontoon_wire::node::v1::{
@@ -296,6 +297,14 @@ impl Stage {
 
     pub async fn agent(&self) -> Agent {
         Agent::start(self.config()).await.unwrap()
+    }
+
+    pub async fn agent_with(&self, runtime: Arc<dyn Runtime>) -> Agent {
+        let config = Config {
+            runtimes: vec![runtime],
+            ..self.config()
+        };
+        Agent::start(config).await.unwrap()
     }
 
     pub fn config(&self) -> Config {
