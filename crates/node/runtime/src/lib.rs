@@ -28,6 +28,7 @@ pub mod records;
 pub mod runc;
 pub mod signals;
 pub mod sysctls;
+pub mod tree;
 
 pub use contract::Runtime;
 pub use contract::capabilities::{Capabilities, Capability, Support};

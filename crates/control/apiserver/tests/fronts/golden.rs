@@ -65,7 +65,8 @@ fn whole(name: &str, body: String) -> String {
 #[tokio::test]
 async fn the_recorded_answers_of_kubernetes_hold() {
     let rest = Rest::new(server().await, admin());
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../kube/api/testdata/golden-api.jsonl");
+    let path =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("../../kube/api/testdata/golden-api.jsonl");
     let text = std::fs::read_to_string(path).unwrap();
     let mut wrong = Vec::new();
     let mut checked = 0;
