@@ -43,7 +43,8 @@ fn a_tree_30000_deep_is_walked_and_removed_with_few_descriptors() {
         assert!(text.contains("1 passed"), "{output:?}");
         return;
     }
-    let place = tempfile::tempdir().unwrap();
+    // In memory, because some disks take a minute for so many directories.
+    let place = tempfile::tempdir_in("/dev/shm").unwrap();
     let root = place.path().join("root");
     nest(&root, 30_000);
     // Branches, near the root and far below it.
