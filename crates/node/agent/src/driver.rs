@@ -11,7 +11,7 @@ use crate::published_logs;
 use crate::references::References;
 use crate::termination;
 use crate::view::{Attempt, PodAddresses, PodView};
-use crate::volumes::{self, VolumeError, sub_paths};
+use crate::volumes::{self, Usage, VolumeError, sub_paths};
 use k8s_openapi::api::core::v1::{Container, Pod, Service};
 use parking_lot::{Mutex, RwLock};
 use pontoon_lifecycle::{Action, Exit, Input, StartFailure, ephemeral};
@@ -49,7 +49,8 @@ pub(crate) struct Driver {
     pub(crate) current: RwLock<Current>,
     pub(crate) sandbox: Mutex<Option<SandboxId>>,
     pub(crate) csi: crate::csi::PodVolumes,
-    volumes_turn: tokio::sync::Mutex<()>,
+    /// Held while volumes are prepared. True once that has succeeded.
+    volumes_turn: tokio::sync::Mutex<bool>,
     /// Attempts whose `preStop` hook has begun: it runs once, however often a stop is asked for.
     hooked: Mutex<BTreeSet<(String, u32)>>,
     /// The user of each container's image, known once the image is there.
@@ -89,7 +90,7 @@ impl Driver {
             current: RwLock::new(current),
             sandbox: Mutex::new(None),
             csi: crate::csi::PodVolumes::default(),
-            volumes_turn: tokio::sync::Mutex::new(()),
+            volumes_turn: tokio::sync::Mutex::new(false),
             hooked: Mutex::default(),
             image_users: Mutex::default(),
         }
@@ -163,7 +164,7 @@ impl Driver {
     }
 
     async fn prepare_volumes(&self) -> Input {
-        let _turn = self.volumes_turn.lock().await;
+        let mut were_ready = self.volumes_turn.lock().await;
         let current = self.snapshot();
         let none = current
             .pod
@@ -183,6 +184,11 @@ impl Driver {
                 return Input::VolumesFailed { volume, message };
             }
         };
+        // This agent starts no container before the volumes are ready.
+        let usage = match *were_ready || self.has_live_container().await {
+            true => Usage::Mounted,
+            false => Usage::Unused,
+        };
         let capacity = self.context.capacity;
         let host_ips = self.context.host_ips();
         let pod_ips = self.view.place.read().ips.clone();
@@ -198,14 +204,19 @@ impl Driver {
                 services: &[],
             };
             volumes::claims::attach(&directory, &facts, &local)?;
-            volumes::prepare(&directory, &facts, &tokens)
+            let notes = volumes::prepare(&directory, &facts, &tokens, usage)?;
+            if let Err(error) = volumes::tokens::keep_copy(&directory, &tokens) {
+                tracing::warn!(directory = %directory.display(), %error, "after a reboot the pod will need a server for its tokens");
+            }
+            Ok::<_, VolumeError>(notes)
         })
         .await;
         match prepared {
             Ok(Ok(notes)) => {
-                for note in notes {
+                for note in notes.into_iter().filter(|_| !*were_ready) {
                     self.warn("VolumeOnDisk", note, None);
                 }
+                *were_ready = true;
                 Input::VolumesReady
             }
             Ok(Err(error)) => Input::VolumesFailed {
@@ -217,6 +228,21 @@ impl Driver {
                 message: panicked.to_string(),
             },
         }
+    }
+
+    /// Whether a container runs or is about to. In doubt, one does.
+    async fn has_live_container(&self) -> bool {
+        for attempt in self.view.attempts().into_values() {
+            if attempt.running {
+                return true;
+            }
+            match self.view.runtime.container_status(&attempt.id).await {
+                Ok(status) if matches!(status.state, ContainerState::Exited(_)) => {}
+                Err(RuntimeError::NotFound { .. }) => {}
+                _ => return true,
+            }
+        }
+        false
     }
 
     fn volumes_directory(&self) -> std::path::PathBuf {

@@ -104,6 +104,10 @@ pub const FORWARD_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// MiB.
 pub const VOLUME_PAYLOAD_BYTES: usize = 16 << 20;
 
+/// Files with several names that one measurement remembers, to count each once: about 30 MB. Each
+/// name of a further file counts as an inode, with its share of the bytes.
+pub const LINKED_FILES_COUNT: usize = 1_000_000;
+
 /// How often disks and the files of pods are measured unless configured: as often as kubelet's
 /// eviction manager does it.
 pub const VOLUME_LOOK_PERIOD: Duration = Duration::from_secs(10);

@@ -289,12 +289,15 @@ impl Pods {
                 };
                 if !known.contains(uid) && !self.state.lock().driven.contains_key(uid) {
                     // What stays is tried again at the next sync.
-                    let _ = match folder {
+                    let removed = match folder {
                         "logs" => crate::published_logs::remove(&entry.path()).await,
                         _ => driver::remove_tree(&entry.path())
                             .await
                             .map_err(std::io::Error::other),
                     };
+                    if let Err(error) = removed {
+                        tracing::warn!(folder, name, %error, "files that no pod claims could not be removed");
+                    }
                 }
             }
         }

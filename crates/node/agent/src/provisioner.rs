@@ -80,7 +80,9 @@ fn carry_out(volumes: &LocalVolumes, order: &VolumeOrder) -> io::Result<VolumeRe
         }
         Wish::Grow => volumes.grow(name, order.bytes)?,
         Wish::Delete => {
-            volumes.delete(name)?;
+            volumes.delete(name).inspect_err(|error| {
+                tracing::warn!(volume = name, %error, "a volume could not be deleted");
+            })?;
             tracing::info!(volume = name, "a volume and its data are deleted");
             return Ok(report);
         }

@@ -82,9 +82,13 @@ pub(crate) async fn remove(own: &Path) -> io::Result<()> {
             io::ErrorKind::NotFound,
             remove_links(&links, &published).await,
         )?;
-        unless(io::ErrorKind::NotFound, fs::remove_dir_all(published).await)?;
+        remove_tree(published).await?;
     }
-    unless(io::ErrorKind::NotFound, fs::remove_dir_all(own).await)
+    remove_tree(own.to_owned()).await
+}
+
+async fn remove_tree(path: PathBuf) -> io::Result<()> {
+    tokio::task::spawn_blocking(move || pontoon_runtime::tree::remove(&path)).await?
 }
 
 /// The pod's directory in `pods/`, and `containers/`. `None` when its logs are not published.

@@ -1,10 +1,10 @@
-//! A pod's volumes on the node's disk: emptyDir, hostPath, and directories made of ConfigMaps,
+//! A pod's volumes on the node: emptyDir, hostPath, and directories made of ConfigMaps,
 //! Secrets, tokens and the downward API, which change as a whole when what they are made of
 //! changes.
 //!
 //! The runtime mounts the directories into the containers. `claims.rs` has the persistent volumes.
-//! An emptyDir of medium `Memory` is a tmpfs if the agent may mount one. Otherwise it is on the
-//! disk, and an event says so.
+//! Volumes of the kinds secret, projected and downwardAPI, and an emptyDir of medium `Memory`, are
+//! a tmpfs if the agent may mount one. Otherwise they are on the disk, and an event says so.
 //!
 //! Everything here blocks; call it where blocking is allowed.
 
@@ -16,7 +16,7 @@ use k8s_openapi::api::core::v1::{
     ProjectedVolumeSource, Volume, VolumeMount,
 };
 use pontoon_api::quantity::Quantity;
-use pontoon_runtime::Mount;
+use pontoon_runtime::{Mount, tree};
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
@@ -71,6 +71,13 @@ fn disk(what: impl Into<String>) -> impl FnOnce(io::Error) -> Problem {
 /// Files of one volume: path in the volume, content, mode.
 pub(crate) type Payload = BTreeMap<PathBuf, (Vec<u8>, u32)>;
 
+/// Whether a container may have the pod's volumes mounted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Usage {
+    Mounted,
+    Unused,
+}
+
 /// Brings every volume of the pod up to date under `directory`, with the `tokens` that it asks for,
 /// and returns what is otherwise than asked for, a sentence each. Idempotent.
 ///
@@ -80,15 +87,17 @@ pub(crate) fn prepare(
     directory: &Path,
     facts: &Facts<'_>,
     tokens: &Tokens,
+    usage: Usage,
 ) -> Result<Vec<String>, VolumeError> {
     let spec = facts.pod.spec.as_ref();
     let mut notes = Vec::new();
     for volume in spec.iter().flat_map(|spec| spec.volumes.iter().flatten()) {
-        let note =
-            prepare_one(directory, facts, tokens, volume).map_err(|problem| VolumeError {
+        let note = prepare_one(directory, facts, tokens, usage, volume).map_err(|problem| {
+            VolumeError {
                 volume: volume.name.clone(),
                 message: problem.to_string(),
-            })?;
+            }
+        })?;
         notes.extend(note);
     }
     Ok(notes)
@@ -101,10 +110,7 @@ pub(crate) fn prepare(
 pub fn remove(directory: &Path) -> io::Result<()> {
     sub_paths::release_all(directory)?;
     memory::release(directory)?;
-    match fs::remove_dir_all(directory) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        _ => Ok(()),
-    }
+    tree::remove(directory)
 }
 
 pub(crate) fn path_of(directory: &Path, volume: &Volume) -> PathBuf {
@@ -122,6 +128,7 @@ fn prepare_one(
     directory: &Path,
     facts: &Facts<'_>,
     tokens: &Tokens,
+    usage: Usage,
     volume: &Volume,
 ) -> Result<Option<String>, Problem> {
     if claims::is_linked(volume) {
@@ -151,10 +158,35 @@ fn prepare_one(
             "{size} bytes are more than the {VOLUME_PAYLOAD_BYTES} that such a volume may hold"
         )));
     }
+    let failed = || disk(path.display().to_string());
+    // Kubelet too keeps only ConfigMaps on the disk.
+    let on_disk = match volume.config_map {
+        Some(_) => None,
+        None => keep_in_memory(&path, usage).map_err(failed())?,
+    };
     let nested = nested::mount_points(facts.pod, &volume.name);
-    atomic::write(&path, &payload, &nested, fs_group)
-        .map(|()| None)
-        .map_err(disk(path.display().to_string()))
+    atomic::write(&path, &payload, &nested, fs_group).map_err(failed())?;
+    let name = &volume.name;
+    Ok(on_disk.map(|why| format!("volume {name:?} lies on the node's disk: {why}")))
+}
+
+/// Puts a volume whose files the agent writes into memory, or says why it stays on the disk.
+fn keep_in_memory(path: &Path, usage: Usage) -> io::Result<Option<String>> {
+    if path.is_dir() && !memory::is_tmpfs_of_its_own(path)? && atomic::is_written(path) {
+        // A container would go on seeing the directory below a new mount, and get no updates.
+        if usage == Usage::Mounted {
+            return Ok(Some("its containers were started with it there".to_owned()));
+        }
+        tree::remove(path)?;
+    }
+    fs::create_dir_all(path)?;
+    match memory::ensure_for_secrets(path) {
+        Ok(()) => Ok(None),
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(Some(format!(
+            "a tmpfs needs root or user namespaces, and none can be mounted here ({error})"
+        ))),
+        Err(error) => Err(error),
+    }
 }
 
 /// The group that owns the pod's volumes.
@@ -519,4 +551,4 @@ pub(crate) fn mounted<'a>(
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

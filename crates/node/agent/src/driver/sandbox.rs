@@ -246,7 +246,9 @@ impl Driver {
         let detached = self.context.dataplane.detach(&uid).await;
         detached.map_err(|error| format!("network: {error}"))?;
         let directory = self.context.pod_directory(&self.view.pod.uid);
-        remove_tree(&directory).await?;
+        remove_tree(&directory).await.inspect_err(|error| {
+            tracing::warn!(pod = %self.view.pod.name, error, "the files of a pod could not be removed");
+        })?;
         self.unmount_csi().await?;
         if pontoon_api::volume::claims_of(&self.snapshot().pod).count() > 0 {
             let local = self.context.provisioner.volumes.clone();

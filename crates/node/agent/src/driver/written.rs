@@ -1,9 +1,10 @@
 //! Measures the files of a pod. That takes as long as they are many.
 
 use super::Driver;
+use crate::limits::LINKED_FILES_COUNT;
 use pontoon_lifecycle::eviction::storage::{Files, Written};
+use pontoon_runtime::tree;
 use std::collections::BTreeSet;
-use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
@@ -51,7 +52,7 @@ impl Driver {
     }
 }
 
-/// Other file systems below the path, and what vanishes meanwhile, are not counted.
+/// Mounts below the path, and what vanishes meanwhile, are not counted.
 fn below(path: &Path) -> Files {
     let device = path.metadata().map_or(0, |root| root.dev());
     let mut files = Files {
@@ -59,25 +60,32 @@ fn below(path: &Path) -> Files {
         ..Files::default()
     };
     let mut linked = BTreeSet::new();
-    let mut folders = vec![path.to_owned()];
-    while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
-            let Some(found) = entry
-                .metadata()
-                .ok()
-                .filter(|it| !it.is_dir() || it.dev() == device)
-            else {
-                continue;
-            };
-            // A file of several names is one.
-            if found.nlink() == 1 || found.is_dir() || linked.insert(found.ino()) {
-                files.bytes += found.blocks() * BLOCK_BYTES;
-                files.inodes += 1;
+    let walked = tree::walk(path, |entry| {
+        let status = &entry.status;
+        let bytes = status.st_blocks as u64 * BLOCK_BYTES;
+        let identity = (status.st_dev, status.st_ino);
+        // A file of several names is one.
+        #[allow(
+            clippy::unnecessary_cast,
+            reason = "the type differs between processors"
+        )]
+        let share = match status.st_nlink as u64 {
+            names if names <= 1 || entry.is_directory() => bytes,
+            _ if linked.contains(&identity) => return Ok(false),
+            names if linked.len() == LINKED_FILES_COUNT => bytes.div_ceil(names),
+            _ => {
+                linked.insert(identity);
+                bytes
             }
-            if found.is_dir() {
-                folders.push(entry.path());
-            }
-        }
+        };
+        files.bytes += share;
+        files.inodes += 1;
+        Ok(true)
+    });
+    if let Err(error) = walked
+        && error.kind() != std::io::ErrorKind::NotFound
+    {
+        tracing::warn!(path = %path.display(), %error, "not all files of a pod were measured");
     }
     files
 }
@@ -86,6 +94,7 @@ fn below(path: &Path) -> Files {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+    use std::fs;
 
     #[test]
     fn a_file_counts_once_whatever_leads_to_it() {
@@ -98,5 +107,13 @@ mod tests {
         let files = below(root.path());
         assert_eq!(files.inodes, 3);
         assert!((600..700).contains(&(files.bytes >> 10)), "{files:?}");
+    }
+
+    #[test]
+    fn files_below_the_longest_path_count_too() {
+        let root = tempfile::tempdir().unwrap();
+        crate::volumes::tests::nest(root.path(), 3_000);
+        assert_eq!(below(root.path()).inodes, 3_000);
+        tree::remove(root.path()).unwrap();
     }
 }

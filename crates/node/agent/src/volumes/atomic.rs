@@ -5,12 +5,13 @@
 use super::Payload;
 use super::nested::MountPoints;
 use super::ownership::{self, GroupMay};
+use pontoon_runtime::tree;
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs;
 use std::io::{self, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt, chown, symlink};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 const DATA: &str = "..data";
 const DATA_NEXT: &str = "..data_tmp";
@@ -39,9 +40,7 @@ pub(super) fn write(
     }
     let version = next_version(directory, before.as_deref());
     let path = directory.join(&version);
-    if path.exists() {
-        fs::remove_dir_all(&path)?;
-    }
+    tree::remove(&path)?;
     fs::create_dir(&path)?;
     for (name, (content, mode)) in payload {
         write_file(&path, name, content, *mode)?;
@@ -58,9 +57,14 @@ pub(super) fn write(
     fs::rename(&next, directory.join(DATA))?;
     link_names(directory, payload)?;
     if let Some(before) = before {
-        fs::remove_dir_all(directory.join(before))?;
+        tree::remove(&directory.join(before))?;
     }
     Ok(())
+}
+
+/// Whether [`write()`] has filled a directory.
+pub(super) fn is_written(directory: &Path) -> bool {
+    directory.join(DATA).is_symlink()
 }
 
 /// Versions are numbered; the number of the next one follows the present one's.
@@ -90,33 +94,20 @@ fn write_file(root: &Path, name: &Path, content: &[u8], mode: u32) -> io::Result
 }
 
 fn holds(version: &Path, payload: &Payload, group: Option<u32>) -> bool {
-    let mut found = BTreeSet::new();
-    if collect(version, Path::new(""), &mut found).is_err() {
-        return false;
-    }
-    found.len() == payload.len()
+    let mut files = 0;
+    let counted = tree::walk(version, |entry| {
+        files += usize::from(!entry.is_directory());
+        Ok(true)
+    });
+    counted.is_ok()
+        && files == payload.len()
         && payload.iter().all(|(name, (content, mode))| {
             let path = version.join(name);
             let mode = group.map_or(*mode, |_| GroupMay::Read.mode(*mode, false));
             let same_mode =
                 fs::metadata(&path).is_ok_and(|found| found.permissions().mode() & 0o777 == mode);
-            found.contains(name)
-                && same_mode
-                && fs::read(&path).is_ok_and(|bytes| bytes == *content)
+            same_mode && fs::read(&path).is_ok_and(|bytes| bytes == *content)
         })
-}
-
-fn collect(root: &Path, below: &Path, found: &mut BTreeSet<PathBuf>) -> io::Result<()> {
-    for entry in fs::read_dir(root.join(below))? {
-        let entry = entry?;
-        let path = below.join(entry.file_name());
-        if entry.file_type()?.is_dir() {
-            collect(root, &path, found)?;
-        } else {
-            found.insert(path);
-        }
-    }
-    Ok(())
 }
 
 /// Links each first part of a path through `..data`, and takes away links to what is gone.

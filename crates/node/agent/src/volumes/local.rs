@@ -191,7 +191,7 @@ impl Home {
     fn remove(self) -> io::Result<()> {
         Image(&self).unmount()?;
         Subvolume(&self).lift_limit();
-        fs::remove_dir_all(&self.path)
+        pontoon_runtime::tree::remove(&self.path)
     }
 
     /// Runs a program in the volume's directory. It is never killed, and it holds the volume's lock

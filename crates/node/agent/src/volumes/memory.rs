@@ -6,6 +6,7 @@
 
 use rustix::fs::FsWord;
 use rustix::mount::{MountFlags, UnmountFlags, mount, unmount};
+use std::ffi::{CStr, CString};
 use std::fs;
 use std::io;
 use std::path::Path;
@@ -26,15 +27,30 @@ pub(super) fn ensure(path: &Path, size: Option<u64>) -> io::Result<bool> {
     if let Some(size) = size {
         options.push_str(&format!(",size={size}"));
     }
-    let options = std::ffi::CString::new(options)?;
-    let flags = MountFlags::NOSUID | MountFlags::NODEV;
-    mount("tmpfs", path, "tmpfs", flags, options.as_c_str())?;
+    mount_tmpfs(path, &CString::new(options)?)?;
     Ok(true)
+}
+
+/// Mounts a tmpfs that only the agent writes, unless there is one. Its pages stay out of swap where
+/// the kernel permits that: from Linux 6.4, and not in a user namespace.
+///
+/// # Errors
+/// As [`ensure`].
+pub(super) fn ensure_for_secrets(path: &Path) -> io::Result<()> {
+    if is_tmpfs_of_its_own(path)? {
+        return Ok(());
+    }
+    mount_tmpfs(path, c"mode=755,noswap").or_else(|_| mount_tmpfs(path, c"mode=755"))
+}
+
+fn mount_tmpfs(path: &Path, options: &CStr) -> io::Result<()> {
+    let flags = MountFlags::NOSUID | MountFlags::NODEV;
+    Ok(mount("tmpfs", path, "tmpfs", flags, options)?)
 }
 
 /// Whether the directory is the root of a tmpfs. The disk below it may be one itself, so the device
 /// tells.
-fn is_tmpfs_of_its_own(path: &Path) -> io::Result<bool> {
+pub(super) fn is_tmpfs_of_its_own(path: &Path) -> io::Result<bool> {
     use std::os::unix::fs::MetadataExt;
     let kind = rustix::fs::statfs(path)?.f_type;
     let Some(parent) = path.parent() else {

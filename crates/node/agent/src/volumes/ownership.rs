@@ -2,9 +2,10 @@
 //!
 //! A volume that is made for one pod is walked once. `fsGroupChangePolicy` counts only for claims.
 
-use std::fs::{self, Permissions};
+use pontoon_runtime::tree;
+use rustix::fs::{AtFlags, FileType, Gid, Mode, OFlags, chownat, fstat, open};
 use std::io;
-use std::os::unix::fs::{PermissionsExt, lchown};
+use std::os::fd::AsFd;
 use std::path::Path;
 
 /// What the group may do with the files of a volume.
@@ -28,22 +29,35 @@ impl GroupMay {
     }
 }
 
-/// Gives everything at and below a path to a group.
+/// Gives everything at and below a path to a group. It follows no link below the path, also while a
+/// program changes the volume.
 ///
 /// # Errors
-/// When something cannot be read. An agent that may not change owners leaves them: the modes then
-/// have to do.
+/// When a mode cannot be set. An agent that may not change owners leaves them: the modes then have
+/// to do.
 pub(super) fn give(path: &Path, group: u32, may: GroupMay) -> io::Result<()> {
-    let found = fs::symlink_metadata(path)?;
-    if found.is_dir() {
-        for entry in fs::read_dir(path)? {
-            give(&entry?.path(), group, may)?;
-        }
+    if path.is_dir() {
+        tree::walk(path, |entry| {
+            if let Some(handle) = entry.handle()? {
+                give_one(handle, group, may)?;
+            }
+            Ok(true)
+        })?;
     }
-    let _ = lchown(path, None, Some(group));
-    if !found.is_symlink() {
-        let mode = may.mode(found.permissions().mode() & 0o7777, found.is_dir());
-        fs::set_permissions(path, Permissions::from_mode(mode))?;
+    // The root is last, because `OnRootMismatch` takes it as the sign that all is done.
+    give_one(
+        open(path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?,
+        group,
+        may,
+    )
+}
+
+fn give_one(handle: impl AsFd, group: u32, may: GroupMay) -> io::Result<()> {
+    let mode = fstat(&handle)?.st_mode;
+    let group = Some(Gid::from_raw_unchecked(group));
+    let _ = chownat(&handle, c"", None, group, AtFlags::EMPTY_PATH);
+    match FileType::from_raw_mode(mode) {
+        FileType::Symlink => Ok(()),
+        kind => tree::set_mode(&handle, may.mode(mode & 0o7777, kind.is_dir())),
     }
-    Ok(())
 }

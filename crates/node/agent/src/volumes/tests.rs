@@ -29,6 +29,10 @@ impl Stage {
     }
 
     fn prepare(&self) -> Result<Vec<String>, VolumeError> {
+        self.prepare_for(Usage::Mounted)
+    }
+
+    fn prepare_for(&self, usage: Usage) -> Result<Vec<String>, VolumeError> {
         let facts = Facts {
             pod: &self.pod,
             references: &self.references,
@@ -38,7 +42,7 @@ impl Stage {
             node_memory_bytes: 0,
             services: &[],
         };
-        prepare(self.directory.path(), &facts, &self.tokens)
+        prepare(self.directory.path(), &facts, &self.tokens, usage)
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -48,6 +52,23 @@ impl Stage {
     fn read(&self, name: &str) -> String {
         fs::read_to_string(self.path(name)).unwrap()
     }
+}
+
+impl Drop for Stage {
+    fn drop(&mut self) {
+        remove(self.directory.path()).unwrap();
+    }
+}
+
+/// Makes directories in each other, and returns the innermost.
+pub(crate) fn nest(root: &Path, depth: usize) -> fs::File {
+    use rustix::fs::{Mode, OFlags, mkdirat, openat};
+    (0..depth).fold(fs::File::open(root).unwrap(), |at, _| {
+        mkdirat(&at, "d", Mode::RWXU).unwrap();
+        openat(&at, "d", OFlags::CLOEXEC, Mode::empty())
+            .unwrap()
+            .into()
+    })
 }
 
 fn settings(colour: &str) -> serde_json::Value {
@@ -260,4 +281,88 @@ fn mounts_are_ordered_by_depth() {
         sorted,
         ["/run", "/usr", "/bin/tool", "/usr/share", "/var/run/app"]
     );
+}
+
+fn keys_with(token: &str) -> serde_json::Value {
+    json!({"kind": "Secret", "metadata": {"name": "keys"}, "data": {"token": token}})
+}
+
+fn with_secret() -> Stage {
+    let mut stage = Stage::new(json!([{"name": "v", "secret": {"secretName": "keys"}}]));
+    stage.refer(&[keys_with("YQ==")]);
+    stage
+}
+
+fn is_in_memory(stage: &Stage, volume: &str) -> bool {
+    memory::is_tmpfs_of_its_own(&stage.path(volume)).unwrap()
+}
+
+#[test]
+fn the_volumes_that_kubelet_keeps_in_memory_are_in_memory() {
+    let mut stage = Stage::new(json!([
+        {"name": "secret", "secret": {"secretName": "keys"}},
+        {"name": "projected", "projected": {"sources": [{"secret": {"name": "keys"}}]}},
+        {"name": "downward", "downwardAPI": {}},
+        {"name": "settings", "configMap": {"name": "settings"}}]));
+    stage.refer(&[keys_with("YQ=="), settings("blue")]);
+    for _ in 0..2 {
+        assert_eq!(stage.prepare().unwrap(), [""; 0], "the test needs root");
+    }
+    let names = ["secret", "projected", "downward", "settings"];
+    assert_eq!(
+        names.map(|it| is_in_memory(&stage, it)),
+        [true, true, true, false]
+    );
+    let mounted = pontoon_runtime::mounts::below(stage.directory.path());
+    assert_eq!(mounted.unwrap().len(), 3);
+}
+
+#[test]
+fn a_secret_on_the_disk_gets_updates_there_until_no_container_has_it() {
+    let mut stage = with_secret();
+    let old = Payload::from([("token".into(), (b"old".to_vec(), 0o644))]);
+    atomic::write(&stage.path("v"), &old, &Default::default(), None).unwrap();
+    let notes = stage.prepare_for(Usage::Mounted).unwrap();
+    assert!(notes[0].contains("lies on the node's disk"), "{notes:?}");
+    assert!(!is_in_memory(&stage, "v"));
+    assert_eq!(stage.read("v/token"), "a");
+    stage.refer(&[keys_with("Yg==")]);
+    assert_eq!(stage.prepare_for(Usage::Unused).unwrap(), [""; 0]);
+    assert!(is_in_memory(&stage, "v"));
+    assert_eq!(stage.read("v/token"), "b");
+    memory::release(stage.directory.path()).unwrap();
+    assert_eq!(fs::read_dir(stage.path("v")).unwrap().count(), 0);
+}
+
+#[test]
+fn an_agent_that_may_not_mount_keeps_a_secret_on_the_disk_and_says_so() {
+    let stage = with_secret();
+    std::os::unix::fs::chown(stage.directory.path(), Some(1000), None).unwrap();
+    let without_root = || {
+        rustix::thread::set_thread_uid(rustix::fs::Uid::from_raw(1000)).unwrap();
+        stage.prepare_for(Usage::Unused).unwrap()
+    };
+    let notes = std::thread::scope(|scope| scope.spawn(without_root).join().unwrap());
+    assert!(
+        notes[0].contains("needs root or user namespaces"),
+        "{notes:?}"
+    );
+    assert_eq!(stage.read("v/token"), "a");
+}
+
+#[test]
+fn a_deep_volume_with_a_link_that_leads_out_is_given_to_its_group_and_removed() {
+    use std::os::unix::fs::MetadataExt;
+    let stage = Stage::new(json!([{"name": "v", "emptyDir": {}}]));
+    stage.prepare().unwrap();
+    let outside = tempfile::NamedTempFile::new().unwrap();
+    let innermost = nest(&stage.path("v"), 3_000);
+    rustix::fs::symlinkat(outside.path(), &innermost, "link").unwrap();
+    ownership::give(&stage.path("v"), 7, GroupMay::Write).unwrap();
+    let given = innermost.metadata().unwrap();
+    assert_eq!((given.gid(), given.mode() & 0o7777), (7, 0o2770));
+    remove(stage.directory.path()).unwrap();
+    assert!(!stage.directory.path().exists());
+    let kept = fs::metadata(outside.path()).unwrap();
+    assert!(kept.gid() != 7 && kept.mode() & 0o7777 == 0o600);
 }

@@ -1,14 +1,17 @@
 //! The tokens of service accounts in a pod's volumes: which the pod asks for, and when each is to
 //! be renewed.
 //!
-//! A token is kept in its file and nowhere else. So an agent that starts again goes on with what is
-//! there.
+//! An agent that starts again goes on with the token in the volume. That is in memory, and only a
+//! server makes tokens. So the pod's directory has a copy that only the agent reads, with which the
+//! pod starts after a reboot while no server answers.
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_identity::account_token::lifetime;
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 /// Kubernetes' default for a source that does not say how long its token lasts, in seconds.
@@ -19,6 +22,9 @@ const RENEWAL_PERCENT: i64 = 80;
 
 /// A token is renewed after this time, however long it lasts, as kubelet does.
 const RENEWAL_MAX: SignedDuration = SignedDuration::from_hours(24);
+
+/// The copy of a pod's tokens, beside its directory of volumes.
+const COPY: &str = "tokens.json";
 
 /// Where a token belongs: the volume, and the path in it.
 pub(crate) type TokenFile = (String, String);
@@ -53,10 +59,28 @@ pub(crate) fn wanted(pod: &Pod) -> Vec<Wanted> {
         .collect()
 }
 
-/// The token that is in its file. `None` when there is none, or something else.
-pub(crate) fn present(directory: &Path, (volume, path): &TokenFile) -> Option<String> {
-    let token = fs::read_to_string(directory.join(volume).join(path)).ok()?;
+/// The token that is in its file, or else in the copy. `None` when there is none, or something else.
+pub(crate) fn present(directory: &Path, place: &TokenFile) -> Option<String> {
+    let (volume, path) = place;
+    let in_volume = fs::read_to_string(directory.join(volume).join(path)).ok();
+    let token = in_volume.or_else(|| copied(directory).remove(place))?;
     lifetime(&token).map(|_| token)
+}
+
+fn copied(directory: &Path) -> Tokens {
+    let bytes = fs::read(directory.with_file_name(COPY)).unwrap_or_default();
+    Tokens::from_iter(serde_json::from_slice::<Vec<_>>(&bytes).unwrap_or_default())
+}
+
+/// Brings the copy up to date. It is not synced: a pod that loses it waits for a server.
+pub(crate) fn keep_copy(directory: &Path, tokens: &Tokens) -> io::Result<()> {
+    if tokens.is_empty() || copied(directory) == *tokens {
+        return Ok(());
+    }
+    let mut options = fs::File::options();
+    options.write(true).create(true).truncate(true).mode(0o600);
+    let mut file = options.open(directory.with_file_name(COPY))?;
+    file.write_all(&serde_json::to_vec(&Vec::from_iter(tokens))?)
 }
 
 /// When a token is to be renewed.

@@ -244,6 +244,13 @@ pub struct Stage {
     tunnels: mpsc::Receiver<(Streaming<TunnelFrame>, Answers<TunnelFrame>)>,
 }
 
+impl Drop for Stage {
+    /// Volumes in memory are mounts.
+    fn drop(&mut self) {
+        let _ = pontoon_agent::volumes::remove(self.directory.path());
+    }
+}
+
 impl Stage {
     pub fn new() -> Self {
         let (sessions_in, sessions) = mpsc::channel(4);

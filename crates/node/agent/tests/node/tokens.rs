@@ -1,7 +1,9 @@
 //! Tokens of service accounts in pods' volumes.
 
 use crate::stage::{Session, Stage, is_ready, pod, uid};
+use pontoon_runtime::fake::FakeCall;
 use serde_json::{Value, json};
+use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -79,4 +81,67 @@ async fn a_pod_waits_for_its_token() {
     stage.issued.refuses.store(false, Ordering::SeqCst);
     session.until("web", is_ready).await;
     assert!(file(&stage).exists());
+}
+
+fn unmount_volume(stage: &Stage) {
+    let volume = file(stage).with_file_name("");
+    let unmounted = rustix::mount::unmount(volume, rustix::mount::UnmountFlags::DETACH);
+    unmounted.expect("the volume is in memory, which needs root");
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_a_reboot_a_pod_starts_with_its_token_while_no_server_answers() {
+    let mut stage = Stage::new();
+    let agent = stage.agent().await;
+    let mut session = stage.session().await;
+    session.assign(&with_token(), &[]).await;
+    session.until("web", is_ready).await;
+    let first = read(&stage);
+    stage.server_away.store(true, Ordering::SeqCst);
+    drop(session);
+    agent.leave().await;
+    stage.runtime.exit(&uid("web"), "web", 1);
+    unmount_volume(&stage);
+    assert!(!file(&stage).exists());
+    let _agent = stage.agent().await;
+    let started = async {
+        while stage.runtime.count(FakeCall::StartContainer) < 2 {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), started)
+        .await
+        .unwrap();
+    assert_eq!(read(&stage), first);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_running_pod_with_its_token_on_the_disk_gets_the_next_one_in_the_same_directory() {
+    let mut stage = Stage::new();
+    let agent = stage.agent().await;
+    let mut session = stage.session().await;
+    session.assign(&with_token(), &[]).await;
+    session.until("web", is_ready).await;
+    let first = read(&stage);
+    drop(session);
+    agent.leave().await;
+    // What an agent leaves that mounts no tmpfs.
+    unmount_volume(&stage);
+    let at = |name: &str| file(&stage).with_file_name(name);
+    std::fs::create_dir(at("..version_0")).unwrap();
+    std::fs::write(at("..version_0/token"), &first).unwrap();
+    std::os::unix::fs::symlink("..version_0", at("..data")).unwrap();
+    std::os::unix::fs::symlink("..data/token", at("token")).unwrap();
+    let (volume, held) = (at(""), std::fs::File::open(at("")).unwrap());
+    let _agent = stage.agent().await;
+    let mut session = stage.session().await;
+    session.assign(&with_token(), &[]).await;
+    pass(&mut session, &stage, 900).await;
+    assert_ne!(read(&stage), first);
+    let identity = |it: std::fs::Metadata| (it.dev(), it.ino());
+    assert_eq!(
+        identity(volume.metadata().unwrap()),
+        identity(held.metadata().unwrap())
+    );
+    assert_eq!(stage.runtime.count(FakeCall::StartContainer), 1);
 }
