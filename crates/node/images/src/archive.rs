@@ -8,7 +8,7 @@
 
 use bytes::Bytes;
 use futures::stream::BoxStream;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 
@@ -23,6 +23,7 @@ use crate::stored::{self, ImageError};
 mod docker;
 mod pieces;
 pub(crate) mod repack;
+mod spool;
 
 use pieces::{Piece, Pieces};
 
@@ -216,9 +217,10 @@ async fn documents<L: Library + ?Sized>(
     root: &Digest,
 ) -> Result<Option<String>, ImageError> {
     let mut media_type: Option<String> = None;
-    let mut level: Vec<Digest> = vec![root.clone()];
+    // An index can name the same document thousands of times.
+    let mut level = BTreeSet::from([root.clone()]);
     for depth in 0.. {
-        let mut below: Vec<Digest> = Vec::new();
+        let mut below: BTreeSet<Digest> = BTreeSet::new();
         for digest in &level {
             let Some(piece) = pieces.blob(digest) else {
                 let missing = LibraryError::Absent(format!("blob {digest}"));

@@ -12,17 +12,19 @@
 //! renamed into place. One process uses the directory.
 //!
 //! A layer holds only what its archive says. A directory that the archive leaves out and needs gets
-//! mode 0755 and belongs to root.
+//! mode 0755 and belongs to root. Where lower layers say otherwise, `layers` has one more directory
+//! for the image (`implied.rs`).
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use futures::{StreamExt, TryStreamExt, stream};
+use futures::{StreamExt, TryStreamExt, future, stream};
 use std::any::Any;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::image::{Digest, Image, Layer};
 use crate::library::{Ingest, Library, LibraryError};
@@ -31,6 +33,7 @@ use crate::turns::{Turn, Turns};
 
 mod collect;
 mod holds;
+mod implied;
 mod incoming;
 mod layer;
 mod names;
@@ -70,6 +73,16 @@ impl Shelf {
         self.root.join("layers").join(diff_id.hex())
     }
 
+    /// The directories of an image's layers, the lowest first. Overlayfs refuses a directory twice,
+    /// and the highest copy of a layer covers all that a lower copy has.
+    fn stack(&self, image: &Image) -> Vec<PathBuf> {
+        let mut seen: BTreeSet<&Digest> = BTreeSet::new();
+        let highest = diff_ids(image).rev().filter(|diff_id| seen.insert(diff_id));
+        let mut roots: Vec<PathBuf> = highest.map(|diff_id| self.layer(diff_id)).collect();
+        roots.reverse();
+        roots
+    }
+
     fn scratch(&self) -> PathBuf {
         self.root.join("scratch")
     }
@@ -83,6 +96,10 @@ impl Shelf {
             Err(error) => Err(node(format!("look for blob {digest}"), &error)),
         }
     }
+}
+
+fn diff_ids(image: &Image) -> impl DoubleEndedIterator<Item = &Digest> {
+    image.layers.iter().map(|layer| &layer.diff_id)
 }
 
 fn node(what: impl Into<String>, error: &io::Error) -> LibraryError {
@@ -129,9 +146,7 @@ impl DirectoryLibrary {
         let root: PathBuf = root.into();
         let prepare = || {
             let scratch = root.join("scratch");
-            if scratch.exists() {
-                fs::remove_dir_all(&scratch)?;
-            }
+            pontoon_runtime::tree::remove(&scratch)?;
             for part in ["blobs", "partial", "names", "layers", "scratch"] {
                 fs::create_dir_all(root.join(part))?;
             }
@@ -149,12 +164,18 @@ impl DirectoryLibrary {
 
     /// The directories of an unpacked image, the lowest first. Overlayfs wants them the other way
     /// round, and with `userxattr` where [`Rights::user_xattrs`] says so.
+    ///
+    /// A layer that the image repeats is there once. The last directory can be one that gives
+    /// implied directories their mode and owner. Each is named by the digits of a digest, which
+    /// [`DirectoryLibrary::collect`] accepts as the diff id of a layer in use.
     #[must_use]
     pub fn roots(&self, image: &Image) -> Vec<PathBuf> {
-        let layers = image.layers.iter();
-        layers
-            .map(|layer| self.shelf.layer(&layer.diff_id))
-            .collect()
+        let mut roots: Vec<PathBuf> = self.shelf.stack(image);
+        let top: PathBuf = self.shelf.layer(&implied::name(diff_ids(image)));
+        if fs::read_dir(&top).is_ok_and(|mut entries| entries.next().is_some()) {
+            roots.push(top);
+        }
+        roots
     }
 
     /// What this process may do with files.
@@ -225,7 +246,7 @@ impl Library for DirectoryLibrary {
     async fn unpack(&self, image: &Image) -> Result<(), LibraryError> {
         // In order, so that two images with the same layers do not wait for each other.
         let mut turns: Vec<Turn> = Vec::new();
-        let wanted: BTreeSet<&Digest> = image.layers.iter().map(|layer| &layer.diff_id).collect();
+        let wanted: BTreeSet<&Digest> = diff_ids(image).collect();
         for diff_id in &wanted {
             self.shelf.holds.touch(diff_id.hex());
             turns.push(self.turns.take(&format!("layer {diff_id}")).await);
@@ -239,18 +260,33 @@ impl Library for DirectoryLibrary {
             })
             .cloned()
             .collect();
-        if missing.is_empty() {
+        let top: Digest = implied::name(diff_ids(image));
+        self.shelf.holds.touch(top.hex());
+        let lacks_top = !self.shelf.layer(&top).exists();
+        if missing.is_empty() && !lacks_top {
             return Ok(());
         }
-        let unpacked: Vec<layer::Unpacked> = stream::iter(missing)
+        // After a refusal no further layer begins. Those that have begun are awaited, so that no
+        // thread goes on filling the disk while the caller tries again.
+        let has_failed = AtomicBool::new(false);
+        let results: Vec<Result<layer::Unpacked, LibraryError>> = stream::iter(missing)
+            .take_while(|_| future::ready(!has_failed.load(Ordering::Relaxed)))
             .map(|layer| self.unpack_layer(layer))
             .buffer_unordered(PARALLEL_LAYERS)
-            .try_collect()
-            .await?;
+            .inspect_err(|_| has_failed.store(true, Ordering::Relaxed))
+            .collect()
+            .await;
         let shelf: Arc<Shelf> = Arc::clone(&self.shelf);
+        let (roots, rights) = (shelf.stack(image), self.rights);
         on_disk(move || {
             let _turns: Vec<Turn> = turns;
-            layer::publish(&shelf, unpacked)
+            layer::publish(&shelf, results.into_iter().collect::<Result<_, _>>()?)?;
+            if !lacks_top {
+                return Ok(());
+            }
+            let top = implied::make(&shelf, &top, &roots, rights)
+                .map_err(|error| node("restore the implied directories of an image", &error))?;
+            layer::publish(&shelf, top.into_iter().collect())
         })
         .await
     }
@@ -282,6 +318,8 @@ impl Library for DirectoryLibrary {
     }
 }
 
+#[cfg(test)]
+mod entry_tests;
 #[cfg(test)]
 mod system_tests;
 #[cfg(test)]

@@ -13,6 +13,7 @@ mod compression;
 pub mod directory;
 mod flights;
 mod grants;
+mod holes;
 pub mod image;
 pub mod images;
 pub mod library;

@@ -22,12 +22,21 @@ pub const INDEX_DEPTH: usize = 4;
 /// Largest contents of one layer, in bytes. Images for machine learning reach 20 GiB.
 pub const LAYER_BYTES: u64 = 100 * 1024 * 1024 * 1024;
 
-/// How many times larger than its blob a layer may be. Programs and texts shrink to a fifth; gzip
-/// can reach a thousand times only with contents that say nothing.
+/// How many times larger than its blob a layer may be on the disk. Programs and texts shrink to a
+/// fifth; gzip can reach a thousand times only with contents that say nothing.
 pub const LAYER_GROWTH: u64 = 200;
 
-/// Contents of a layer that are always permitted, in bytes: small blobs of mostly zeros exist.
-pub const LAYER_FREE_BYTES: u64 = 256 * 1024 * 1024;
+/// Room on the disk that a layer may always take, in bytes: small blobs of files that are filled
+/// with one pattern exist.
+pub const LAYER_FREE_BYTES: u64 = 1024 * 1024 * 1024;
+
+/// Zeros that a layer may have beyond that, in bytes. They take no room, but time. `useradd` leaves
+/// 324 bytes for each id below the user's, so this is enough for the id 50,000,000.
+pub const LAYER_ZERO_BYTES: u64 = 16 * 1024 * 1024 * 1024;
+
+/// Directories that the unpacking of one layer may pass singly, on the way through links and to
+/// missing directories. It is ten for each entry; a crafted path can take 80,000.
+pub const LAYER_STEPS: u64 = 10 * LAYER_ENTRIES;
 
 /// Most entries of one layer. Large trees of JavaScript packages have 300,000.
 pub const LAYER_ENTRIES: u64 = 2_000_000;
@@ -38,6 +47,15 @@ pub const PATH_BYTES: usize = 4096;
 /// Most bytes that describe one entry of an archive: names, links and extended attributes. The
 /// kernel permits 64 KiB for one attribute.
 pub const ENTRY_HEADER_BYTES: u64 = 1024 * 1024;
+
+/// Most headers of one entry. A long name, a long link and attributes have one each.
+pub const ENTRY_HEADERS: usize = 32;
+
+/// Most parts with data of one sparse file. Go's reader accepts a map of 1 MiB, which has fewer.
+pub const SPARSE_EXTENTS: usize = 256 * 1024;
+
+/// Most bytes after the end of an archive. Programs fill up a record, usually of 10 KiB.
+pub const TRAILER_BYTES: u64 = 64 * 1024 * 1024;
 
 /// Symbolic links that one path may lead through: the kernel's own limit.
 pub const PATH_LINKS: usize = 40;
@@ -57,6 +75,12 @@ pub const ARCHIVE_BYTES: u64 = 4 * LAYER_BYTES;
 
 /// Most files in an archive with images. Each layer is up to three.
 pub const ARCHIVE_ENTRIES: usize = 20_000;
+
+/// Longest name of a part of an archive with images, in bytes. Real ones have fewer than 150.
+pub const ARCHIVE_NAME_BYTES: usize = 512;
+
+/// Chunks of an arriving archive that wait for its reader. When they are full, the sender waits.
+pub const ARCHIVE_QUEUE_CHUNKS: usize = 4;
 
 /// Layers of one image that are downloaded at the same time, as containerd and Docker do.
 pub const PARALLEL_DOWNLOADS: usize = 3;

@@ -1,17 +1,24 @@
 //! The members of a tar archive, as the Go programs read them that write images.
 //!
-//! The crate `tar` reads the fields of a header. Its reader of archives splits extended attributes
+//! The crate `tar` names the fields of a header. Its reader of archives splits extended attributes
 //! at line ends, which spoils binary ones, and keeps names of any length in memory. Here both have
 //! a limit.
 //!
-//! Global headers are skipped, as Go does. Sparse members are refused: tools for images write none.
+//! Global headers are skipped, as Go does.
 
 use std::io::{self, Read};
 use tar::{EntryType, Header};
 
-use crate::limits::ENTRY_HEADER_BYTES;
+use crate::limits::{ENTRY_HEADER_BYTES, ENTRY_HEADERS, PATH_BYTES, TRAILER_BYTES};
+
+mod sparse;
+
+pub use sparse::Sparse;
 
 const BLOCK_BYTES: u64 = 512;
+
+/// How much of a long name a message shows, in bytes.
+pub const SHOWN_BYTES: usize = 200;
 
 /// Reads one member after another. As a reader, it gives the contents of the current one.
 #[derive(Debug)]
@@ -29,7 +36,9 @@ pub struct Member {
     pub path: Vec<u8>,
     /// Where a link leads.
     pub link: Vec<u8>,
+    /// The size of its contents in the archive, in bytes.
     pub size: u64,
+    pub sparse: Option<Sparse>,
     /// Where its contents begin in the archive, in bytes.
     pub position: u64,
     pub mode: u32,
@@ -46,8 +55,11 @@ pub struct Member {
 struct Extensions {
     path: Option<Vec<u8>>,
     link: Option<Vec<u8>>,
-    records: Vec<(String, Vec<u8>)>,
+    records: Records,
 }
+
+/// The keys and values of a PAX header.
+type Records = Vec<(String, Vec<u8>)>;
 
 fn bad(message: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, message.into())
@@ -70,30 +82,33 @@ impl<R: Read> Members<R> {
     /// Those of the reader, and `InvalidData`.
     pub fn next_member(&mut self) -> io::Result<Option<Member>> {
         let mut extensions = Extensions::default();
-        loop {
+        for _ in 0..ENTRY_HEADERS {
             self.skip()?;
             let Some(header) = self.header()? else {
                 return Ok(None);
             };
             let kind: EntryType = header.entry_type();
-            self.begin(size(&header)?);
+            self.begin(field(&header.as_old().size)?);
             match kind {
                 EntryType::GNULongName => extensions.path = Some(self.text()?),
                 EntryType::GNULongLink => extensions.link = Some(self.text()?),
                 EntryType::XHeader => extensions.records = records(&self.extension()?)?,
-                EntryType::XGlobalHeader => {}
-                EntryType::GNUSparse => return Err(bad("it has a sparse file; pack it without")),
+                EntryType::XGlobalHeader => drop(self.extension()?),
                 _ => return self.member(&header, extensions).map(Some),
             }
         }
+        Err(bad(format!("a file has more than {ENTRY_HEADERS} headers")))
     }
 
     /// Reads to the end, so that a digest covers all.
     ///
     /// # Errors
-    /// Those of the reader.
+    /// Those of the reader, and `InvalidData`.
     pub fn finish(mut self) -> io::Result<R> {
-        io::copy(&mut self.reader, &mut io::sink())?;
+        let mut trailer = (&mut self.reader).take(TRAILER_BYTES + 1);
+        if io::copy(&mut trailer, &mut io::sink())? > TRAILER_BYTES {
+            return Err(bad("it goes on after its end"));
+        }
         Ok(self.reader)
     }
 
@@ -128,13 +143,13 @@ impl<R: Read> Members<R> {
         if block.iter().all(|byte| *byte == 0) {
             return Ok(None);
         }
-        let (before, after) = (&block[..148], &block[156..]);
-        let sum: u32 = before
-            .iter()
-            .chain(after)
-            .map(|byte| u32::from(*byte))
-            .sum();
-        if header.cksum().ok() != Some(sum + 8 * u32::from(b' ')) {
+        // The sum counts its own field as spaces. Old programs add signed bytes.
+        let (mut unsigned, mut signed) = (8 * i64::from(b' '), 8 * i64::from(b' '));
+        for byte in block[..148].iter().chain(&block[156..]) {
+            unsigned += i64::from(*byte);
+            signed += i64::from(*byte as i8);
+        }
+        if !field(&header.as_old().cksum).is_ok_and(|sum: i64| sum == unsigned || sum == signed) {
             return Err(bad("it is not an archive of tar, or is damaged"));
         }
         Ok(Some(header))
@@ -158,66 +173,91 @@ impl<R: Read> Members<R> {
     }
 
     fn member(&mut self, header: &Header, extensions: Extensions) -> io::Result<Member> {
-        let fields = header.as_old();
-        let id = |field: &[u8], id: io::Result<u64>| {
-            let id: u64 = or_zero(field, id)?;
-            Ok::<u32, io::Error>(u32::try_from(id).unwrap_or(u32::MAX))
-        };
-        let modified: u64 = or_zero(&fields.mtime, header.mtime())?;
-        let mut size: u64 = size(header)?;
-        let mut member = Member {
-            kind: header.entry_type(),
-            path: extensions
-                .path
-                .unwrap_or_else(|| header.path_bytes().into()),
-            link: extensions.link.unwrap_or_else(|| {
-                let link = header.link_name_bytes();
-                link.map(|link| link.into_owned()).unwrap_or_default()
-            }),
-            size: 0,
-            position: self.position,
-            mode: or_zero(&fields.mode, header.mode())? & 0o7777,
-            owner: (
-                id(&fields.uid, header.uid())?,
-                id(&fields.gid, header.gid())?,
-            ),
-            modified: (i64::try_from(modified).unwrap_or_default(), 0),
-            device: (
-                header.device_major().ok().flatten().unwrap_or_default(),
-                header.device_minor().ok().flatten().unwrap_or_default(),
-            ),
-            xattrs: Vec::new(),
-        };
-        for (key, value) in extensions.records {
-            match key.as_str() {
-                "path" => member.path = value,
-                "linkpath" => member.link = value,
-                "size" => size = number(&value)?,
-                "uid" => member.owner.0 = number(&value)?,
-                "gid" => member.owner.1 = number(&value)?,
-                "mtime" => member.modified = time(&value)?,
-                sparse if sparse.starts_with("GNU.sparse.") => {
-                    return Err(bad("it has a sparse file; pack it without"));
-                }
-                other => {
-                    if let Some(name) = other.strip_prefix("SCHILY.xattr.") {
-                        member.xattrs.push((name.to_owned(), value));
-                    }
-                }
-            }
+        let mut member = describe(header, &extensions)?;
+        self.begin(member.size);
+        if member.kind == EntryType::GNUSparse {
+            // Its map lies between header and contents, and their size does not count it.
+            let mut counted = (&mut self.reader).take(u64::MAX);
+            member.sparse = Some(Sparse::old(header, &mut counted)?);
+            self.position += u64::MAX - counted.limit();
+        } else if member.kind.is_file() {
+            member.sparse = Sparse::pax(&extensions.records, self)?;
         }
-        member.size = match member.kind {
-            EntryType::Link
+        (member.size, member.position) = (self.left, self.position);
+        if let Some(sparse) = &member.sparse {
+            sparse.check(member.size)?;
+        }
+        Ok(member)
+    }
+}
+
+/// What a header and its extensions say.
+fn describe(header: &Header, extensions: &Extensions) -> io::Result<Member> {
+    let fields = header.as_old();
+    let mut member = Member {
+        kind: header.entry_type(),
+        path: header.path_bytes().into(),
+        link: header.link_name_bytes().unwrap_or_default().into(),
+        size: field(&fields.size)?,
+        sparse: None,
+        position: 0,
+        mode: (field::<i64>(&fields.mode)? & 0o7777) as u32,
+        owner: (field(&fields.uid)?, field(&fields.gid)?),
+        modified: (field(&fields.mtime).unwrap_or_default(), 0),
+        device: (
+            header.device_major().ok().flatten().unwrap_or_default(),
+            header.device_minor().ok().flatten().unwrap_or_default(),
+        ),
+        xattrs: Vec::new(),
+    };
+    let mut sparse_name = None;
+    for (key, value) in &extensions.records {
+        if let Some(name) = key.strip_prefix("SCHILY.xattr.") {
+            member.xattrs.push((name.to_owned(), value.clone()));
+        }
+        match key.as_str() {
+            _ if value.is_empty() => {}
+            "path" => member.path.clone_from(value),
+            "linkpath" => member.link.clone_from(value),
+            "size" => member.size = number(value)?,
+            "uid" => member.owner.0 = number(value)?,
+            "gid" => member.owner.1 = number(value)?,
+            "mtime" => member.modified = time(value)?,
+            "GNU.sparse.name" => sparse_name = Some(value),
+            _ => {}
+        }
+    }
+    if let Some(path) = sparse_name.or(extensions.path.as_ref()) {
+        member.path.clone_from(path);
+    }
+    if let Some(link) = &extensions.link {
+        member.link.clone_from(link);
+    }
+    for path in [&member.path, &member.link] {
+        if path.len() > PATH_BYTES {
+            let start = String::from_utf8_lossy(&path[..SHOWN_BYTES]);
+            return Err(bad(format!("the path {start:?}... is too long")));
+        }
+    }
+    // Before POSIX, only the slash made a member a directory.
+    if member.kind.is_file()
+        && member.path.ends_with(b"/")
+        && (fields.linkflag == [0] || member.size == 0)
+    {
+        member.kind = EntryType::Directory;
+    }
+    if matches!(
+        member.kind,
+        EntryType::Link
             | EntryType::Symlink
             | EntryType::Char
             | EntryType::Block
             | EntryType::Directory
-            | EntryType::Fifo => 0,
-            _ => size,
-        };
-        self.begin(member.size);
-        Ok(member)
+            | EntryType::Fifo
+    ) {
+        member.size = 0;
     }
+    Ok(member)
 }
 
 impl<R: Read> Read for Members<R> {
@@ -238,20 +278,28 @@ impl<R: Read> Read for Members<R> {
     }
 }
 
-/// Some programs leave out a number that is 0.
-fn or_zero<T: Default>(field: &[u8], number: io::Result<T>) -> io::Result<T> {
-    match field.iter().all(|byte| matches!(byte, 0 | b' ')) {
-        true => Ok(T::default()),
-        false => number,
-    }
-}
-
-fn size(header: &Header) -> io::Result<u64> {
-    or_zero(&header.as_old().size, header.entry_size())
+/// A number in a header: octal digits or none, or GNU's binary form, which has the first bit set.
+fn field<T: TryFrom<i128>>(bytes: &[u8]) -> io::Result<T> {
+    let number = match bytes {
+        [first, rest @ ..] if first & 0x80 != 0 => {
+            let signed = i128::from((first << 1) as i8 >> 1);
+            let append = |number: i128, byte: &u8| number << 8 | i128::from(*byte);
+            Some(rest.iter().fold(signed, append))
+        }
+        _ => {
+            let text = String::from_utf8_lossy(bytes);
+            match text.trim_matches([' ', '\0']).split('\0').next() {
+                None | Some("") => Some(0),
+                Some(digits) => i128::from_str_radix(digits.trim_end(), 8).ok(),
+            }
+        }
+    };
+    let number = number.and_then(|number| T::try_from(number).ok());
+    number.ok_or_else(|| bad("a header has a number that is damaged or too large"))
 }
 
 /// `LENGTH KEY=VALUE\n`, where the length is that of the whole record.
-fn records(mut bytes: &[u8]) -> io::Result<Vec<(String, Vec<u8>)>> {
+fn records(mut bytes: &[u8]) -> io::Result<Records> {
     let mut records = Vec::new();
     while !bytes.is_empty() {
         let record = record(bytes).ok_or_else(|| bad("the attributes of a file are damaged"))?;
@@ -275,7 +323,7 @@ fn record(bytes: &[u8]) -> Option<(&str, &[u8], &[u8])> {
 fn number<T: std::str::FromStr>(value: &[u8]) -> io::Result<T> {
     let text = std::str::from_utf8(value).unwrap_or_default();
     text.parse()
-        .map_err(|_| bad(format!("{text:?} is not a number that fits")))
+        .map_err(|_| bad(format!("\"{text:.40}\" is not a number that fits")))
 }
 
 /// Seconds with a fraction: `1700000000.25`.

@@ -58,10 +58,25 @@ impl Tar {
         self.entry(EntryType::Symlink, path, to, 0o777, b"")
     }
 
-    pub fn attributed(mut self, name: &str, value: &[u8], path: &str) -> Self {
+    /// Gives the next member a PAX record.
+    pub fn record(mut self, name: &str, value: &[u8]) -> Self {
         let record = [(name, value)];
         self.0.append_pax_extensions(record).expect("written");
-        self.file(path, b"attributed")
+        self
+    }
+
+    pub fn attributed(self, name: &str, value: &[u8], path: &str) -> Self {
+        self.record(name, value).file(path, b"attributed")
+    }
+
+    /// Changes the first header, and keeps its checksum right.
+    pub fn patched(self, patch: impl FnOnce(&mut tar::OldHeader)) -> Vec<u8> {
+        let mut bytes = self.bytes();
+        let mut header = Header::from_byte_slice(&bytes[..512]).clone();
+        patch(header.as_old_mut());
+        header.set_cksum();
+        bytes[..512].copy_from_slice(header.as_bytes());
+        bytes
     }
 
     pub fn bytes(self) -> Vec<u8> {

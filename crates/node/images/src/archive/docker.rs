@@ -7,12 +7,14 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
-use std::collections::BTreeMap;
+use std::collections::hash_map::Entry::{Occupied, Vacant};
+use std::collections::{BTreeMap, HashMap};
 
 use super::pieces::{Piece, Pieces};
 use super::{ArchiveError, Found, content, read_names};
 use crate::compression;
 use crate::image::Digest;
+use crate::limits::IMAGE_LAYERS;
 use crate::manifest::{DOCKER_CONFIG, DOCKER_LAYER, DOCKER_MANIFEST, Descriptor};
 
 #[derive(Deserialize)]
@@ -22,6 +24,9 @@ struct Entry {
     repo_tags: Option<Vec<String>>,
     layers: Vec<String>,
 }
+
+/// The digest and the first bytes of the pieces that were read. Images share most of their layers.
+type Sums = HashMap<Piece, (Digest, Vec<u8>)>;
 
 async fn entries(pieces: &Pieces) -> Result<Vec<Entry>, ArchiveError> {
     let text: Bytes = pieces.document("manifest.json").await?;
@@ -46,15 +51,22 @@ pub async fn names_by_config(
 /// Adds a manifest for each named image, and its blobs under their digests.
 pub async fn convert(pieces: &mut Pieces) -> Result<Vec<Found>, ArchiveError> {
     let mut images: Vec<Found> = Vec::new();
+    let mut sums = Sums::new();
     for entry in entries(pieces).await? {
         let names = read_names(&entry.repo_tags.unwrap_or_default())?;
         if names.is_empty() {
             continue;
         }
-        let config: Value = describe(pieces, &entry.config, DOCKER_CONFIG).await?;
+        if entry.layers.len() > IMAGE_LAYERS {
+            let name = &names[0];
+            return content(format!(
+                "the image {name} has more than {IMAGE_LAYERS} layers"
+            ));
+        }
+        let config: Value = describe(pieces, &mut sums, &entry.config, DOCKER_CONFIG).await?;
         let mut layers: Vec<Value> = Vec::new();
         for layer in &entry.layers {
-            layers.push(describe(pieces, layer, DOCKER_LAYER).await?);
+            layers.push(describe(pieces, &mut sums, layer, DOCKER_LAYER).await?);
         }
         let manifest = json!({
             "schemaVersion": 2,
@@ -78,11 +90,19 @@ pub async fn convert(pieces: &mut Pieces) -> Result<Vec<Found>, ArchiveError> {
 }
 
 /// Finds the digest of a file, under which it becomes a blob.
-async fn describe(pieces: &mut Pieces, name: &str, kind: &str) -> Result<Value, ArchiveError> {
+async fn describe(
+    pieces: &mut Pieces,
+    sums: &mut Sums,
+    name: &str,
+    kind: &str,
+) -> Result<Value, ArchiveError> {
     let Some(piece) = pieces.find(name) else {
         return content(format!("the archive is not whole: {name} is missing"));
     };
-    let (digest, first) = sum(pieces, piece).await?;
+    let (digest, first) = match sums.entry(piece) {
+        Occupied(known) => known.get().clone(),
+        Vacant(place) => place.insert(sum(pieces, piece).await?).clone(),
+    };
     let kind = match first.as_slice() {
         [0x1f, 0x8b, ..] if kind == DOCKER_LAYER => format!("{kind}.gzip"),
         first if kind == DOCKER_LAYER && compression::is_packed(first) => format!("{kind}.zstd"),

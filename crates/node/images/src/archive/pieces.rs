@@ -3,19 +3,23 @@
 use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::BoxStream;
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::fs::File;
-use std::io::{self, BufReader, Read, Seek, Write};
+use std::io::{self, BufReader};
 use std::os::unix::fs::FileExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
-use tokio::io::AsyncWriteExt;
+use tokio::sync::mpsc;
 
 use super::path;
-use crate::compression;
+use super::spool::Spool;
 use crate::image::Digest;
-use crate::limits::{ARCHIVE_BYTES, ARCHIVE_ENTRIES, DOCUMENT_BYTES, READ_BYTES};
-use crate::members::Members;
+use crate::limits::{
+    ARCHIVE_BYTES, ARCHIVE_ENTRIES, ARCHIVE_NAME_BYTES, ARCHIVE_QUEUE_CHUNKS, DOCUMENT_BYTES,
+    READ_BYTES,
+};
+use crate::members::{Member, Members};
 
 pub struct Pieces {
     file: Arc<File>,
@@ -23,7 +27,7 @@ pub struct Pieces {
 }
 
 /// A part of the file.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Piece {
     pub start: u64,
     pub size: u64,
@@ -39,29 +43,35 @@ impl Pieces {
         mut archive: BoxStream<'static, io::Result<Bytes>>,
         scratch: &Path,
     ) -> io::Result<Self> {
-        let scratch: PathBuf = scratch.to_owned();
-        let mut file = tokio::fs::File::from_std(tempfile::tempfile_in(&scratch)?);
-        let mut received: u64 = 0;
-        while let Some(bytes) = archive.next().await {
-            let bytes: Bytes = bytes?;
-            received += bytes.len() as u64;
-            if received > ARCHIVE_BYTES {
-                return Err(bad("it is too large"));
+        let file: File = tempfile::tempfile_in(scratch)?;
+        let (sender, chunks) = mpsc::channel(ARCHIVE_QUEUE_CHUNKS);
+        let forward = async move {
+            // The reader closes the queue when it refuses the archive.
+            while let Some(chunk) = tokio::select! {
+                chunk = archive.next() => chunk,
+                () = sender.closed() => None,
+            } {
+                let _ = sender.send(chunk).await;
             }
-            file.write_all(&bytes).await?;
-        }
-        file.flush().await?;
-        let file: File = file.into_std().await;
-        on_disk(move || Self::index(unpacked(file, &scratch)?)).await
+        };
+        tokio::join!(on_disk(move || Self::index(chunks, file)), forward).0
     }
 
-    fn index(file: File) -> io::Result<Self> {
-        let mut members = Members::new(BufReader::with_capacity(READ_BYTES, &file));
+    fn index(chunks: mpsc::Receiver<io::Result<Bytes>>, file: File) -> io::Result<Self> {
+        let received = Cell::new(0);
+        let spool = Spool::new(chunks, &file, &received)?;
+        let mut members = Members::new(BufReader::with_capacity(READ_BYTES, spool));
         let mut pieces: HashMap<String, Piece> = HashMap::new();
         let mut links: Vec<(String, String)> = Vec::new();
+        let mut count: usize = 0;
         while let Some(member) = members.next_member()? {
-            if pieces.len() + links.len() >= ARCHIVE_ENTRIES {
+            count += 1;
+            if count > ARCHIVE_ENTRIES {
                 return Err(bad(format!("it has more than {ARCHIVE_ENTRIES} files")));
+            }
+            admit(&member, &file)?;
+            if member.path.len().max(member.link.len()) > ARCHIVE_NAME_BYTES {
+                continue;
             }
             let name: String = clean("", &member.path);
             match member.kind {
@@ -78,6 +88,7 @@ impl Pieces {
                 _ => {}
             }
         }
+        members.finish()?.into_inner().finish()?;
         for (target, name) in links {
             if let Some(piece) = pieces.get(&target).copied() {
                 pieces.insert(name, piece);
@@ -147,23 +158,24 @@ async fn on_disk<T: Send + 'static>(
     tokio::task::spawn_blocking(work).await?
 }
 
-/// The file itself, or another one with its contents when it is compressed.
-fn unpacked(mut file: File, scratch: &Path) -> io::Result<File> {
-    file.rewind()?;
-    let mut first = [0; 4];
-    let count = file.read_at(&mut first, 0)?;
-    if !compression::is_packed(&first[..count]) {
-        return Ok(file);
+/// Refuses a member by its header, before its contents arrive.
+fn admit(member: &Member, file: &File) -> io::Result<()> {
+    if member.sparse.is_some() {
+        return Err(bad(
+            "it has a sparse file outside of a layer; pack it without",
+        ));
     }
-    let mut plain = compression::plain(BufReader::with_capacity(READ_BYTES, file))?;
-    let mut whole = tempfile::tempfile_in(scratch)?;
-    let written = io::copy(&mut plain.by_ref().take(ARCHIVE_BYTES + 1), &mut whole)?;
-    if written > ARCHIVE_BYTES {
+    if member.position.saturating_add(member.size) > ARCHIVE_BYTES {
         return Err(bad("it is too large"));
     }
-    whole.flush()?;
-    whole.rewind()?;
-    Ok(whole)
+    let disk = rustix::fs::fstatvfs(file)?;
+    let (size, free) = (member.size, disk.f_bfree.saturating_mul(disk.f_frsize));
+    // A file system without a size of its own reports no blocks.
+    if size > free && disk.f_blocks > 0 {
+        let message = format!("it has a file of {size} bytes, and the node has room for {free}");
+        return Err(io::Error::new(io::ErrorKind::StorageFull, message));
+    }
+    Ok(())
 }
 
 /// A path without `.` and `..`; a link leads on from the directory of the file `from`.

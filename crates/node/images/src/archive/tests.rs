@@ -99,3 +99,71 @@ async fn broken_archives_say_what_is_wrong() {
         assert!(message.contains(part), "{message}");
     }
 }
+
+/// Loads an archive in which `again` follows `first` for ever, and returns the refusal.
+async fn load_endless(first: Vec<u8>, again: Vec<u8>) -> String {
+    use futures::StreamExt;
+    let place = tempfile::tempdir().expect("a directory");
+    let library = DirectoryLibrary::open(place.path().join("library")).expect("a library");
+    let again = futures::stream::repeat(Bytes::from(again)).map(Ok);
+    let archive = stream(first).chain(again).boxed();
+    let loaded = load(&library, archive, place.path(), &Platform::of_this_node()).await;
+    loaded.expect_err("endless").to_string()
+}
+
+#[tokio::test]
+async fn an_archive_that_never_ends_is_refused() {
+    let header = |tar: Tar| tar.bytes()[..512].repeat(100);
+    let sized = |size: u64| {
+        let size = size.to_string();
+        let tar = Tar::new().record("size", size.as_bytes()).file("f", b"");
+        tar.bytes()[..3 * 512].to_vec()
+    };
+    let global = Tar::new().entry(tar::EntryType::XGlobalHeader, "g", "", 0, b"");
+    for (first, again, part) in [
+        (vec![], b"yes\n".repeat(1000), "not an archive"),
+        (vec![], vec![0; 1 << 20], "goes on after its end"),
+        (
+            vec![],
+            sample::zstd(&vec![0; 1 << 20]),
+            "goes on after its end",
+        ),
+        (
+            vec![],
+            header(Tar::new().file("same", b"")),
+            "more than 20000 files",
+        ),
+        (
+            vec![],
+            header(Tar::new().directory("d", 0)),
+            "more than 20000 files",
+        ),
+        (vec![], header(global), "headers"),
+        (sized(1 << 50), vec![1; 1000], "too large"),
+    ] {
+        let message = load_endless(first, again).await;
+        assert!(message.contains(part), "{message}");
+    }
+}
+
+#[tokio::test]
+async fn indexes_that_repeat_their_entries_are_read_once() {
+    let sample = sample(sample::plain, "");
+    let mut blobs: Vec<Vec<u8>> = sample.blobs().into_iter().rev().map(Vec::from).collect();
+    for _ in 0..3 {
+        let mut entry = sample::describe(OCI_MANIFEST, &blobs[blobs.len() - 1]);
+        entry["platform"] =
+            json!({"os": "linux", "architecture": Platform::of_this_node().architecture});
+        let index = json!({"schemaVersion": 2, "manifests": vec![entry; 1000]});
+        blobs.push(index.to_string().into_bytes());
+    }
+    let nested = Sample {
+        manifest: blobs.pop().expect("an index"),
+        config: sample.config,
+        layers: blobs,
+    };
+    // Without that, the last level has a thousand million entries.
+    let loading = load_bytes(nested.layout("app"));
+    let ended = tokio::time::timeout(std::time::Duration::from_secs(60), loading).await;
+    assert!(ended.is_ok());
+}

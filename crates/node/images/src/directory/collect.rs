@@ -5,7 +5,7 @@ use std::fs::{self, DirEntry};
 use std::io;
 use std::path::Path;
 
-use super::{Shelf, names, node};
+use super::{Shelf, implied, names, node};
 use crate::image::{Digest, Image};
 use crate::library::LibraryError;
 use crate::limits::DOCUMENT_BYTES;
@@ -42,8 +42,7 @@ pub fn collect(shelf: &Shelf, in_use: &[Image]) -> Result<Collected, LibraryErro
     }
     for image in in_use {
         needed.add(shelf, &image.target)?;
-        let layers = image.layers.iter().map(|layer| layer.diff_id.hex());
-        needed.layers.extend(layers.map(str::to_owned));
+        needed.add_layers(image.layers.iter().map(|layer| layer.diff_id.clone()));
     }
     let mut collected = Collected::default();
     let sweep = |collected: &mut Collected| -> io::Result<()> {
@@ -60,7 +59,7 @@ pub fn collect(shelf: &Shelf, in_use: &[Image]) -> Result<Collected, LibraryErro
             // Out of its place at once, so that nobody finds half of it.
             let aside = shelf.scratch().join(layer.file_name());
             if remove(shelf, &layer, |path| fs::rename(path, &aside))? {
-                fs::remove_dir_all(&aside)?;
+                pontoon_runtime::tree::remove(&aside)?;
                 collected.layers += 1;
             }
         }
@@ -71,6 +70,14 @@ pub fn collect(shelf: &Shelf, in_use: &[Image]) -> Result<Collected, LibraryErro
 }
 
 impl Needed {
+    /// Adds the layers of an image, with the one for its implied directories.
+    fn add_layers(&mut self, diff_ids: impl Iterator<Item = Digest>) {
+        let mut layers: Vec<Digest> = diff_ids.collect();
+        layers.push(implied::name(&layers));
+        self.layers
+            .extend(layers.iter().map(|layer| layer.hex().to_owned()));
+    }
+
     /// Adds a document with all that it leads to. Images for other platforms are mostly not there.
     fn add(&mut self, shelf: &Shelf, digest: &Digest) -> Result<(), LibraryError> {
         let mut documents: Vec<Digest> = vec![digest.clone()];
@@ -91,9 +98,7 @@ impl Needed {
                         .extend(blobs.map(|blob| blob.digest.hex().to_owned()));
                     let config = read(shelf, &config.digest)?;
                     let config = config.and_then(|bytes| Config::parse(&bytes).ok());
-                    let layers = config.iter().flat_map(Config::layers);
-                    self.layers
-                        .extend(layers.map(|layer| layer.hex().to_owned()));
+                    self.add_layers(config.iter().flat_map(Config::layers));
                 }
                 Err(error) => tracing::warn!(%digest, %error, "an image on this node is damaged"),
             }

@@ -6,12 +6,13 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use sha2::{Digest as _, Sha256};
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
+use std::io;
 use std::mem;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::{Shelf, node, on_disk, sync};
+use crate::holes;
 use crate::image::Digest;
 use crate::library::{Ingest, LibraryError};
 use crate::limits::WRITE_BYTES;
@@ -116,18 +117,21 @@ impl Target {
 
     /// A piece that cannot be written takes all with it, so that a full disk gets its space back.
     fn write(&mut self, pieces: &[Bytes]) -> Result<(), LibraryError> {
-        let Some(file) = &mut self.file else {
+        let Some(file) = &self.file else {
             return Ok(());
         };
-        for piece in pieces {
-            if let Err(error) = file.write_all(piece) {
-                let _ = fs::remove_file(self.path());
-                return Err(node(format!("write blob {}", self.digest), &error));
-            }
+        let written = pieces.iter().try_for_each(|piece| {
+            holes::write_at(file, piece, self.written)?;
             self.sum.update(piece);
             self.written += piece.len() as u64;
-        }
-        Ok(())
+            Ok(())
+        });
+        written
+            .and_then(|()| file.set_len(self.written))
+            .map_err(|error| {
+                let _ = fs::remove_file(self.path());
+                node(format!("write blob {}", self.digest), &error)
+            })
     }
 
     fn commit(&mut self) -> Result<(), LibraryError> {

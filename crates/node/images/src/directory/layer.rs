@@ -3,6 +3,7 @@
 use sha2::{Digest as _, Sha256};
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use super::tree::{Rights, Tree};
@@ -10,24 +11,35 @@ use super::{Shelf, node, sync};
 use crate::compression;
 use crate::image::{Digest, Layer};
 use crate::library::LibraryError;
-use crate::limits::{LAYER_BYTES, LAYER_ENTRIES, LAYER_FREE_BYTES, LAYER_GROWTH, READ_BYTES};
-use crate::members::Members;
+use crate::limits::{
+    LAYER_BYTES, LAYER_ENTRIES, LAYER_FREE_BYTES, LAYER_GROWTH, LAYER_ZERO_BYTES, READ_BYTES,
+};
+use crate::members::{Members, SHOWN_BYTES};
 
 /// A layer that is whole, but not in its place. It is removed when nobody moves it there.
 #[derive(Debug)]
 pub struct Unpacked {
     diff_id: Digest,
-    directory: PathBuf,
+    pub directory: PathBuf,
+}
+
+impl Unpacked {
+    /// Makes its empty directory.
+    pub fn begin(shelf: &Shelf, diff_id: &Digest) -> io::Result<Self> {
+        let unpacked = Self {
+            diff_id: diff_id.clone(),
+            directory: tempfile::tempdir_in(shelf.scratch())?.keep(),
+        };
+        fs::set_permissions(&unpacked.directory, PermissionsExt::from_mode(0o755))?;
+        Ok(unpacked)
+    }
 }
 
 impl Drop for Unpacked {
     fn drop(&mut self) {
-        match fs::remove_dir_all(&self.directory) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                let directory = self.directory.display();
-                tracing::warn!(%directory, %error, "a layer is left over");
-            }
-            _ => {}
+        if let Err(error) = pontoon_runtime::tree::remove(&self.directory) {
+            let directory = self.directory.display();
+            tracing::warn!(%directory, %error, "a layer is left over");
         }
     }
 }
@@ -35,18 +47,29 @@ impl Drop for Unpacked {
 /// How much a layer may be.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
+    /// Its files on the disk, where zeros take no room.
     pub bytes: u64,
+    /// Its archive without compression.
+    pub read_bytes: u64,
     pub entries: u64,
 }
 
 impl Bounds {
     fn of(blob_bytes: u64) -> Self {
         let grown: u64 = blob_bytes.saturating_mul(LAYER_GROWTH);
+        let bytes: u64 = grown.clamp(LAYER_FREE_BYTES, LAYER_BYTES);
         Self {
-            bytes: grown.clamp(LAYER_FREE_BYTES, LAYER_BYTES),
+            bytes,
+            read_bytes: LAYER_BYTES.min(bytes + LAYER_ZERO_BYTES),
             entries: LAYER_ENTRIES,
         }
     }
+}
+
+/// A layer is beyond its bounds in bytes.
+pub fn too_large() -> io::Error {
+    let message = "the layer is far larger than its compressed form, or than any image should be";
+    io::Error::new(io::ErrorKind::InvalidData, message)
 }
 
 /// Unpacks the blob of a layer into a directory of its own.
@@ -58,14 +81,7 @@ pub fn unpack(shelf: &Shelf, layer: &Layer, rights: Rights) -> Result<Unpacked, 
         }
         blob => blob.map_err(|error| node(what(), &error))?,
     };
-    let directory = tempfile::Builder::new()
-        .permissions(std::os::unix::fs::PermissionsExt::from_mode(0o755))
-        .tempdir_in(shelf.scratch())
-        .map_err(|error| node(what(), &error))?;
-    let unpacked = Unpacked {
-        diff_id: layer.diff_id.clone(),
-        directory: directory.keep(),
-    };
+    let unpacked = Unpacked::begin(shelf, &layer.diff_id).map_err(|error| node(what(), &error))?;
     let size: u64 = blob.metadata().map_or(layer.size, |found| found.len());
     let reader = BufReader::with_capacity(READ_BYTES, blob);
     let sum = compression::plain(reader)
@@ -87,23 +103,21 @@ pub fn fill(
     bounds: Bounds,
     rights: Rights,
 ) -> io::Result<String> {
-    let mut tree = Tree::open(directory, rights)?;
+    let mut tree = Tree::open(directory, bounds, rights)?;
     let mut members = Members::new(Metered {
         reader: archive,
         sum: Sha256::new(),
-        left: bounds.bytes,
+        left: bounds.read_bytes,
     });
-    let mut entries: u64 = 0;
     while let Some(member) = members.next_member()? {
-        entries += 1;
-        if entries > bounds.entries {
-            let message = format!("it has more than {} files", bounds.entries);
-            return Err(io::Error::new(io::ErrorKind::InvalidData, message));
-        }
-        tree.add(&member, &mut members).map_err(|error| {
+        let added = match member.position.saturating_add(member.size) > bounds.read_bytes {
+            true => Err(too_large()),
+            false => tree.add(&member, &mut members),
+        };
+        added.map_err(|error| {
             let path = String::from_utf8_lossy(&member.path);
             let kind: io::ErrorKind = kind(&error);
-            io::Error::new(kind, format!("{path}: {error}"))
+            io::Error::new(kind, format!("{path:.SHOWN_BYTES$}: {error}"))
         })?;
     }
     tree.finish()?;
@@ -121,6 +135,8 @@ fn kind(error: &io::Error) -> io::ErrorKind {
         | io::ErrorKind::InvalidInput
         | io::ErrorKind::InvalidFilename
         | io::ErrorKind::TooManyLinks
+        | io::ErrorKind::FileTooLarge
+        | io::ErrorKind::ArgumentListTooLong
         | io::ErrorKind::UnexpectedEof => io::ErrorKind::InvalidData,
         _ if error.raw_os_error() == Some(rustix::io::Errno::LOOP.raw_os_error()) => {
             io::ErrorKind::InvalidData
@@ -142,6 +158,9 @@ fn blame(layer: &Layer, error: &io::Error) -> LibraryError {
 
 /// Moves layers to their places. One sync makes all of them durable.
 pub fn publish(shelf: &Shelf, layers: Vec<Unpacked>) -> Result<(), LibraryError> {
+    if layers.is_empty() {
+        return Ok(());
+    }
     let all = || -> io::Result<()> {
         rustix::fs::syncfs(File::open(shelf.scratch())?)?;
         for layer in &layers {
@@ -162,10 +181,7 @@ struct Metered<R> {
 impl<R: Read> Read for Metered<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.reader.read(buffer)?;
-        self.left = self.left.checked_sub(count as u64).ok_or_else(|| {
-            let message = "it is far larger than its compressed form, or than any image should be";
-            io::Error::new(io::ErrorKind::InvalidData, message)
-        })?;
+        self.left = self.left.checked_sub(count as u64).ok_or_else(too_large)?;
         self.sum.update(&buffer[..count]);
         Ok(count)
     }

@@ -3,7 +3,9 @@
 //! Both need mounts, so they run in a mount namespace that `unshare` makes.
 
 use std::env;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::process::Command;
+use tar::EntryType;
 
 use super::*;
 use crate::platform::Platform;
@@ -47,24 +49,186 @@ async fn overlayfs_hides_what_higher_layers_removed() {
         .file("var/new", b"6");
     let sample = Sample::new(&[lower.bytes(), upper.bytes()], sample::zstd, "+zstd");
     let image = load(&library, &sample, place.path()).await;
-    let roots = library.roots(&image);
-    let highest_first = roots.iter().rev().map(|root| root.display().to_string());
-    let directories: Vec<String> = highest_first.collect();
-    let merged = place.path().join("merged");
-    fs::create_dir(&merged).expect("made");
+    let files = seen(&library, &image, "find . -type f | sort");
+    assert_eq!(files, "./etc/kept\n./srv/new\n./var/new\n");
+}
+
+/// What a script prints in the root of an image.
+fn seen(library: &DirectoryLibrary, image: &Image, script: &str) -> String {
+    let place = tempfile::tempdir().expect("a directory");
+    let mut names = String::new();
+    for (number, root) in library.roots(image).iter().enumerate().rev() {
+        std::os::unix::fs::symlink(root, place.path().join(number.to_string())).expect("linked");
+        names += &format!("{number}:");
+    }
     let options = match library.rights().user_xattrs {
         true => ",userxattr",
         false => "",
     };
     let script = format!(
-        "mount -t overlay overlay -o lowerdir={}{options} {merged}; cd {merged}; find . -type f | sort",
-        directories.join(":"),
-        merged = merged.display(),
+        "mkdir empty root; mount -t overlay overlay -o lowerdir={names}empty{options} root; cd root; {script}"
     );
-    let output = unshare(&library, &script).output().expect("unshare");
-    let errors = String::from_utf8_lossy(&output.stderr);
-    let files = String::from_utf8_lossy(&output.stdout);
-    assert_eq!(files, "./etc/kept\n./srv/new\n./var/new\n", "{errors}");
+    let output = unshare(library, &script).current_dir(&place).output();
+    let output = output.expect("unshare");
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+struct Store {
+    place: tempfile::TempDir,
+    library: DirectoryLibrary,
+}
+
+impl Store {
+    fn new() -> Self {
+        let place = tempfile::tempdir().expect("a directory");
+        let library = DirectoryLibrary::open(place.path().join("library")).expect("a library");
+        Self { place, library }
+    }
+
+    /// Each image takes the name of the one before.
+    async fn load(&self, layers: impl IntoIterator<Item = Tar>) -> Image {
+        let layers: Vec<Vec<u8>> = layers.into_iter().map(Tar::bytes).collect();
+        let sample = Sample::new(&layers, sample::plain, "");
+        load(&self.library, &sample, self.place.path()).await
+    }
+
+    fn seen(&self, image: &Image, script: &str) -> String {
+        seen(&self.library, image, script)
+    }
+}
+
+#[tokio::test]
+async fn a_layer_counts_where_it_comes_last_also_among_127() {
+    let store = Store::new();
+    let a = || Tar::new().file("f", b"a").file(".wh.g", b"");
+    let b = Tar::new().file("f", b"b").file("g", b"b").file("h", b"b");
+    let image = store.load([Tar::new(), a(), b, Tar::new(), a()]).await;
+    assert_eq!(store.seen(&image, "grep . *"), "f:a\nh:b\n");
+
+    let numbered = |number: u32| Tar::new().file(&format!("tmp/{}", number % 125), b"");
+    let base = Tar::new().directory("tmp", 0o1777);
+    let image = store
+        .load([base].into_iter().chain((0..126).map(numbered)))
+        .await;
+    let seen = store.seen(&image, "stat -c %a tmp; ls tmp | wc -l");
+    assert_eq!(seen, "1777\n125\n");
+}
+
+fn home(mode: u32) -> Tar {
+    Tar::new()
+        .directory("home", 0o751)
+        .record("SCHILY.xattr.user.note", b"kept")
+        .owned(EntryType::Directory, "home/app", "", mode, (1000, 2), b"")
+}
+
+fn seed() -> Tar {
+    Tar::new().file("home/app/new/seed", b"")
+}
+
+const MODES: &str = "stat -c %a:%u:%g home home/app home/app/new | xargs";
+
+#[tokio::test]
+async fn implied_directories_keep_what_each_image_has_below_them() {
+    let store = Store::new();
+    let closed = store.load([home(0o700), seed()]).await;
+    let open = store.load([home(0o1777), seed()]).await;
+    assert_eq!(store.seen(&closed, MODES), "751:0:0 700:1000:2 755:0:0\n");
+    assert_eq!(store.seen(&open, MODES), "751:0:0 1777:1000:2 755:0:0\n");
+    let top = store.library.roots(&open).pop().expect("a layer");
+    let mut note = [0; 4];
+    rustix::fs::getxattr(top.join("home/app"), "user.note", &mut note).expect("an attribute");
+    assert_eq!(&note, b"kept");
+
+    let between = |layer: Tar| [home(0o700), layer, seed()];
+    let file = |path: &str| Tar::new().file(path, b"");
+    for (layer, modes) in [
+        (file("home/app/other"), "751:0:0 700:1000:2 755:0:0\n"),
+        (
+            file("home/app/.wh..wh..opq"),
+            "751:0:0 700:1000:2 755:0:0\n",
+        ),
+        (file("home/.wh..wh..opq"), "751:0:0 755:0:0 755:0:0\n"),
+        (file("home/.wh.app"), "751:0:0 755:0:0 755:0:0\n"),
+        (
+            file(".wh.home").file("home/f", b""),
+            "755:0:0 755:0:0 755:0:0\n",
+        ),
+        (
+            Tar::new().symlink("home", "/usr"),
+            "755:0:0 755:0:0 755:0:0\n",
+        ),
+        (
+            seed().directory("home/app", 0o711),
+            "751:0:0 711:0:0 755:0:0\n",
+        ),
+    ] {
+        let image = store.load(between(layer)).await;
+        assert_eq!(store.seen(&image, MODES), modes);
+    }
+}
+
+#[tokio::test]
+async fn the_layer_for_implied_directories_stays_as_long_as_its_image_is_needed() {
+    let store = Store::new();
+    let running = store.load([home(0o700), seed()]).await;
+    let named = store.load([home(0o750), seed()]).await;
+    let roots = [&running, &named].map(|image| store.library.roots(image));
+    let are_there = || roots.each_ref().map(|roots| roots[2].exists());
+    // A runtime knows an image in use only by the names of its directories.
+    let by_name = |root: &PathBuf| {
+        let hex = root.file_name().expect("a name").display();
+        Layer {
+            diff_id: format!("sha256:{hex}").parse().expect("a digest"),
+            ..running.layers[0].clone()
+        }
+    };
+    let in_use = Image {
+        target: Digest::of(b"absent"),
+        layers: roots[0].iter().map(by_name).collect(),
+        ..running.clone()
+    };
+    store.library.collect(&[in_use]).await.expect("collected");
+    assert_eq!(are_there(), [true, true]);
+    store.library.collect(&[]).await.expect("collected");
+    assert_eq!(are_there(), [false, true]);
+}
+
+#[tokio::test]
+async fn layers_that_were_unpacked_without_marks_get_their_implied_directories_too() {
+    let store = Store::new();
+    let upper = seed().directory("home", 0o755);
+    let image = store.load([home(0o700), upper]).await;
+    let roots = store.library.roots(&image);
+    for root in &roots[1..] {
+        fs::remove_dir_all(root).expect("removed");
+    }
+    // Such a layer has the archive's time on each directory with an entry, and nothing else.
+    fs::create_dir_all(roots[1].join("home/app/new")).expect("made");
+    let explicit = File::open(roots[1].join("home")).expect("a directory");
+    explicit
+        .set_permissions(PermissionsExt::from_mode(0o755))
+        .expect("set");
+    explicit.set_modified(std::time::UNIX_EPOCH).expect("set");
+    store.library.unpack(&image).await.expect("completed");
+    assert_eq!(store.seen(&image, MODES), "755:0:0 700:1000:2 755:0:0\n");
+}
+
+#[tokio::test]
+async fn a_layer_of_300_megabytes_of_zeros_takes_no_room() {
+    let store = Store::new();
+    let layer = Tar::new().file("lastlog", &vec![0; 300 << 20]).bytes();
+    let sample = Sample::new(&[layer], sample::zstd, "+zstd");
+    let image = load(&store.library, &sample, store.place.path()).await;
+    assert_eq!(
+        store.seen(&image, "stat -c '%s %b' lastlog"),
+        "314572800 0\n"
+    );
+    let plain = store
+        .load([Tar::new().file("zeros", &vec![0; 4 << 20])])
+        .await;
+    let blob = fs::metadata(store.library.shelf.blob(&plain.layers[0].blob));
+    assert!(blob.expect("a blob").blocks() < 100);
 }
 
 const SMALL_DISK: &str = "PONTOON_TEST_SMALL_DISK";
@@ -108,7 +272,7 @@ async fn fill_disk(disk: &Path) {
     drop(ingest);
     assert!(is_empty("partial") && is_empty("blobs"));
 
-    let layer = Tar::new().file("zeros", &vec![0; 3 << 20]).bytes();
+    let layer = Tar::new().file("ones", &vec![1; 3 << 20]).bytes();
     let sample = Sample::new(&[layer], sample::gzip, "+gzip");
     let node = Platform::of_this_node();
     let archive = stream(sample.layout("app"));

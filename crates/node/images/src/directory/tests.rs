@@ -5,13 +5,17 @@ use super::layer::{Bounds, fill};
 use super::*;
 use crate::sample::{self, Sample, Tar};
 
-const WIDE: Bounds = Bounds {
+pub(super) const WIDE: Bounds = Bounds {
     bytes: 1 << 20,
+    read_bytes: 1 << 30,
     entries: 100,
 };
 
 /// Unpacks an archive into a directory beside which lies a file that nothing may touch.
-fn unpack_within(archive: &[u8], bounds: Bounds) -> (tempfile::TempDir, io::Result<String>) {
+pub(super) fn unpack_within(
+    archive: impl io::Read,
+    bounds: Bounds,
+) -> (tempfile::TempDir, io::Result<String>) {
     let place = tempfile::tempdir().expect("a directory");
     let root = place.path().join("root");
     fs::create_dir(&root).expect("made");
@@ -24,8 +28,8 @@ fn unpack_within(archive: &[u8], bounds: Bounds) -> (tempfile::TempDir, io::Resu
     (place, result)
 }
 
-fn unpack(tar: Tar) -> (tempfile::TempDir, PathBuf) {
-    let (place, result) = unpack_within(&tar.bytes(), WIDE);
+pub(super) fn unpack(tar: Tar) -> (tempfile::TempDir, PathBuf) {
+    let (place, result) = unpack_within(&*tar.bytes(), WIDE);
     result.expect("unpacked");
     let root = place.path().join("root");
     (place, root)
@@ -123,7 +127,7 @@ fn nothing_leaves_the_directory() {
         ),
         (Tar::new().file("a", b"").file("a/b", b"!"), "a/b"),
     ] {
-        let (_place, result) = unpack_within(&tar.bytes(), WIDE);
+        let (_place, result) = unpack_within(&*tar.bytes(), WIDE);
         let message = result.expect_err(part).to_string();
         assert!(message.contains(part), "{message}");
     }
@@ -131,12 +135,12 @@ fn nothing_leaves_the_directory() {
 
 #[test]
 fn too_much_is_refused() {
-    let large = Tar::new().file("zeros", &[0; 5000]).bytes();
+    let large = Tar::new().file("ones", &[1; 9000]).bytes();
     let small = Bounds {
         bytes: 4000,
         ..WIDE
     };
-    let (_place, result) = unpack_within(&large, small);
+    let (_place, result) = unpack_within(&*large, small);
     assert!(
         result
             .expect_err("too large")
@@ -145,7 +149,7 @@ fn too_much_is_refused() {
     );
     let many = (0..5).fold(Tar::new(), |tar, number| tar.file(&number.to_string(), b""));
     let few = Bounds { entries: 4, ..WIDE };
-    let (_place, result) = unpack_within(&many.bytes(), few);
+    let (_place, result) = unpack_within(&*many.bytes(), few);
     assert!(
         result
             .expect_err("too many")

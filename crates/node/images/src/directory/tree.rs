@@ -5,14 +5,15 @@
 //!
 //! What a layer hides of lower layers is written in overlayfs' words (kernel document
 //! `overlayfs.rst`): a character device 0:0 hides one name, and an attribute on a directory hides
-//! all that was in it.
+//! all that was in it. Another attribute marks the directories that the archive only implies.
+//!
+//! Memory does not grow with the archive.
 
 use rustix::fs::{
-    self as sys, AtFlags, FileType, Gid, Mode, OFlags, RawMode, Timespec, Timestamps, Uid,
-    XattrFlags,
+    self as sys, AtFlags, FileType, Gid, Mode, OFlags, RawMode, ResolveFlags, Timespec, Timestamps,
+    Uid, XattrFlags,
 };
 use rustix::io::Errno;
-use std::collections::VecDeque;
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -20,7 +21,9 @@ use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 
-use crate::limits::{PATH_BYTES, PATH_LINKS};
+use super::layer::{Bounds, too_large};
+use crate::holes;
+use crate::limits::{LAYER_STEPS, PATH_BYTES, PATH_LINKS, WRITE_BYTES};
 use crate::members::Member;
 
 /// What this process may do with files.
@@ -49,39 +52,72 @@ impl Rights {
             user_xattrs: usual == Err(Errno::PERM),
         })
     }
+
+    /// The whole name of an attribute that overlayfs keeps from containers.
+    pub(super) fn overlay_xattr(self, name: &str) -> String {
+        let namespace = if self.user_xattrs { "user" } else { "trusted" };
+        format!("{namespace}.overlay.{name}")
+    }
 }
 
 const TRUSTED_OPAQUE: &str = "trusted.overlay.opaque";
-const USER_OPAQUE: &str = "user.overlay.opaque";
+
+/// The attribute of a directory that hides what lower layers have in it.
+pub const OPAQUE: &str = "opaque";
+
+/// The attribute of a directory for which the archive has no entry. On the root of a layer it says
+/// whether there can be any.
+pub const IMPLIED: &str = "pontoon.implied";
+
+/// Whether overlayfs would obey an attribute, so that an archive must not set it.
+pub fn is_reserved(xattr: &str) -> bool {
+    xattr.starts_with("trusted.") || xattr.starts_with("user.overlay.")
+}
 
 /// A directory that is being filled.
 pub struct Tree {
     root: OwnedFd,
     rights: Rights,
-    /// The directory of the last entry, because the next is often beside it.
-    near: Option<(Vec<u8>, OwnedFd)>,
-    /// Times of directories, which change while files are added.
-    times: Vec<(Vec<u8>, Timestamps)>,
+    bounds: Bounds,
+    entries: u64,
+    disk_bytes: u64,
+    steps: u64,
+    implies: bool,
+    near: Option<Near>,
+    buffer: Vec<u8>,
+}
+
+/// The directory of the last entry, because the next is often beside it.
+struct Near {
+    /// `None` after a removal, because the path may lead elsewhere then.
+    path: Option<Vec<u8>>,
+    directory: OwnedFd,
+    /// It gets its times back when the entries go on elsewhere.
+    times: Timestamps,
 }
 
 fn bad(message: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, message.into())
 }
 
-/// Splits a path of an archive into its directory and its name; the root has no name.
-fn split(path: &[u8]) -> io::Result<(Vec<u8>, &OsStr)> {
-    let shown = || String::from_utf8_lossy(&path[..path.len().min(200)]).into_owned();
-    if path.len() > PATH_BYTES {
-        return Err(bad(format!("the path {:?}... is too long", shown())));
-    }
+fn parts(path: &[u8]) -> impl DoubleEndedIterator<Item = &[u8]> {
     let parts = path.split(|byte| *byte == b'/');
-    let parts: Vec<&[u8]> = parts.filter(|part| !matches!(*part, b"" | b".")).collect();
-    if parts.contains(&b"..".as_slice()) {
-        return Err(bad(format!("the path {:?} leads upwards", shown())));
+    parts.filter(|part| !matches!(*part, b"" | b"."))
+}
+
+/// Splits a path of an archive into its directory and its name; the root has no name. `..` takes
+/// back the part before it, also a link, as in containerd.
+fn split(path: &[u8]) -> io::Result<(Vec<u8>, &OsStr)> {
+    let mut clean: Vec<&[u8]> = Vec::new();
+    for part in parts(path) {
+        if part != b".." {
+            clean.push(part);
+        } else if clean.pop().is_none() {
+            return Err(bad("its path or its link leads upwards, out of the image"));
+        }
     }
-    let name = parts.last().copied().unwrap_or_default();
-    let parent = parts[..parts.len().saturating_sub(1)].join(&b'/');
-    Ok((parent, OsStr::from_bytes(name)))
+    let name = clean.pop().unwrap_or_default();
+    Ok((clean.join(&b'/'), OsStr::from_bytes(name)))
 }
 
 /// Opens a directory in another; `ENOTDIR` for a link.
@@ -95,12 +131,17 @@ impl Tree {
     ///
     /// # Errors
     /// Those of the system.
-    pub fn open(root: &Path, rights: Rights) -> io::Result<Self> {
+    pub fn open(root: &Path, bounds: Bounds, rights: Rights) -> io::Result<Self> {
         Ok(Self {
             root: enter(sys::CWD, root.as_os_str())?,
             rights,
+            bounds,
+            entries: 0,
+            disk_bytes: 0,
+            steps: 0,
+            implies: false,
             near: None,
-            times: Vec::new(),
+            buffer: vec![0; WRITE_BYTES],
         })
     }
 
@@ -109,7 +150,11 @@ impl Tree {
     /// # Errors
     /// `InvalidData` for what an archive must not have, and those of the system.
     pub fn add(&mut self, member: &Member, contents: &mut dyn Read) -> io::Result<()> {
+        self.count_entry()?;
         let (parent, name) = split(&member.path)?;
+        if name.is_empty() {
+            return Ok(()); // The root is the container's own.
+        }
         if let Some(hidden) = name.as_bytes().strip_prefix(b".wh.") {
             return match hidden {
                 b".wh..opq" => self.hide_contents(&parent),
@@ -118,7 +163,7 @@ impl Tree {
             };
         }
         let kind = match member.kind {
-            tar::EntryType::Directory => return self.directory(parent, name, member),
+            tar::EntryType::Directory => return self.directory(&parent, name, member),
             tar::EntryType::Link => return self.hard_link(&parent, name, &member.link),
             tar::EntryType::Symlink => return self.symlink(&parent, name, member),
             tar::EntryType::Fifo => FileType::Fifo,
@@ -136,49 +181,46 @@ impl Tree {
         self.finish_entry(&at, name, member)
     }
 
-    /// Sets the times of directories.
+    /// Completes the layer.
     ///
     /// # Errors
     /// Those of the system.
-    pub fn finish(self) -> io::Result<()> {
-        for (path, times) in &self.times {
-            match self.walk(path, false) {
-                Ok(directory) => sys::futimens(&directory, times)?,
-                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                Err(error) if error.kind() == io::ErrorKind::NotADirectory => {}
-                Err(error) => return Err(error),
-            }
+    pub fn finish(mut self) -> io::Result<()> {
+        self.leave()?;
+        self.mark_implied(&self.root, if self.implies { b"y" } else { b"n" })
+    }
+
+    fn count_entry(&mut self) -> io::Result<()> {
+        self.entries += 1;
+        if self.entries > self.bounds.entries {
+            let most = self.bounds.entries;
+            return Err(bad(format!("the layer has more than {most} files")));
         }
         Ok(())
     }
 
-    fn directory(&mut self, parent: Vec<u8>, name: &OsStr, member: &Member) -> io::Result<()> {
-        let path: Vec<u8> = [parent.as_slice(), name.as_bytes()].join(&b'/');
-        let directory: OwnedFd = if name.is_empty() {
-            self.root.try_clone()?
-        } else {
-            let at: OwnedFd = self.parent(&parent)?;
-            let hidden = match self.kind(&at, name)? {
-                Some(FileType::Directory) => false,
-                Some(kind) => {
-                    self.remove(&at, name)?;
-                    kind == FileType::CharacterDevice
+    fn directory(&mut self, parent: &[u8], name: &OsStr, member: &Member) -> io::Result<()> {
+        let at: OwnedFd = self.parent(parent)?;
+        let before = self.kind(&at, name)?;
+        if before != Some(FileType::Directory) {
+            if before.is_some() {
+                self.remove(&at, name)?;
+            }
+            sys::mkdirat(&at, name, Mode::RWXU)?;
+        }
+        let directory: OwnedFd = enter(&at, name)?;
+        match before {
+            Some(FileType::CharacterDevice) => self.set_opaque(&directory)?,
+            Some(FileType::Directory) => {
+                match sys::fremovexattr(&directory, self.rights.overlay_xattr(IMPLIED)) {
+                    Err(Errno::NODATA | Errno::NOTSUP) => {}
+                    other => other?,
                 }
-                None => false,
-            };
-            match sys::mkdirat(&at, name, Mode::RWXU) {
-                Ok(()) | Err(Errno::EXIST) => {}
-                Err(error) => return Err(error.into()),
             }
-            let directory: OwnedFd = enter(&at, name)?;
-            if hidden {
-                self.set_opaque(&directory)?;
-            }
-            directory
-        };
+            _ => {}
+        }
         self.describe(&directory, member)?;
-        self.times.push((path, times(member)));
-        Ok(())
+        Ok(sys::futimens(&directory, &times(member))?)
     }
 
     fn file(
@@ -191,10 +233,40 @@ impl Tree {
         let at: OwnedFd = self.place(parent, name)?;
         let flags =
             OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let mut file = File::from(sys::openat(&at, name, flags, Mode::RUSR | Mode::WUSR)?);
-        io::copy(contents, &mut file)?;
+        let file = File::from(sys::openat(&at, name, flags, Mode::RUSR | Mode::WUSR)?);
+        if let Some(sparse) = &member.sparse {
+            sys::ftruncate(&file, sparse.length)?;
+            self.write(&file, &sparse.extents, contents)?;
+        } else if self.write(&file, &[(0, member.size)], contents)? < member.size {
+            sys::ftruncate(&file, member.size)?;
+        }
+        // After the last write, which would take capabilities away.
         self.describe(&file, member)?;
         Ok(sys::futimens(&file, &times(member))?)
+    }
+
+    /// Writes contents to these offsets and sizes, and returns the room that they took.
+    fn write(
+        &mut self,
+        file: &File,
+        extents: &[(u64, u64)],
+        from: &mut dyn Read,
+    ) -> io::Result<u64> {
+        let mut taken: u64 = 0;
+        // The limit on entries covers the first block of each.
+        let counted = |taken: u64| taken.saturating_sub(holes::BLOCK_BYTES as u64);
+        for &(start, size) in extents {
+            for offset in (0..size).step_by(WRITE_BYTES) {
+                let buffer = &mut self.buffer[..(size - offset).min(WRITE_BYTES as u64) as usize];
+                from.read_exact(buffer)?;
+                taken += holes::write_at(file, buffer, start + offset)?;
+                if self.disk_bytes + counted(taken) > self.bounds.bytes {
+                    return Err(too_large());
+                }
+            }
+        }
+        self.disk_bytes += counted(taken);
+        Ok(taken)
     }
 
     fn symlink(&mut self, parent: &[u8], name: &OsStr, member: &Member) -> io::Result<()> {
@@ -258,19 +330,20 @@ impl Tree {
     }
 
     fn set_opaque(&self, directory: &OwnedFd) -> io::Result<()> {
-        let name = if self.rights.user_xattrs {
-            USER_OPAQUE
-        } else {
-            TRUSTED_OPAQUE
-        };
+        let name = self.rights.overlay_xattr(OPAQUE);
         Ok(sys::fsetxattr(directory, name, b"y", XattrFlags::empty())?)
+    }
+
+    fn mark_implied(&self, directory: &OwnedFd, value: &[u8]) -> io::Result<()> {
+        let name = self.rights.overlay_xattr(IMPLIED);
+        match sys::fsetxattr(directory, name, value, XattrFlags::empty()) {
+            Err(Errno::NOTSUP) => Ok(()),
+            other => Ok(other?),
+        }
     }
 
     /// The directory for an entry, in which the name is free.
     fn place(&mut self, parent: &[u8], name: &OsStr) -> io::Result<OwnedFd> {
-        if name.is_empty() {
-            return Err(bad("it has a file without a name"));
-        }
         let at: OwnedFd = self.parent(parent)?;
         if self.kind(&at, name)?.is_some() {
             self.remove(&at, name)?;
@@ -288,11 +361,13 @@ impl Tree {
 
     /// A later entry replaces an earlier one, with all that it had.
     fn remove(&mut self, at: &OwnedFd, name: &OsStr) -> io::Result<()> {
-        self.near = None;
+        if let Some(near) = &mut self.near {
+            near.path = None;
+        }
         match sys::unlinkat(at, name, AtFlags::empty()) {
             Err(Errno::ISDIR) => {
                 let path = Path::new("/proc/self/fd").join(at.as_raw_fd().to_string());
-                fs::remove_dir_all(path.join(name))
+                pontoon_runtime::tree::remove(&path.join(name))
             }
             other => Ok(other?),
         }
@@ -300,44 +375,60 @@ impl Tree {
 
     /// Opens the directory of an entry, and makes what is missing.
     fn parent(&mut self, path: &[u8]) -> io::Result<OwnedFd> {
-        if let Some((near, directory)) = &self.near
-            && near == path
+        if let Some(near) = &self.near
+            && near.path.as_deref() == Some(path)
         {
-            return directory.try_clone();
+            return near.directory.try_clone();
         }
+        self.leave()?;
         let directory: OwnedFd = self.walk(path, true)?;
-        self.near = Some((path.to_owned(), directory.try_clone()?));
+        self.near = Some(Near {
+            path: Some(path.to_owned()),
+            directory: directory.try_clone()?,
+            times: times_of(&directory)?,
+        });
         Ok(directory)
     }
 
-    fn walk(&self, path: &[u8], make: bool) -> io::Result<OwnedFd> {
-        let parts = |path: &[u8]| -> VecDeque<OsString> {
-            let parts = path.split(|byte| *byte == b'/');
-            let parts = parts.filter(|part| !matches!(*part, b"" | b"."));
-            parts
-                .map(|part| OsStr::from_bytes(part).to_owned())
-                .collect()
-        };
-        let mut ahead: VecDeque<OsString> = parts(path);
-        let mut passed: Vec<OsString> = Vec::new();
+    fn leave(&mut self) -> io::Result<()> {
+        match self.near.take() {
+            Some(near) => Ok(sys::futimens(&near.directory, &near.times)?),
+            None => Ok(()),
+        }
+    }
+
+    fn walk(&mut self, path: &[u8], make: bool) -> io::Result<OwnedFd> {
+        let flags = OFlags::DIRECTORY | OFlags::CLOEXEC;
+        let plain = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS;
+        if let Ok(directory) = sys::openat2(&self.root, path, flags, Mode::empty(), plain) {
+            return Ok(directory);
+        }
+        let owned = |part: &[u8]| OsStr::from_bytes(part).to_owned();
+        // The parts that are still to go, the next one last.
+        let mut ahead: Vec<OsString> = parts(path).rev().map(owned).collect();
+        // The length of the path to each directory from the root to here.
+        let mut passed: Vec<usize> = Vec::new();
         let mut at: OwnedFd = self.root.try_clone()?;
         let mut links = 0;
-        while let Some(part) = ahead.pop_front() {
+        while let Some(part) = ahead.pop() {
+            self.steps += 1;
+            if self.steps > LAYER_STEPS {
+                return Err(bad("the paths of the layer lead through too many links"));
+            }
             if part == ".." {
-                passed.pop();
-                at = self.again(&passed)?;
+                // Nobody else moves directories here, so it is the one that was passed.
+                if passed.pop().is_some() {
+                    at = enter(&at, &part)?;
+                }
                 continue;
             }
-            let mut entered = enter(&at, &part);
-            if entered.as_ref().err() == Some(&Errno::NOENT) && make {
-                sys::mkdirat(&at, &part, Mode::from_raw_mode(0o755))?;
-                entered = enter(&at, &part);
+            let length = passed.last().map_or(0, |length| length + 1) + part.len();
+            if length > PATH_BYTES {
+                return Err(bad("its path is too long where its links lead"));
             }
-            match entered {
-                Ok(directory) => {
-                    at = directory;
-                    passed.push(part);
-                }
+            at = match enter(&at, &part) {
+                Err(Errno::NOENT) if make => self.imply(&at, &part)?,
+                Err(Errno::NOTDIR) if make && is_whiteout(&at, &part) => self.imply(&at, &part)?,
                 Err(Errno::NOTDIR | Errno::LOOP) => {
                     let target = sys::readlinkat(&at, &part, Vec::new());
                     let target = target.map_err(|_| io::Error::from(Errno::NOTDIR))?;
@@ -349,37 +440,47 @@ impl Tree {
                         passed.clear();
                         at = self.root.try_clone()?;
                     }
-                    let mut through: VecDeque<OsString> = parts(target.as_bytes());
-                    through.append(&mut ahead);
-                    ahead = through;
+                    ahead.extend(parts(target.as_bytes()).rev().map(owned));
+                    continue;
                 }
-                Err(error) => return Err(error.into()),
-            }
+                entered => entered?,
+            };
+            passed.push(length);
         }
         Ok(at)
     }
 
-    /// Opens directories that were passed, none of which is a link.
-    fn again(&self, passed: &[OsString]) -> io::Result<OwnedFd> {
-        let mut at: OwnedFd = self.root.try_clone()?;
-        for part in passed {
-            at = enter(&at, part)?;
+    /// Makes a directory for which the archive has had no entry. In the place of a whiteout it is a
+    /// new one, which has nothing of lower layers.
+    fn imply(&mut self, at: &OwnedFd, name: &OsStr) -> io::Result<OwnedFd> {
+        self.count_entry()?;
+        let times = times_of(at)?;
+        let was_hidden = sys::unlinkat(at, name, AtFlags::empty()).is_ok();
+        sys::mkdirat(at, name, Mode::RWXU)?;
+        sys::futimens(at, &times)?;
+        let directory: OwnedFd = enter(at, name)?;
+        sys::fchmod(&directory, Mode::from_raw_mode(0o755))?;
+        if was_hidden {
+            self.set_opaque(&directory)?;
+        } else {
+            self.implies = true;
+            self.mark_implied(&directory, b"y")?;
         }
-        Ok(at)
+        Ok(directory)
     }
 
     /// Owner, mode and attributes, in this order: a change of owner takes the others away.
     fn describe(&self, file: impl AsFd, member: &Member) -> io::Result<()> {
         let (uid, gid) = owner(member);
-        self.permitted(sys::fchown(&file, Some(uid), Some(gid)))?;
+        self.permitted(sys::fchown(&file, uid, gid))?;
         let mut mode: RawMode = member.mode;
         if !self.rights.root && member.kind.is_dir() {
             mode |= 0o700; // or its owner could not remove it
         }
         sys::fchmod(&file, Mode::from_raw_mode(mode))?;
         for (name, value) in &member.xattrs {
-            if name.starts_with("trusted.") || name.starts_with("user.overlay.") {
-                continue; // overlayfs would obey them
+            if is_reserved(name) {
+                continue;
             }
             match sys::fsetxattr(&file, name.as_str(), value, XattrFlags::empty()) {
                 Err(Errno::NOTSUP) => {}
@@ -393,7 +494,7 @@ impl Tree {
     fn finish_entry(&self, at: &OwnedFd, name: &OsStr, member: &Member) -> io::Result<()> {
         let (uid, gid) = owner(member);
         let flags = AtFlags::SYMLINK_NOFOLLOW;
-        self.permitted(sys::chownat(at, name, Some(uid), Some(gid), flags))?;
+        self.permitted(sys::chownat(at, name, uid, gid, flags))?;
         Ok(sys::utimensat(at, name, &times(member), flags)?)
     }
 
@@ -410,16 +511,30 @@ fn mode(member: &Member) -> Mode {
     Mode::from_raw_mode(member.mode)
 }
 
-fn owner(member: &Member) -> (Uid, Gid) {
+fn is_whiteout(at: &OwnedFd, name: &OsStr) -> bool {
+    sys::statat(at, name, AtFlags::SYMLINK_NOFOLLOW).is_ok_and(|found| {
+        FileType::from_raw_mode(found.st_mode).is_char_device() && found.st_rdev == 0
+    })
+}
+
+/// For chown(2) the highest id means no change.
+fn owner(member: &Member) -> (Option<Uid>, Option<Gid>) {
+    let given = |id: u32| (id != u32::MAX).then_some(id);
     let (uid, gid) = member.owner;
-    (Uid::from_raw(uid), Gid::from_raw(gid))
+    (given(uid).map(Uid::from_raw), given(gid).map(Gid::from_raw))
 }
 
 fn times(member: &Member) -> Timestamps {
-    let time = Timespec {
-        tv_sec: member.modified.0,
-        tv_nsec: member.modified.1.into(),
-    };
+    timestamps(member.modified.0, member.modified.1.into())
+}
+
+fn times_of(directory: &OwnedFd) -> io::Result<Timestamps> {
+    let found = sys::fstat(directory)?;
+    Ok(timestamps(found.st_mtime, found.st_mtime_nsec as i64))
+}
+
+fn timestamps(tv_sec: i64, tv_nsec: i64) -> Timestamps {
+    let time = Timespec { tv_sec, tv_nsec };
     Timestamps {
         last_access: time,
         last_modification: time,
