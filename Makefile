@@ -62,6 +62,22 @@ sim: packages ## Runs simulated clusters with faults. SEEDS=10000 sets their num
 seeded-bugs: packages ## Builds in known faults, one after the other: the simulation must find each
 	$(CARGO) test --profile sim -p pontoon-sim --features seeded-bugs --test seeded_bugs
 
+# libFuzzer on stable Rust: the flags count coverage, and --target keeps them from build scripts. The
+# targets get the versions of the workspace's lock file.
+FUZZ := crates/node/images/fuzz
+FUZZED := $(abspath $(TARGET))/fuzz
+COVERAGE := -Cpasses=sancov-module $(addprefix -Cllvm-args=-sanitizer-coverage-,level=4 inline-8bit-counters pc-table trace-compares)
+
+.PHONY: fuzz
+fuzz: packages ## Fuzzes the readers of images: each of READERS="layer archive manifest hosts" for FUZZ_SECONDS=60
+	cp Cargo.lock $(FUZZ)/
+	RUSTFLAGS="$(COVERAGE)" $(CARGO) build --manifest-path $(FUZZ)/Cargo.toml --target host-tuple --target-dir $(FUZZED)
+	crates/node/images/tests/readers/seeds.sh $(FUZZED)/corpus
+	for reader in $(or $(READERS),layer archive manifest hosts); do \
+	  $(FUZZED)/$$(rustc --print host-tuple)/debug/$$reader $(FUZZED)/corpus/$$reader -artifact_prefix=$(FUZZED)/$$reader- \
+	    -max_total_time=$(or $(FUZZ_SECONDS),60) -timeout=20 -rss_limit_mb=512 -verbosity=0 -print_final_stats=1 || exit; \
+	done
+
 # Optimised, because a run with more operations can find more faults.
 CHAOTIC := -p pontoon -p pontoon-campaign
 
