@@ -14,6 +14,7 @@ mod defaults;
 pub mod directory;
 mod flights;
 mod grants;
+mod holes;
 pub mod image;
 pub mod images;
 mod keyring;
