@@ -102,13 +102,19 @@ impl Account {
     }
 }
 
-/// A name's number, or the number itself. A name that consists of digits is found by name first, as
-/// Docker does.
+/// The number itself, or a name's number. Digits are never a name: `runAsNonRoot` trusts an image
+/// that names its user by a number (CVE-2016-3697).
 fn number_of(file: &str, name: &str) -> Option<u32> {
+    if name.parse::<i128>().is_ok() {
+        return id(name);
+    }
     let named = records(file).find(|fields| fields[0] == name);
-    named
-        .and_then(|fields| number(&fields, 2))
-        .or_else(|| name.parse().ok())
+    named.and_then(|fields| number(&fields, 2))
+}
+
+/// The highest number is no id. To the kernel it is -1, which keeps the caller's id: root's.
+fn id(text: &str) -> Option<u32> {
+    text.parse().ok().filter(|id| *id != u32::MAX)
 }
 
 fn records(text: &str) -> impl Iterator<Item = Vec<&str>> {
@@ -119,7 +125,7 @@ fn records(text: &str) -> impl Iterator<Item = Vec<&str>> {
 }
 
 fn number(fields: &[&str], index: usize) -> Option<u32> {
-    fields.get(index)?.trim().parse().ok()
+    id(fields.get(index)?.trim())
 }
 
 #[cfg(test)]
@@ -157,6 +163,21 @@ mod tests {
     fn a_name_that_nobody_has_is_refused_with_its_file() {
         assert!(image("nobody").unwrap_err().contains("\"nobody\""));
         assert!(image("web:staff").unwrap_err().contains("/etc/group"));
+    }
+
+    #[test]
+    fn digits_are_never_a_name_and_minus_one_is_no_id() {
+        let files = Accounts {
+            users: "7:x:0:0\n+7:x:0:0\n4294967296:x:0:0\nodd:x:4294967295:0\n",
+            groups: "8:x:0:\n",
+        };
+        for user in ["7:8", "+7:8"] {
+            let account = files.resolve(None, user).unwrap();
+            assert_eq!((account.uid, account.gid), (7, 8));
+        }
+        for user in ["4294967295", "4294967296", "-1", "odd", "7:4294967295"] {
+            assert!(files.resolve(None, user).is_err(), "{user}");
+        }
     }
 
     #[test]
