@@ -6,15 +6,22 @@
 //! says so.
 
 pub mod attach;
+pub mod attempts;
 pub mod case;
+pub mod devices;
 pub mod exec;
 pub mod images;
+pub mod kernel;
 pub mod limits;
 pub mod logs;
 pub mod mounts;
+pub mod own_users;
+pub mod paths;
 pub mod processes;
+pub mod profiles;
 pub mod program;
 pub mod recovery;
+pub mod rights;
 pub mod sample;
 pub mod start;
 pub mod stop;
@@ -56,6 +63,18 @@ macro_rules! conformance_suite {
                 a_read_only_root_refuses_writes, capabilities_are_the_pods_choice,
                 a_profile_filters_system_calls, the_nodes_files_are_out_of_reach, devices_are_the_usual_ones, images_are_listed_and_removed,
                 a_mounted_device_can_be_opened, containers_share_memory;
+            rights: an_exec_has_the_rights_of_the_program, no_visible_process_has_more_rights,
+                a_numeric_user_is_never_a_name;
+            devices: a_device_that_a_container_makes_does_not_open, a_read_only_device_refuses_writes,
+                the_nodes_device_files_cannot_be_changed, a_volume_at_dev_is_left_as_it_is;
+            kernel: control_groups_are_read_only_and_show_the_limits, the_kernels_settings_are_read_only_or_hidden;
+            profiles: a_seccomp_profile_of_the_node_holds, a_container_waits_for_its_seccomp_profile,
+                a_program_of_32_bits_runs_under_the_default_profile, apparmor_confines_unless_the_pod_says_otherwise,
+                a_container_waits_for_its_apparmor_profile;
+            own_users: each_pod_has_ids_of_its_own, files_keep_their_owners, the_pods_processes_share_its_users,
+                a_sandbox_without_own_users_is_refused;
+            paths: a_closed_working_directory_is_entered, declared_volumes_are_writable_in_a_read_only_root,
+                a_volume_follows_a_dangling_link_inside_the_root;
             recovery: a_running_container_is_found_again, an_end_after_a_restart_is_told, an_end_is_remembered,
                 a_failed_start_is_remembered, a_killed_supervisor_ends_the_container_once;
         }

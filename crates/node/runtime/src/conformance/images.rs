@@ -18,7 +18,7 @@ use crate::error::RuntimeError;
 const USUAL_CAPABILITIES: &str = "00000000a80425fb";
 
 /// Whether the subject has images. One that has none must say so.
-async fn has_images<S: Subject>(case: &Case<S>) -> bool {
+pub(super) async fn has_images<S: Subject>(case: &Case<S>) -> bool {
     if case.subject.has_images() {
         return true;
     }

@@ -2,14 +2,17 @@
 //! [`Runtime::load_images`](crate::Runtime::load_images).
 //!
 //! [`PLAIN`] has a shell and says nothing of its programs. [`TALKATIVE`] says everything, and
-//! changes files of the layer that both share.
+//! changes files of the layer that both share. A case that needs other files makes a [`Variant`].
 
 use bytes::Bytes;
+use futures::StreamExt;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 use std::io;
 use std::path::Path;
 use tar::{Builder, EntryType, Header};
+
+use crate::Runtime;
 
 /// The image for programs of the suite.
 pub const PLAIN: &str = "conformance.pontoon.test/plain:1";
@@ -33,11 +36,7 @@ const GROUPS: &str = "root:x:0:\nweb:x:2345:\nlogs:x:3456:web\n";
 /// # Errors
 /// When BusyBox cannot be read: install `busybox-static`.
 pub fn archive() -> io::Result<Bytes> {
-    let busybox = std::fs::read(BUSYBOX).map_err(|error| {
-        let message = format!("{BUSYBOX}: {error}; install the package busybox-static");
-        io::Error::new(error.kind(), message)
-    })?;
-    let (base, upper) = (base(&busybox)?, upper()?);
+    let (base, upper) = (base()?, upper()?);
     let mut layout = Layout::default();
     let plain = json!({"Env": ["PATH=/usr/bin:/bin"]});
     layout.add(PLAIN, &[&base], &plain)?;
@@ -53,7 +52,72 @@ pub fn archive() -> io::Result<Bytes> {
     layout.finish()
 }
 
-fn base(busybox: &[u8]) -> io::Result<Vec<u8>> {
+/// [`PLAIN`] with one more layer and another configuration. Its methods panic when they fail.
+pub struct Variant {
+    name: String,
+    config: Value,
+    layer: Builder<Vec<u8>>,
+}
+
+impl Variant {
+    /// `config` has the fields of an image's `config`, such as `User`.
+    pub fn new(name: &str, config: Value) -> Self {
+        Self {
+            name: format!("conformance.pontoon.test/{name}:1"),
+            config,
+            layer: Builder::new(Vec::new()),
+        }
+    }
+
+    /// Adds a directory. `owner` is its user and its group.
+    #[must_use]
+    pub fn directory(self, path: &str, mode: u32, owner: u64) -> Self {
+        self.entry(header(EntryType::Directory, mode, 0), path, owner, b"")
+    }
+
+    /// Adds a file. `owner` is its user and its group.
+    #[must_use]
+    pub fn file(self, path: &str, mode: u32, owner: u64, contents: &[u8]) -> Self {
+        let header = header(EntryType::Regular, mode, contents.len());
+        self.entry(header, path, owner, contents)
+    }
+
+    /// Adds a symbolic link.
+    #[must_use]
+    pub fn link(mut self, path: &str, target: impl AsRef<Path>) -> Self {
+        let mut header = header(EntryType::Symlink, 0o777, 0);
+        let added = self.layer.append_link(&mut header, path, target);
+        added.expect("the link fits into a layer");
+        self
+    }
+
+    fn entry(mut self, mut header: Header, path: &str, owner: u64, contents: &[u8]) -> Self {
+        header.set_uid(owner);
+        header.set_gid(owner);
+        let added = self.layer.append_data(&mut header, path, contents);
+        added.expect("the entry fits into a layer");
+        self
+    }
+
+    /// Gives the image to a runtime, and returns its name.
+    pub async fn load(self, runtime: &dyn Runtime) -> String {
+        let make = || {
+            let (mut layout, layer) = (Layout::default(), self.layer.into_inner()?);
+            layout.add(&self.name, &[&base()?, &layer], &self.config)?;
+            layout.finish()
+        };
+        let archive = futures::stream::iter([make()]).boxed();
+        let loaded = runtime.load_images(archive).await;
+        loaded.expect("the image is loaded");
+        self.name
+    }
+}
+
+fn base() -> io::Result<Vec<u8>> {
+    let busybox = std::fs::read(BUSYBOX).map_err(|error| {
+        let message = format!("{BUSYBOX}: {error}; install the package busybox-static");
+        io::Error::new(error.kind(), message)
+    })?;
     let mut layer = Builder::new(Vec::new());
     for (name, mode) in [
         ("bin", 0o755),
@@ -70,7 +134,7 @@ fn base(busybox: &[u8]) -> io::Result<Vec<u8>> {
         EntryType::Regular,
         "bin/busybox",
         0o755,
-        busybox,
+        &busybox,
     )?;
     for command in COMMANDS.split_whitespace() {
         let mut header = header(EntryType::Symlink, 0o777, 0);
