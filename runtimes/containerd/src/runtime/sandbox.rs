@@ -155,7 +155,7 @@ pub(super) fn remove(directory: &SandboxDirectory) -> io::Result<()> {
         // What is not mounted, or not there, needs no unmounting.
         let _ = umount2(&path, MntFlags::MNT_DETACH);
     }
-    records::remove_directory(directory.path())
+    pontoon_runtime::tree::remove(directory.path())
 }
 
 /// Adopts all that the state directory has.
@@ -193,7 +193,7 @@ fn recover_container(
     directory: ContainerDirectory,
 ) -> io::Result<()> {
     let Some(record) = layout::read_record::<ContainerRecord>(&directory.plan())? else {
-        return records::remove_directory(directory.path());
+        return pontoon_runtime::tree::remove(directory.path());
     };
     let id = layout::container_id(&sandbox.id, &record.name, record.attempt);
     let mut status = sandbox.attempt(id, &record.name, record.attempt, &record.image);

@@ -33,7 +33,7 @@ fn below<T: DeserializeOwned>(directory: &Path) -> io::Result<Vec<(PathBuf, T)>>
         let named = |error| io::Error::other(format!("{}: {error}", file.display()));
         match records::read_record(&file).map_err(named)? {
             Some(record) => found.push((path, record)),
-            None => records::remove_directory(&path)?,
+            None => pontoon_runtime::tree::remove(&path)?,
         }
     }
     Ok(found)

@@ -82,7 +82,7 @@ async fn export(daemon: &Daemon, container: &str, to: &Path) -> Result<(), Runti
 fn unpack(file: &Path, root: &Path) -> io::Result<()> {
     let unfinished = root.with_extension("new");
     if unfinished.exists() {
-        fs::remove_dir_all(&unfinished)?;
+        pontoon_runtime::tree::remove(&unfinished)?;
     }
     let mut archive = tar::Archive::new(io::BufReader::new(fs::File::open(file)?));
     archive.set_preserve_ownerships(true);

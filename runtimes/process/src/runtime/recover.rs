@@ -53,7 +53,7 @@ pub(super) async fn recover(inner: &Arc<Inner>) -> io::Result<()> {
         });
         let Some(record) = record else {
             directory.release();
-            records::remove_directory(directory.path())?;
+            pontoon_runtime::tree::remove(directory.path())?;
             continue;
         };
         let (spec, at) = (record.spec.clone(), record.created_at);
@@ -76,7 +76,7 @@ async fn recover_container(
     directory: ContainerDirectory,
 ) -> io::Result<()> {
     let Some(plan) = layout::read_record::<LaunchPlan>(&directory.plan())? else {
-        return records::remove_directory(directory.path());
+        return pontoon_runtime::tree::remove(directory.path());
     };
     let (spec, id) = (&plan.spec, inner.container_id(&sandbox.id, &plan.spec));
     let mut status = sandbox.attempt(id, &spec.name, spec.attempt, &spec.image);

@@ -5,9 +5,9 @@ use std::path::Path;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
+use crate::RuntimeError;
 use crate::cgroup::Group;
 use crate::limits::CGROUP_REMOVE_PAUSE;
-use crate::{RuntimeError, records};
 
 /// A failure of the node that may pass.
 pub fn unavailable(what: impl Display, error: impl Display) -> RuntimeError {
@@ -26,13 +26,13 @@ pub async fn blocking<T: Send + 'static>(
     done.map_err(|error| unavailable("file work", error))
 }
 
-/// As [`records::remove_directory`], for a task.
+/// As [`crate::tree::remove`], for a task.
 ///
 /// # Errors
 /// [`RuntimeError::Unavailable`].
 pub async fn remove_directory(path: &Path) -> Result<(), RuntimeError> {
     let owned = path.to_owned();
-    let removed = blocking(move || records::remove_directory(&owned)).await?;
+    let removed = blocking(move || crate::tree::remove(&owned)).await?;
     removed.map_err(|error| unavailable(path.display(), error))
 }
 
