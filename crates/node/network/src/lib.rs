@@ -25,6 +25,7 @@ pub mod fake;
 pub mod floating;
 pub mod hollow;
 pub mod host;
+mod id_map;
 pub mod ledger;
 pub mod limits;
 pub mod linux;

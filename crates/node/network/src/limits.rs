@@ -120,3 +120,11 @@ pub const MTU_SIZES_COUNT: u16 = 12;
 
 /// Nodes whose MTU is checked in one [`TEND_PERIOD`]. Their answers fit into a socket's buffer.
 pub const MTU_NODES_COUNT: usize = 32;
+
+/// Ids that a user namespace should have: images use those up to 65534 (`nobody`). `useradd` gives
+/// each user a range of this size.
+pub const SUBORDINATE_IDS_COUNT: u32 = 65_536;
+
+/// Lines of a user namespace's map. The kernel takes a map of one page, and a line has up to 33
+/// bytes. People have one or two ranges.
+pub const ID_EXTENTS_COUNT: usize = 120;

@@ -6,8 +6,8 @@
 //! the namespaces, and with them every pod; the next [`enter`] finds them. [`dissolve`] ends the holder: the kernel then takes
 //! the namespaces apart with everything in them once the last process inside is gone.
 //!
-//! **One user.** Only the caller's own uid and gid are mapped (as 0): that needs no help from `newuidmap`. Files made inside belong
-//! to the caller outside; other users' files show as `nobody`'s.
+//! **Users.** The caller's own uid and gid are 0 inside, and the caller's subordinate ids follow (`ids.rs`). A map is written
+//! once, so a holder keeps the ids with which it began. Other users' files show as `nobody`'s.
 //!
 //! **Ports outside.** A socket stays in the network namespace it was made in. So a program that is to be reached from
 //! outside (an API server) binds its `std::net::TcpListener` *before* [`enter`] and serves it afterwards: no forwarder is
@@ -15,25 +15,30 @@
 //! node's address; 127.0.0.1 inside is not the machine's.
 //!
 //! **The way out.** Where slirp4netns is installed, it carries connections from inside to the machine's networks; without it, pods reach
-//! each other and the node only, and [`Entered::outbound`] says so.
+//! each other and the node only, and [`Entered::outbound`] says so. The process itself needs no such help: each thread has a network
+//! namespace of its own choice, and [`enter_node`] leaves one thread in the machine's. No port leads there, so pods cannot use it.
 //!
 //! Invariants: the holder never runs another program and never opens a socket; it ends only by [`dissolve`] or a signal.
 
 mod holder;
+mod ids;
 mod outbound;
+mod remedy;
+mod subordinate;
 
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use nix::sched::{CloneFlags, setns};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
+use tokio::runtime::Handle;
 
 pub use self::holder::holder_main;
 pub use self::outbound::Outbound;
@@ -73,6 +78,19 @@ impl Entered {
             .chain([ports.to_owned()])
             .collect()
     }
+}
+
+/// What [`enter_node`] gives a node.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Inside {
+    /// Where the process is.
+    pub entered: Entered,
+    /// Why containers lack users that images need, and the command that provides them.
+    pub id_shortage: Option<String>,
+    /// Runs tasks in the machine's network, with its loopback addresses and its resolver. Use only
+    /// `spawn`: the thread of `spawn_blocking` begins in the network of its caller.
+    pub machine_network: Handle,
 }
 
 /// Why namespaces of our own could not be entered.
@@ -133,26 +151,87 @@ const END_TIMEOUT: Duration = Duration::from_secs(10);
 /// # Errors
 /// [`EnterError::Forbidden`] where user namespaces are not allowed; the process is then where it was, and may go on without.
 pub fn enter(options: &Options) -> Result<Entered, EnterError> {
-    let threads = fs::read_dir("/proc/self/task")
-        .map_err(failed("count threads"))?
-        .count();
-    if threads != 1 {
-        return Err(EnterError::Threads { threads });
-    }
+    let (entered, _) = enter_users_and_mounts(options)?;
+    join(entered.holder, "net", CloneFlags::CLONE_NEWNET)?;
+    Ok(entered)
+}
+
+/// [`enter`], but one thread stays in the machine's network for as long as the process lives.
+///
+/// # Errors
+/// Those of [`enter`].
+pub fn enter_node(options: &Options) -> Result<Inside, EnterError> {
+    let (entered, id_shortage) = enter_users_and_mounts(options)?;
+    // Only here can it begin: the steps before need a single thread, and the next has no way back.
+    let machine_network = start_runtime().map_err(failed("keep a thread outside"))?;
+    join(entered.holder, "net", CloneFlags::CLONE_NEWNET)?;
+    Ok(Inside {
+        entered,
+        id_shortage,
+        machine_network,
+    })
+}
+
+/// Moves the process into a new user namespace with the ids of a node. It may then read and remove
+/// the files of a node's containers. `holder_command` is that of [`Options`].
+///
+/// Returns why the namespace lacks ids, if it does.
+///
+/// # Errors
+/// Those of [`enter`].
+pub fn enter_users(holder_command: &[OsString]) -> Result<Option<String>, EnterError> {
+    single_thread()?;
+    let (holder, refusal) = Holder::start(holder_command)?;
+    let shortage = ids::shortage(holder.pid, refusal);
+    join(holder.pid, "user", CloneFlags::CLONE_NEWUSER)?;
+    Ok(shortage)
+}
+
+/// Every step of [`enter`] but the last. Also returns [`Inside::id_shortage`].
+fn enter_users_and_mounts(options: &Options) -> Result<(Entered, Option<String>), EnterError> {
+    single_thread()?;
     fs::create_dir_all(&options.state_dir).map_err(failed("make the state directory"))?;
-    let (record, found) = match alive(&options.state_dir) {
-        Some(record) => (record, true),
-        None => (start_holder(options)?, false),
+    let (found, (record, refusal)) = match alive(&options.state_dir) {
+        Some(record) => (true, (record, None)),
+        None => (false, start_holder(options)?),
     };
+    let id_shortage = ids::shortage(record.pid, refusal);
     let outbound = outbound::provide(record.pid, &options.state_dir);
-    join(record.pid)?;
-    Ok(Entered {
+    let here = std::env::current_dir();
+    // The user namespace comes first, because it gives the right to the others.
+    join(record.pid, "user", CloneFlags::CLONE_NEWUSER)?;
+    join(record.pid, "mnt", CloneFlags::CLONE_NEWNS)?;
+    // A change of mount namespace moves the process to the root directory.
+    if let Ok(here) = here {
+        std::env::set_current_dir(here).map_err(failed("return to the working directory"))?;
+    }
+    let entered = Entered {
         holder: record.pid,
         found,
         outside_uid: record.uid,
         outside_gid: record.gid,
         outbound,
-    })
+    };
+    Ok((entered, id_shortage))
+}
+
+fn single_thread() -> Result<(), EnterError> {
+    let tasks = fs::read_dir("/proc/self/task").map_err(failed("count threads"))?;
+    match tasks.count() {
+        1 => Ok(()),
+        threads => Err(EnterError::Threads { threads }),
+    }
+}
+
+/// Starts a runtime on a thread of its own, which has the caller's present namespaces.
+fn start_runtime() -> io::Result<Handle> {
+    let mut builder = tokio::runtime::Builder::new_current_thread();
+    let runtime = builder.enable_all().build()?;
+    let handle = runtime.handle().clone();
+    std::thread::Builder::new()
+        .name("machine-network".to_owned())
+        .spawn(move || runtime.block_on(std::future::pending::<()>()))?;
+    Ok(handle)
 }
 
 /// Ends the holder of the state directory, if there is one. Processes that are still inside keep the namespaces until they end.
@@ -196,45 +275,72 @@ fn started(pid: i32) -> Option<u64> {
     (state != "Z").then(|| fields.nth(18)?.parse().ok())?
 }
 
-fn start_holder(options: &Options) -> Result<Record, EnterError> {
-    let (program, words) =
-        options
-            .holder_command
-            .split_first()
-            .ok_or_else(|| EnterError::Holder {
-                detail: "no command".to_owned(),
-            })?;
-    let (uid, gid) = (
-        nix::unistd::geteuid().as_raw(),
-        nix::unistd::getegid().as_raw(),
-    );
-    // The holder's standard input is the writing end of a pipe: whoever waits at the reading end learns of its death.
-    let (_, life): (OwnedFd, OwnedFd) =
-        nix::unistd::pipe().map_err(|errno| failed("make a pipe")(errno.into()))?;
-    let mut child = Command::new(program)
-        .args(words)
-        .stdin(Stdio::from(life))
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .current_dir("/")
-        .spawn()
-        .map_err(failed("start the holder"))?;
-    let pid = i32::try_from(child.id()).expect("process ids are below 2^22");
-    let stdout = child.stdout.take().expect("stdout is a pipe");
-    let word = first_line(stdout, HOLDER_TIMEOUT).map_err(failed("hear from the holder"))?;
-    if word != holder::READY {
-        // It ends by itself after its last word.
-        let _ = child.wait();
-        return Err(why(&word));
+/// A holder that no record names. It is ended when this is dropped, because nobody could find it.
+struct Holder {
+    pid: i32,
+    child: Option<Child>,
+}
+
+impl Holder {
+    /// Starts one and maps its ids. Also returns the complaint of [`ids::map`].
+    fn start(command: &[OsString]) -> Result<(Self, Option<String>), EnterError> {
+        let (program, words) = command.split_first().ok_or_else(|| EnterError::Holder {
+            detail: "no command".to_owned(),
+        })?;
+        // The holder's standard input is the writing end of a pipe: whoever waits at the reading end learns of its death.
+        let (_, life): (OwnedFd, OwnedFd) =
+            nix::unistd::pipe().map_err(|errno| failed("make a pipe")(errno.into()))?;
+        let mut child = Command::new(program)
+            .args(words)
+            .stdin(Stdio::from(life))
+            .stdout(Stdio::piped())
+            .stderr(Stdio::null())
+            .current_dir("/")
+            .spawn()
+            .map_err(failed("start the holder"))?;
+        let stdout = child.stdout.take().expect("stdout is a pipe");
+        let holder = Self {
+            pid: i32::try_from(child.id()).expect("process ids are below 2^22"),
+            child: Some(child),
+        };
+        let word = first_line(stdout, HOLDER_TIMEOUT).map_err(failed("hear from the holder"))?;
+        if word != holder::READY {
+            return Err(why(&word, Path::new(program)));
+        }
+        let refusal = ids::map(holder.pid).map_err(|error| EnterError::Forbidden {
+            step: format!("map the user: {error}"),
+            hint: remedy::for_namespaces(Path::new(program)),
+        })?;
+        Ok((holder, refusal))
     }
+
+    /// Lets it outlive this process.
+    fn keep(mut self) {
+        self.child = None;
+    }
+}
+
+impl Drop for Holder {
+    fn drop(&mut self) {
+        if let Some(child) = &mut self.child {
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}
+
+/// Starts a holder and remembers it. Also returns the complaint of [`ids::map`].
+fn start_holder(options: &Options) -> Result<(Record, Option<String>), EnterError> {
+    let (holder, refusal) = Holder::start(&options.holder_command)?;
+    let pid = holder.pid;
     let started = started(pid).ok_or_else(|| EnterError::Holder {
         detail: "it ended at once".to_owned(),
     })?;
     let record = Record {
         pid,
         started,
-        uid,
-        gid,
+        uid: nix::unistd::geteuid().as_raw(),
+        gid: nix::unistd::getegid().as_raw(),
     };
     let save = || {
         let draft = options.state_dir.join("holder.draft");
@@ -245,11 +351,12 @@ fn start_holder(options: &Options) -> Result<Record, EnterError> {
         fs::rename(draft, options.state_dir.join(RECORD))
     };
     save().map_err(failed("remember the holder"))?;
-    Ok(record)
+    holder.keep();
+    Ok((record, refusal))
 }
 
 /// What a holder's last words mean.
-fn why(word: &str) -> EnterError {
+fn why(word: &str, program: &Path) -> EnterError {
     let Some((errno, step)) = word
         .strip_prefix(holder::FORBIDDEN)
         .and_then(|rest| rest.trim().split_once(' '))
@@ -264,45 +371,8 @@ fn why(word: &str) -> EnterError {
     };
     EnterError::Forbidden {
         step: format!("{step}: error {errno}"),
-        hint: hint(),
+        hint: remedy::for_namespaces(program),
     }
-}
-
-/// What an administrator could change, by what the kernel's settings say.
-fn hint() -> String {
-    let setting = |path: &str| {
-        fs::read_to_string(path)
-            .unwrap_or_default()
-            .trim()
-            .to_owned()
-    };
-    let off = |path: &str, name: &str, value: &str| {
-        (setting(path) == value)
-            .then(|| format!("the setting {name} is {value}; run as root, or change it"))
-    };
-    off(
-        "/proc/sys/kernel/unprivileged_userns_clone",
-        "kernel.unprivileged_userns_clone",
-        "0",
-    )
-    .or_else(|| {
-        off(
-            "/proc/sys/user/max_user_namespaces",
-            "user.max_user_namespaces",
-            "0",
-        )
-    })
-    .or_else(|| {
-        let name = "kernel.apparmor_restrict_unprivileged_userns";
-        off(
-            "/proc/sys/kernel/apparmor_restrict_unprivileged_userns",
-            name,
-            "1",
-        )
-    })
-    .unwrap_or_else(|| {
-        "a container or a security policy withholds them; run as root, or outside of it".to_owned()
-    })
 }
 
 /// The first line that comes, without its end; empty when the other side ends first.
@@ -328,25 +398,10 @@ fn first_line(stdout: std::process::ChildStdout, patience: Duration) -> io::Resu
     Ok(line.trim_end().to_owned())
 }
 
-/// Moves the process into the holder's namespaces: the user namespace first, since it gives the right to the others.
-fn join(pid: i32) -> Result<(), EnterError> {
-    let open = |name: &str| {
-        File::open(format!("/proc/{pid}/ns/{name}")).map_err(failed("open a namespace"))
-    };
-    let spaces = [
-        (open("user")?, CloneFlags::CLONE_NEWUSER),
-        (open("mnt")?, CloneFlags::CLONE_NEWNS),
-        (open("net")?, CloneFlags::CLONE_NEWNET),
-    ];
-    let here = std::env::current_dir();
-    for (space, kind) in spaces {
-        setns(space, kind).map_err(|errno| failed("enter a namespace")(errno.into()))?;
-    }
-    // A change of mount namespace moves the process to the root directory.
-    if let Ok(here) = here {
-        std::env::set_current_dir(here).map_err(failed("return to the working directory"))?;
-    }
-    Ok(())
+/// Moves the calling thread into one of the holder's namespaces.
+fn join(pid: i32, name: &str, kind: CloneFlags) -> Result<(), EnterError> {
+    let space = File::open(format!("/proc/{pid}/ns/{name}")).map_err(failed("open a namespace"))?;
+    setns(space, kind).map_err(|errno| failed("enter a namespace")(errno.into()))
 }
 
 fn failed(operation: &'static str) -> impl Fn(io::Error) -> EnterError {
@@ -399,11 +454,14 @@ mod tests {
 
     #[test]
     fn a_refusal_names_the_step_and_gives_a_hint() {
-        let error = why("forbidden 1 make namespaces");
+        let error = why("forbidden 1 make namespaces", Path::new("/p"));
         assert!(
             matches!(&error, EnterError::Forbidden { step, hint } if step.contains("make") && !hint.is_empty())
         );
-        assert!(matches!(why(""), EnterError::Holder { .. }));
+        assert!(matches!(
+            why("", Path::new("/p")),
+            EnterError::Holder { .. }
+        ));
     }
 
     #[test]

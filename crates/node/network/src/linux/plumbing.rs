@@ -23,6 +23,7 @@ use super::netlink::{
     limit_rate, set_up,
 };
 use crate::dataplane::{Bandwidth, DataplaneError};
+use crate::id_map::{self, Extent};
 use crate::limits::{LINK_READY_PAUSE, LINK_READY_PAUSE_MAX, LINK_READY_TIMEOUT};
 use ipnet::Ipv4Net;
 
@@ -34,6 +35,9 @@ pub(crate) const LOOPBACK: u32 = 1;
 
 /// The pod's end of its link.
 const POD_LINK: &str = "eth0";
+
+/// The highest group that all kernels take in `ping_group_range` (ip-sysctl.rst).
+const PING_GROUP_MAX: u32 = 2_147_483_647;
 
 /// What a pod's link is made of.
 #[derive(Debug, Clone)]
@@ -85,6 +89,12 @@ fn build_steps(plan: &Plan, node: &Mutex<Netlink>) -> Result<(), DataplaneError>
     if let Err(error) = write_sysctl("/proc/sys/net/ipv4/ip_unprivileged_port_start", "0") {
         tracing::warn!(%error, "only root may serve on ports below 1024 in this pod");
     }
+    // Any user may ping, as with containerd 2.
+    if let Some(groups) = ping_groups(&id_map::read("/proc/self/gid_map"))
+        && let Err(error) = write_sysctl("/proc/sys/net/ipv4/ping_group_range", &groups)
+    {
+        tracing::warn!(%error, "only root may ping in this pod");
+    }
     let mut inside = Netlink::open().map_err(|error| failed("open the routing socket", error))?;
 
     let here = VethEnd {
@@ -133,6 +143,18 @@ fn build_steps(plan: &Plan, node: &Mutex<Netlink>) -> Result<(), DataplaneError>
     // and its link with it.
     File::create(&plan.netns).map_err(|error| failed("name the new namespace", error))?;
     bind("/proc/thread-self/ns/net", &plan.netns)
+}
+
+/// The widest `ping_group_range` for a user namespace with these groups.
+///
+/// The kernel refuses ends that are not mapped. It keeps them as ids of the machine, and allows
+/// nobody unless they rise both there and inside.
+fn ping_groups(map: &[Extent]) -> Option<String> {
+    let rising = map.chunk_by(|a, b| a.outside < b.outside);
+    let widest = rising.max_by_key(|run| id_map::count(run))?;
+    let (first, last) = (widest.first()?, widest.last()?);
+    let highest = last.inside.saturating_add(last.count - 1);
+    Some(format!("{} {}", first.inside, highest.min(PING_GROUP_MAX)))
 }
 
 /// Moves this thread into a namespace, or into a new one.
@@ -262,4 +284,22 @@ pub(crate) fn failed(operation: &str, source: io::Error) -> DataplaneError {
 /// A refused batch as the port tells it.
 pub(crate) fn refused(refused: Refused) -> DataplaneError {
     failed(refused.what, refused.source)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_groups_that_may_ping_are_mapped_and_rise_on_the_machine() {
+        for (map, range) in [
+            ("0 0 4294967295", "0 2147483647"),
+            ("0 1000 1", "0 0"),
+            ("0 1000 1\n1 100000 65536\n65537 300000 10", "0 65546"),
+            ("0 900000 1\n1 100000 65536", "1 65536"),
+        ] {
+            assert_eq!(ping_groups(&id_map::parse(map)).as_deref(), Some(range));
+        }
+        assert_eq!(ping_groups(&[]), None);
+    }
 }

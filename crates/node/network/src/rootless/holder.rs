@@ -1,4 +1,5 @@
-//! The holder: a process that makes the namespaces and then does nothing.
+//! The holder: a process that makes the namespaces and then does nothing. Its parent writes the
+//! maps of ids, which the holder itself does not need.
 
 use std::fs;
 use std::io::{self, Write};
@@ -43,7 +44,6 @@ pub fn holder_main() -> ExitCode {
 type Step = (&'static str, io::Error);
 
 fn make() -> Result<(), Step> {
-    let (uid, gid) = (nix::unistd::geteuid(), nix::unistd::getegid());
     // A session of its own: the terminal's signals are not for the holder.
     let _ = nix::unistd::setsid();
     for name in [Signal::SIGINT, Signal::SIGHUP] {
@@ -51,12 +51,6 @@ fn make() -> Result<(), Step> {
     }
     let kinds = CloneFlags::CLONE_NEWUSER | CloneFlags::CLONE_NEWNS | CloneFlags::CLONE_NEWNET;
     unshare(kinds).map_err(|errno| ("make namespaces", errno.into()))?;
-    // Without this the kernel refuses the group's map (user_namespaces(7)).
-    fs::write("/proc/self/setgroups", "deny").map_err(|error| ("give up extra groups", error))?;
-    fs::write("/proc/self/uid_map", format!("0 {uid} 1"))
-        .map_err(|error| ("map the user", error))?;
-    fs::write("/proc/self/gid_map", format!("0 {gid} 1"))
-        .map_err(|error| ("map the group", error))?;
     // What the machine mounts later is seen inside; what is mounted inside is not seen by the machine.
     mount(
         None::<&str>,

@@ -13,10 +13,14 @@ use std::process::{Command, Stdio};
 
 use nix::fcntl::{FcntlArg, FdFlag, fcntl};
 
+use super::remedy;
 use crate::linux::find_program;
 
 /// The resolver that slirp4netns answers as: it asks the machine's own (slirp4netns(1)).
 const SLIRP_RESOLVER: Ipv4Addr = Ipv4Addr::new(10, 0, 2, 3);
+
+/// The device that makes tap interfaces.
+const TUN: &str = "/dev/net/tun";
 
 /// The interface's name inside.
 const TAP: &str = "tap0";
@@ -60,17 +64,33 @@ pub(super) fn provide(holder: i32, state_dir: &Path) -> Outbound {
     if has_tap(holder) {
         return slirp;
     }
-    let Some(program) = find_program("slirp4netns") else {
-        return Outbound::None {
-            why: "slirp4netns is not installed.".to_owned(),
-        };
-    };
-    match start(&program, holder, state_dir) {
-        Ok(()) => slirp,
-        Err(error) => Outbound::None {
-            why: format!("slirp4netns did not start: {error}."),
+    let program = find_program("slirp4netns");
+    let missing = program.is_none().then(|| {
+        let command = remedy::install("slirp4netns", "slirp4netns");
+        ("slirp4netns is not installed".to_owned(), command)
+    });
+    let (causes, commands): (Vec<_>, Vec<_>) = missing.into_iter().chain(closed_tun()).unzip();
+    let why = match program.filter(|_| causes.is_empty()) {
+        Some(program) => match start(&program, holder, state_dir) {
+            Ok(()) => return slirp,
+            Err(error) => format!("slirp4netns did not start: {error}."),
         },
-    }
+        None => remedy::told(&causes.join(", and "), &commands.join(" && ")),
+    };
+    Outbound::None { why }
+}
+
+/// Why the caller cannot open the device, and the command that mends it.
+fn closed_tun() -> Option<(String, String)> {
+    let error = File::options().read(true).write(true).open(TUN).err()?;
+    let command = match error.kind() {
+        io::ErrorKind::PermissionDenied => format!("sudo chmod 0666 {TUN}"),
+        _ => "sudo modprobe tun".to_owned(),
+    };
+    Some((
+        format!("{TUN} cannot be opened ({})", error.kind()),
+        command,
+    ))
 }
 
 /// Whether the holder's namespace has the interface. `/proc/PID/net` shows the namespace of that process.

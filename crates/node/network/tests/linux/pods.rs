@@ -72,6 +72,17 @@ fn a_pod_may_listen_on_port_80_and_its_loopback_is_its_own() {
 }
 
 #[test]
+fn a_pod_may_open_a_ping_socket() {
+    use socket2::{Domain, Protocol, Socket, Type};
+    isolated(test_name!(), |dir| async move {
+        let plane = start(&dir).await;
+        // No capability opens such a socket: only the group counts.
+        let open = || Socket::new(Domain::IPV4, Type::DGRAM, Some(Protocol::ICMPV4));
+        inside(&attach(&plane, "a").await, open).unwrap();
+    });
+}
+
+#[test]
 fn a_new_start_finds_pods_and_their_connections_and_rules_as_they_were() {
     isolated(test_name!(), |dir| async move {
         let plane = start(&dir).await;
