@@ -31,12 +31,14 @@ use crate::turns::{Turn, Turns};
 
 mod collect;
 mod holds;
+mod id_maps;
 mod incoming;
 mod layer;
 mod names;
 mod tree;
 
 pub use collect::Collected;
+pub use id_maps::follow_id_maps;
 pub use tree::Rights;
 
 use holds::Holds;

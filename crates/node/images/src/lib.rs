@@ -25,6 +25,7 @@ mod puller;
 pub mod reference;
 pub mod registries;
 mod registry;
+pub mod route;
 #[cfg(test)]
 mod sample;
 pub mod stored;

@@ -277,7 +277,7 @@ fn client(endpoint: &Endpoint) -> Result<Client, RegistryError> {
     };
     let read =
         |field: &str, file: &Path| fs::read(file).map_err(|error| wrong(field, file, &error));
-    let mut builder = Client::builder()
+    let mut builder = crate::route::follow(Client::builder())
         .user_agent(concat!("pontoon/", env!("CARGO_PKG_VERSION")))
         .connect_timeout(endpoint.connect_time)
         .https_only(endpoint.base.starts_with("https://"))
