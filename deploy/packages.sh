@@ -10,6 +10,7 @@ packages=(
   iptables                          # other firewalls, for tests
   ca-certificates                   # registries, and the container image
   slirp4netns                       # outbound traffic of a cluster without root
+  uidmap                            # other users than root in such a cluster
   redis-server                      # the guestbook's database
   openssl                           # certificates of webhooks, for tests
   nghttp2-client                    # h2load, for tests

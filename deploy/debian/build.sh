@@ -20,6 +20,7 @@ done
 sed -i 's|/usr/local/bin/pontoon|/usr/bin/pontoon|' "$root"/lib/systemd/system/*.service
 install -D -m 640 server.yaml "$root/etc/pontoon/server.yaml"
 install -D -m 600 agent.env "$root/etc/pontoon/agent.env"
+install -D -m 644 ../apparmor/pontoon "$root/usr/share/pontoon/apparmor/pontoon"
 install -D -m 644 ../../LICENSE "$root/usr/share/doc/pontoon/copyright"
 install -D -m 644 -t "$root/usr/share/pontoon/examples/guestbook" ../../examples/guestbook/*.yaml
 for shell in bash zsh fish; do
