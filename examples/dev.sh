@@ -13,7 +13,8 @@ cleanup() {
     wait "$dev" || true
   fi
   [ "$code" -eq 0 ] || { echo "demo failed; the cluster said:" >&2; tail -n 40 "$data/dev.log" >&2; }
-  rm -rf "$data"
+  # Without root, files of other users of containers need the second form.
+  rm -rf "$data" 2>/dev/null || "$pontoon" unshare rm -rf "$data"
   exit "$code"
 }
 trap cleanup EXIT

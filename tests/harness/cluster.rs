@@ -31,6 +31,7 @@ pub struct Cluster {
     user: User,
     directory: tempfile::TempDir,
     arguments: Vec<String>,
+    machine: Option<String>,
     dev: Option<Child>,
     runs: u32,
 }
@@ -93,6 +94,7 @@ impl Cluster {
             user,
             directory,
             arguments: arguments.iter().map(|word| (*word).to_owned()).collect(),
+            machine: None,
             dev: None,
             runs: 0,
         };
@@ -116,6 +118,12 @@ impl Cluster {
     pub fn add_arguments(&mut self, more: &[&str]) {
         self.arguments
             .extend(more.iter().map(|word| (*word).to_owned()));
+    }
+
+    /// Root runs this shell script before each program of an ordinary user, in a mount namespace of
+    /// that program's own. So the script can mount other files over those of the machine.
+    pub fn set_machine(&mut self, script: &str) {
+        self.machine = Some(format!("{script}\nexec \"$0\" \"$@\""));
     }
 
     /// [`Cluster::start`], run by `user`.
@@ -193,7 +201,14 @@ impl Cluster {
         let mut command = match self.user {
             User::Root => self.namespace.command(program),
             User::Ordinary => {
-                let mut command = self.namespace.command("setpriv");
+                let mut command = match &self.machine {
+                    None => self.namespace.command("setpriv"),
+                    Some(script) => {
+                        let mut command = self.namespace.command("unshare");
+                        command.args(["--mount", "sh", "-ec", script, "setpriv"]);
+                        command
+                    }
+                };
                 command
                     .args([
                         "--reuid",

@@ -40,7 +40,8 @@ pub(crate) fn command() -> Command {
                 .about("Run a node of a cluster whose servers are elsewhere")
                 .args(settings::agent_arguments())
                 .args(agent::arguments()),
-        );
+        )
+        .subcommand(crate::unshare::command());
     // Beside the verbs that ask a cluster, where a person looks for it: there is no cluster to ask.
     let command = UserCommand::augment_subcommands(command)
         .mut_subcommand("cluster", |cluster| cluster.subcommand(restore::command()))
@@ -77,6 +78,7 @@ pub(crate) fn run() -> ExitCode {
         Some(("agent", given)) => with_config(given, "agent", |config| {
             agent::run(&config, &agent::Options::read(given)?)
         }),
+        Some(("unshare", given)) => told(crate::unshare::run(given)),
         Some(("config", given)) => match given.subcommand_matches("show") {
             Some(given) => with_config(given, "dev", |config| {
                 print!("{}", config.show());

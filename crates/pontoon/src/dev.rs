@@ -8,7 +8,7 @@
 use crate::config::Config;
 use crate::limits::{END_TIMEOUT, SILENT_END};
 use crate::node::{Ground, Network, NetworkHome, Node, USER_AGENT};
-use crate::runtimes::Engine;
+use crate::runtimes::{Engine, PROCESS_IMAGES};
 use crate::shutdown::Requests;
 use crate::wiring::{ControlPlane, Process, Reached};
 use crate::{HOLD, lock, myself, server_record, wiring};
@@ -40,9 +40,14 @@ pub(crate) fn run(
     ground.agent.gateway = Some(crate::gateway::prepare(&data_dir, gateway)?);
     let holder_dir = data_dir.join("holder");
     let place = enter(&holder_dir)?;
+    ground.agent.restrictions = place.restrictions();
     let inside = matches!(place, NetworkHome::Inside(_));
     let runtime = wiring::runtime()?;
     let process = runtime.block_on(async { Process::start(&config) })?;
+    if let NetworkHome::Inside(inside) = &place {
+        pontoon_images::route::connect_on(inside.machine_network.clone());
+        pontoon_images::directory::follow_id_maps(&data_dir.join(PROCESS_IMAGES))?;
+    }
     let (ended, empty) = runtime.block_on(Box::pin(cluster(
         &config,
         &process,
@@ -70,9 +75,11 @@ fn enter(holder_dir: &Path) -> anyhow::Result<NetworkHome> {
         state_dir: holder_dir.to_owned(),
         holder_command: myself(HOLD),
     };
-    match rootless::enter(&options) {
-        Ok(entered) => Ok(NetworkHome::Inside(entered)),
-        Err(error @ EnterError::Forbidden { .. }) => Ok(NetworkHome::Shared(format!("{error}."))),
+    match rootless::enter_node(&options) {
+        Ok(inside) => Ok(NetworkHome::Inside(inside)),
+        Err(EnterError::Forbidden { step, hint }) => Ok(NetworkHome::Shared(format!(
+            "This machine forbids user namespaces ({step}): {hint}."
+        ))),
         Err(error) => Err(error).context("namespaces for the node cannot be entered"),
     }
 }

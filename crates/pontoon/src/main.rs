@@ -27,10 +27,12 @@ mod sealing;
 mod server;
 mod server_record;
 mod shutdown;
+mod unshare;
 mod wiring;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
+use std::sync::LazyLock;
 
 /// A third of a server's time under writes went into the C library's allocator, which many threads
 /// share badly (docs/benchmarks.md).
@@ -63,6 +65,8 @@ fn main() -> ExitCode {
 
 /// This program with a hidden subcommand.
 fn myself(subcommand: &str) -> Vec<OsString> {
-    let program = std::env::current_exe().unwrap_or_else(|_| "pontoon".into());
-    vec![program.into_os_string(), subcommand.into()]
+    // It is read once: the kernel may give a wrong path after the process has left its mount namespace.
+    static PROGRAM: LazyLock<OsString> =
+        LazyLock::new(|| std::env::current_exe().map_or_else(|_| "pontoon".into(), Into::into));
+    vec![PROGRAM.clone(), subcommand.into()]
 }

@@ -18,7 +18,7 @@ use pontoon_dns::zone::{Origin, Zone};
 use pontoon_network::dataplane::{Dataplane, DataplaneError};
 use pontoon_network::host::HostDataplane;
 use pontoon_network::linux::{self, LinuxDataplane};
-use pontoon_network::rootless::{Entered, Outbound};
+use pontoon_network::rootless::{Inside, Outbound};
 use pontoon_world::World;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -42,9 +42,29 @@ pub(crate) enum NetworkHome {
     /// On the machine itself: we are root there.
     Machine,
     /// In namespaces of our own, where we are root.
-    Inside(Entered),
+    Inside(Inside),
     /// On the machine, without any right to its network; why there is nothing better.
     Shared(String),
+}
+
+impl NetworkHome {
+    /// What the machine forbids to a node without root, as conditions that `pontoon why` reads. All
+    /// are named, because a condition of an earlier run stays until it is replaced.
+    pub(crate) fn restrictions(&self) -> Vec<(&'static str, Option<String>)> {
+        let (namespaces, ids, outbound) = match self {
+            Self::Machine => return Vec::new(),
+            Self::Shared(why) => (Some(why.clone()), None, None),
+            Self::Inside(inside) => {
+                let outbound = inside.entered.outbound.lacks();
+                (None, inside.id_shortage.clone(), outbound)
+            }
+        };
+        vec![
+            ("UserNamespacesUnavailable", namespaces),
+            ("SubordinateIDsUnavailable", ids),
+            ("OutboundNetworkUnavailable", outbound),
+        ]
+    }
 }
 
 /// What a node is set to: in dev by flags, elsewhere by the cluster.
@@ -109,7 +129,10 @@ impl Network {
         let directory = data_dir.join("network");
         let dns_address = ground.dns_address()?;
         let lacks = match &place {
-            NetworkHome::Inside(entered) => entered.lacks(),
+            NetworkHome::Inside(inside) => {
+                let ids = inside.id_shortage.clone();
+                ids.into_iter().chain(inside.entered.lacks()).collect()
+            }
             NetworkHome::Machine | NetworkHome::Shared(_) => Vec::new(),
         };
         let linux = linux::Config {
@@ -199,7 +222,7 @@ impl Network {
     /// The one resolver that is reached from namespaces of our own. It asks the machine's.
     fn resolver_inside(&self) -> Option<IpAddr> {
         match &self.place {
-            NetworkHome::Inside(entered) => match &entered.outbound {
+            NetworkHome::Inside(inside) => match &inside.entered.outbound {
                 Outbound::Slirp { resolver } => Some((*resolver).into()),
                 Outbound::None { .. } => None,
             },

@@ -11,6 +11,9 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+/// The images of the process runtime, in the data directory.
+pub(crate) const PROCESS_IMAGES: &str = "images";
+
 /// Something that runs pods.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Engine {
@@ -69,7 +72,7 @@ async fn process(home: Home<'_>) -> anyhow::Result<ProcessRuntime> {
             .limits
             .then(|| PathBuf::from("pontoon").join(home.instance)),
         images: Some(ImageStore {
-            directory: home.data_dir.join("images"),
+            directory: home.data_dir.join(PROCESS_IMAGES),
             logins: Some(registries.join("config.json")),
             registries,
         }),

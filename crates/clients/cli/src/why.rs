@@ -3,6 +3,7 @@
 
 mod batch;
 mod pod;
+pub(crate) mod rootless;
 pub(crate) mod routing;
 mod service;
 mod workload;
@@ -23,7 +24,7 @@ pub struct Facts {
     pub object: Value,
     /// Who controls it, and who controls that one.
     pub owners: Vec<Value>,
-    /// The node that a pod is on.
+    /// The node that a pod is on; for a workload, that of its first pod in trouble.
     pub node: Option<Value>,
     /// What stands around it.
     pub related: Related,
@@ -90,6 +91,7 @@ pub fn explain(facts: &Facts, now: Timestamp) -> String {
         "Node" => node(object, now),
         _ => conditions(object),
     };
+    let story = rootless::restrictions(story, facts);
     let story = owners(story, &facts.owners);
     let certificates = object["metadata"]["annotations"][pontoon_acme::STATUS].as_str();
     let story = certificates

@@ -289,7 +289,7 @@ pub(crate) async fn conditions(
         ),
         Err(message) => condition(before, now, "Ready", false, "KubeletNotReady", message),
     };
-    vec![
+    let own = [
         pressure(
             "MemoryPressure",
             health.memory,
@@ -321,7 +321,21 @@ pub(crate) async fn conditions(
             ),
         ),
         ready,
-    ]
+    ];
+    restrictions(context, before, now).chain(own).collect()
+}
+
+/// The conditions of [`crate::Options::restrictions`].
+fn restrictions(
+    context: &Context,
+    before: &[NodeCondition],
+    now: Timestamp,
+) -> impl Iterator<Item = NodeCondition> {
+    let all = context.options.restrictions.iter();
+    all.map(move |(type_, message)| match message {
+        Some(message) => condition(before, now, type_, true, "Forbidden", message),
+        None => condition(before, now, type_, false, "NotRestricted", ""),
+    })
 }
 
 fn condition(

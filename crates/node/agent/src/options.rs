@@ -19,4 +19,6 @@ pub struct Options {
     pub housekeeping: Housekeeping,
     /// Where plugins look for kubelet, such as /var/lib/kubelet. Without it the node has no plugins.
     pub kubelet_dir: Option<PathBuf>,
+    /// More conditions of the node, by type. One with a message holds, and one without does not.
+    pub restrictions: Vec<(&'static str, Option<String>)>,
 }

@@ -8,7 +8,7 @@ use crate::{
     error::CliError,
     exit, fields, pods, rights,
     session::{Found, Session, Wanted},
-    why::{Facts, explain},
+    why::{Facts, explain, rootless::troubled_pod},
 };
 use futures::StreamExt as _;
 use pontoon_client::messages::LogsRequest;
@@ -132,8 +132,15 @@ async fn refused(session: &Session, facts: &Facts) -> Option<String> {
 async fn facts(session: &Session, found: Found) -> Result<Facts, CliError> {
     let related = related(session, &found).await?;
     let owners = owners(session, &found.value).await?;
-    let on = fields::text(&found.value, "/spec/nodeName");
-    let node = if on.is_empty() {
+    let mut facts = Facts {
+        object: found.value,
+        owners,
+        node: None,
+        related,
+    };
+    let pod = troubled_pod(&facts).unwrap_or(&facts.object);
+    let on = fields::text(pod, "/spec/nodeName");
+    facts.node = if on.is_empty() {
         None
     } else {
         match session.find_in(&session.builtin("nodes"), "", on).await {
@@ -142,12 +149,7 @@ async fn facts(session: &Session, found: Found) -> Result<Facts, CliError> {
             found => found?.map(|node| node.value),
         }
     };
-    Ok(Facts {
-        object: found.value,
-        owners,
-        node,
-        related,
-    })
+    Ok(facts)
 }
 
 /// Who controls an object, and who controls that one.

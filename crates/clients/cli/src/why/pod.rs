@@ -130,7 +130,7 @@ fn wants(pod: &Value) -> Vec<String> {
 }
 
 /// Init containers and containers with their statuses, those that come first first.
-fn statuses(pod: &Value) -> impl Iterator<Item = &Value> {
+pub(super) fn statuses(pod: &Value) -> impl Iterator<Item = &Value> {
     ["/status/initContainerStatuses", "/status/containerStatuses"]
         .into_iter()
         .flat_map(|pointer| fields::list(pod, pointer))
