@@ -33,6 +33,7 @@ use crate::turns::{Turn, Turns};
 
 mod collect;
 mod holds;
+mod id_maps;
 mod implied;
 mod incoming;
 mod layer;
@@ -40,6 +41,7 @@ mod names;
 mod tree;
 
 pub use collect::Collected;
+pub use id_maps::follow_id_maps;
 pub use tree::Rights;
 
 use holds::Holds;

@@ -350,7 +350,7 @@ pub async fn limited(response: Response) -> Result<Bytes, RegistryError> {
 /// A client with the settings of an endpoint. One that is asked by HTTPS is not left for plain
 /// HTTP. It follows no redirect, because each host gets other headers.
 fn client(endpoint: &Endpoint) -> Result<Client, RegistryError> {
-    let mut builder = Client::builder()
+    let mut builder = crate::route::follow(Client::builder())
         .user_agent(concat!("pontoon/", env!("CARGO_PKG_VERSION")))
         .connect_timeout(endpoint.connect_time)
         .https_only(endpoint.base.starts_with("https://"))
