@@ -1,5 +1,5 @@
-# All commands for people and for CI. Each target installs what it needs: Debian packages, and Python
-# clients in target/venv.
+# All commands for people and for CI. Each target installs what it needs: Debian packages, Python
+# clients in target/venv, and an emulated machine in target/guest.
 
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
@@ -21,8 +21,12 @@ images: ## Builds nginx, an API and PostgreSQL from Debian's packages into image
 	examples/shop/build.sh $(TARGET)/images
 
 .PHONY: test
-test: engines clients images ## Runs all tests: unit, property, scripted, and end to end with real clients
+test: engines clients images guest ## Runs all tests: unit, property, scripted, and end to end with real clients
 	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace
+
+.PHONY: test-guest
+test-guest: guest ## Runs the whole suites of the runtimes with control groups v2. CASES="limits:: stop::" runs a part
+	PONTOON_GUEST_CASES="$(or $(CASES),all)" $(CARGO) test --workspace --test '*_conformance' version_2 -- --nocapture
 
 .PHONY: quick
 quick: packages ## Runs the tests that need no cluster: about a minute after the build
@@ -34,7 +38,7 @@ lint: packages ## Checks format and lints, and changes nothing
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 
 .PHONY: verify
-verify: lint engines clients images ## Checks format, lints, documentation and tests, and changes nothing
+verify: lint engines clients images guest ## Checks format, lints, documentation and tests, and changes nothing
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps
 	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace
 
@@ -61,6 +65,22 @@ sim: packages ## Runs simulated clusters with faults. SEEDS=10000 sets their num
 .PHONY: seeded-bugs
 seeded-bugs: packages ## Builds in known faults, one after the other: the simulation must find each
 	$(CARGO) test --profile sim -p pontoon-sim --features seeded-bugs --test seeded_bugs
+
+# libFuzzer on stable Rust: the flags count coverage, and --target keeps them from build scripts. The
+# targets get the versions of the workspace's lock file.
+FUZZ := crates/node/images/fuzz
+FUZZED := $(abspath $(TARGET))/fuzz
+COVERAGE := -Cpasses=sancov-module $(addprefix -Cllvm-args=-sanitizer-coverage-,level=4 inline-8bit-counters pc-table trace-compares)
+
+.PHONY: fuzz
+fuzz: packages ## Fuzzes the readers of images: each of READERS="layer archive manifest hosts" for FUZZ_SECONDS=60
+	cp Cargo.lock $(FUZZ)/
+	RUSTFLAGS="$(COVERAGE)" $(CARGO) build --manifest-path $(FUZZ)/Cargo.toml --target host-tuple --target-dir $(FUZZED)
+	crates/node/images/tests/readers/seeds.sh $(FUZZED)/corpus
+	for reader in $(or $(READERS),layer archive manifest hosts); do \
+	  $(FUZZED)/$$(rustc --print host-tuple)/debug/$$reader $(FUZZED)/corpus/$$reader -artifact_prefix=$(FUZZED)/$$reader- \
+	    -max_total_time=$(or $(FUZZ_SECONDS),60) -timeout=20 -rss_limit_mb=512 -verbosity=0 -print_final_stats=1 || exit; \
+	done
 
 # Optimised, because a run with more operations can find more faults.
 CHAOTIC := -p pontoon -p pontoon-campaign
@@ -107,6 +127,12 @@ packages:
 .PHONY: engines
 engines:
 	@deploy/packages.sh --test
+
+.PHONY: guest
+guest: $(TARGET)/guest/initramfs
+
+$(TARGET)/guest/initramfs: tests/guest/build.sh tests/guest/init.sh | packages
+	tests/guest/build.sh $(TARGET)/guest
 
 .PHONY: clients
 clients: $(VENV)/.ready

@@ -11,14 +11,13 @@ use crate::published_logs;
 use crate::references::References;
 use crate::termination;
 use crate::view::{Attempt, PodAddresses, PodView};
-use crate::volumes::{self, VolumeError, sub_paths};
+use crate::volumes::{self, Usage, VolumeError, sub_paths};
 use k8s_openapi::api::core::v1::{Container, Pod, Service};
 use parking_lot::{Mutex, RwLock};
-use pontoon_lifecycle::{Action, Exit, Input, StartFailure, ephemeral};
+use pontoon_lifecycle::{Action, Exit, Input, PullStep, StartFailure, ephemeral};
 use pontoon_network::dataplane::PodAttachment;
 use pontoon_runtime::{
-    Capability, ContainerId, ContainerState, ContainerStatus, ImageRequest, ImageUser, PullPolicy,
-    RuntimeError, SandboxId,
+    Capability, ContainerId, ContainerState, ContainerStatus, ImageUser, RuntimeError, SandboxId,
 };
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,10 +25,12 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::mpsc;
 
 mod bounds;
 mod host_ports;
 mod options;
+pub(crate) mod pulls;
 mod resize;
 mod sandbox;
 mod tokens;
@@ -49,24 +50,23 @@ pub(crate) struct Driver {
     pub(crate) current: RwLock<Current>,
     pub(crate) sandbox: Mutex<Option<SandboxId>>,
     pub(crate) csi: crate::csi::PodVolumes,
-    volumes_turn: tokio::sync::Mutex<()>,
+    /// Held while volumes are prepared. True once that has succeeded.
+    volumes_turn: tokio::sync::Mutex<bool>,
     /// Attempts whose `preStop` hook has begun: it runs once, however often a stop is asked for.
     hooked: Mutex<BTreeSet<(String, u32)>>,
     /// The user of each container's image, known once the image is there.
     image_users: Mutex<BTreeMap<String, ImageUser>>,
 }
 
-fn image_failed(container: String, policy: PullPolicy, error: &RuntimeError) -> Input {
-    let reason = match error {
-        RuntimeError::ImageNotFound { .. } if policy == PullPolicy::Never => "ErrImageNeverPull",
-        RuntimeError::InvalidImageName { .. } => "InvalidImageName",
-        _ => "ErrImagePull",
-    };
-    Input::ImageFailed {
-        container,
-        reason: reason.to_owned(),
-        message: error.to_string(),
-    }
+/// What an action tells its pod's task. One queue keeps the order of a pull's steps and its end.
+#[derive(Debug)]
+pub(crate) enum Answer {
+    Input(Input),
+    Pull {
+        container: String,
+        image: String,
+        step: PullStep,
+    },
 }
 
 /// What a runtime's exit is to a machine.
@@ -89,19 +89,23 @@ impl Driver {
             current: RwLock::new(current),
             sandbox: Mutex::new(None),
             csi: crate::csi::PodVolumes::default(),
-            volumes_turn: tokio::sync::Mutex::new(()),
+            volumes_turn: tokio::sync::Mutex::new(false),
             hooked: Mutex::default(),
             image_users: Mutex::default(),
         }
     }
 
     /// Carries out an action and returns the answers to it. The caller handles reports, events and
-    /// the end of the pod.
-    pub(crate) async fn carry_out(&self, action: Action) -> Vec<Input> {
+    /// the end of the pod. The steps of a pull go to `answers` at once.
+    pub(crate) async fn carry_out(
+        &self,
+        action: Action,
+        answers: &mpsc::Sender<Answer>,
+    ) -> Vec<Input> {
         match action {
             Action::CreateSandbox { attempt } => vec![self.create_sandbox(attempt).await],
             Action::PrepareVolumes => vec![self.prepare_volumes().await],
-            Action::EnsureImage { container } => vec![self.ensure_image(container).await],
+            Action::EnsureImage { container } => vec![self.ensure_image(container, answers).await],
             Action::StartContainer { container, attempt } => self.start(container, attempt).await,
             Action::PostStart { container, attempt } => {
                 let failure = self.post_start(&container).await.err();
@@ -163,7 +167,7 @@ impl Driver {
     }
 
     async fn prepare_volumes(&self) -> Input {
-        let _turn = self.volumes_turn.lock().await;
+        let mut were_ready = self.volumes_turn.lock().await;
         let current = self.snapshot();
         let none = current
             .pod
@@ -183,6 +187,11 @@ impl Driver {
                 return Input::VolumesFailed { volume, message };
             }
         };
+        // This agent starts no container before the volumes are ready.
+        let usage = match *were_ready || self.has_live_container().await {
+            true => Usage::Mounted,
+            false => Usage::Unused,
+        };
         let capacity = self.context.capacity;
         let host_ips = self.context.host_ips();
         let pod_ips = self.view.place.read().ips.clone();
@@ -198,14 +207,19 @@ impl Driver {
                 services: &[],
             };
             volumes::claims::attach(&directory, &facts, &local)?;
-            volumes::prepare(&directory, &facts, &tokens)
+            let notes = volumes::prepare(&directory, &facts, &tokens, usage)?;
+            if let Err(error) = volumes::tokens::keep_copy(&directory, &tokens) {
+                tracing::warn!(directory = %directory.display(), %error, "after a reboot the pod will need a server for its tokens");
+            }
+            Ok::<_, VolumeError>(notes)
         })
         .await;
         match prepared {
             Ok(Ok(notes)) => {
-                for note in notes {
+                for note in notes.into_iter().filter(|_| !*were_ready) {
                     self.warn("VolumeOnDisk", note, None);
                 }
+                *were_ready = true;
                 Input::VolumesReady
             }
             Ok(Err(error)) => Input::VolumesFailed {
@@ -219,37 +233,24 @@ impl Driver {
         }
     }
 
+    /// Whether a container runs or is about to. In doubt, one does.
+    async fn has_live_container(&self) -> bool {
+        for attempt in self.view.attempts().into_values() {
+            if attempt.running {
+                return true;
+            }
+            match self.view.runtime.container_status(&attempt.id).await {
+                Ok(status) if matches!(status.state, ContainerState::Exited(_)) => {}
+                Err(RuntimeError::NotFound { .. }) => {}
+                _ => return true,
+            }
+        }
+        false
+    }
+
     fn volumes_directory(&self) -> std::path::PathBuf {
         let uid = &self.view.pod.uid;
         self.context.pod_directory(uid).join("volumes")
-    }
-
-    async fn ensure_image(&self, container: String) -> Input {
-        let pod = self.snapshot().pod;
-        let Some(spec) = Self::container_spec(&pod, &container) else {
-            return Input::Tick;
-        };
-        let image = spec.image.clone().unwrap_or_default();
-        if let Some(failed) = self.pull_volumes(&pod, &spec).await {
-            return failed;
-        }
-        let policy = container::pull_policy(spec.image_pull_policy.as_deref());
-        let request = ImageRequest {
-            image,
-            policy,
-            logins: self.snapshot().references.logins(&pod),
-        };
-        match self.view.runtime.pull_image(&request).await {
-            Ok(status) => {
-                let mut users = self.image_users.lock();
-                users.insert(container.clone(), status.user);
-                Input::ImageReady {
-                    container,
-                    image_id: status.id,
-                }
-            }
-            Err(error) => image_failed(container, policy, &error),
-        }
     }
 
     async fn start(&self, container: String, attempt: u32) -> Vec<Input> {
@@ -275,6 +276,11 @@ impl Driver {
         let current = self.snapshot();
         let spec = Self::container_spec(&current.pod, container)
             .ok_or_else(|| refused(format!("the pod has no container {container}")))?;
+        let admitted = self.context.admission.admit_image(&spec);
+        admitted.map_err(|refusal| StartFailure::Refused {
+            reason: refusal.reason.to_owned(),
+            message: refusal.message,
+        })?;
         let sandbox = self.sandbox.lock().clone();
         let sandbox = sandbox.ok_or_else(|| refused("the sandbox is gone".to_owned()))?;
         let namespace = current.pod.metadata.namespace.as_deref();

@@ -289,12 +289,15 @@ impl Pods {
                 };
                 if !known.contains(uid) && !self.state.lock().driven.contains_key(uid) {
                     // What stays is tried again at the next sync.
-                    let _ = match folder {
+                    let removed = match folder {
                         "logs" => crate::published_logs::remove(&entry.path()).await,
                         _ => driver::remove_tree(&entry.path())
                             .await
                             .map_err(std::io::Error::other),
                     };
+                    if let Err(error) = removed {
+                        tracing::warn!(folder, name, %error, "files that no pod claims could not be removed");
+                    }
                 }
             }
         }
@@ -318,6 +321,15 @@ impl Pods {
         let now = self.context.world.now();
         let machine = Machine::new(assignment.pod.clone(), node, recovered, now);
         let is_taken = !matches!(first, Input::Reject(_));
+        let first = match self.context.admission.admit_images(&assignment.pod) {
+            // An earlier agent took the pod, with other settings.
+            Err(refusal) if is_taken && !machine.phase().is_terminal() => Input::Fail {
+                reason: refusal.reason,
+                message: refusal.message,
+                grace: Duration::MAX,
+            },
+            _ => first,
+        };
         if is_taken && !machine.phase().is_terminal() && runtime.uses_files() {
             self.context.admission.keep(&assignment.pod);
         }

@@ -2,10 +2,10 @@
 //! on.
 //!
 //! It has the [`Runtime`] trait with its types, a [`fake`] in memory for tests of the agent, and
-//! the [`conformance`] suite. The fake and every real runtime pass this suite. What several
-//! runtimes need is here too: [`log`] files, control groups ([`cgroup`]), [`records`] on disk,
-//! [`signals`], the [`oci`] description of a container, and what daemons over [`runc`] have in
-//! common.
+//! the [`conformance`] suite. The fake and every real runtime pass this suite. A real runtime is a
+//! back end of the [`driver`], which owns the life of its containers. What several back ends need
+//! is here too: [`log`] files, control groups ([`cgroup`]), [`records`] on disk, [`signals`], the
+//! [`oci`] description of a container, and what daemons over [`runc`] have in common.
 //!
 //! Nothing here starts a process. Restart policy, back-off and probes belong to the agent.
 //!
@@ -19,6 +19,7 @@
 pub mod cgroup;
 pub mod conformance;
 pub mod contract;
+pub mod driver;
 pub mod error;
 pub mod fake;
 pub mod ipc;
@@ -26,10 +27,12 @@ pub mod limits;
 pub mod log;
 pub mod mounts;
 pub mod oci;
+pub mod progress;
 pub mod records;
 pub mod runc;
 pub mod signals;
 pub mod sysctls;
+pub mod tree;
 
 pub use contract::Runtime;
 pub use contract::capabilities::{Capabilities, Capability, Support};

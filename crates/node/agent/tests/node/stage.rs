@@ -13,6 +13,7 @@ use pontoon_agent::{Agent, Config, Connection, Dial, Memory, Names, Reserve};
 use pontoon_api::name::NodeName;
 use pontoon_client::transport::Trace;
 use pontoon_network::fake::FakeDataplane;
+use pontoon_runtime::Runtime;
 use pontoon_runtime::fake::FakeRuntime;
 use pontoon_wire::node::v1::nodes_server::{Nodes, NodesServer};
 use pontoon_wire::node::v1::{
@@ -244,6 +245,13 @@ pub struct Stage {
     tunnels: mpsc::Receiver<(Streaming<TunnelFrame>, Answers<TunnelFrame>)>,
 }
 
+impl Drop for Stage {
+    /// Volumes in memory are mounts.
+    fn drop(&mut self) {
+        let _ = pontoon_agent::volumes::remove(self.directory.path());
+    }
+}
+
 impl Stage {
     pub fn new() -> Self {
         let (sessions_in, sessions) = mpsc::channel(4);
@@ -295,7 +303,19 @@ impl Stage {
     }
 
     pub async fn agent(&self) -> Agent {
-        Agent::start(Config {
+        Agent::start(self.config()).await.unwrap()
+    }
+
+    pub async fn agent_with(&self, runtime: Arc<dyn Runtime>) -> Agent {
+        let config = Config {
+            runtimes: vec![runtime],
+            ..self.config()
+        };
+        Agent::start(config).await.unwrap()
+    }
+
+    pub fn config(&self) -> Config {
+        Config {
             node: NodeName::new("n1"),
             directory: self.directory.path().to_owned(),
             memory: Memory::Kept,
@@ -311,9 +331,7 @@ impl Stage {
             },
             pods: None,
             resolv_conf: "nameserver 192.0.2.53\n".to_owned(),
-        })
-        .await
-        .unwrap()
+        }
     }
 
     /// Waits for the agent to dial and greets it.
