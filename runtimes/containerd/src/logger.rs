@@ -19,6 +19,7 @@
 
 use nix::libc;
 use nix::unistd::{dup2_stderr, dup2_stdin, dup2_stdout};
+use pontoon_runtime::seal::seal;
 use serde::{Deserialize, Serialize};
 use std::ffi::OsString;
 use std::fs::File;
@@ -101,16 +102,14 @@ pub fn log_main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     let args: Vec<OsString> = args.into_iter().collect();
     let words: Vec<&str> = args.iter().filter_map(|arg| arg.to_str()).collect();
     let outcome = match words.as_slice() {
-        [BY_AGENT, directory] => run(Path::new(directory), Ends::from_agent()),
+        [BY_AGENT, directory] => run(Path::new(directory), Ends::from_agent),
         [POD_INIT, directory, namespaces @ ..] => {
             let namespaces: Vec<PathBuf> = namespaces.iter().map(PathBuf::from).collect();
-            init::for_pod(
-                &SandboxDirectory::new(PathBuf::from(directory)),
-                &namespaces,
-            )
+            let sandbox = SandboxDirectory::new(PathBuf::from(directory));
+            seal().and_then(|()| init::for_pod(&sandbox, &namespaces))
         }
         [directory] if Path::new(directory).is_absolute() => {
-            run(Path::new(directory), Ends::from_shim())
+            run(Path::new(directory), Ends::from_shim)
         }
         _ => {
             eprintln!("this subcommand is started by containerd and the agent only");
@@ -126,8 +125,10 @@ pub fn log_main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
     }
 }
 
-fn run(directory: &Path, ends: io::Result<Ends>) -> io::Result<()> {
+fn run(directory: &Path, take_ends: fn() -> io::Result<Ends>) -> io::Result<()> {
     let directory = ContainerDirectory::new(directory.to_owned());
+    // Before the ends are taken, because this program begins anew.
+    let ends = seal().and_then(|()| take_ends());
     let outcome = ends.and_then(|ends| supervise(&directory, ends));
     if let Err(error) = &outcome {
         // The agent finds it when the start fails for want of what this process should have made.

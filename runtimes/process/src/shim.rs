@@ -29,7 +29,6 @@ pub(crate) mod orders;
 mod pod;
 mod probe;
 mod run;
-mod seal;
 mod streams;
 mod supervise;
 mod users;

@@ -30,6 +30,7 @@ pub mod oci;
 pub mod progress;
 pub mod records;
 pub mod runc;
+pub mod seal;
 pub mod signals;
 pub mod sysctls;
 pub mod tree;

@@ -13,13 +13,14 @@ use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::{Gid, Uid, setgroups, setresgid, setresuid, setsid};
 use pontoon_runtime::oci::capabilities::CapabilitySet;
 use pontoon_runtime::oci::seccomp;
+use pontoon_runtime::seal;
 use std::convert::Infallible;
 use std::fs::{self, File};
 use std::os::fd::{AsFd, AsRawFd};
 use std::path::Path;
 
 use super::child::{self, Link};
-use super::{mounts, seal};
+use super::mounts;
 use crate::layout::{self, Durability, SandboxDirectory};
 use crate::plan::{ProcessIdentity, StartFailure, Step};
 use crate::syscall;

@@ -12,7 +12,7 @@ use std::process::ExitCode;
 
 use super::streams::ShimEnds;
 use super::supervise::Supervisor;
-use super::{child, container, host, seal, warnings};
+use super::{child, container, host, warnings};
 use crate::layout::{self, ContainerDirectory, Durability};
 use crate::plan::{LaunchPlan, ProcessIdentity, Report, StartFailure, StartedRecord, Step};
 use crate::{procfs, syscall};
@@ -38,7 +38,7 @@ fn detach(directory: &ContainerDirectory) -> io::Result<Option<LaunchPlan>> {
     let plan: LaunchPlan =
         layout::read_record(&directory.plan())?.ok_or(io::ErrorKind::NotFound)?;
     if plan.image.is_some() {
-        seal::seal()?;
+        pontoon_runtime::seal::seal()?;
     }
     setsid()?;
     std::env::set_current_dir("/")?;

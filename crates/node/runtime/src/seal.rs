@@ -2,20 +2,21 @@
 //!
 //! What runs in a container can reach the file behind `/proc/PID/exe` of every process that it may
 //! look at, and an image can name `/proc/self/exe` as the interpreter of its program. That file is
-//! `pontoon` itself, on the node (CVE-2019-5736). So the shim runs from a read-only mount of it,
-//! which is attached nowhere.
+//! `pontoon` itself, on the node (CVE-2019-5736). So every process of ours that a container
+//! can see runs from a read-only mount of it, which is attached nowhere.
+
+#![allow(unsafe_code)] // mount_setattr(2) has no wrapper in `nix` or `rustix`.
 
 use nix::errno::Errno;
 use nix::fcntl::AtFlags;
+use nix::libc;
 use nix::sys::statvfs::{FsFlags, statvfs};
+use rustix::mount::{OpenTreeFlags, open_tree};
 use std::convert::Infallible;
 use std::ffi::CString;
 use std::io;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::os::unix::ffi::OsStringExt;
-use std::path::Path;
-
-use crate::syscall::{self, Restriction};
 
 const OWN: &str = "/proc/self/exe";
 
@@ -23,7 +24,11 @@ const OWN: &str = "/proc/self/exe";
 const DONE: &str = "PONTOON_SEALED=1";
 
 /// Begins this program anew from such a mount, with the same arguments, unless it runs from one.
-pub(super) fn seal() -> io::Result<()> {
+/// The environment is lost.
+///
+/// # Errors
+/// Without the right to mount.
+pub fn seal() -> io::Result<()> {
     if statvfs(OWN)?.flags().contains(FsFlags::ST_RDONLY) {
         return Ok(());
     }
@@ -33,12 +38,33 @@ pub(super) fn seal() -> io::Result<()> {
             "this program cannot be protected from the image",
         ));
     }
-    match again()? {}
+    match again(&read_only_mount()?)? {}
 }
 
-fn again() -> Result<Infallible, Errno> {
-    let program = syscall::clone_tree(Path::new(OWN))?;
-    syscall::restrict(program.as_fd(), Restriction::ReadOnly)?;
+fn read_only_mount() -> io::Result<OwnedFd> {
+    let flags = OpenTreeFlags::OPEN_TREE_CLONE | OpenTreeFlags::OPEN_TREE_CLOEXEC;
+    let program = open_tree(rustix::fs::CWD, OWN, flags)?;
+    let attributes = libc::mount_attr {
+        attr_set: libc::MOUNT_ATTR_RDONLY,
+        attr_clr: 0,
+        propagation: 0,
+        userns_fd: 0,
+    };
+    // SAFETY: the structure outlives the call and its true size is passed.
+    Errno::result(unsafe {
+        libc::syscall(
+            libc::SYS_mount_setattr,
+            program.as_raw_fd(),
+            c"".as_ptr(),
+            libc::AT_EMPTY_PATH,
+            &raw const attributes,
+            size_of_val(&attributes),
+        )
+    })?;
+    Ok(program)
+}
+
+fn again(program: &OwnedFd) -> Result<Infallible, Errno> {
     let arguments = std::env::args_os().map(|word| CString::new(word.into_vec()));
     let arguments: Result<Vec<CString>, _> = arguments.collect();
     let arguments = arguments.map_err(|_| Errno::EINVAL)?;
