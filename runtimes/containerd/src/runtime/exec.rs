@@ -58,14 +58,14 @@ impl Fifos {
             let stderr = Incoming::make(&fifos.directory.join("stderr"))?;
             fifos.outputs.push((stderr, ExecOutput::Stderr));
         }
-        if spec.stdin || spec.terminal.is_some() {
-            let path = fifos.directory.join("stdin");
-            nix::unistd::mkfifo(
-                &path,
-                nix::sys::stat::Mode::S_IRUSR | nix::sys::stat::Mode::S_IWUSR,
-            )?;
-            fifos.stdin = Some(streams::outgoing(&path)?);
-        }
+        // Also an empty input is a fifo. Otherwise the command would get the node's own /dev/null,
+        // and could change its mode.
+        let path = fifos.directory.join("stdin");
+        nix::unistd::mkfifo(
+            &path,
+            nix::sys::stat::Mode::S_IRUSR | nix::sys::stat::Mode::S_IWUSR,
+        )?;
+        fifos.stdin = Some(streams::outgoing(&path)?);
         Ok(fifos)
     }
 
@@ -113,7 +113,7 @@ pub(super) async fn exec(
         target,
         marker,
     }
-    .session(fifos))
+    .session(fifos, spec.stdin || spec.terminal.is_some()))
 }
 
 /// What runc was told of the container.
@@ -183,7 +183,7 @@ struct Running {
 
 impl Running {
     /// Connects the caller with it.
-    fn session(self, mut fifos: Fifos) -> ExecSession {
+    fn session(self, mut fifos: Fifos, has_input: bool) -> ExecSession {
         let (sender, output) = mpsc::channel(EXEC_QUEUE_CHUNKS);
         let (input, mut received) = mpsc::channel(EXEC_QUEUE_CHUNKS);
         let outputs = fifos.outputs.drain(..).map(|(fifo, wrap)| {
@@ -192,8 +192,11 @@ impl Running {
         });
         let outputs: Vec<JoinHandle<()>> = outputs.collect();
         let (inner, target) = (self.inner.clone(), self.target.clone());
-        let stdin = fifos.stdin.take();
+        let mut stdin = fifos.stdin.take();
         let carried = tokio::spawn(async move {
+            if !has_input {
+                target.end_input(&inner, stdin.take()).await;
+            }
             target.carry_input(&inner, stdin, &mut received).await;
         });
         let (done, exit) = oneshot::channel();

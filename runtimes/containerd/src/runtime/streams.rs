@@ -131,7 +131,7 @@ impl Target {
 
     /// Types end-of-file on a terminal, or closes a pipe. The shim holds a writer of its own, so
     /// closing ours is not enough.
-    async fn end_input(&self, inner: &Inner, stdin: Option<pipe::Sender>) {
+    pub(super) async fn end_input(&self, inner: &Inner, stdin: Option<pipe::Sender>) {
         let Some(mut stdin) = stdin else { return };
         if self.terminal {
             drop(stdin.write_all(EOT).await);

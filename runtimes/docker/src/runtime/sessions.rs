@@ -69,7 +69,9 @@ pub(super) async fn exec(
         .map(|(name, value)| format!("{name}={value}"));
     let terminal = spec.terminal.is_some();
     let config = ExecConfig {
-        attach_stdin: Some(spec.stdin || terminal),
+        // Also for an empty input. Otherwise the command would get the node's own /dev/null, and
+        // could change its mode.
+        attach_stdin: Some(true),
         attach_stdout: Some(true),
         attach_stderr: Some(true),
         tty: Some(terminal),
@@ -160,7 +162,10 @@ impl Session {
             // Docker 20.10 takes a size only after the start. The command may have ended by then.
             let _ = self.resize(size).await;
         }
-        let input = (spec.stdin || self.terminal).then_some(input);
+        let mut input = Some(input);
+        if !spec.stdin && !self.terminal {
+            self.close(input.take()).await;
+        }
         Ok(self.serve(output, input))
     }
 
