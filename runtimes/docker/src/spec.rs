@@ -39,6 +39,14 @@ pub(crate) struct Plan<'a> {
 
 /// The pause container of a pod. It has no rights.
 pub(crate) fn sandbox(instance: &str, pod: &SandboxSpec, may_protect: bool) -> Value {
+    // A filter takes much of the time of its start. It needs one only where containers see it: one
+    // that may trace could make its calls through it.
+    let is_hidden = pod.processes != ProcessScope::Pod;
+    let unfiltered = is_hidden.then_some("seccomp=unconfined");
+    let security: Vec<&str> = unfiltered
+        .into_iter()
+        .chain(["no-new-privileges"])
+        .collect();
     json!({
         "Image": pause::IMAGE,
         "Entrypoint": ["/pause"],
@@ -51,8 +59,7 @@ pub(crate) fn sandbox(instance: &str, pod: &SandboxSpec, may_protect: bool) -> V
             "Init": false,
             "CapDrop": ["ALL"],
             "ReadonlyRootfs": true,
-            // The program reads no input, and a filter would take much of the time of its start.
-            "SecurityOpt": ["no-new-privileges", "seccomp=unconfined"],
+            "SecurityOpt": security,
             "LogConfig": {"Type": "none"},
             "OomScoreAdj": if may_protect { PAUSE_OOM_SCORE } else { 0 },
         },

@@ -112,6 +112,6 @@ fn seccomp(asked: &Seccomp) -> Result<Option<String>, RuntimeError> {
     match asked {
         Seccomp::Unconfined => Ok(Some("unconfined".to_owned())),
         Seccomp::RuntimeDefault => Ok(None),
-        Seccomp::Profile(path) => oci::seccomp::read(path).map(Some),
+        Seccomp::Profile(path) => oci::seccomp::read_valid(path).map(Some),
     }
 }

@@ -75,11 +75,17 @@ pub fn load(
     Ok(Some(translate(profile, held, &kernel())))
 }
 
-/// The text of a profile on the node.
+/// The text of a profile on the node, for a daemon that translates it itself.
 ///
 /// # Errors
-/// [`RuntimeError::NotPermitted`] when it is not a readable text file.
-pub fn read(path: &Path) -> Result<String, RuntimeError> {
+/// As [`load`].
+pub fn read_valid(path: &Path) -> Result<String, RuntimeError> {
+    let text = read(path)?;
+    parse(&text).map_err(|why| refused(path, why))?;
+    Ok(text)
+}
+
+fn read(path: &Path) -> Result<String, RuntimeError> {
     let read = || {
         let found = fs::metadata(path)?;
         if !found.is_file() || found.len() > SECCOMP_PROFILE_BYTES {
