@@ -2,7 +2,7 @@
 
 use libseccomp::ScmpSyscall;
 use nix::libc::{self, sock_filter};
-use oci_spec::runtime::{LinuxSeccomp, LinuxSeccompAction, LinuxSyscall};
+use oci_spec::runtime::{LinuxSeccomp, LinuxSeccompAction, LinuxSeccompOperator, LinuxSyscall};
 
 use crate::plan::StartFailure;
 use crate::syscall;
@@ -16,7 +16,7 @@ const FIRST_PRIVATE_CALL: u32 = 1024;
 /// The caller has `CAP_SYS_ADMIN` or cannot gain privileges.
 pub(crate) fn install(profile: &LinuxSeccomp) -> Result<(), StartFailure> {
     let unknown = first_unknown_call(profile);
-    libcontainer::seccomp::initialize_seccomp(profile)
+    libcontainer::seccomp::initialize_seccomp(&swap_masks(profile))
         .map_err(|error| StartFailure::caused("seccompProfile", &error))?;
     match unknown {
         // Of two filters that answer with an error, the later one counts.
@@ -24,6 +24,24 @@ pub(crate) fn install(profile: &LinuxSeccomp) -> Result<(), StartFailure> {
             .map_err(|errno| StartFailure::preparation("seccompProfile", errno.desc())),
         None => Ok(()),
     }
+}
+
+/// In a profile, `value` is the mask of `SCMP_CMP_MASKED_EQ` and `valueTwo` is the result. libcontainer
+/// 0.7 reads them the other way round, and would permit `clone` with every flag.
+fn swap_masks(profile: &LinuxSeccomp) -> LinuxSeccomp {
+    let swap = |mut rule: LinuxSyscall| {
+        let mut args = rule.args().clone();
+        let all = args.iter_mut().flatten();
+        for arg in all.filter(|arg| arg.op() == LinuxSeccompOperator::ScmpCmpMaskedEq) {
+            let (mask, result) = (arg.value(), arg.value_two().unwrap_or(0));
+            arg.set_value(result).set_value_two(Some(mask));
+        }
+        rule.set_args(args);
+        rule
+    };
+    let (mut swapped, rules) = (profile.clone(), profile.syscalls().clone());
+    swapped.set_syscalls(rules.map(|rules| rules.into_iter().map(swap).collect()));
+    swapped
 }
 
 /// The number of the first call that is newer than an allow list.

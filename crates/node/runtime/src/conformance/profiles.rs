@@ -24,8 +24,11 @@ async fn runs_programs<S: Subject>(case: &Case<S>) -> bool {
 /// Writes a profile that refuses only the first of [`KILLS`]. Both arguments must match
 /// (CVE-2017-18367).
 fn write_seccomp(path: &Path) {
-    let equal = |index, value| json!({"index": index, "value": value, "op": "SCMP_CMP_EQ"});
-    let args = [equal(0, 5_000_001), equal(1, 0)];
+    let args = [
+        json!({"index": 0, "value": 5_000_001, "op": "SCMP_CMP_EQ"}),
+        // The default profile keeps `clone` from making namespaces with this operator.
+        json!({"index": 1, "value": 0xff, "valueTwo": 0, "op": "SCMP_CMP_MASKED_EQ"}),
+    ];
     let rule = json!({"names": ["kill"], "action": "SCMP_ACT_ERRNO", "args": args});
     let profile = json!({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [rule]});
     fs::write(path, profile.to_string()).expect("the subject's directory is writable");
