@@ -5,6 +5,7 @@
 //! agent that finds it, so fields are only added, with defaults.
 
 use jiff::Timestamp;
+use oci_spec::runtime::LinuxSeccomp;
 pub(crate) use pontoon_runtime::cgroup::CgroupPlan;
 use pontoon_runtime::ipc::Ipc;
 use pontoon_runtime::{ContainerSpec, RuntimeError, StartOptions};
@@ -98,6 +99,9 @@ pub(crate) struct LaunchPlan {
     /// A profile that is loaded.
     #[serde(default)]
     pub apparmor: Option<String>,
+    /// The `Localhost` profile of a program of the node. That of an image is in its description.
+    #[serde(default)]
+    pub seccomp: Option<LinuxSeccomp>,
     /// Whether its control group says which devices it may open.
     #[serde(default)]
     pub limits_devices: bool,

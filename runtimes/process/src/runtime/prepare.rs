@@ -141,6 +141,7 @@ fn prepare(
         options,
         users: protections.users,
         apparmor: protections.apparmor,
+        seccomp: protections.seccomp,
         limits_devices,
         image,
         warnings,

@@ -1,7 +1,8 @@
 //! What protects a container, found before its attempt begins. A container whose protection is
 //! missing is refused, and the same attempt can start once it is there.
 
-use pontoon_runtime::oci::capabilities::CapabilitySet;
+use oci_spec::runtime::LinuxSeccomp;
+use pontoon_runtime::oci::capabilities::{self, CapabilitySet};
 use pontoon_runtime::oci::{apparmor, seccomp};
 use pontoon_runtime::{ContainerSpec, RuntimeError, Seccomp, StartOptions};
 
@@ -13,6 +14,7 @@ use crate::plan::Users;
 pub(super) struct Protections {
     pub users: Option<Users>,
     pub apparmor: Option<String>,
+    pub seccomp: Option<LinuxSeccomp>,
 }
 
 /// Blocks.
@@ -43,13 +45,20 @@ pub(super) fn of(
     if let Some(message) = refusal.map(str::to_owned) {
         return Err(RuntimeError::NotPermitted { message });
     }
+    let mut profile = None;
     if let Seccomp::Profile(_) = privileges.seccomp {
-        seccomp::load(privileges, CapabilitySet::NONE)?;
+        // The shim refuses a capability that does not exist.
+        let held = capabilities::wanted_above(CapabilitySet::ALL, privileges);
+        profile = seccomp::load(privileges, held.unwrap_or(CapabilitySet::NONE))?;
     }
     // A program of the node gets a profile only if its pod asks for one.
     let apparmor = match is_image || options.apparmor.is_required() {
         true => apparmor::choose(&options.apparmor, privileges.privileged)?,
         false => None,
     };
-    Ok(Protections { users, apparmor })
+    Ok(Protections {
+        users,
+        apparmor,
+        seccomp: profile.filter(|_| !is_image),
+    })
 }

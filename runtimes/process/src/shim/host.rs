@@ -77,7 +77,10 @@ pub(super) fn run(
     nix::unistd::setsid().step("session")?;
     let privileges = &plan.spec.privileges;
     let wanted = capabilities::wanted_above(CapabilitySet::ALL, privileges)?;
-    let seccomp = seccomp::load(privileges, wanted)?;
+    let seccomp = match &plan.seccomp {
+        Some(profile) => Some(profile.clone()),
+        None => seccomp::load(privileges, wanted)?,
+    };
     if let Some(profile) = &plan.apparmor {
         libcontainer::apparmor::apply_profile(profile).step("appArmorProfile")?;
     }
