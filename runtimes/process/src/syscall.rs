@@ -293,6 +293,18 @@ pub(crate) fn send_signal(process: Pid, signal: i32) {
     let _ = unsafe { libc::kill(process.as_raw(), signal) };
 }
 
+/// Gives a signal its default effect (rt_sigaction(2)). The C library refuses that for its own two
+/// signals, which its `posix_spawn` leaves ignored.
+pub(crate) fn reset_signal(signal: i32) -> Result<(), Errno> {
+    // The kernel's `struct sigaction`: no handler, no flags, no restorer, an empty mask.
+    let (default, former) = ([0u64; 4], std::ptr::null_mut::<u8>());
+    let (default, mask_bytes) = (default.as_ptr(), size_of::<u64>());
+    // SAFETY: the structure outlives the call, and the default effect runs no code of ours.
+    let result =
+        unsafe { libc::syscall(libc::SYS_rt_sigaction, signal, default, former, mask_bytes) };
+    Errno::result(result).map(drop)
+}
+
 /// Filters the system calls of this process and of what it executes (seccomp(2)).
 pub(crate) fn filter_calls(filter: &mut [libc::sock_filter]) -> Result<(), Errno> {
     let program = libc::sock_fprog {

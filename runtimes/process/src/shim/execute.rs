@@ -3,9 +3,7 @@
 use nix::errno::Errno;
 use nix::fcntl::{AT_FDCWD, AtFlags, OFlag};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::signal::{
-    SaFlags, SigAction, SigHandler, SigSet, SigmaskHow, Signal, sigaction, sigprocmask,
-};
+use nix::sys::signal::{SigSet, SigmaskHow, Signal, sigprocmask};
 use nix::sys::stat::{Mode, SFlag, fstat};
 use nix::unistd::{AccessFlags, Uid, faccessat};
 use oci_spec::runtime::{LinuxSeccomp, Process};
@@ -140,11 +138,9 @@ fn take_terminal(size: TerminalSize) -> Result<OwnedFd, Errno> {
 /// Gives every signal its default effect. Otherwise the program would inherit the signals that the
 /// agent's parent ignores (nohup does this), that Rust ignores, and that the shim blocks.
 fn reset_signals() -> Result<(), Errno> {
-    let default = SigAction::new(SigHandler::SigDfl, SaFlags::empty(), SigSet::empty());
-    for signal in Signal::iterator().filter(|s| !matches!(s, Signal::SIGKILL | Signal::SIGSTOP)) {
-        // SAFETY: the default disposition runs no code of ours.
-        unsafe { sigaction(signal, &default) }?;
-    }
+    let fixed = [Signal::SIGKILL as i32, Signal::SIGSTOP as i32];
+    let mut signals = (1..=nix::libc::SIGRTMAX()).filter(|signal| !fixed.contains(signal));
+    signals.try_for_each(syscall::reset_signal)?;
     sigprocmask(SigmaskHow::SIG_SETMASK, Some(&SigSet::empty()), None)
 }
 

@@ -103,7 +103,7 @@ pub(super) fn fit_to_node(description: &mut Spec, plan: &LaunchPlan) -> Result<(
     let of_node = |path: &str, access| Some(mounts::bind(path, path, access));
     let fit = |mut mount: OciMount| match mount.typ().as_deref() {
         // The kernel shows a file system of a namespace only to the namespace's owner.
-        Some("proc") if !plan.isolation.pid => of_node("/proc", "rw"),
+        Some("proc") if !is_root && !plan.isolation.pid => of_node("/proc", "rw"),
         Some("sysfs") if !is_root && !syscall::can_mount(c"sysfs") => of_node(
             "/sys",
             if plan.spec.privileges.privileged {

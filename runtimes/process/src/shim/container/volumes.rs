@@ -141,8 +141,10 @@ pub(super) fn attach(
     find_or_make(&root, &inside, true).map(drop).step(what)
 }
 
-/// Gives two links the names that they have with runc. No volume is there yet.
+/// Gives two links the names that they have with runc, and directories the mode. No volume is there
+/// yet.
 fn complete_dev(dev: &Path, process: &Process) -> io::Result<()> {
+    close_directories(dev)?;
     if dev.join("kcore").is_symlink() {
         fs::rename(dev.join("kcore"), dev.join("core"))?;
     }
@@ -151,6 +153,18 @@ fn complete_dev(dev: &Path, process: &Process) -> io::Result<()> {
         Some(true) => symlink("pts/0", dev.join("console")),
         _ => Ok(()),
     }
+}
+
+/// libcontainer makes the directories of a privileged container's devices writable for everybody.
+fn close_directories(parent: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(parent)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() && entry.metadata()?.permissions().mode() & 0o7777 == 0o777 {
+            fs::set_permissions(entry.path(), Permissions::from_mode(0o755))?;
+            close_directories(&entry.path())?;
+        }
+    }
+    Ok(())
 }
 
 fn attach_one(path: &Path, root: &Root, mut mount: Mount, tree: &OwnedFd) -> io::Result<()> {
