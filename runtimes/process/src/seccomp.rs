@@ -2,7 +2,9 @@
 
 use libseccomp::ScmpSyscall;
 use nix::libc::{self, sock_filter};
-use oci_spec::runtime::{LinuxSeccomp, LinuxSeccompAction, LinuxSeccompOperator, LinuxSyscall};
+use oci_spec::runtime::{
+    LinuxSeccomp, LinuxSeccompAction, LinuxSeccompArgBuilder, LinuxSeccompOperator, LinuxSyscall,
+};
 
 use crate::plan::StartFailure;
 use crate::syscall;
@@ -34,7 +36,11 @@ fn swap_masks(profile: &LinuxSeccomp) -> LinuxSeccomp {
         let all = args.iter_mut().flatten();
         for arg in all.filter(|arg| arg.op() == LinuxSeccompOperator::ScmpCmpMaskedEq) {
             let (mask, result) = (arg.value(), arg.value_two().unwrap_or(0));
-            arg.set_value(result).set_value_two(Some(mask));
+            let same = LinuxSeccompArgBuilder::default()
+                .index(arg.index())
+                .op(arg.op());
+            let built = same.value(result).value_two(mask).build();
+            *arg = built.expect("every field is set");
         }
         rule.set_args(args);
         rule
