@@ -36,11 +36,11 @@ fn swap_masks(profile: &LinuxSeccomp) -> LinuxSeccomp {
         let all = args.iter_mut().flatten();
         for arg in all.filter(|arg| arg.op() == LinuxSeccompOperator::ScmpCmpMaskedEq) {
             let (mask, result) = (arg.value(), arg.value_two().unwrap_or(0));
-            let swapped = LinuxSeccompArgBuilder::default()
+            let same = LinuxSeccompArgBuilder::default()
                 .index(arg.index())
                 .op(arg.op());
-            let swapped = swapped.value(result).value_two(mask).build();
-            *arg = swapped.expect("every field is set");
+            let built = same.value(result).value_two(mask).build();
+            *arg = built.expect("every field is set");
         }
         rule.set_args(args);
         rule
