@@ -272,6 +272,7 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
         pressure: Pressure::default(),
         meter: Meter::default(),
         pulls: crate::driver::pulls::Pulls::default(),
+        trash: crate::trash::Trash::new(&config.directory),
         devices: devices.transpose()?,
         node: config.node,
         world: config.world,

@@ -14,6 +14,7 @@ use crate::report::Reporter;
 use crate::services::{Names, Services};
 use crate::session::Connection;
 use crate::topics::Topics;
+use crate::trash::Trash;
 use crate::usage::Meter;
 use jiff::Timestamp;
 use parking_lot::RwLock;
@@ -59,6 +60,7 @@ pub(crate) struct Context {
     pub(crate) pressure: Pressure,
     pub(crate) meter: Meter,
     pub(crate) pulls: Pulls,
+    pub(crate) trash: Arc<Trash>,
     /// `None` on a node without plugins.
     pub(crate) devices: Option<Arc<Devices>>,
     pub(crate) names: Arc<dyn Names>,

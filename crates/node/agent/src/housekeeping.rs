@@ -106,6 +106,7 @@ impl Context {
 /// Starts the loops. A hollow node has none.
 pub(crate) fn start(pods: &Arc<Pods>, tasks: &mut JoinSet<()>) {
     if pods.context().default_runtime().uses_files() {
+        pods.context().trash.empty();
         tasks.spawn(guard_memory_and_pids(Arc::clone(pods)));
         tasks.spawn(disks::Disks::new(Arc::clone(pods)).guard());
         tasks.spawn(hold_limits(Arc::clone(pods)));

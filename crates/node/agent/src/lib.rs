@@ -57,6 +57,7 @@ pub mod services;
 mod session;
 mod termination;
 mod topics;
+mod trash;
 mod tunnel;
 mod usage;
 mod view;

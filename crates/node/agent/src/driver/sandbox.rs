@@ -251,6 +251,7 @@ impl Driver {
         let uid = PodUid::new(&self.view.pod.uid);
         let detached = self.context.dataplane.detach(&uid).await;
         detached.map_err(|error| format!("network: {error}"))?;
+        self.discard_empty_dirs().await?;
         let directory = self.context.pod_directory(&self.view.pod.uid);
         remove_tree(&directory).await.inspect_err(|error| {
             tracing::warn!(pod = %self.view.pod.name, error, "the files of a pod could not be removed");
@@ -260,6 +261,20 @@ impl Driver {
             let local = self.context.provisioner.volumes.clone();
             let released = tokio::task::spawn_blocking(move || local.release_unused()).await;
             released.map_err(|panicked| panicked.to_string())?;
+        }
+        Ok(())
+    }
+
+    /// The pod does not wait for their removal.
+    async fn discard_empty_dirs(&self) -> Result<(), String> {
+        let pod = self.snapshot().pod;
+        let volumes = pod.spec.iter().flat_map(|s| s.volumes.iter().flatten());
+        for volume in volumes.filter(|volume| volume.empty_dir.is_some()) {
+            let path = self.volumes_directory().join(&volume.name);
+            let name = format!("{}_{}", self.view.pod.uid, volume.name);
+            let trash = self.context.trash.clone();
+            let moved = tokio::task::spawn_blocking(move || trash.discard(&path, &name)).await;
+            moved.map_err(|panicked| panicked.to_string())?;
         }
         Ok(())
     }

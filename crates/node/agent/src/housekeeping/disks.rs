@@ -1,7 +1,7 @@
 //! Makes room on a disk that fills: first what ended pods left goes, then images, then pods.
 
 use super::{await_rest, evict, rest};
-use crate::limits::{BALLAST_BYTES, BALLAST_WAIT, IMAGE_IDLE_PERIODS};
+use crate::limits::{BALLAST_BYTES, BALLAST_WAIT, EVICTION_WAIT, IMAGE_IDLE_PERIODS};
 use crate::pods::{Pods, log_of};
 use crate::view::Stage;
 use crate::{machine, metrics};
@@ -51,6 +51,10 @@ impl Disks {
         loop {
             self.find_stores().await;
             if self.levels().iter().any(|(_, level)| level.is_low()) {
+                // No pod is evicted for room that is about to become free.
+                let trash = &self.pods.context().trash;
+                trash.empty();
+                drop(tokio::time::timeout(EVICTION_WAIT, trash.emptied()).await);
                 self.reclaim().await;
             }
             let shortages = self.shortages();
