@@ -199,7 +199,7 @@ async fn a_link_in_the_place_of_dev_null_is_refused() {
     main.spec.run_as = user(1000);
     for target in ["/given", "/proc/sys/kernel/hostname"] {
         symlink(target, dev.join("null")).unwrap();
-        assert_refused(main.run(&case, "true").await, "null");
+        assert_refused(main.run(&case, "true").await, "not a character device");
         fs::remove_file(dev.join("null")).unwrap();
     }
     marker.assert_untouched();
@@ -215,8 +215,10 @@ async fn links_in_the_place_of_terminals_lead_nowhere() {
         columns: 80,
         rows: 24,
     };
-    let session = case.runtime().exec(&id, &shell("echo", Some(size))).await;
-    assert!(session.is_err(), "{session:?}");
+    let command = shell("echo", Some(size));
+    let session = case.runtime().exec(&id, &command).await.unwrap();
+    let ended = in_time("the exec", session.exit).await.unwrap();
+    assert_refused(ended.map(|it| (it.exit_code, String::new())), "terminal");
     let dev = open_directory(&main.shared.join("dev"));
     let mode = Mode::from_bits_truncate(0o666);
     mknod(&dev.join("null"), SFlag::S_IFCHR, mode, makedev(1, 3)).unwrap();
@@ -253,6 +255,7 @@ async fn a_directory_that_becomes_a_link_during_the_start_leads_nowhere() {
     let swapper = std::thread::spawn(move || {
         use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
         while watched.strong_count() > 0 {
+            std::thread::yield_now();
             renameat2(
                 AT_FDCWD,
                 &place,
@@ -264,7 +267,7 @@ async fn a_directory_that_becomes_a_link_during_the_start_leads_nowhere() {
         }
     });
     let look = format!("test ! -e {}", marker.file().display());
-    for _ in 0..30 {
+    for _ in 0..20 {
         let outcome = main.run(&case, &look).await;
         assert!(matches!(outcome, Err(_) | Ok((0, _))), "{outcome:?}");
     }

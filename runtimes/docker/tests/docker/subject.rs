@@ -6,6 +6,7 @@ use pontoon_docker::{DockerConfig, DockerRuntime};
 use pontoon_runtime::conformance::case::in_time;
 use pontoon_runtime::conformance::program::Program;
 use pontoon_runtime::conformance::{Subject, images, sample};
+use pontoon_runtime::oci::capabilities::CapabilitySet;
 use pontoon_runtime::{ContainerId, Mount, PullPolicy, Runtime};
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -124,6 +125,12 @@ impl Subject for DockerSubject {
 
     fn sizes_terminals_late(&self) -> bool {
         self.version.starts_with("20.")
+    }
+
+    fn runs_privileged(&self) -> bool {
+        let last = fs::read_to_string("/proc/sys/kernel/cap_last_cap").unwrap();
+        let all = CapabilitySet::up_to(last.trim().parse().unwrap());
+        CapabilitySet::of_process("self") == Some(all)
     }
 
     /// Docker reports a killed shim as a killed program (see `faults.rs`). An end is unknown only

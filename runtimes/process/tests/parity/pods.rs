@@ -59,7 +59,7 @@ fn images() -> Vec<Pod> {
         let image = Variant::new("linked", json!({"User": "web:logs"}));
         let image = image.link("etc/resolv.conf", "../run/resolve/resolv.conf");
         image
-            .directory("dev", 0o700, 0)
+            .directory("dev", 0o755, 0)
             .file("dev/stray", 0o644, 0, b"")
     };
     vec![

@@ -56,6 +56,11 @@ pub trait Subject: Send + Sync {
         false
     }
 
+    /// Whether privileged containers start. Docker 20.10 refuses them where it lacks a capability.
+    fn runs_privileged(&self) -> bool {
+        true
+    }
+
     /// Kills whatever supervises a container, without warning. False when there is no such thing.
     async fn kill_supervisor(&mut self, id: &ContainerId) -> bool;
 }

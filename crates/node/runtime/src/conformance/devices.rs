@@ -29,6 +29,17 @@ async fn controls_devices<S: Subject>(case: &Case<S>) -> bool {
     has_images(case).await && needed.into_iter().all(|one| claimed.has(one))
 }
 
+/// Whether a container can have all devices of the node. A daemon that cannot give them refuses it.
+async fn runs_privileged<S: Subject>(case: &Case<S>) -> bool {
+    if !case.subject.runs_privileged() {
+        let mut refused = Attempts::of(case, "refused");
+        refused.spec.privileges.privileged = true;
+        assert!(refused.run(case, "true").await.is_err());
+        return false;
+    }
+    controls_devices(case).await
+}
+
 /// A device file that a container or its exec makes does not open, wherever it lies.
 pub async fn a_device_that_a_container_makes_does_not_open<S: Subject>(case: Case<S>) {
     if has_images(&case).await {
@@ -54,6 +65,8 @@ pub async fn a_device_that_a_container_makes_does_not_open<S: Subject>(case: Cas
         assert!(count >= 24 && count == both.lines().count(), "{both}");
         if controls_devices(&case).await {
             assert!(!both.contains("not made"), "{both}");
+        }
+        if runs_privileged(&case).await {
             main.spec.privileges.privileged = true;
             let unguarded = main.output(&case, MAKE_AND_OPEN).await;
             let expected = "/dev/made-c: No such device or address";
@@ -106,7 +119,7 @@ pub(super) fn changeable_devices() -> String {
 /// A privileged container with a terminal can have the node's /dev, and no runtime makes its own
 /// links and devices there.
 pub async fn a_volume_at_dev_is_left_as_it_is<S: Subject>(case: Case<S>) {
-    if controls_devices(&case).await {
+    if runs_privileged(&case).await {
         let stand_in = case.subject.directory().join("dev");
         imitate_dev(&stand_in).expect("root can make device files");
         let mut main = Attempts::of(&case, "main");
