@@ -58,7 +58,10 @@ impl ContainerdSubject {
             namespace: format!("test-{number}"),
             state_dir: directory.path().join("state"),
             snapshotter: "overlayfs".to_owned(),
-            cgroup_parent: PathBuf::from(format!("pontoon-test-{}-{number}", std::process::id())),
+            cgroup_parent: PathBuf::from(format!(
+                "pontoon-test-containerd-{}-{number}",
+                std::process::id()
+            )),
             log_command: [
                 std::env::current_exe().unwrap().into_os_string(),
                 OsString::from("__container-log"),
