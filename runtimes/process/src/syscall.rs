@@ -48,9 +48,17 @@ pub(crate) fn pidfd_send_signal(pidfd: BorrowedFd<'_>, signal: Signal) -> Result
 
 /// A private copy of the mounts at and below a path, attached nowhere (open_tree(2)).
 pub(crate) fn clone_tree(path: &Path) -> Result<OwnedFd, Errno> {
+    open_tree(path, libc::AT_RECURSIVE as libc::c_uint)
+}
+
+/// As [`clone_tree`], without the mounts below the path.
+pub(crate) fn clone_mount(path: &Path) -> Result<OwnedFd, Errno> {
+    open_tree(path, 0)
+}
+
+fn open_tree(path: &Path, more_flags: libc::c_uint) -> Result<OwnedFd, Errno> {
     let path = c_path(path)?;
-    let flags =
-        libc::OPEN_TREE_CLONE | libc::OPEN_TREE_CLOEXEC | libc::AT_RECURSIVE as libc::c_uint;
+    let flags = libc::OPEN_TREE_CLONE | libc::OPEN_TREE_CLOEXEC | more_flags;
     // SAFETY: the path is a valid C string for the length of the call.
     owned(unsafe { libc::syscall(libc::SYS_open_tree, libc::AT_FDCWD, path.as_ptr(), flags) })
 }

@@ -100,6 +100,15 @@ impl References {
             .collect()
     }
 
+    /// The pull secrets that a pod names and that do not exist.
+    pub(crate) fn missing_pull_secrets<'a>(&self, pod: &'a Pod) -> Vec<&'a str> {
+        let secrets = pod.spec.iter().flat_map(|s| s.image_pull_secrets.iter());
+        let names = secrets.flatten().map(|secret| secret.name.as_str());
+        names
+            .filter(|name| !self.secrets.contains_key(*name))
+            .collect()
+    }
+
     /// Every key of a ConfigMap with its bytes; `binaryData` included.
     #[must_use]
     pub fn config_map_data(map: &ConfigMap) -> BTreeMap<&str, &[u8]> {
@@ -118,5 +127,25 @@ impl References {
         data.map(|(key, value)| (key.as_str(), value.0.as_slice()))
             .chain(plain.map(|(key, value)| (key.as_str(), value.as_bytes())))
             .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pull_secrets_that_do_not_exist_are_named() {
+        let secrets = [
+            serde_json::json!({"name": "there"}),
+            serde_json::json!({"name": "typo"}),
+        ];
+        let pod = serde_json::json!({"spec": {"containers": [], "imagePullSecrets": secrets}});
+        let pod: Pod = serde_json::from_value(pod).unwrap();
+        let mut references = References::default();
+        references
+            .secrets
+            .insert("there".to_owned(), Secret::default());
+        assert_eq!(references.missing_pull_secrets(&pod), ["typo"]);
     }
 }

@@ -27,10 +27,16 @@ pub fn is_namespaced(name: &str) -> bool {
 }
 
 /// Whether a parameter belongs to the ipc namespace.
-#[must_use]
-pub fn is_of_ipc(name: &str) -> bool {
+fn is_of_ipc(name: &str) -> bool {
     let name = dotted(name);
     OF_IPC.iter().any(|start| name.starts_with(start))
+}
+
+/// Whether a parameter must be set from within the pod's user namespace, if it has one. Only its root
+/// may set those of the ipc namespace, and the kernel reads group ids as those of the writer.
+#[must_use]
+pub fn is_of_own_users(name: &str) -> bool {
+    is_of_ipc(name) || dotted(name) == "net.ipv4.ping_group_range"
 }
 
 /// Sets parameters in these namespaces. `None` stands for that of the node. Blocks.

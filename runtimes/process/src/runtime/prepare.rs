@@ -34,8 +34,8 @@ pub(super) async fn plan(
     if !options.sysctls.is_empty() {
         let (sandbox, mut wanted) = (sandbox.clone(), options.sysctls.clone());
         let has_ipc = image.is_some() && !options.host_ipc;
-        // Only the pod's own root may set those of its ipc namespace: see `shim::container`.
-        wanted.retain(|(name, _)| protections.users.is_none() || !sysctls::is_of_ipc(name));
+        // `shim::container` sets these.
+        wanted.retain(|(name, _)| protections.users.is_none() || !sysctls::is_of_own_users(name));
         blocking(move || tune(&sandbox, &wanted, has_ipc)).await??;
     }
     let asked = Asked {

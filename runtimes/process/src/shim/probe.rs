@@ -137,10 +137,11 @@ fn user_namespace(state: &Path) -> Result<(), Errno> {
     mounts::part()?;
     let open = |namespaces: &Path| fs::File::open(namespaces.join("user"));
     let users = users::with_namespaces(POD_ID_RANGE.start, open).map_err(failed)?;
-    let disk = syscall::clone_tree(state)?;
+    // The namespaces of running pods are mounted below it, and cannot have other owners.
+    let disk = syscall::clone_mount(state)?;
     let none = MsFlags::empty();
     mount(Some("tmpfs"), state, Some("tmpfs"), none, None::<&str>)?;
-    [disk, syscall::clone_tree(state)?]
+    [disk, syscall::clone_mount(state)?]
         .iter()
         .try_for_each(|tree| syscall::restrict(tree.as_fd(), Restriction::OwnersOf(users.as_fd())))
 }

@@ -169,7 +169,7 @@ fn troubled(pod: &Value, owners: &[Value], now: Timestamp) -> Option<Story> {
                 return Some(if began {
                     story.next(format!("pontoon logs {name} -c {container} --previous"))
                 } else if changeable.starts_with("pod/") {
-                    story.because("The command of a pod cannot be changed: delete the pod and create it again.")
+                    story.because("The command, user and volumes of a pod cannot be changed: delete the pod and create it again.")
                 } else {
                     story.next(format!("pontoon edit {changeable}"))
                 });
@@ -186,7 +186,20 @@ fn troubled(pod: &Value, owners: &[Value], now: Timestamp) -> Option<Story> {
                     )),
                 );
             }
-            "CreateContainerConfigError" => {
+            "CreateContainerConfigError"
+                if message.contains("runAsNonRoot") || message.contains("non-root policy") =>
+            {
+                return Some(
+                    Story::new(format!(
+                        "waits: container {container} must not run as root, and might."
+                    ))
+                    .because(message)
+                    .because("Set runAsUser in its securityContext to a number other than 0."),
+                );
+            }
+            "CreateContainerConfigError"
+                if message.contains("not found") || message.contains("couldn't find") =>
+            {
                 return Some(
                     Story::new(format!(
                         "waits: container {container} uses an object that does not exist."

@@ -70,10 +70,16 @@ impl Driver {
             policy: container::pull_policy(policy.as_deref()),
             logins: self.snapshot().references.logins(&pod),
         };
+        let cause = |error: &RuntimeError| {
+            let missing = self.snapshot().references.missing_pull_secrets(&pod);
+            missing.iter().fold(images::cause(error), |cause, name| {
+                format!("{cause}; the pull secret {name:?} does not exist")
+            })
+        };
         for (volume, source) in options::images(&pod, &spec) {
             let request = request(&source.reference, &source.pull_policy);
             if let Err(error) = self.pull(&container, &request, answers).await {
-                let (image, cause) = (&request.image, images::cause(&error));
+                let (image, cause) = (&request.image, cause(&error));
                 return Input::ImageFailed {
                     container,
                     reason: reason(request.policy, &error).to_owned(),
@@ -94,7 +100,7 @@ impl Driver {
             Err(error) => Input::ImageFailed {
                 container,
                 reason: reason(request.policy, &error).to_owned(),
-                message: images::cause(&error),
+                message: cause(&error),
             },
         }
     }

@@ -414,10 +414,13 @@ impl Machine {
         };
         let grace = prober.grace_seconds.map(seconds);
         let verdict = prober.answered(outcome);
-        if let ProbeOutcome::Failure(message) = outcome
-            && !stopping
-        {
-            let message = format!("{} probe failed: {message}", kind.title());
+        let trouble = match outcome {
+            ProbeOutcome::Success => None,
+            ProbeOutcome::Failure(message) => Some(("failed", message)),
+            ProbeOutcome::Unknown(message) => Some(("errored", message)),
+        };
+        if let Some((verb, message)) = trouble.filter(|_| !stopping) {
+            let message = format!("{} probe {verb}: {message}", kind.title());
             self.event(EventType::Warning, "Unhealthy", message, Some(name));
         }
         let fatal = verdict == Some(Verdict::Failed) && kind != ProbeKind::Readiness;

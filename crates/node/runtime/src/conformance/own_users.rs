@@ -47,6 +47,7 @@ pub async fn each_pod_has_ids_of_its_own<S: Subject>(mut case: Case<S>) {
         let _network = renew(&mut case, SandboxSpec::set_own_users).await;
         let first = first_id(&case, "first").await;
         case.subject.restart().await;
+        assert!(has_own_users(&case).await, "not beside a running pod");
         assert_eq!(first_id(&case, "second").await, first);
         let former = case.sandbox.clone();
         case.sandbox_spec.pod.uid.replace_range(9..10, "f");
@@ -103,7 +104,15 @@ pub async fn the_pods_processes_share_its_users<S: Subject>(mut case: Case<S>) {
             let mut main = Attempts::of(&case, &format!("{scope:?}").to_lowercase());
             main.spec.privileges.seccomp = Seccomp::RuntimeDefault;
             main.spec.privileges.added = vec!["NET_ADMIN".to_owned()];
+            let sysctls = [
+                ("net.ipv4.ping_group_range", "0 20"),
+                ("kernel.shm_rmid_forced", "1"),
+            ];
+            main.options.sysctls = sysctls.map(|(k, v)| (k.to_owned(), v.to_owned())).into();
             let (id, program) = main.stay(&case, RIGHTS).await;
+            let script =
+                "cd /proc/sys; echo $(cat net/ipv4/ping_group_range kernel/shm_rmid_forced)";
+            assert_eq!(beside(&case, &id, script).await, "0 20 1\n");
             let of_node = fs::read_link("/proc/self/ns/user").expect("/proc is there");
             assert!(!program.contains(&*of_node.to_string_lossy()), "{program}");
             assert_eq!(beside(&case, &id, RIGHTS).await, program);

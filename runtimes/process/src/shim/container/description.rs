@@ -35,12 +35,12 @@ pub(super) fn of(
     around.declared = declared;
     around.apparmor.clone_from(&plan.apparmor);
     let mut description = oci::describe(&plan.spec, &plan.options, account, &around)?;
-    // The agent sets all other kernel parameters. These only the pod's own root may set.
+    // The agent sets all other kernel parameters.
     let asked = plan
         .options
         .sysctls
         .iter()
-        .filter(|(name, _)| sysctls::is_of_ipc(name));
+        .filter(|(name, _)| sysctls::is_of_own_users(name));
     let asked = asked.map(|(name, value)| (sysctls::dotted(name), value.clone()));
     if let (Some(linux), Some(_)) = (description.linux_mut(), &plan.users) {
         linux.set_sysctl(Some(asked.collect()));

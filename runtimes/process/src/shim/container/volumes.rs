@@ -7,6 +7,7 @@
 //!
 //! Every place is found by `pathrs`, so no link leads out of the root (CVE-2021-30465).
 
+use nix::errno::Errno;
 use nix::mount::{MsFlags, mount};
 use nix::sys::stat::{SFlag, fstat};
 use nix::sys::statfs::{OVERLAYFS_SUPER_MAGIC, fstatfs};
@@ -82,7 +83,13 @@ fn join(overlay: &Mount, place: &Path) -> io::Result<()> {
     fs::create_dir(place)?;
     let layers = overlay.options().iter().flatten().next();
     let (kind, layers) = (Some("overlay"), layers.map(String::as_str));
-    Ok(mount(kind, place, kind, MsFlags::MS_RDONLY, layers)?)
+    mount(kind, place, kind, MsFlags::MS_RDONLY, layers).map_err(|errno| match errno {
+        // One layer lies in another: the volume contains the agent's data directory.
+        Errno::ELOOP => io::Error::other(
+            "it is read-only and lacks the mount point of a volume inside it; make that on the node",
+        ),
+        other => other.into(),
+    })
 }
 
 /// Copies the source of a bind mount, unless there is a `copy`, and restricts it.
