@@ -174,3 +174,13 @@ fn a_command_beside_the_program_has_its_place_and_user() {
     let env = "TERM=xterm PATH=/opt HOSTNAME=web-0 HOME=/var/www MODE=exec MARK=1";
     assert_eq!(process["env"], json!(env.split(' ').collect::<Vec<_>>()));
 }
+
+/// The filter compares 64 bits, and the kernel reads 32 of an `int`. So a rule without an upper end
+/// also permits a refused value with a high bit set.
+#[test]
+fn no_rule_of_the_allow_list_is_open_at_the_top() {
+    let list = include_str!("seccomp.json");
+    for comparison in ["SCMP_CMP_GT", "SCMP_CMP_GE", "SCMP_CMP_NE"] {
+        assert!(!list.contains(comparison), "{comparison}");
+    }
+}
