@@ -248,7 +248,7 @@ fn fields_without_effect_are_named() {
         .create(body(
             json!({"setHostnameAsFQDN": true, "hostPID": true, "volumes": [{"name": "v", "nfs": {"server": "s", "path": "/"}}],
             "containers": [{"name": "c", "image": "a", "securityContext": {"privileged": true,
-                "appArmorProfile": {"type": "RuntimeDefault"}}}]}),
+                "appArmorProfile": {"type": "RuntimeDefault"}, "seLinuxOptions": {"type": "spc_t"}}}]}),
         ))
         .unwrap();
     let fields: Vec<&str> = admitted
@@ -260,7 +260,7 @@ fn fields_without_effect_are_named() {
         fields,
         [
             "spec.setHostnameAsFQDN",
-            "spec.containers[0].securityContext.appArmorProfile",
+            "spec.containers[0].securityContext.seLinuxOptions",
             "spec.volumes[0].nfs"
         ]
     );
