@@ -16,7 +16,7 @@ fn architecture() -> String {
 }
 
 /// Crate directories by name, from the folders that hold crates.
-fn crates() -> BTreeMap<String, PathBuf> {
+pub(crate) fn crates() -> BTreeMap<String, PathBuf> {
     fn below(folder: PathBuf) -> Vec<PathBuf> {
         if folder.join("Cargo.toml").exists() {
             return vec![folder];

@@ -41,10 +41,8 @@ fn counted(folder: &Path, names: &mut BTreeSet<String>) {
 #[test]
 fn every_metric_is_documented_and_every_documented_one_exists() {
     let mut names = BTreeSet::new();
-    for folder in ["crates", "runtimes"] {
-        for entry in std::fs::read_dir(root().join(folder)).unwrap() {
-            counted(&entry.unwrap().path().join("src"), &mut names);
-        }
+    for folder in crate::layers::crates().values() {
+        counted(&folder.join("src"), &mut names);
     }
     assert!(names.len() > 50, "{names:?}");
     assert_eq!(names, documented());

@@ -141,7 +141,7 @@ mod tests {
             serde_json::json!({"name": "typo"}),
         ];
         let pod = serde_json::json!({"spec": {"containers": [], "imagePullSecrets": secrets}});
-        let pod: Pod = serde_json::from_value(pod).unwrap();
+        let pod: Pod = serde_json::from_value(pod).expect("it is a pod");
         let mut references = References::default();
         references
             .secrets
