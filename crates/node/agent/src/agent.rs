@@ -270,6 +270,7 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
         csi: crate::csi::Csi::default(),
         names: config.names,
         pressure: Pressure::default(),
+        observed: watch::Sender::default(),
         meter: Meter::default(),
         pulls: crate::driver::pulls::Pulls::default(),
         trash: crate::trash::Trash::new(&config.directory),

@@ -6,6 +6,7 @@ use crate::housekeeping::Pressure;
 use crate::ledger::{Ledger, Settings};
 use crate::node::Capacity;
 use crate::nodes::Nodes;
+use crate::observed::Observed;
 use crate::options::Options;
 use crate::other_nodes::OtherNodes;
 use crate::policies::Policies;
@@ -58,6 +59,7 @@ pub(crate) struct Context {
     pub(crate) provisioner: Arc<Provisioner>,
     pub(crate) csi: crate::csi::Csi,
     pub(crate) pressure: Pressure,
+    pub(crate) observed: Observed,
     pub(crate) meter: Meter,
     pub(crate) pulls: Pulls,
     pub(crate) trash: Arc<Trash>,

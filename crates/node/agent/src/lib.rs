@@ -41,6 +41,7 @@ mod machine;
 pub mod metrics;
 pub mod node;
 mod nodes;
+mod observed;
 mod options;
 mod other_nodes;
 mod pod;

@@ -262,7 +262,11 @@ async fn health(context: &Context) -> Health {
     let runtime = context.default_runtime();
     let ready = match runtime.version().await {
         _ if *context.admission.closed.borrow() => Err("node is shutting down".to_owned()),
-        Ok(_) => Ok(()),
+        Ok(_) => {
+            let observed = context.observed.borrow();
+            let grave = observed.values().find(|seen| seen.holds && seen.unready);
+            grave.map_or(Ok(()), |seen| Err(seen.message.clone()))
+        }
         Err(error) => Err(format!("container runtime {}: {error}", runtime.handler())),
     };
     Health {
@@ -328,7 +332,12 @@ pub(crate) async fn conditions(
         ),
         ready,
     ];
-    restrictions(context, before, now).chain(own).collect()
+    let observed = context.observed.borrow();
+    let observed = observed
+        .iter()
+        .map(|(type_, seen)| condition(before, now, type_, seen.holds, seen.reason, &seen.message));
+    let restrictions = restrictions(context, before, now);
+    restrictions.chain(observed).chain(own).collect()
 }
 
 /// The conditions of [`crate::Options::restrictions`].

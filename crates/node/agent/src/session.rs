@@ -305,12 +305,14 @@ impl Session {
         let (reporter, others) = (&self.context.reporter, &self.context.others);
         let (mut settled, mut asked) = (self.context.services.settled(), others.asked());
         let mut closed = self.context.admission.closed.subscribe();
+        let mut observed = self.context.observed.subscribe();
         let mut ticks = tokio::time::interval(heartbeat);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             let messages = tokio::select! {
                 biased;
                 Ok(()) = closed.changed() => [Some(self.beat(&mut conditions).await), None],
+                Ok(()) = observed.changed() => [Some(self.beat(&mut conditions).await), None],
                 () = reporter.ready() => {
                     let statuses = reporter.take_statuses().map(up::Message::Statuses);
                     let events = reporter.take_events().map(up::Message::Events);
