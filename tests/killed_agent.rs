@@ -179,7 +179,13 @@ impl Stage {
     /// Everything of pods on the machine.
     fn leftovers(&self) -> Vec<String> {
         let directory = self.servers.directory();
-        let processes = processes_of(directory, None).into_iter().map(|p| p.command);
+        let processes = processes_of(directory, None).into_iter();
+        // It lives as long as the agent. Shims have the same command line, and another name.
+        let is_zygote = |pid: i32| {
+            let name = std::fs::read_to_string(format!("/proc/{pid}/comm"));
+            name.is_ok_and(|name| name == "pontoon-zygote\n")
+        };
+        let processes = processes.filter(|p| !is_zygote(p.pid)).map(|p| p.command);
         let mut left: Vec<String> = processes
             .filter(|command| !command.contains("--data-dir"))
             .collect();

@@ -27,11 +27,13 @@ mod stats;
 mod stop;
 mod users;
 mod watch;
+mod zygote;
 
 use crate::cgroup::Cgroups;
 use crate::layout::{ContainerDirectory, StateDirectory};
 use crate::plan::Isolation;
 use image::Shelf;
+use zygote::Zygote;
 
 /// What the process runtime is told by the binary.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,6 +105,7 @@ pub struct ProcessRuntime(Driver<Inner>);
 pub struct Inner {
     state: StateDirectory,
     shim_command: Vec<OsString>,
+    zygote: Zygote,
     cgroups: Option<Cgroups>,
     isolation: Isolation,
     capabilities: Capabilities,
@@ -150,6 +153,7 @@ impl ProcessRuntime {
             isolation: probe::isolation(&report),
             cgroups: cgroups.filter(Cgroups::is_usable),
             shim_command: config.shim_command.clone(),
+            zygote: Zygote::default(),
             state,
             table: Table::default(),
         });

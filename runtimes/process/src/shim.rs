@@ -5,8 +5,8 @@
 //! kills on demand, and records the end. It is controlled by signals alone: TERM is passed on to
 //! the program, USR1 kills everything in the container.
 //!
-//! Its verbs are `run DIRECTORY`, `exec DIRECTORY REQUEST`, `pod DIRECTORY NAMESPACE...`,
-//! `users DIRECTORY` and `probe DIRECTORY`.
+//! Its verbs are `zygote DIRECTORY`, `run DIRECTORY`, `exec DIRECTORY REQUEST`,
+//! `pod DIRECTORY NAMESPACE...`, `users DIRECTORY` and `probe DIRECTORY`.
 
 use nix::sys::signal::{SigHandler, Signal, signal};
 use std::ffi::OsString;
@@ -33,6 +33,7 @@ mod streams;
 mod supervise;
 mod users;
 mod warnings;
+mod zygote;
 
 /// Exit code of a helper whose command line or files make no sense.
 const USAGE: u8 = 64;
@@ -51,6 +52,8 @@ pub fn shim_main(args: impl IntoIterator<Item = OsString>) -> ExitCode {
         .collect::<Vec<_>>()
         .as_slice()
     {
+        ["zygote", _sandboxes] => zygote::serve(),
+        // From an agent of an earlier version, whose program has been replaced.
         ["run", directory] => run::run(PathBuf::from(directory)),
         ["exec", directory, request] => {
             exec::exec(PathBuf::from(directory), PathBuf::from(request))

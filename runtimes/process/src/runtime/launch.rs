@@ -3,14 +3,14 @@
 use pontoon_runtime::{ContainerSpec, RuntimeError, StartOptions};
 use std::fs;
 use std::io;
-use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::AsyncReadExt;
+use tokio::net::unix::pipe;
 
 use super::container::Container;
 use super::sandbox::Sandbox;
-use super::{Inner, prepare, unavailable, watch};
+use super::{Inner, prepare, unavailable, zygote};
 use crate::limits::{SHIM_REPORT_BYTES, SHIM_START_SECONDS};
 use crate::plan::Report;
 
@@ -22,27 +22,13 @@ pub(super) async fn start(
     spec: ContainerSpec,
     options: StartOptions,
 ) -> Result<(), RuntimeError> {
-    let log = prepare::plan(inner, sandbox, container, spec, options).await?;
-    let mut command = watch::shim(inner, "run");
-    command
-        .arg(container.directory.path())
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(log);
-    let mut child = command
-        .spawn()
-        .map_err(|error| unavailable("shim", error))?;
-    let stdout = child.stdout.take();
+    prepare::plan(inner, sandbox, container, spec, options).await?;
+    let (inner, directory) = (inner.clone(), container.directory.clone());
     let read = async {
+        let fork = move || zygote::fork(&inner, directory.path());
+        let pipe = pipe::Receiver::from_owned_fd(tokio::task::spawn_blocking(fork).await??)?;
         let mut line = Vec::new();
-        if let Some(stdout) = stdout {
-            stdout
-                .take(SHIM_REPORT_BYTES)
-                .read_to_end(&mut line)
-                .await?;
-        }
-        // The child leaves the shim behind and ends at once.
-        child.wait().await?;
+        pipe.take(SHIM_REPORT_BYTES).read_to_end(&mut line).await?;
         io::Result::Ok(line)
     };
     let line = tokio::time::timeout(Duration::from_secs(SHIM_START_SECONDS), read).await;

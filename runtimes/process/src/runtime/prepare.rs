@@ -3,7 +3,6 @@
 use pontoon_runtime::{
     ContainerSpec, ResourceLimits, RuntimeError, SandboxSpec, StartOptions, oci, sysctls,
 };
-use std::fs::File;
 use std::io;
 use std::sync::Arc;
 
@@ -15,14 +14,14 @@ use super::{Inner, blocking, unavailable};
 use crate::layout::{self, Durability};
 use crate::plan::{CgroupPlan, ImagePlan, Isolation, LaunchPlan};
 
-/// Writes the plan of a container. Returns the file for the shim's complaints.
+/// Writes the plan of a container.
 pub(super) async fn plan(
     inner: &Arc<Inner>,
     sandbox: &Arc<Sandbox>,
     container: &Arc<Container>,
     spec: ContainerSpec,
     options: StartOptions,
-) -> Result<File, RuntimeError> {
+) -> Result<(), RuntimeError> {
     let mut spec = spec;
     let mut warnings = Vec::new();
     let image = inner.shelf.complete(&mut spec, &mut warnings).await?;
@@ -53,11 +52,11 @@ pub(super) async fn plan(
         protections,
         warnings,
     };
-    let log = {
+    let written = {
         let (inner, sandbox, container) = (inner.clone(), sandbox.clone(), container.clone());
         blocking(move || prepare(&inner, &sandbox, &container, asked)).await?
     };
-    log.map_err(|error| unavailable(container.directory.path().display(), error))
+    written.map_err(|error| unavailable(container.directory.path().display(), error))
 }
 
 /// Sets kernel parameters. Blocks.
@@ -78,13 +77,13 @@ struct Asked {
     warnings: Vec<String>,
 }
 
-/// Writes the plan and makes the group; returns the file for the shim's complaints.
+/// Writes the plan and makes the group.
 fn prepare(
     inner: &Inner,
     sandbox: &Sandbox,
     container: &Container,
     asked: Asked,
-) -> io::Result<File> {
+) -> io::Result<()> {
     let Asked {
         spec,
         image,
@@ -147,11 +146,7 @@ fn prepare(
         warnings,
         spec,
     };
-    layout::write_record(&directory.plan(), &plan, Durability::UntilReboot)?;
-    File::options()
-        .create(true)
-        .append(true)
-        .open(directory.shim_log())
+    layout::write_record(&directory.plan(), &plan, Durability::UntilReboot)
 }
 
 /// The words for volumes and files that need a mount namespace.

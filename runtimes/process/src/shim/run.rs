@@ -1,4 +1,4 @@
-//! `run`: from the agent's child to a detached supervisor of a running program.
+//! `run`: from a fork of the zygote to a detached supervisor of a running program.
 
 use jiff::Timestamp;
 use nix::sched::{CloneFlags, unshare};
@@ -173,11 +173,14 @@ fn record_exit(directory: &ContainerDirectory, exit: &Exit) {
 }
 
 fn report(report: &Report) {
+    report_to(io::stdout(), report);
+}
+
+pub(super) fn report_to(mut pipe: impl Write, report: &Report) {
     if let Ok(mut line) = serde_json::to_vec(report) {
         line.push(b'\n');
-        let mut stdout = io::stdout();
         // An agent that died while it waited finds the same in the directory.
-        let _ = stdout.write_all(&line).and_then(|()| stdout.flush());
+        let _ = pipe.write_all(&line).and_then(|()| pipe.flush());
     }
 }
 

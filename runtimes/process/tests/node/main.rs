@@ -307,7 +307,7 @@ async fn a_shim_is_small() {
     case.run(&Program::Forever).await;
     let pid = shim_of(&case);
     let rollup = fs::read_to_string(format!("/proc/{pid}/smaps_rollup")).unwrap();
-    // Clean pages are the binary's own, which all shims share with the agent.
+    // Clean pages are the binary's own, and relocated ones are shared with the zygote.
     let dirty = rollup
         .lines()
         .find(|line| line.starts_with("Private_Dirty:"))
@@ -318,7 +318,43 @@ async fn a_shim_is_small() {
         .unwrap()
         .parse()
         .unwrap();
-    assert!(dirty < 3 * 1024, "{dirty} KiB of its own: {rollup}");
+    assert!(dirty < 512, "{dirty} KiB of its own: {rollup}");
+    case.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_death_of_the_zygote_ends_no_container_and_prevents_none() {
+    let case = case().await;
+    let first = case.run(&Program::Forever).await;
+    let state = case.subject.state_dir().to_str().unwrap();
+    let is_ours = |pid: &i32| {
+        let read = |file| fs::read_to_string(format!("/proc/{pid}/{file}")).unwrap_or_default();
+        read("comm") == "pontoon-zygote\n" && read("cmdline").contains(state)
+    };
+    let all = fs::read_dir("/proc").unwrap().flatten();
+    let pids = all.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
+    let zygotes: Vec<i32> = pids.filter(is_ours).collect();
+    assert!(!zygotes.is_empty());
+    for pid in zygotes {
+        // A fork has its name too, and may just have ended.
+        let _ = nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::SIGKILL);
+        let has_ended = || {
+            let status = fs::read_to_string(format!("/proc/{pid}/status"));
+            status.map_or(true, |status| status.contains("(zombie)"))
+        };
+        let ended = async {
+            while !has_ended() {
+                tokio::task::yield_now().await;
+            }
+        };
+        in_time("end of the zygote", ended).await;
+    }
+    let mut second = case.container(&Program::Forever);
+    second.name = "second".to_owned();
+    let second = case.start(&second).await.unwrap();
+    assert!(matches!(second.state, ContainerState::Running { .. }));
+    let now = case.runtime().container_status(&first.id).await;
+    assert_eq!(now.unwrap(), first);
     case.finish().await;
 }
 
