@@ -4,6 +4,8 @@
 //! only an answer that repeats both and the question is taken (RFC 5452). Answers are remembered
 //! for a short while. When there is no server, or too many questions are under way, the question
 //! fails at once: the asker's own time-out is worth more than ours.
+//!
+//! A server that lets a question time out is asked last, until it answers a health check.
 
 use std::collections::{HashMap, VecDeque};
 use std::fmt;
@@ -23,8 +25,8 @@ use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
 use crate::limits::{
-    CACHE_COUNT, CACHE_TTL_MAX, FORWARDS_COUNT, UDP_ANSWER_BYTES, UPSTREAM_TIMEOUT,
-    UPSTREAM_TRIES_COUNT, UPSTREAMS_COUNT,
+    CACHE_COUNT, CACHE_TTL_MAX, FORWARDS_COUNT, HEALTH_CHECK_PERIOD, UDP_ANSWER_BYTES,
+    UPSTREAM_TIMEOUT, UPSTREAM_TRIES_COUNT, UPSTREAMS_COUNT,
 };
 use crate::metrics;
 
@@ -71,6 +73,9 @@ pub trait Upstreams: fmt::Debug + Send + Sync + 'static {
     fn upstreams(&self) -> Vec<SocketAddr>;
 }
 
+/// The servers that did not answer, each with the time of its last health check.
+type Silent = Mutex<HashMap<SocketAddr, Instant>>;
+
 /// Asks upstream servers.
 #[derive(Debug)]
 pub struct Forwarder {
@@ -79,6 +84,7 @@ pub struct Forwarder {
     source: Option<Arc<dyn Upstreams>>,
     permits: Semaphore,
     memory: Mutex<Memory>,
+    silent: Arc<Silent>,
     random: RandomState,
 }
 
@@ -92,6 +98,7 @@ impl Forwarder {
             source: None,
             permits: Semaphore::new(FORWARDS_COUNT),
             memory: Mutex::default(),
+            silent: Arc::default(),
             random: RandomState::new(),
         };
         forwarder.set_upstreams(upstreams);
@@ -122,6 +129,7 @@ impl Forwarder {
         upstreams.truncate(UPSTREAMS_COUNT);
         self.upstreams.store(Arc::new(upstreams));
         *self.memory.lock() = Memory::default();
+        self.silent.lock().clear();
     }
 
     /// Whether there is a server to ask.
@@ -164,19 +172,19 @@ impl Forwarder {
     }
 
     async fn ask_all(&self, name: &Name, kind: RecordType) -> Result<Answer, ForwardError> {
-        let upstreams = self.upstreams.load_full();
+        let upstreams = self.in_order();
         let _permit = self.permits.try_acquire().map_err(|_| ForwardError::Busy {
             limit: FORWARDS_COUNT,
         })?;
         let mut failure = ForwardError::NoUpstream;
-        let mut silent = 0;
         for upstream in upstreams
             .iter()
             .cycle()
             .take(UPSTREAM_TRIES_COUNT.max(upstreams.len()))
         {
             let started = Instant::now();
-            match timeout(UPSTREAM_TIMEOUT, self.ask(*upstream, name, kind)).await {
+            let asking = ask(*upstream, self.random_id(), name, kind);
+            match timeout(UPSTREAM_TIMEOUT, asking).await {
                 // A server that will not or cannot answer is no better than none, while there is
                 // another to ask.
                 Ok(Ok(answer))
@@ -194,39 +202,53 @@ impl Forwarder {
                 Ok(Err(error)) => failure = ForwardError::Network(error),
                 Err(_) => {
                     failure = ForwardError::Timeout(UPSTREAM_TIMEOUT);
-                    silent += 1;
-                    // The asker has given up by the time another server would have been waited for.
-                    if silent == UPSTREAM_TRIES_COUNT {
-                        break;
-                    }
+                    self.leave_out(*upstream);
                 }
             }
         }
         Err(failure)
     }
 
-    async fn ask(&self, upstream: SocketAddr, name: &Name, kind: RecordType) -> io::Result<Answer> {
-        let question = Query::query(name.clone(), kind);
-        let mut message = Message::new(self.random_id(), MessageType::Query, OpCode::Query);
-        message.metadata.recursion_desired = true;
-        message.add_query(question.clone());
-        let mut edns = Edns::new();
-        edns.set_max_payload(UDP_ANSWER_BYTES).set_version(0);
-        message.set_edns(edns);
-        let id = message.metadata.id;
-        let bytes = message.to_vec().map_err(io::Error::other)?;
-        let answer = ask_udp(upstream, &bytes, id, &question).await?;
-        let answer = if answer.metadata.truncation {
-            ask_tcp(upstream, &bytes, id, &question).await?
-        } else {
-            answer
-        };
-        Ok(Answer {
-            code: answer.metadata.response_code,
-            answers: answer.answers,
-            authorities: answer.authorities,
-            additionals: answer.additionals,
-        })
+    /// The servers in their order, but the silent ones last. Checks those, if it is time.
+    fn in_order(&self) -> Vec<SocketAddr> {
+        let mut upstreams = self.upstreams.load().to_vec();
+        let mut silent = self.silent.lock();
+        upstreams.sort_by_key(|upstream| silent.contains_key(upstream));
+        for (upstream, checked) in silent.iter_mut() {
+            if checked.elapsed() >= HEALTH_CHECK_PERIOD {
+                *checked = Instant::now();
+                self.check_health(*upstream);
+            }
+        }
+        upstreams
+    }
+
+    /// The name may be at fault and not the server, so the first health check follows at once.
+    fn leave_out(&self, upstream: SocketAddr) {
+        let upstreams = self.upstreams.load();
+        if upstreams.len() > 1
+            && upstreams.contains(&upstream)
+            && self
+                .silent
+                .lock()
+                .insert(upstream, Instant::now())
+                .is_none()
+        {
+            tracing::debug!(%upstream, "an upstream name server is silent, and is asked last");
+            self.check_health(upstream);
+        }
+    }
+
+    /// Asks for the servers of the root, as CoreDNS does. Any answer counts, also a refusal.
+    fn check_health(&self, upstream: SocketAddr) {
+        let (silent, id) = (Arc::clone(&self.silent), self.random_id());
+        tokio::spawn(async move {
+            let root = Name::root();
+            let asking = ask(upstream, id, &root, RecordType::NS);
+            if let Ok(Ok(_)) = timeout(UPSTREAM_TIMEOUT, asking).await {
+                silent.lock().remove(&upstream);
+            }
+        });
     }
 
     /// An id that an attacker cannot guess: a keyed hash (SipHash), whose key the system's
@@ -237,6 +259,29 @@ impl Forwarder {
             .hash_one((Instant::now().into_std(), std::thread::current().id()));
         u16::from_le_bytes([word.to_le_bytes()[0], word.to_le_bytes()[1]])
     }
+}
+
+async fn ask(upstream: SocketAddr, id: u16, name: &Name, kind: RecordType) -> io::Result<Answer> {
+    let question = Query::query(name.clone(), kind);
+    let mut message = Message::new(id, MessageType::Query, OpCode::Query);
+    message.metadata.recursion_desired = true;
+    message.add_query(question.clone());
+    let mut edns = Edns::new();
+    edns.set_max_payload(UDP_ANSWER_BYTES).set_version(0);
+    message.set_edns(edns);
+    let bytes = message.to_vec().map_err(io::Error::other)?;
+    let answer = ask_udp(upstream, &bytes, id, &question).await?;
+    let answer = if answer.metadata.truncation {
+        ask_tcp(upstream, &bytes, id, &question).await?
+    } else {
+        answer
+    };
+    Ok(Answer {
+        code: answer.metadata.response_code,
+        answers: answer.answers,
+        authorities: answer.authorities,
+        additionals: answer.additionals,
+    })
 }
 
 async fn ask_udp(

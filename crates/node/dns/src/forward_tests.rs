@@ -192,3 +192,33 @@ async fn other_servers_are_asked_as_soon_as_the_node_has_them() {
     }
     assert_eq!(count.load(Ordering::Relaxed), 1);
 }
+
+#[tokio::test]
+async fn silent_servers_are_left_out_until_they_answer_again() {
+    let awake = Arc::new(std::sync::atomic::AtomicBool::new(false));
+    let questions = Arc::new(AtomicUsize::new(0));
+    let mut servers = Vec::new();
+    for _ in 0..2 {
+        let (awake, questions) = (Arc::clone(&awake), Arc::clone(&questions));
+        let sleeper = upstream(move |question| {
+            let is_real = !question.queries[0].name().is_root();
+            questions.fetch_add(is_real.into(), Ordering::Relaxed);
+            let answer = awake.load(Ordering::Relaxed).then(|| reply(question, 0));
+            answer.into_iter().collect()
+        });
+        servers.push(sleeper.await.0);
+    }
+    servers.push(upstream(|question| vec![reply(question, 0)]).await.0);
+    let forwarder = Forwarder::new(servers);
+    for _ in 0..5 {
+        forwarder.resolve(&name(), RecordType::A).await.unwrap();
+        assert_eq!(questions.load(Ordering::Relaxed), 2);
+    }
+    awake.store(true, Ordering::Relaxed);
+    let returns = async {
+        while questions.load(Ordering::Relaxed) == 2 {
+            forwarder.resolve(&name(), RecordType::A).await.unwrap();
+        }
+    };
+    timeout(Duration::from_secs(60), returns).await.unwrap();
+}

@@ -5,6 +5,9 @@
 //! (`NAME.NAMESPACE.svc.DOMAIN`) and there is none, the server walks the rest of the list itself and answers with an alias to
 //! what it finds (CoreDNS calls this autopath). A name without a dot is never taken outside: only the cluster's own domains are
 //! tried for it. Pods are known by [`Dns::set_client`].
+//!
+//! Resolvers differ at a name that exists and has no record of the asked type: glibc goes on, and
+//! musl stops. An alias to that name would stop both. So the server leaves such a search to the pod.
 
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
@@ -70,6 +73,15 @@ struct Reply {
 }
 
 impl Reply {
+    fn has(&self, kind: RecordType) -> bool {
+        let records = match &self.answers {
+            Answers::Shared(set) => &set.records,
+            Answers::Owned { answers, .. } => answers,
+            Answers::Nothing => return false,
+        };
+        records.iter().any(|record| record.record_type() == kind)
+    }
+
     fn error(code: ResponseCode) -> Self {
         Self {
             code,
@@ -302,14 +314,14 @@ impl Dns {
             let found = self.zone.read().find(&LowerName::new(&candidate), kind);
             let reply = match found {
                 Found::NoName => continue,
-                Found::Elsewhere if count < 2 => continue,
+                Found::Elsewhere if count < 2 => return None,
                 Found::Elsewhere => {
                     let outside = self.outside(&candidate, kind);
                     match tokio::time::timeout(WALK_TIMEOUT, outside).await {
                         Ok(Some(reply)) if reply.code == ResponseCode::NoError => reply,
-                        Ok(Some(_)) => continue,
+                        Ok(Some(reply)) if reply.code == ResponseCode::NXDomain => continue,
                         // Nobody is near enough to be asked: the asker goes on by itself, and learns at once that this name is not there.
-                        Ok(None) | Err(_) => return None,
+                        Ok(_) | Err(_) => return None,
                     }
                 }
                 Found::NoData => Reply::negative(ResponseCode::NoError),
@@ -321,9 +333,19 @@ impl Dns {
                 },
                 Found::Alias(set, target) => self.follow(set.records.clone(), target, kind).await,
             };
-            return Some(aliased(asked, candidate, reply));
+            // Resolvers ask for both kinds of address at once, and either kind ends their search.
+            let ends = reply.has(kind)
+                || domain.is_root()
+                || (kind == RecordType::AAAA && self.has_ipv4_address(&candidate).await);
+            return ends.then(|| aliased(asked, candidate, reply));
         }
         None
+    }
+
+    async fn has_ipv4_address(&self, name: &Name) -> bool {
+        let reply = self.follow(Vec::new(), name.clone(), RecordType::A);
+        let reply = tokio::time::timeout(WALK_TIMEOUT, reply).await;
+        reply.is_ok_and(|reply| reply.has(RecordType::A))
     }
 
     fn send_order(&self, set: &RecordSet) -> usize {

@@ -23,7 +23,11 @@ pub const UPSTREAM_TIMEOUT: Duration = Duration::from_secs(2);
 /// other side of the world answers within this time.
 pub const WALK_TIMEOUT: Duration = Duration::from_millis(300);
 
-/// How many times servers are asked before a query fails, in total.
+/// How often a silent upstream server is checked at most: the default of CoreDNS' `health_check`.
+/// Without questions there are no checks.
+pub const HEALTH_CHECK_PERIOD: Duration = Duration::from_millis(500);
+
+/// How many times servers are asked before a query fails, in total, but each at least once.
 pub const UPSTREAM_TRIES_COUNT: usize = 2;
 
 /// The most upstream servers: `MAXNS` of resolv.conf(5).

@@ -115,7 +115,7 @@ fn texts(message: &Message) -> Vec<String> {
         .collect()
 }
 
-/// An upstream server that knows `www.example.com` and nothing else.
+/// An upstream server that knows `www.example.com`, and has no data for any name in `signed.test`.
 async fn upstream() -> SocketAddr {
     let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap();
@@ -136,7 +136,7 @@ async fn upstream() -> SocketAddr {
                     let data = RData::A(A::new(192, 0, 2, 7));
                     answer.add_answer(Record::from_rdata(asked.name().clone(), 60, data));
                 }
-            } else {
+            } else if !asked.name().to_string().ends_with(".signed.test.") {
                 answer.metadata.response_code = ResponseCode::NXDomain;
             }
             socket
@@ -391,6 +391,26 @@ async fn a_known_pods_search_list_is_walked_in_one_round_trip() {
     fixture.dns.remove_client("127.0.0.1".parse().unwrap());
     let stranger = fixture.ask(&first("www.example.com"), RecordType::A).await;
     assert_eq!(stranger.metadata.response_code, ResponseCode::NXDomain);
+}
+
+#[tokio::test]
+async fn a_search_that_meets_a_name_without_an_address_is_left_to_the_pod() {
+    let fixture = serve(vec![upstream().await]).await;
+    let searches = ["shop.svc.cluster.local", "svc.cluster.local", "signed.test"];
+    let client = "127.0.0.1".parse().unwrap();
+    fixture.dns.set_client(client, &searches.map(str::to_owned));
+    // The second is also the name of a namespace.
+    for name in ["www.example.com", "shop"] {
+        for kind in [RecordType::A, RecordType::AAAA, RecordType::SRV] {
+            let first = format!("{name}.shop.svc.cluster.local.");
+            let answer = fixture.ask(&first, kind).await;
+            let said = (answer.metadata.response_code, texts(&answer));
+            assert_eq!(said, (ResponseCode::NXDomain, vec![]), "{name} {kind}");
+        }
+    }
+    let service = "web.shop.shop.svc.cluster.local.";
+    let answer = fixture.ask(service, RecordType::AAAA).await;
+    assert_eq!(texts(&answer), ["web.shop.svc.cluster.local."]);
 }
 
 #[tokio::test]
