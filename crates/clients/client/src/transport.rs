@@ -240,6 +240,11 @@ impl Transport {
         self.0.servers.telling.last()
     }
 
+    /// Waits until a server says that another machine has taken the name of this client's node.
+    pub async fn replaced(&self) -> Refusal {
+        self.0.servers.telling.replaced().await
+    }
+
     /// Every server that is tried, as URLs.
     #[must_use]
     pub fn servers(&self) -> Vec<String> {

@@ -63,6 +63,20 @@ impl Refusal {
         error.kind() == KIND
     }
 
+    /// The refusal of a node whose name another machine has taken, if that is what `error` means.
+    /// Only for errors after the handshake: anybody on the way can send an alert before its end.
+    pub(crate) fn replaced(error: &io::Error, own: Option<&CertificateSummary>) -> Option<Self> {
+        let node = own?.node()?;
+        let is_denied = *cause(error)? == Error::AlertReceived(AlertDescription::AccessDenied);
+        is_denied.then(|| {
+            let detail = format!(
+                "another machine has joined as node {node}, so the certificate of this machine was revoked: to use this machine \
+                 again, remove enrolment.json from its data directory and join with a new token and another --node-name"
+            );
+            Self::new("replaced", detail)
+        })
+    }
+
     /// As the side tells it that was dialled on `port`. `shown` is what the other side's
     /// certificate says, if it showed one; `now` is our time.
     #[must_use]
@@ -137,6 +151,12 @@ fn of_client(
             ),
         ),
         E::Revoked => Refusal::new("revoked", format!("the certificate of {shown} was revoked")),
+        E::ApplicationVerificationFailure => Refusal::new(
+            "revoked",
+            format!(
+                "the certificate of {shown} was revoked: another machine has joined under its name"
+            ),
+        ),
         E::InvalidPurpose | E::InvalidPurposeContext { .. } => Refusal::new(
             "wrong-purpose",
             format!(

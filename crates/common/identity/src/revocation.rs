@@ -9,7 +9,8 @@
 use crate::{authority::NODE_PREFIX, certificate_summary::CertificateSummary};
 use arc_swap::ArcSwap;
 use jiff::Timestamp;
-use std::{collections::HashMap, fmt, sync::Arc};
+use std::collections::{HashMap, HashSet};
+use std::{fmt, sync::Arc};
 
 /// What a revocation is of.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -87,6 +88,8 @@ fn hexadecimal(text: &str) -> Option<String> {
 pub struct Revoked {
     /// Up to which moment of issue; a single certificate is revoked whatever it says.
     targets: HashMap<Target, Timestamp>,
+    /// Nodes whose revocation came from the join of another machine.
+    replaced: HashSet<String>,
 }
 
 impl Revoked {
@@ -95,7 +98,23 @@ impl Revoked {
     pub fn new(targets: impl IntoIterator<Item = (Target, Timestamp)>) -> Self {
         Self {
             targets: targets.into_iter().collect(),
+            replaced: HashSet::new(),
         }
+    }
+
+    /// Notes that the revocations of these nodes came from the join of another machine.
+    #[must_use]
+    pub fn with_replaced(mut self, nodes: impl IntoIterator<Item = String>) -> Self {
+        self.replaced.extend(nodes);
+        self
+    }
+
+    /// Whether it is the certificate of a machine whose node name another machine has taken.
+    #[must_use]
+    pub fn is_replaced(&self, summary: &CertificateSummary) -> bool {
+        let node = summary.node().filter(|node| self.replaced.contains(*node));
+        node.and_then(|node| self.targets.get(&Target::Node(node.to_owned())))
+            .is_some_and(|moment| summary.issued() <= *moment)
     }
 
     /// Whether a certificate is revoked.
@@ -146,6 +165,12 @@ impl Revocations {
     #[must_use]
     pub fn has(&self, summary: &CertificateSummary) -> bool {
         self.0.load().has(summary)
+    }
+
+    /// See [`Revoked::is_replaced`].
+    #[must_use]
+    pub fn is_replaced(&self, summary: &CertificateSummary) -> bool {
+        self.0.load().is_replaced(summary)
     }
 }
 

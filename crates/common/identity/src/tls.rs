@@ -289,6 +289,10 @@ impl ClientCertVerifier for Verifier {
         let verified = self
             .inner
             .verify_client_cert(end_entity, intermediates, now)?;
+        if self.revocations.is_replaced(summary) {
+            // Its alert is `access_denied`, by which the machine learns that its pods must end.
+            return Err(CertificateError::ApplicationVerificationFailure.into());
+        }
         if self.revocations.has(summary) {
             return Err(CertificateError::Revoked.into());
         }

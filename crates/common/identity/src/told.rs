@@ -16,6 +16,7 @@ use std::{
     time::Duration,
 };
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, ReadBuf};
+use tokio::sync::watch;
 
 /// How to tell, and what was told last. A clone shares it.
 #[derive(Debug, Clone)]
@@ -23,6 +24,7 @@ pub struct Telling {
     config: Arc<ClientConfig>,
     port: Port,
     last: Arc<ArcSwapOption<String>>,
+    replaced: watch::Sender<Option<Refusal>>,
 }
 
 impl Telling {
@@ -33,6 +35,7 @@ impl Telling {
             config,
             port,
             last: Arc::default(),
+            replaced: watch::Sender::new(None),
         }
     }
 
@@ -41,6 +44,28 @@ impl Telling {
     #[must_use]
     pub fn last(&self) -> Option<String> {
         self.last.load().as_deref().cloned()
+    }
+
+    /// Waits until a server says that another machine has taken this node's name.
+    pub async fn replaced(&self) -> Refusal {
+        let mut told = self.replaced.subscribe();
+        loop {
+            if let Some(refusal) = told.borrow_and_update().clone() {
+                return refusal;
+            }
+            // The sender is ours, so the channel stays open.
+            let _ = told.changed().await;
+        }
+    }
+
+    /// As [`Telling::words`], when the server has proved who it is.
+    fn words_of_server(&self, error: io::Error) -> io::Error {
+        let Some(refusal) = Refusal::replaced(&error, tls::own(&self.config).as_ref()) else {
+            return self.words(error);
+        };
+        self.last.store(Some(Arc::new(refusal.to_string())));
+        self.replaced.send_replace(Some(refusal.clone()));
+        refusal.into()
     }
 
     /// An error of the connection, in words where it has to do with certificates.
@@ -93,7 +118,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Told<S> {
             self.heard = true;
             self.telling.last.store(None);
         }
-        read.map_err(|error| self.telling.words(error))
+        read.map_err(|error| self.telling.words_of_server(error))
     }
 }
 

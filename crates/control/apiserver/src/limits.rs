@@ -143,6 +143,16 @@ pub const CUT_DELAY: Duration = Duration::from_millis(200);
 /// up in a set, and read anew when another one comes.
 pub const REVOCATIONS: usize = 10_000;
 
+/// The pause after the revocations were read, for each of them, up to [`CUT_DELAY`] in all. It is
+/// many times what reading one takes, so that a fleet that joins does not keep a core busy.
+pub const REVOCATION_PAUSE: Duration = Duration::from_micros(100);
+
+/// How far into the future a join revokes the certificates of the machine that it replaces. It
+/// covers a renewal that is under way, or that a server with a fast clock has signed. The new
+/// certificate is dated behind it, which takes one of the five minutes that certificates allow for
+/// slow clocks.
+pub const REPLACEMENT_MARGIN: Duration = Duration::from_secs(60);
+
 /// How long a revocation is kept: the longest life of a client's certificate, and a day for clocks
 /// that are wrong.
 pub const REVOCATION_TTL: Duration =

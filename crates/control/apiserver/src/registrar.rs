@@ -10,6 +10,7 @@ mod certificates;
 mod members;
 mod replacements;
 mod servers;
+mod succession;
 mod tokens;
 
 use crate::authenticate::{ADMINISTRATORS, Identity};
@@ -30,6 +31,7 @@ pub(crate) use certificates::issue_time;
 pub use members::MemberView;
 pub use replacements::ReplaceRequest;
 pub use servers::{ServerPlace, ServerRequest};
+pub(crate) use succession::is_of_join;
 pub use tokens::{Issued, Wanted};
 
 /// What every server must be set to alike.

@@ -24,7 +24,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::GracefulShutdown;
-use pontoon_identity::{Port, tls, told};
+use pontoon_identity::{CertificateSummary, Port, tls, told};
 use pontoon_telemetry::trace;
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -44,6 +44,8 @@ pub struct Service {
     services: grpc::Services,
     /// The client's address, in the copy that serves one connection.
     from: Option<std::net::IpAddr>,
+    /// The client's certificate, in that copy.
+    shown: Option<Arc<CertificateSummary>>,
 }
 
 impl Service {
@@ -55,6 +57,7 @@ impl Service {
             server,
             services,
             from: None,
+            shown: None,
         }
     }
 
@@ -79,6 +82,11 @@ impl Service {
         }
         if let Err(error) = grpc::door::enter(&self.server, &mut request).await {
             return respond::grpc(&error).into_http::<Body>();
+        }
+        if let Some(shown) = &self.shown
+            && request.uri().path() == "/pontoon.v1.Join/Renew"
+        {
+            request.extensions_mut().insert(shown.clone());
         }
         self.services.answer(request).await
     }
@@ -167,9 +175,10 @@ async fn accept(
         service.from = Some(address.ip());
         tokio::spawn(async move {
             let _counted = (place, Open::connection());
-            if let Some((stream, identity)) =
+            if let Some((stream, identity, shown)) =
                 handshake(&service.server, &tls, stream, address).await
             {
+                service.shown = shown.map(Arc::new);
                 let builder = builder();
                 let connection = connection(&builder, stream, service, identity);
                 if let Err(error) = watcher.watch(connection.into_owned()).await {
@@ -193,7 +202,11 @@ async fn handshake(
     tls: &tls::Server,
     stream: TcpStream,
     address: SocketAddr,
-) -> Option<(Connection<TlsStream<TcpStream>>, Option<Identity>)> {
+) -> Option<(
+    Connection<TlsStream<TcpStream>>,
+    Option<Identity>,
+    Option<CertificateSummary>,
+)> {
     // Answers are written whole: waiting for more bytes to fill a packet only costs time.
     let _ = stream.set_nodelay(true);
     let handshake = tls.handshake();
@@ -221,8 +234,10 @@ async fn handshake(
         .and_then(<[_]>::first);
     let identity = certificate.and_then(|certificate| Identity::of_certificate(certificate).ok());
     let summary = handshake.shown().cloned();
-    let stream = server.sessions.open(stream, summary, &address.to_string());
-    Some((stream, identity))
+    let stream = server
+        .sessions
+        .open(stream, summary.clone(), &address.to_string());
+    Some((stream, identity, summary))
 }
 
 /// Counts a handshake that came to nothing, and says why in the log, unless much of that is said

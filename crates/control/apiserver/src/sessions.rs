@@ -5,7 +5,7 @@
 //! looks it up, and a request costs nothing.
 
 use crate::fanout::Ended;
-use crate::limits::{CUT_DELAY, REFUSALS_LOGGED, REFUSALS_PERIOD};
+use crate::limits::{CUT_DELAY, REFUSALS_LOGGED, REFUSALS_PERIOD, REVOCATION_PAUSE};
 use crate::server::ApiServer;
 use parking_lot::Mutex;
 use pontoon_identity::{CertificateSummary, Revocations, Revoked, Target};
@@ -120,11 +120,18 @@ impl Sessions {
 }
 
 /// Every revocation of the records.
-fn revoked(view: &View) -> Revoked {
-    Revoked::new(Revocation::all(view).filter_map(|(name, record)| {
+pub(crate) fn revoked(view: &View) -> Revoked {
+    let mut replaced = Vec::new();
+    let revoked = Revoked::new(Revocation::all(view).filter_map(|(name, record)| {
         let target = Target::parse(&name).ok()?;
+        if let Target::Node(node) = &target
+            && crate::registrar::is_of_join(&record)
+        {
+            replaced.push(node.clone());
+        }
         Some((target, record.before.parse().ok()?))
-    }))
+    }));
+    revoked.with_replaced(replaced)
 }
 
 /// Follows the records until the server stops. A second caller returns at once.
@@ -149,7 +156,13 @@ pub(crate) async fn keep(server: Arc<ApiServer>) {
             };
             loop {
                 match changes.next().await {
-                    Ok(_) => sessions.apply(revoked(&replica.view())),
+                    Ok(_) => {
+                        sessions.apply(revoked(&replica.view()));
+                        // Each join writes a record, and each pass reads all of them.
+                        let count = replica.view().count(REVOCATIONS, None);
+                        let count = u32::try_from(count).unwrap_or(u32::MAX);
+                        tokio::time::sleep((REVOCATION_PAUSE * count).min(CUT_DELAY)).await;
+                    }
                     Err(Ended::Behind) => break,
                     Err(Ended::Closed) => return,
                 }

@@ -9,6 +9,7 @@ use crate::limits::{
 };
 use crate::metrics;
 use crate::session::{Connection, Dial};
+use futures::FutureExt as _;
 use k8s_openapi::api::core::v1::Node;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use parking_lot::Mutex;
@@ -20,9 +21,9 @@ use pontoon_identity::enrolment::{Attempt, Enrolment, EnrolmentError};
 use pontoon_identity::pem::{self, PemError};
 use pontoon_identity::tls::{self, TlsError};
 use pontoon_identity::token::TokenError;
-use pontoon_identity::{Credentials, JoinToken, Presented, Role, Roots};
+use pontoon_identity::{Credentials, JoinToken, Presented, Refusal, Role, Roots};
 use pontoon_wire::node::v1::nodes_client::NodesClient;
-use pontoon_wire::node::v1::{Hello, Up, down, up};
+use pontoon_wire::node::v1::{Hello, Note, Up, down, up};
 use pontoon_wire::pontoon::v1::join_client::JoinClient;
 use pontoon_wire::pontoon::v1::{JoinAgentRequest, JoinAgentResponse, RenewRequest};
 use pontoon_world::World;
@@ -290,6 +291,23 @@ impl Member {
         let range = until(&self.world, patience, ask).await?;
         self.keep(|enrolment| enrolment.node_cidr.clone_from(&range))?;
         Ok(range)
+    }
+
+    /// Waits until a server says that another machine has joined under this node's name.
+    pub async fn replaced(&self) -> Refusal {
+        self.transport.replaced().await
+    }
+
+    /// Asks a server whether that is so, for at most `patience`. Without an answer it is not.
+    pub async fn ask_if_replaced(&self, patience: Duration) -> Option<Refusal> {
+        // The handshake gives the answer. The empty note is refused, and changes nothing.
+        let mut client = NodesClient::new(self.transport.separate());
+        let asked = tokio::time::timeout(patience, client.tell(Note::default()));
+        tokio::select! {
+            biased;
+            refusal = self.replaced() => Some(refusal),
+            _ = asked => self.replaced().now_or_never(),
+        }
     }
 
     /// Keeps the certificate fresh for as long as the agent lives. Open connections go on; new ones

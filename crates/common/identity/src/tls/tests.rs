@@ -611,3 +611,43 @@ async fn a_revocation_holds_from_the_next_handshake_on() {
     let again = cluster.client(Some(cluster.admin()));
     meet(server, again, "localhost").await.unwrap();
 }
+
+#[tokio::test]
+async fn a_replaced_machine_is_told_so_and_one_that_is_only_revoked_is_not() {
+    use crate::{Port, Revocations, Revoked, Target, Told, told::Telling};
+    let cluster = Cluster::new();
+    let (name, now) = (pontoon_api::NodeName::new("n1"), cluster.world.now());
+    let revoked = Revoked::new([(Target::Node("n1".into()), now)]);
+    let replaced = revoked.clone().with_replaced(["n1".to_owned()]);
+    let later = now + Duration::from_secs(1);
+    for (revoked, issued, words, is_replaced) in [
+        (&revoked, now, "ask an administrator", false),
+        (
+            &replaced,
+            now,
+            "another machine has joined as node n1",
+            true,
+        ),
+        (&replaced, later, "let in", false),
+    ] {
+        let revocations = Revocations::default();
+        revocations.replace(revoked.clone());
+        let server = cluster.server(ClientCertificate::Optional);
+        let acceptor = TlsAcceptor::from(server.refusing(revocations).handshake().config);
+        let shown = cluster.authorities.cluster.node(&name, issued).unwrap();
+        let client = cluster.client(Some(Presented::new(&shown).unwrap()));
+        let telling = Telling::new(client.clone(), Port::Api);
+        let (near, far) = tokio::io::duplex(64 << 10);
+        let serving = async { acceptor.accept(far).await?.write_u8(1).await };
+        let asking = async {
+            let host = ServerName::try_from("localhost").unwrap();
+            let stream = TlsConnector::from(client).connect(host, near).await?;
+            Told::new(stream, telling.clone()).read_u8().await
+        };
+        let (_, heard) = tokio::join!(serving, asking);
+        let heard = heard.map_or_else(|error| error.to_string(), |_| "let in".to_owned());
+        assert!(heard.contains(words), "{heard}");
+        let told = tokio::time::timeout(Duration::ZERO, telling.replaced()).await;
+        assert_eq!(told.is_ok(), is_replaced, "{words}");
+    }
+}

@@ -7,8 +7,8 @@ use crate::registrar::{
     AgentPlace, AgentRequest, MemberView, ReplaceRequest, ServerPlace, ServerRequest,
 };
 use crate::server::ApiServer;
-use pontoon_identity::Caller;
 use pontoon_identity::authority::Handed;
+use pontoon_identity::{Caller, CertificateSummary};
 use pontoon_state::Progress;
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::join_server::Join;
@@ -150,8 +150,11 @@ impl Join for JoinFront {
         request: Request<wire::RenewRequest>,
     ) -> Result<Response<wire::RenewResponse>, Status> {
         let caller = caller(&request)?;
-        let csr = request.into_inner().csr;
-        let place = self.server.registrar.renew(&caller.identity, &csr)?;
+        let (registrar, csr) = (&self.server.registrar, &request.get_ref().csr);
+        let place = match request.extensions().get::<Arc<CertificateSummary>>() {
+            Some(shown) => registrar.renew_shown(&caller.identity, shown, csr).await?,
+            None => registrar.renew(&caller.identity, csr)?,
+        };
         Ok(Response::new(wire::RenewResponse {
             certificate: place.certificate,
             cluster_certificate: place.authority,

@@ -1,12 +1,13 @@
 //! How a node gets its certificate, and another before that one expires.
 
-use super::{ATTEMPTS, Registrar, RegistrarError, Settings, busy, certificates};
+use super::{ATTEMPTS, Registrar, RegistrarError, Settings, busy, certificates, succession};
 use crate::authenticate::Identity;
 use crate::error::VerbError;
+use jiff::Timestamp;
 use pontoon_api::NodeName;
 use pontoon_identity::authority::IssueError;
-use pontoon_identity::{Role, Target};
-use pontoon_state::{Key, Transaction, View};
+use pontoon_identity::{CertificateSummary, Role, Target};
+use pontoon_state::{Key, View};
 
 /// What an agent says that wants to join.
 #[derive(Debug, Clone)]
@@ -35,7 +36,8 @@ pub struct AgentPlace {
 }
 
 impl Registrar {
-    /// Gives an agent a certificate for its node, for a token.
+    /// Gives an agent a certificate for its node, for a token. Earlier certificates of this node
+    /// are revoked.
     ///
     /// # Errors
     /// See [`RegistrarError`].
@@ -52,9 +54,11 @@ impl Registrar {
                     shown.id, request.node_name
                 )));
             }
-            let place = self.agent_place(&view, &request.node_name, &request.csr)?;
+            let (name, now) = (&request.node_name, self.world.now());
             match shown.used_by() {
-                Some(used_by) if used_by == owner => return Ok(place),
+                Some(used_by) if used_by == owner => {
+                    return self.agent_place(name, &request.csr, issue_time(&view, name, now));
+                }
                 Some(used_by) => {
                     return Err(RegistrarError::Denied(format!(
                         "join token {} was used by {used_by}",
@@ -74,7 +78,9 @@ impl Registrar {
                     request.node_name
                 )));
             }
-            let transaction = shown.consume(&owner, &request.attempt, Transaction::default());
+            let (transaction, issued) = succession::take_name(&view, name, now)?;
+            let place = self.agent_place(name, &request.csr, issued)?;
+            let transaction = shown.consume(&owner, &request.attempt, transaction);
             if self.commit(transaction).await?.is_some() {
                 tracing::info!(node = request.node_name, "a node joins");
                 return Ok(place);
@@ -88,26 +94,51 @@ impl Registrar {
     /// # Errors
     /// See [`RegistrarError`].
     pub fn renew(&self, identity: &Identity, csr: &str) -> Result<AgentPlace, RegistrarError> {
+        self.renewed(&self.replica.view(), identity, csr)
+    }
+
+    /// As [`Registrar::renew`], unless the newest view revokes the certificate that was shown. A
+    /// connection outlives a revocation by a moment, and longer on a server that is behind.
+    pub(crate) async fn renew_shown(
+        &self,
+        identity: &Identity,
+        shown: &CertificateSummary,
+        csr: &str,
+    ) -> Result<AgentPlace, RegistrarError> {
+        let view = self.view().await?;
+        if crate::sessions::revoked(&view).has(shown) {
+            return Err(RegistrarError::Denied(format!(
+                "the certificate of {shown} was revoked"
+            )));
+        }
+        self.renewed(&view, identity, csr)
+    }
+
+    fn renewed(
+        &self,
+        view: &View,
+        identity: &Identity,
+        csr: &str,
+    ) -> Result<AgentPlace, RegistrarError> {
         let node = identity.node().ok_or_else(|| {
             RegistrarError::Denied(format!(
                 "user {:?} is not a node: only certificates of nodes are renewed",
                 identity.user
             ))
         })?;
-        self.agent_place(&self.replica.view(), node.as_str(), csr)
+        let name = node.as_str();
+        self.agent_place(name, csr, issue_time(view, name, self.world.now()))
     }
 
     fn agent_place(
         &self,
-        view: &View,
         name: &str,
         csr: &str,
+        issued: Timestamp,
     ) -> Result<AgentPlace, RegistrarError> {
         let authority = &self.authorities()?.cluster;
-        let target = Target::Node(name.to_owned());
-        let now = certificates::issue_time(view, &target, self.world.now());
         let certificate = authority
-            .node_of_request(csr, &NodeName::new(name), now)
+            .node_of_request(csr, &NodeName::new(name), issued)
             .map_err(|error| match error {
                 IssueError::Request(_) => RegistrarError::Invalid(format!("csr: {error}")),
                 other => VerbError::Internal(other.to_string()).into(),
@@ -119,6 +150,10 @@ impl Registrar {
             settings: self.settings.clone(),
         })
     }
+}
+
+fn issue_time(view: &View, node: &str, now: Timestamp) -> Timestamp {
+    certificates::issue_time(view, &Target::Node(node.to_owned()), now)
 }
 
 /// A node's name is a DNS name.

@@ -1,17 +1,19 @@
 //! Revoked certificates, and the authorities that signed them.
 
+use super::succession::is_precaution;
 use super::{ATTEMPTS, Registrar, RegistrarError, busy};
 use crate::authenticate::Identity;
 use crate::error::VerbError;
 use crate::limits::{REVOCATION_TTL, REVOCATIONS};
 use jiff::{SignedDuration, Timestamp};
+use pontoon_api::Revision;
 use pontoon_identity::{Authorities, Target};
 use pontoon_state::records::{Record as _, Revocation, Token};
 use pontoon_state::{Precondition, Transaction, View};
 use std::time::Duration;
 
 /// Revocations that one transaction forgets, at most.
-const FORGOTTEN_AT_ONCE: usize = 64;
+pub(super) const FORGOTTEN_AT_ONCE: usize = 64;
 
 /// The longest reason, in bytes: a sentence or two.
 const REASON_BYTES: usize = 512;
@@ -60,18 +62,17 @@ impl Registrar {
                 None => Precondition::Absent(key.clone()),
             };
             let mut transaction = Transaction::default().require(unchanged);
-            let over: Vec<String> = over(&view, now).filter(|over| *over != name).collect();
-            if view.count(Revocation::RESOURCE, None) >= REVOCATIONS + over.len() {
+            if listed(&view, now).count() >= REVOCATIONS {
                 return Err(RegistrarError::Refused(format!(
                     "there are {REVOCATIONS} revocations that have not run out: see `pontoon cluster certificates list`"
                 )));
             }
             transaction = transaction.put(key, record.encoded(&name));
-            for over in over {
-                transaction = transaction.delete(Revocation::key(&over));
+            for (over, revision) in over(&view, now).filter(|(over, _)| *over != name) {
+                transaction = forget(transaction, &over, revision);
             }
             if let Target::Node(node) = &wanted.target {
-                for token in tokens_of(&view, node) {
+                for (token, _) in tokens_of(&view, node) {
                     transaction = transaction.delete(Token::key(&token));
                 }
             }
@@ -95,8 +96,7 @@ impl Registrar {
     pub async fn list_revocations(&self) -> Result<Vec<(String, Revocation)>, RegistrarError> {
         let now = self.world.now();
         let view = self.view().await?;
-        let kept = Revocation::all(&view).filter(|(_, record)| !is_over(record, now));
-        Ok(kept.collect())
+        Ok(listed(&view, now).collect())
     }
 
     /// The authorities, and the time to judge them by.
@@ -117,7 +117,10 @@ pub(crate) fn issue_time(view: &View, target: &Target, now: Timestamp) -> Timest
     revoked.map_or(now, |after| now.max(after))
 }
 
-fn kept_until(now: Timestamp, expires: Option<Timestamp>) -> Result<Timestamp, RegistrarError> {
+pub(super) fn kept_until(
+    now: Timestamp,
+    expires: Option<Timestamp>,
+) -> Result<Timestamp, RegistrarError> {
     let at_most = SignedDuration::try_from(REVOCATION_TTL)
         .ok()
         .and_then(|ttl| now.checked_add(ttl).ok())
@@ -132,19 +135,31 @@ fn is_over(record: &Revocation, now: Timestamp) -> bool {
     until.is_ok_and(|until| until < now)
 }
 
+fn listed(view: &View, now: Timestamp) -> impl Iterator<Item = (String, Revocation)> {
+    Revocation::all(view).filter(move |(_, record)| !is_over(record, now) && !is_precaution(record))
+}
+
+/// Deletes a revocation, unless somebody has written it anew.
+pub(super) fn forget(transaction: Transaction, name: &str, revision: Revision) -> Transaction {
+    let key = Revocation::key(name);
+    transaction
+        .require(Precondition::Revision(key.clone(), revision))
+        .delete(key)
+}
+
 /// Revocations of what has expired by itself: nobody is let in with it.
-fn over(view: &View, now: Timestamp) -> impl Iterator<Item = String> {
+pub(super) fn over(view: &View, now: Timestamp) -> impl Iterator<Item = (String, Revision)> {
     Revocation::all(view)
         .filter(move |(_, record)| is_over(record, now))
-        .map(|(name, _)| name)
+        .filter_map(move |(name, _)| {
+            let revision = view.get(&Revocation::key(&name))?.revision;
+            Some((name, revision))
+        })
         .take(FORGOTTEN_AT_ONCE)
 }
 
 /// Tokens that a node used, or that are for it.
-fn tokens_of(view: &View, node: &str) -> Vec<String> {
+pub(super) fn tokens_of(view: &View, node: &str) -> impl Iterator<Item = (String, Token)> {
     let owner = format!("node/{node}");
-    Token::all(view)
-        .filter(|(_, token)| token.used_by == owner || token.node_name == node)
-        .map(|(id, _)| id)
-        .collect()
+    Token::all(view).filter(move |(_, token)| token.used_by == owner || token.node_name == node)
 }

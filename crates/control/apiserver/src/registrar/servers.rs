@@ -62,6 +62,7 @@ impl Registrar {
             if let Some(used_by) = shown.used_by() {
                 return self.same_place(&view, used_by);
             }
+            self.check_outside_ranges(&request.api_address)?;
             let id = self.vacant(&view, &request.peer_address, None)?;
             let name = id.to_string();
             let member = Member {
@@ -90,6 +91,30 @@ impl Registrar {
             }
         }
         Err(busy())
+    }
+
+    /// Nodes take the addresses of the cluster's ranges for pods and services, and not for a server.
+    fn check_outside_ranges(&self, address: &str) -> Result<(), RegistrarError> {
+        let Ok(std::net::SocketAddr::V4(address)) = address.parse() else {
+            return Ok(());
+        };
+        let settings = &self.settings;
+        for (kind, range) in [
+            ("service", &settings.service_cidr),
+            ("pod", &settings.pod_cidr),
+        ] {
+            if range
+                .parse::<ipnet::Ipv4Net>()
+                .is_ok_and(|range| range.contains(address.ip()))
+            {
+                return Err(RegistrarError::Refused(format!(
+                    "the cluster's {kind} range {range} overlaps this server's address {}, so no node could reach it: give it \
+                     another address with --advertise",
+                    address.ip()
+                )));
+            }
+        }
+        Ok(())
     }
 
     /// The answer that this attempt got before.

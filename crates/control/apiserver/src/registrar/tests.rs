@@ -474,3 +474,107 @@ async fn who_was_removed_or_never_was_is_not_replaced() {
     let careless = office.replace(2, "short").await.unwrap_err();
     assert!(matches!(careless, RegistrarError::Invalid(_)), "{careless}");
 }
+
+#[tokio::test]
+async fn a_server_does_not_join_with_an_address_of_pods_or_services() {
+    let office = office().await;
+    let token = office.token(Role::Server, "").await;
+    for (host, range) in [("10.96.5.1", "service range"), ("10.244.0.9", "pod range")] {
+        let error = office.server(&token, FIRST, host).await.unwrap_err();
+        assert!(error.contains(range) && error.contains(host), "{error}");
+    }
+    office.server(&token, FIRST, "10.0.0.2").await.unwrap();
+}
+
+fn summary(place: &AgentPlace) -> pontoon_identity::CertificateSummary {
+    let chain = pontoon_identity::pem::certificates("a", place.certificate.as_bytes()).unwrap();
+    pontoon_identity::CertificateSummary::of(&chain[0]).unwrap()
+}
+
+impl Office {
+    fn is_replaced(&self, place: &AgentPlace) -> bool {
+        crate::sessions::revoked(&self.replica.view()).is_replaced(&summary(place))
+    }
+
+    async fn renew(&self, place: &AgentPlace) -> Result<AgentPlace, RegistrarError> {
+        let (_, csr) = node_request(&NodeName::new("n1")).unwrap();
+        let (node, shown) = (crate::authenticate::agent("n1"), summary(place));
+        self.registrar.renew_shown(&node, &shown, &csr).await
+    }
+}
+
+#[tokio::test]
+async fn a_machine_that_is_replaced_has_no_way_back_to_its_name() {
+    let office = office().await;
+    let used = office.token(Role::Agent, "").await;
+    let joined = office.agent(&used, FIRST, "n1").await.unwrap();
+    let node = serde_json::json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n1"}});
+    let node = pontoon_state::encode(&node).unwrap();
+    let put = Transaction::default().put(Key::new("nodes", "", "n1"), node);
+    office.registrar.commit(put).await.unwrap().unwrap();
+    office.clock.advance(Duration::from_secs(600));
+    let renewed = office.renew(&joined).await.unwrap();
+    assert!(!office.is_replaced(&joined) && !office.is_replaced(&renewed));
+    // A server whose clock is ahead has signed this one.
+    let ahead = office.registrar.world.now() + Duration::from_secs(30);
+    let authority = &office.registrar.authorities().unwrap().cluster;
+    let early = AgentPlace {
+        certificate: authority
+            .node(&NodeName::new("n1"), ahead)
+            .unwrap()
+            .certificate_pem()
+            .to_owned(),
+        ..joined.clone()
+    };
+
+    let bound = office.token(Role::Agent, "n1").await;
+    let successor = office.agent(&bound, SECOND, "n1").await.unwrap();
+    for old in [&joined, &renewed, &early] {
+        assert!(office.is_replaced(old));
+        let error = office.renew(old).await.unwrap_err().to_string();
+        assert!(error.contains("was revoked"), "{error}");
+    }
+    let error = office.agent(&used, FIRST, "n1").await.unwrap_err();
+    assert!(error.contains("is not known here"), "{error}");
+    let repeated = office.agent(&bound, SECOND, "n1").await.unwrap();
+    for new in [
+        &successor,
+        &repeated,
+        &office.renew(&successor).await.unwrap(),
+    ] {
+        assert!(!office.is_replaced(new));
+        assert!(summary(new).validity.not_before < office.registrar.world.now());
+    }
+    let listed = office.registrar.list_revocations().await.unwrap();
+    assert_eq!(listed[0].1.reason, "another machine joined under this name");
+}
+
+#[tokio::test]
+async fn a_join_also_replaces_a_machine_of_which_the_cluster_has_no_trace() {
+    let office = office().await;
+    let token = office.token(Role::Agent, "").await;
+    let first = office.agent(&token, FIRST, "n1").await.unwrap();
+    assert!(
+        office
+            .registrar
+            .list_revocations()
+            .await
+            .unwrap()
+            .is_empty()
+    );
+    let forget = Transaction::default().delete(records::Revocation::key("node/n1"));
+    office.registrar.commit(forget).await.unwrap().unwrap();
+    office.clock.advance(DAY);
+    let token = office.token(Role::Agent, "").await;
+    let second = office.agent(&token, SECOND, "n1").await.unwrap();
+    assert!(office.is_replaced(&first) && !office.is_replaced(&second));
+
+    let revoke = Revoke {
+        target: pontoon_identity::Target::Node("n1".into()),
+        reason: String::new(),
+        expires: None,
+    };
+    let admin = crate::authenticate::administrator("root");
+    office.registrar.revoke(&revoke, &admin).await.unwrap();
+    assert!(office.renew(&second).await.is_err() && !office.is_replaced(&second));
+}
