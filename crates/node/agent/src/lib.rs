@@ -44,6 +44,7 @@ mod nodes;
 mod observed;
 mod options;
 mod other_nodes;
+mod overlap;
 mod pod;
 mod pods;
 mod policies;

@@ -64,6 +64,10 @@ pub const TELL_AGAIN: Duration = Duration::from_mins(5);
 /// How long a server may take to greet.
 pub const WELCOME_TIMEOUT: Duration = Duration::from_secs(15);
 
+/// How often the machine's networks are compared with the cluster's ranges. A look lists all routes,
+/// and a fault is to be named within 15 s.
+pub const OVERLAP_LOOK_PERIOD: Duration = Duration::from_secs(10);
+
 /// How often the node says that it lives until the server tells.
 pub const HEARTBEAT_DEFAULT: Duration = Duration::from_secs(5);
 

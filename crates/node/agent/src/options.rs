@@ -12,6 +12,9 @@ pub struct Options {
     pub unsafe_sysctls: Vec<String>,
     /// The node runs no container with `image: host`.
     pub refuses_host_image: bool,
+    /// The cluster's ranges of services and of pods. With them, the node reports when a network of
+    /// the machine overlaps one.
+    pub ranges: Option<(ipnet::Ipv4Net, ipnet::Ipv4Net)>,
     /// Without it the node serves no Ingress and no Gateway.
     pub gateway: Option<std::sync::Arc<parking_lot::Mutex<pontoon_gateway::Supervisor>>>,
     /// With an absolute path such as /var/log, the logs of containers are in `pods/` and

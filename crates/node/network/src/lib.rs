@@ -26,6 +26,7 @@ pub mod floating;
 pub mod hollow;
 pub mod host;
 mod id_map;
+pub mod interfaces;
 pub mod ledger;
 pub mod limits;
 pub mod linux;

@@ -7,6 +7,7 @@
 
 mod leases;
 mod remote;
+mod routes;
 mod shaping;
 
 use std::io;

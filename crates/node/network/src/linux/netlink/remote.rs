@@ -19,7 +19,7 @@ use std::net::Ipv4Addr;
 
 /// What tells our routes to other nodes from other programs' (`rtm_protocol`): a number that
 /// `rtnetlink(7)` leaves to users and that iproute2's list gives to nobody.
-const OURS: RouteProtocol = RouteProtocol::Other(112);
+pub(super) const OURS: RouteProtocol = RouteProtocol::Other(112);
 
 /// A way out of this node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -118,7 +118,7 @@ pub(super) fn tunnel_from(attribute: &LinkAttribute) -> Option<Ipv4Addr> {
     })
 }
 
-fn way_of(route: &RouteMessage) -> Way {
+pub(super) fn way_of(route: &RouteMessage) -> Way {
     let mut way = Way {
         index: 0,
         gateway: None,
