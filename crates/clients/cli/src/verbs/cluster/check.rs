@@ -4,9 +4,11 @@ mod admission;
 mod firewall;
 mod machine;
 mod members;
+mod networks;
 mod server;
 
 pub(super) use machine::Machine;
+pub(super) use networks::Networks;
 
 use crate::{console::Console, error::CliError, exit, globals::Surroundings, session::Session};
 use std::path::PathBuf;
@@ -26,6 +28,12 @@ pub struct CheckArgs {
     /// The directory whose disk is checked.
     #[arg(long, value_name = "DIR", default_value = "/var/lib/pontoon")]
     data_dir: PathBuf,
+    /// Check this machine against this range of services [default: the cluster's, or the package's setting].
+    #[arg(long, value_name = "CIDR")]
+    service_cidr: Option<ipnet::Ipv4Net>,
+    /// The same for the range of pods.
+    #[arg(long, value_name = "CIDR")]
+    pod_cidr: Option<ipnet::Ipv4Net>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -47,18 +55,29 @@ impl CheckArgs {
         console: &mut Console,
     ) -> Result<u8, CliError> {
         let has_no_cluster = matches!(session, Err(CliError::NoKubeconfig { .. }));
-        let findings =
-            if self.machine || self.server.is_some() || self.role.is_some() || has_no_cluster {
-                let machine = Machine {
-                    is_server: self.role.as_deref() != Some("agent"),
-                    is_node: self.role.as_deref() != Some("server"),
-                    data_dir: self.data_dir,
-                    server: self.server,
-                };
-                machine.check(surroundings.now).await
-            } else {
-                members::check(&session?, surroundings.now).await?
+        let has_range = self.service_cidr.or(self.pod_cidr).is_some();
+        let findings = if self.machine
+            || has_range
+            || self.server.is_some()
+            || self.role.is_some()
+            || has_no_cluster
+        {
+            let machine = Machine {
+                is_server: self.role.as_deref() != Some("agent"),
+                is_node: self.role.as_deref() != Some("server"),
+                data_dir: self.data_dir,
+                server: self.server,
+                networks: Networks {
+                    root: "/".into(),
+                    services: self.service_cidr,
+                    pods: self.pod_cidr,
+                    ..Networks::default()
+                },
             };
+            machine.check(surroundings.now).await
+        } else {
+            members::check(&session?, surroundings.now).await?
+        };
         findings.print(console)
     }
 }

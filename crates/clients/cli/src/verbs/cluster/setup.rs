@@ -1,12 +1,13 @@
 //! `cluster init` and `cluster join`: check this machine, write the settings of the package's
 //! systemd units, start them and wait. Both can be run again after a failure.
 
-use super::check::{Machine, server_url};
+use super::check::{Machine, Networks, server_url};
 use crate::globals::{Globals, Surroundings};
 use crate::limits::{SETUP_PAUSE, SETUP_TIMEOUT};
 use crate::{console::Console, error::CliError, exit, session::Session};
 use pontoon_client::messages::{self, CreateTokenRequest};
 use pontoon_identity::{JoinToken, Role};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
@@ -16,6 +17,12 @@ pub struct InitArgs {
     /// Run only a server here, and no pods.
     #[arg(long)]
     no_node: bool,
+    /// The address at which other machines reach this server [default: --node-ip, or what the routes choose].
+    #[arg(long, value_name = "HOST[:PORT]", value_parser = host_and_port)]
+    advertise: Option<String>,
+    /// The address of this machine at which other nodes reach it [default: the one on the way to the server].
+    #[arg(long, value_name = "IP", conflicts_with = "no_node")]
+    node_ip: Option<Ipv4Addr>,
     /// Do not run `pontoon cluster check` first.
     #[arg(long)]
     skip_checks: bool,
@@ -75,6 +82,11 @@ impl JoinArgs {
                 "--no-node needs a server's token, and this one is for an agent",
             ));
         }
+        if token.role == Role::Agent && machine.advertise.is_some() {
+            return Err(CliError::usage(
+                "--advertise needs a server's token, and this one is for an agent: give its address with --node-ip",
+            ));
+        }
         machine
             .check(token.role, Some(self.url), surroundings, console)
             .await?;
@@ -84,9 +96,12 @@ impl JoinArgs {
             AGENT
         };
         unit.configure(&machine.root, [&url, &token.reveal()])?;
-        unit.start(&machine.root, console).await?;
+        machine.set_addresses(token.role)?;
         if token.role == Role::Server {
+            SERVER.start(&machine.root, console).await?;
             machine.add_node(surroundings, console).await?;
+        } else {
+            machine.start_node(console).await?;
         }
         Ok(exit::OK)
     }
@@ -106,6 +121,7 @@ impl InitArgs {
         }
         self.check(Role::Server, None, surroundings, console)
             .await?;
+        self.set_addresses(Role::Server)?;
         SERVER.start(&self.root, console).await?;
         let url = self.add_node(surroundings, console).await?;
         console.line(&format!(
@@ -130,6 +146,7 @@ impl InitArgs {
             is_node: !self.no_node,
             data_dir: self.root.join("var/lib/pontoon"),
             server,
+            networks: self.networks(),
         };
         if self.skip_checks || machine.check(surroundings.now).await.print(console)? == exit::OK {
             return Ok(());
@@ -138,6 +155,50 @@ impl InitArgs {
             "this machine has problems, and nothing was changed",
             "mend them, or add --skip-checks",
         ))
+    }
+
+    fn networks(&self) -> Networks {
+        Networks {
+            root: self.root.clone(),
+            node_ip: self.node_ip,
+            is_advertised: self.advertise.is_some() || self.node_ip.is_some(),
+            ..Networks::default()
+        }
+    }
+
+    /// Writes `--advertise` and `--node-ip` into the units' settings.
+    fn set_addresses(&self, role: Role) -> Result<(), CliError> {
+        let networks = self.networks();
+        let is_open = !networks.has_server_address() && !self.root.join(SERVER.proof).exists();
+        let node_ip = self.node_ip.map(|ip| ip.to_string());
+        let advertise = self
+            .advertise
+            .as_ref()
+            .or(node_ip.as_ref().filter(|_| is_open));
+        if let Some(address) = advertise.filter(|_| role == Role::Server)
+            && networks.setting("advertise").as_ref() != Some(address)
+        {
+            let cure = "a server keeps its address: remove it from the cluster, and join it again";
+            SERVER.set(&self.root, "advertise:", &format!(" \"{address}\""), cure)?;
+        }
+        if let Some(ip) = node_ip {
+            let cure = "set PONTOON_NODE_IP in /etc/pontoon/agent.env, and run `systemctl restart pontoon-agent`";
+            AGENT.set(&self.root, "PONTOON_NODE_IP=", &ip, cure)?;
+        }
+        Ok(())
+    }
+
+    async fn start_node(&self, console: &mut Console) -> Result<(), CliError> {
+        let is_new = !self.root.join(AGENT.proof).exists();
+        let started = AGENT.enable(&self.root).await;
+        if is_new && let Some(overlap) = self.networks().refusal() {
+            return Err(CliError::hinted(
+                format!("{} does not start: {overlap}", AGENT.name),
+                "move that network out of the range, and run `systemctl restart pontoon-agent`",
+            ));
+        }
+        started?;
+        Ok(console.line(&format!("{} runs.", AGENT.name))?)
     }
 
     /// Starts a node beside this machine's server. Gives the server's URL.
@@ -172,7 +233,7 @@ impl InitArgs {
                 [&url, &client.create_token(wanted).await?.token],
             )?;
         }
-        AGENT.start(&self.root, console).await?;
+        self.start_node(console).await?;
         Ok(url)
     }
 }
@@ -209,7 +270,34 @@ impl Unit {
         std::fs::write(&path, text).map_err(|error| CliError::File { path, error })
     }
 
+    /// Sets one line. A unit that has joined takes no other value; `cure` says what to do then.
+    fn set(&self, root: &Path, key: &str, value: &str, cure: &str) -> Result<(), CliError> {
+        let (old, wanted) = (self.read(root)?, format!("{key}{value}"));
+        if old.lines().any(|line| line == wanted) {
+            return Ok(());
+        }
+        if root.join(self.proof).exists() {
+            let message = format!(
+                "{} is part of a cluster already, without `{wanted}`",
+                self.name
+            );
+            return Err(CliError::hinted(message, cure));
+        }
+        let kept: Vec<_> = old.lines().filter(|line| !line.starts_with(key)).collect();
+        let (path, text) = (
+            root.join(self.settings),
+            format!("{}\n{wanted}\n", kept.join("\n")),
+        );
+        std::fs::write(&path, text).map_err(|error| CliError::File { path, error })
+    }
+
     async fn start(&self, root: &Path, console: &mut Console) -> Result<(), CliError> {
+        self.enable(root).await?;
+        Ok(console.line(&format!("{} runs.", self.name))?)
+    }
+
+    /// Starts the unit, and waits until it has joined.
+    async fn enable(&self, root: &Path) -> Result<(), CliError> {
         let name = self.name;
         let failed = |what: &str| {
             CliError::hinted(
@@ -229,7 +317,7 @@ impl Unit {
                 return Err(failed("has not joined"));
             }
         }
-        Ok(console.line(&format!("{name} runs."))?)
+        Ok(())
     }
 
     fn systemctl(&self, verb: &[&str]) -> Result<bool, CliError> {
@@ -243,5 +331,21 @@ impl Unit {
                 error,
             })?
             .success())
+    }
+}
+
+/// Reads `HOST`, `HOST:PORT`, `[V6]` or `[V6]:PORT`.
+fn host_and_port(text: &str) -> Result<String, &'static str> {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-.:[]".contains(c);
+    let url = reqwest::Url::parse(&format!("https://{text}")).ok();
+    let host = url.as_ref().and_then(|url| url.host_str());
+    let is_wildcard = |host| {
+        format!("{host}:1")
+            .parse()
+            .is_ok_and(|at: SocketAddr| at.ip().is_unspecified())
+    };
+    match host {
+        Some(host) if text.chars().all(is_plain) && !is_wildcard(host) => Ok(text.to_owned()),
+        _ => Err("use HOST or HOST:PORT, such as 10.0.0.1"),
     }
 }

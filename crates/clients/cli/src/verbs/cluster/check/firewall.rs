@@ -1,13 +1,15 @@
 //! Whether this machine's firewall closes ports. Rules are read, not evaluated, so a finding is a warning.
-//! Forwarding is not looked at, because the agent opens it for pods.
+//! The agent opens other programs' chains for pods, unless a program owns its table.
 
 use super::Findings;
 use super::machine::{Port, output};
 use crate::fields;
+use ipnet::Ipv4Net;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-pub(super) fn check(ports: &[Port], findings: &mut Findings) {
+/// `pods` is their range, if the machine is a node.
+pub(super) fn check(ports: &[Port], pods: Option<Ipv4Net>, findings: &mut Findings) {
     let listed = output("nft", &["--json", "list", "chains"]);
     let Some(listed) = listed.and_then(|json| serde_json::from_str::<Value>(&json).ok()) else {
         return findings.warning(
@@ -19,7 +21,7 @@ pub(super) fn check(ports: &[Port], findings: &mut Findings) {
         .iter()
         .map(|item| &item["chain"]);
     let tables: BTreeSet<_> = chains
-        .filter(|chain| chain["hook"] == "input")
+        .filter(|chain| matches!(fields::text(chain, "/hook"), "input" | "forward"))
         .map(|chain| {
             (
                 fields::text(chain, "/family"),
@@ -29,10 +31,15 @@ pub(super) fn check(ports: &[Port], findings: &mut Findings) {
         .filter(|(family, table)| matches!(*family, "ip" | "inet") && !table.starts_with("pontoon"))
         .collect();
     for (family, table) in tables {
-        let rules =
-            output("nft", &["--stateless", "list", "table", family, table]).unwrap_or_default();
-        for (protocol, number, purpose) in ports.iter().filter(|port| closes(&rules, port)) {
-            findings.warning("firewall", format!("The table {family} {table} seems to close {protocol} port {number}. Open it for {purpose}."));
+        let name = format!("{family} {table}");
+        match output("nft", &["--stateless", "list", "table", family, table]) {
+            Some(rules) => {
+                let pods = pods.filter(|pods| table != "firewalld" || !firewalld_trusts(*pods));
+                for doubt in doubts(&name, &rules, ports, pods) {
+                    findings.warning("firewall", doubt);
+                }
+            }
+            None => findings.warning("firewall", format!("The table {name} cannot be read.")),
         }
     }
     if std::fs::read_to_string("/proc/net/ip_tables_names")
@@ -42,8 +49,61 @@ pub(super) fn check(ports: &[Port], findings: &mut Findings) {
     }
     findings.otherwise(
         "firewall",
-        "No rule of this machine closes a port that Pontoon needs.",
+        "No rule of this machine closes a port that Pontoon needs. Firewalls of the network are not checked.",
     );
+}
+
+fn firewalld_trusts(pods: Ipv4Net) -> bool {
+    output(
+        "firewall-cmd",
+        &["--zone=trusted", &format!("--query-source={pods}")],
+    )
+    .is_some()
+}
+
+/// What speaks against a table, a sentence each.
+fn doubts(name: &str, rules: &str, ports: &[Port], pods: Option<Ipv4Net>) -> Vec<String> {
+    let mut doubts = Vec::new();
+    let refuses = |rule: &str| {
+        rule.split([' ', ';', ',', '\t'])
+            .any(|word| matches!(word, "drop" | "reject"))
+    };
+    if !rules.lines().any(refuses) {
+        return doubts;
+    }
+    let is_owned = |rule: &str| rule.trim().starts_with("flags ") && rule.contains("owner");
+    if let Some(pods) = pods.filter(|_| rules.lines().any(is_owned)) {
+        let cure = match name {
+            "inet firewalld" => format!(
+                "Run `firewall-cmd --permanent --zone=trusted --add-source={pods} && firewall-cmd --reload`."
+            ),
+            _ => format!("Accept packets from and to {pods} there."),
+        };
+        doubts.push(format!("Only its owner can change the table {name}, which may drop the traffic and DNS queries of pods. {cure}"));
+    }
+    // Rules for forwarded packets, such as Docker's, close no port of the machine.
+    let chains = || rules.split("chain ");
+    let hands_on = |chain: &str| chain.contains("jump ") || chain.contains("goto ");
+    let may_refuse = chains().any(|chain| {
+        chain.contains("hook input") && (hands_on(chain) || chain.lines().any(refuses))
+    });
+    let mut unknown = Vec::new();
+    for port @ (protocol, number, purpose) in ports.iter().filter(|_| may_refuse) {
+        if closes(rules, port) {
+            doubts.push(format!(
+                "The table {name} seems to close {protocol} port {number}. Open it for {purpose}."
+            ));
+        } else if !rules.lines().any(|rule| names(rule, port)) {
+            unknown.push(format!("{number}/{protocol}"));
+        }
+    }
+    if !unknown.is_empty() {
+        doubts.push(format!(
+            "The table {name} drops some packets, and it is not known whether those for {} pass.",
+            unknown.join(", ")
+        ));
+    }
+    doubts
 }
 
 /// The first rule that names the port decides. Without one, the end of the input chain does.
@@ -74,4 +134,36 @@ fn names(rule: &str, (protocol, number, _): &Port) -> bool {
         Some(first.parse::<u16>().ok()?..=last.parse().ok()?)
     });
     ranges.any(|range| range.contains(number))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn said(rules: &[&str]) -> String {
+        let pods = "10.244.0.0/16".parse().ok();
+        doubts(
+            "inet firewalld",
+            &rules.join("\n"),
+            &[("tcp", 80, "HTTP")],
+            pods,
+        )
+        .join(" ")
+    }
+
+    #[test]
+    fn a_table_is_well_only_if_it_refuses_no_input_or_names_each_port() {
+        let input = "chain in {\ntype filter hook input priority 0; policy accept;";
+        let forward = "chain on {\ntype filter hook forward priority 0; policy drop;\n}";
+        assert_eq!(said(&[input, "}", forward]), "");
+        assert_eq!(said(&[input, "tcp dport 80 accept", "drop", "}"]), "");
+        assert!(said(&[input, "drop", "}"]).contains("seems to close tcp port 80"));
+        let elsewhere = said(&[input, "jump zone", "}", "chain zone {", "reject", "}"]);
+        assert!(
+            elsewhere.contains("not known whether those for 80/tcp"),
+            "{elsewhere}"
+        );
+        let owned = said(&["\tflags owner,persist", forward]);
+        assert!(owned.contains("--add-source=10.244.0.0/16"), "{owned}");
+    }
 }

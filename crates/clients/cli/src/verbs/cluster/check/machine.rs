@@ -1,6 +1,6 @@
-//! This machine: clock, ports, kernel, disk and firewall. Nothing on it is changed.
+//! This machine: clock, addresses, ports, kernel, disk and firewall. Nothing on it is changed.
 
-use super::{Findings, firewall, server};
+use super::{Findings, Networks, firewall, networks, server};
 use crate::limits::{DISK_FREE_BYTES, SYNC_PROBES, SYNC_SLOW};
 use jiff::Timestamp;
 use std::io::Write as _;
@@ -14,6 +14,7 @@ pub(crate) struct Machine {
     pub(crate) data_dir: PathBuf,
     /// A server of the cluster to join.
     pub(crate) server: Option<reqwest::Url>,
+    pub(crate) networks: Networks,
 }
 
 /// A port: its protocol, its number and its use.
@@ -59,12 +60,13 @@ impl Machine {
             findings.otherwise("servers", format!("{url} is reached and ready."));
         }
         findings.otherwise("time", "The clock is synchronised.");
+        let pods = networks::check(self, &mut findings);
         let of_server = SERVER_PORTS.into_iter().filter(|_| self.is_server);
         let needed: Vec<Port> = of_server
             .chain(NODE_PORTS.into_iter().filter(|_| self.is_node))
             .collect();
         ports(&needed, &mut findings);
-        firewall::check(&needed, &mut findings);
+        firewall::check(&needed, self.is_node.then_some(pods), &mut findings);
         if self.is_node {
             kernel(&mut findings);
         }
@@ -106,16 +108,19 @@ fn ports(needed: &[Port], findings: &mut Findings) {
             "--no-header",
             "--listening",
             "--tcp",
+            "--udp",
             "--numeric",
             "--processes",
         ],
     ) else {
         return findings.warning("ports", "They are not checked: install iproute2.");
     };
-    for port @ (_, number, purpose) in needed.iter().filter(|port| port.0 == "tcp") {
+    for port @ (protocol, number, purpose) in needed {
         let listening = sockets
             .lines()
-            .filter(|line| line.contains(&format!(":{number} ")));
+            .filter(|line| line.starts_with(protocol) && line.contains(&format!(":{number} ")))
+            // The kernel's socket for VXLAN has no program, and all tunnels share it.
+            .filter(|line| *protocol == "tcp" || line.contains('"'));
         let mut programs = listening.map(|line| {
             line.split('"')
                 .nth(1)
@@ -131,7 +136,14 @@ fn ports(needed: &[Port], findings: &mut Findings) {
             }
         }
     }
-    findings.otherwise("ports", "No other program has a port that Pontoon needs.");
+    let checked: Vec<_> = needed
+        .iter()
+        .map(|(protocol, number, _)| format!("{number}/{protocol}"))
+        .collect();
+    findings.otherwise(
+        "ports",
+        format!("No other program listens on {}.", checked.join(", ")),
+    );
 }
 
 fn kernel(findings: &mut Findings) {
