@@ -23,6 +23,7 @@ mod ha;
 mod host_image;
 mod https;
 mod image;
+mod interfaces;
 mod killed_agent;
 mod kube_rs;
 mod kubectl;

@@ -2,27 +2,30 @@
 //!
 //! It joins once with a token, and needs none after that. Its pods outlive it: an agent that is
 //! ended, upgraded or killed touches none of them, unless they are hollow or the machine shuts
-//! down.
+//! down or was replaced.
 
 mod address;
 pub(crate) mod host_image;
 mod housekeeping;
 mod options;
 mod power;
+mod replaced;
 
 use crate::config::Config;
 use crate::exposition::Exposition;
 use crate::limits::{ENROL_PATIENCE, HOLLOW_STARTING};
-use crate::lock;
 use crate::node::{Ground, Network, NetworkHome, Node, USER_AGENT};
 use crate::shutdown::Requests;
 use crate::wiring::{self, Process};
+use crate::{lock, ranges};
+use address::{Choice, Joined};
 use anyhow::{Context as _, anyhow};
 use futures::{StreamExt as _, TryStreamExt as _};
 use pontoon_agent::enrol::{Applicant, Member};
 use pontoon_agent::{Agent, Memory, NoNames, Reserve};
 use pontoon_api::NodeName;
 use pontoon_hollow::HollowRuntime;
+use pontoon_identity::Refusal;
 use pontoon_identity::enrolment::Enrolment;
 use pontoon_network::hollow::HollowDataplane;
 use pontoon_telemetry::health::{Health, Probe};
@@ -44,6 +47,7 @@ const SESSION: &str = "session";
 
 /// Runs one node, or several hollow ones, until told to end.
 pub(crate) fn run(config: &Config, options: &Options) -> anyhow::Result<()> {
+    config.node_ip.map(address::check).transpose()?;
     let data_dir = wiring::make_data_dir(config)?;
     let lock = lock::take(&data_dir, "agent.lock")?;
     let runtime = wiring::runtime()?;
@@ -86,9 +90,20 @@ pub(crate) fn run(config: &Config, options: &Options) -> anyhow::Result<()> {
                 false => End::Asked,
             },
             () = moved.cancelled() => End::Moved,
+            refusal = replacement(&running) => End::Replaced(refusal),
         };
         for node in running {
-            if let (End::Shutdown, Running::Real(node)) = (&end, &node)
+            let node = match (&end, node) {
+                (End::Replaced(_), Running::Real(node, _)) => {
+                    tracing::error!(
+                        "another machine has taken this node's name, so the pods of this one end"
+                    );
+                    node.clear(&watch::channel(false).1).await?;
+                    continue;
+                }
+                (_, node) => node,
+            };
+            if let (End::Shutdown, Running::Real(node, _)) = (&end, &node)
                 && !options.shutdown_grace.is_zero()
             {
                 tracing::info!("the machine shuts down, so its pods end");
@@ -104,6 +119,7 @@ pub(crate) fn run(config: &Config, options: &Options) -> anyhow::Result<()> {
     match ended? {
         End::Asked | End::Shutdown => Ok(()),
         End::Moved => Err(address::start_again()).context("the agent cannot start again"),
+        End::Replaced(refusal) => Err(refusal.into()),
     }
 }
 
@@ -115,27 +131,37 @@ enum End {
     Shutdown,
     /// The machine has another address.
     Moved,
+    /// Another machine has joined under the node's name.
+    Replaced(Refusal),
 }
 
 /// A node that runs.
 enum Running {
-    Real(Box<Node>),
+    Real(Box<Node>, Arc<Member>),
     Hollow(Agent),
 }
 
 impl Running {
     fn synced(&self) -> watch::Receiver<bool> {
         match self {
-            Self::Real(node) => node.synced(),
+            Self::Real(node, _) => node.synced(),
             Self::Hollow(agent) => agent.synced(),
         }
     }
 
     async fn stop(self) {
         match self {
-            Self::Real(node) => node.leave().await,
+            Self::Real(node, _) => node.leave().await,
             Self::Hollow(agent) => agent.leave().await,
         }
+    }
+}
+
+/// Waits until a server says that this machine was replaced. Hollow nodes have nothing to end.
+async fn replacement(running: &[Running]) -> Refusal {
+    match running {
+        [Running::Real(_, member)] => member.replaced().await,
+        _ => std::future::pending().await,
     }
 }
 
@@ -181,7 +207,16 @@ async fn nodes(
         Option<String>,
     )| async move {
         let member = enrol(&directory, &node, options, world, kept, token).await?;
-        let running = Box::pin(start(&directory, &node, options, world, &member, moved)).await?;
+        let running = Box::pin(start(
+            &directory,
+            &node,
+            config.node_ip,
+            options,
+            world,
+            &member,
+            moved,
+        ))
+        .await?;
         Ok::<_, anyhow::Error>((member, running))
     };
     let started: Vec<(Arc<Member>, Running)> =
@@ -197,7 +232,13 @@ async fn nodes(
     let synced: Vec<_> = running.iter().map(Running::synced).collect();
     for mut synced in synced.clone() {
         // A closed channel is an agent that ended, and no reason to wait.
-        let _ = synced.wait_for(|synced| *synced).await;
+        let is_replaced = tokio::select! {
+            _ = synced.wait_for(|synced| *synced) => false,
+            _ = replacement(&running) => true,
+        };
+        if is_replaced {
+            return Ok(running);
+        }
     }
     health.add(Probe::Ready, SESSION, move || {
         let all = synced.iter().all(|synced| *synced.borrow());
@@ -218,7 +259,7 @@ fn announce(names: &[NodeName], options: &Options, running: &[Running]) {
         all => println!("Pontoon {version}: {} hollow nodes have joined.", all.len()),
     }
     for node in running {
-        if let Running::Real(node) = node {
+        if let Running::Real(node, _) = node {
             for word in node.words() {
                 println!("  - {word}");
             }
@@ -250,7 +291,15 @@ async fn enrol(
     kept: Option<Enrolment>,
     token: Option<String>,
 ) -> anyhow::Result<Arc<Member>> {
-    let applicant = applicant(directory, node, options, world);
+    let mut applicant = applicant(directory, node, options, world);
+    if kept.is_none() && options.runtime != RuntimeChoice::Hollow {
+        Joined::begin(directory, &options.servers)?;
+    }
+    // The addresses that the servers advertise may be out of this machine's reach.
+    let joined = Joined::read(directory)?;
+    if options.servers.is_empty() {
+        applicant.servers = &joined.servers;
+    }
     let enrolment = match (kept, token) {
         (Some(kept), _) => kept,
         (None, _) if options.servers.is_empty() => {
@@ -274,11 +323,15 @@ async fn enrol(
 async fn start(
     directory: &Path,
     node: &NodeName,
+    node_ip: Option<Ipv4Addr>,
     options: &Options,
     world: &World,
     member: &Arc<Member>,
     moved: &CancellationToken,
 ) -> anyhow::Result<Running> {
+    if options.runtime != RuntimeChoice::Hollow {
+        admit(directory, member).await?;
+    }
     let pod_cidr = member
         .node_cidr(ENROL_PATIENCE)
         .await
@@ -299,20 +352,33 @@ async fn start(
             .await
             .map(Running::Hollow),
         RuntimeChoice::Real(engines) => {
-            let mut ground = ground(address::own(&known.servers).await);
+            let choice = Choice::make(directory, node_ip, &known.servers).await?;
+            let mut ground = ground(choice.address);
+            if nix::unistd::geteuid().is_root() {
+                ground.watch_ranges();
+            }
             ground.agent.gateway =
                 Some(crate::gateway::prepare(directory, options.gateway.clone())?);
             let network = Network::start(&ground, directory, place()).await?;
             let dial = member.clone();
             let node = Node::start(&ground, directory, network, engines, dial, world).await?;
-            let (servers, moved) = (known.servers.clone(), moved.clone());
+            let moved = moved.clone();
             tokio::spawn(async move {
-                address::changed(ground.address, &servers).await;
+                choice.changed().await;
                 moved.cancel();
             });
-            Ok(Running::Real(Box::new(node)))
+            Ok(Running::Real(Box::new(node), member.clone()))
         }
     }
+}
+
+/// Refuses a machine that must not be this node, before the cluster hears of it.
+async fn admit(directory: &Path, member: &Member) -> anyhow::Result<()> {
+    if !ranges::is_new_node(directory) {
+        return replaced::refuse(member).await;
+    }
+    let known = member.enrolment();
+    ranges::refuse_overlap(&known.service_cidr, &known.pod_cidr, ranges::MOVE_NETWORK)
 }
 
 /// Where the node's network lies.

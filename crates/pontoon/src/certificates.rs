@@ -3,6 +3,7 @@
 //! itself.
 
 mod kubeconfig;
+mod local;
 
 use crate::limits::{ROTATION_PERIOD, WARN_PERIOD};
 use crate::server_record::ServerRecord;
@@ -17,6 +18,8 @@ use pontoon_identity::{
 };
 use pontoon_telemetry::Health;
 use pontoon_world::World;
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
@@ -49,6 +52,8 @@ pub(crate) struct Certificates {
     authorities: Arc<Authorities>,
     world: World,
     shown: Mutex<Vec<(Subject, Arc<Presented>)>>,
+    /// The machine's addresses that the API's certificate has beside its names.
+    local: Mutex<BTreeSet<IpAddr>>,
 }
 
 impl Certificates {
@@ -61,6 +66,7 @@ impl Certificates {
             authorities,
             world,
             shown: Mutex::default(),
+            local: Mutex::default(),
         };
         for (name, validity) in certificates.authorities() {
             observe(name, validity);
@@ -112,7 +118,11 @@ impl Certificates {
     fn issue(&self, subject: &Subject) -> anyhow::Result<Credentials> {
         let now = self.world.now();
         Ok(match subject {
-            Subject::Server(names) => self.authorities.cluster.server(names, now)?,
+            Subject::Server(names) => {
+                let add = |names: ServerNames, ip: &IpAddr| names.with(&ip.to_string());
+                let names = self.local.lock().iter().fold(names.clone(), add);
+                self.authorities.cluster.server(&names, now)?
+            }
             Subject::Member(member) => self.authorities.peers.member(member, now)?,
             Subject::Node(name) => self.authorities.cluster.node(name, now)?,
         })

@@ -22,14 +22,13 @@ Defaults for namespaces are stored in the cluster, so they are the same on all s
 
 /// Everything that can be typed.
 pub(crate) fn command() -> Command {
-    let with_settings = |command: Command| command.args(settings::arguments());
     let keep_pods = Arg::new("keep-pods")
         .long("keep-pods")
         .action(ArgAction::SetTrue)
         .help("Leave pods running at the end; the next start finds them");
-    let show = with_settings(
-        Command::new("show").about("Print every setting, its value and where that came from"),
-    );
+    let show = Command::new("show")
+        .about("Print every setting, its value and where that came from")
+        .args(settings::arguments());
     let command = Command::new("pontoon")
         .version(env!("CARGO_PKG_VERSION"))
         .subcommand_required(true)
@@ -44,11 +43,12 @@ pub(crate) fn command() -> Command {
                 .args(crate::gateway::arguments())
                 .args(crate::credential_providers::arguments()),
         )
-        .subcommand(with_settings(
+        .subcommand(
             Command::new("server")
                 .about("Run a server: the replicated store, the API, controllers and the scheduler")
-                .after_help(CLUSTER_DEFAULTS),
-        ))
+                .after_help(CLUSTER_DEFAULTS)
+                .args(settings::server_arguments()),
+        )
         .subcommand(
             Command::new("agent")
                 .about("Run a node of a cluster whose servers are elsewhere")

@@ -11,10 +11,10 @@ use clap::ArgMatches;
 use ipnet::Ipv4Net;
 use pontoon_identity::{KeySource, Wrapping};
 use serde_json::{Map, Value};
-use settings::{SECRET, SETTINGS, Setting, variable};
+use settings::{NODE_IP, SECRET, SETTINGS, Setting, variable};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -103,6 +103,8 @@ pub struct Config {
     pub new_formats: bool,
     /// The node's name.
     pub node_name: String,
+    /// The address at which other nodes reach this one.
+    pub node_ip: Option<Ipv4Addr>,
     /// The domain of services' names.
     pub cluster_domain: String,
     /// Addresses of services.
@@ -250,6 +252,7 @@ impl Config {
                 "is not a DNS name of lower case letters, digits, '-' and '.'",
             ));
         }
+        let node_ip = given(NODE_IP).map(|text| text.parse()).transpose();
         Ok(Self {
             data_dir: PathBuf::from(text("data-dir")),
             listen,
@@ -267,6 +270,8 @@ impl Config {
             repair: is_auto("repair")?,
             new_formats: is_auto("new-formats")?,
             node_name,
+            node_ip: node_ip
+                .map_err(|_| wrong(NODE_IP, "is not an IPv4 address, such as 10.0.0.2"))?,
             cluster_domain: text("cluster-domain"),
             service_cidr: text("service-cidr"),
             pod_cidr: text("pod-cidr"),

@@ -8,6 +8,7 @@
 use crate::config::Config;
 use crate::limits::{END_TIMEOUT, SILENT_END};
 use crate::node::{Ground, Network, NetworkHome, Node, USER_AGENT};
+use crate::ranges;
 use crate::runtimes::{Engine, PROCESS_IMAGES};
 use crate::shutdown::Requests;
 use crate::wiring::{ControlPlane, Process, Reached};
@@ -40,6 +41,17 @@ pub(crate) fn run(
     let mut ground = Ground::of_dev(&config)?;
     ground.agent.gateway = Some(crate::gateway::prepare(&data_dir, gateway)?);
     ground.agent.refuses_host_image = refuses_host_image;
+    // Without root the ranges lie in a namespace of their own.
+    if nix::unistd::geteuid().is_root() {
+        if !data_dir.join("server").exists() {
+            ranges::refuse_overlap(
+                &config.service_cidr,
+                &config.pod_cidr,
+                ranges::CHOOSE_OTHERS,
+            )?;
+        }
+        ground.watch_ranges();
+    }
     let holder_dir = data_dir.join("holder");
     let place = enter(&holder_dir)?;
     ground.agent.restrictions = place.restrictions();

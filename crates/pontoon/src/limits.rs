@@ -77,3 +77,13 @@ pub(crate) const ADDRESS_LOOK_PERIOD: Duration = Duration::from_millis(250);
 
 /// How often an agent that started without an address looks for one. A look may ask a name server.
 pub(crate) const ADDRESS_WAIT_PERIOD: Duration = Duration::from_secs(5);
+
+/// How often a server looks for new addresses of its machine, such as that of a VPN that starts later.
+pub(crate) const CERTIFIED_LOOK_PERIOD: Duration = Duration::from_secs(5);
+
+/// The most addresses of its machine in a server's certificate. Every handshake carries them.
+pub(crate) const CERTIFIED_ADDRESSES: usize = 64;
+
+/// How long a node waits after a reboot for a server's word that it was not replaced, before it
+/// starts its pods. A server that is there answers at once; without one, pods must start anyway.
+pub(crate) const REPLACED_PATIENCE: Duration = Duration::from_secs(3);

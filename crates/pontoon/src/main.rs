@@ -21,6 +21,7 @@ mod limits;
 mod lock;
 mod metrics;
 mod node;
+mod ranges;
 mod repair;
 mod restore;
 mod runtimes;

@@ -6,10 +6,11 @@ use crate::limits::{TELL_PERIOD, WAIT_PAUSE};
 use crate::server_record::{self, Found, Repair, ServerRecord};
 use crate::shutdown::Requests;
 use crate::wiring::{ControlPlane, Process, Reached, SharedAddress};
-use crate::{repair, wiring};
+use crate::{ranges, repair, wiring};
 use anyhow::{Context as _, anyhow, bail};
 use pontoon_consensus::OpenError;
 use pontoon_consensus::limits::FLOOR_BYTES;
+use pontoon_network::interfaces::Interfaces;
 use pontoon_storage::data_dir::available_bytes;
 use std::net::{IpAddr, SocketAddr, TcpListener, UdpSocket};
 use std::path::Path;
@@ -53,6 +54,8 @@ async fn serve(
         () = requests.first() => return Ok(()),
     };
     place.adopt_settings(&mut config)?;
+    ranges::warn_of_overlap(&config.service_cidr, &config.pod_cidr);
+    warn_of_open_choice(&config, &addresses);
     // Loopback is nobody's way in from elsewhere.
     let inside = addresses.api.parse().ok();
     let reached = Reached {
@@ -204,7 +207,28 @@ async fn place(
              --token or PONTOON_TOKEN"
         ),
         (None, Some(_)) => bail!("a token is given, but no server: add --join https://HOST:PORT"),
-        (None, None) => server_record::found_or_open(directory, &process.world),
+        (None, None) => {
+            ranges::refuse_overlap(
+                &config.service_cidr,
+                &config.pod_cidr,
+                ranges::CHOOSE_OTHERS,
+            )?;
+            server_record::found_or_open(directory, &process.world)
+        }
+    }
+}
+
+fn warn_of_open_choice(config: &Config, addresses: &Addresses) {
+    if config.advertise.is_some() || !config.listen.ip().is_unspecified() {
+        return;
+    }
+    let candidates = Interfaces::read().unwrap_or_default().candidates();
+    if candidates.len() > 1 {
+        tracing::warn!(
+            "this machine has several addresses: {}. Other machines are sent to {}; --advertise chooses another before the first start",
+            candidates.join(", "),
+            addresses.api
+        );
     }
 }
 

@@ -236,6 +236,9 @@ impl ControlPlane {
         let mut tasks = JoinSet::new();
         let stop = CancellationToken::new();
         tasks.spawn(certificates.clone().keep(stop.clone()));
+        if config.listen.ip().is_unspecified() {
+            tasks.spawn(certificates.clone().follow_machine(stop.clone()));
+        }
         tasks.spawn(api.nodes().clone().tell_leader());
         tasks.spawn(api.nodes().clone().share_usage());
         let writer = pontoon_objects::Writer::new(replica.clone(), api.verbs().webhooks());

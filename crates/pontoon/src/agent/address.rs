@@ -2,15 +2,154 @@
 //!
 //! The address is in the Node, the statuses of pods, the VXLAN interface and every connection. A
 //! starting agent sets all of these right and touches no pod. So the agent starts itself again.
+//!
+//! The address is the first of these that there is: `--node-ip`, the one with which the node joined,
+//! the one on the way to the server that it joined, and the one on the way to any server.
 
 use crate::limits::{ADDRESS_LOOK_PERIOD, ADDRESS_WAIT_PERIOD};
-use std::io;
+use anyhow::Context as _;
+use pontoon_network::interfaces::Interfaces;
+use serde::{Deserialize, Serialize};
+use std::io::{self, Write as _};
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::os::unix::process::CommandExt as _;
+use std::path::Path;
 use std::process::Command;
 
+const JOINED: &str = "joined.json";
+
+/// How the node joined. A node without this file takes the way to the servers' own addresses.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Joined {
+    /// What `--server` said.
+    pub(super) servers: Vec<String>,
+    address: Option<Ipv4Addr>,
+}
+
+/// The node's address, and what it was chosen from.
+#[derive(Debug)]
+pub(super) struct Choice {
+    pub(super) address: Option<Ipv4Addr>,
+    is_given: bool,
+    joined_with: Option<Ipv4Addr>,
+    servers: Vec<String>,
+}
+
+impl Joined {
+    /// Notes the servers that the node is about to join.
+    pub(super) fn begin(directory: &Path, servers: &[String]) -> anyhow::Result<()> {
+        let (servers, address) = (servers.to_vec(), None);
+        Self { servers, address }.write(directory)
+    }
+
+    pub(super) fn read(directory: &Path) -> anyhow::Result<Self> {
+        let path = directory.join(JOINED);
+        let read = match std::fs::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Self::default()),
+            read => read.and_then(|bytes| Ok(serde_json::from_slice(&bytes)?)),
+        };
+        read.with_context(|| {
+            format!(
+                "{} cannot be read; remove it, and give the node's address with --node-ip",
+                path.display()
+            )
+        })
+    }
+
+    fn write(&self, directory: &Path) -> anyhow::Result<()> {
+        let path = directory.join(JOINED);
+        let write = || {
+            let draft = path.with_extension("new");
+            let mut file = std::fs::File::create(&draft)?;
+            file.write_all(&serde_json::to_vec(self)?)?;
+            file.sync_all()?;
+            std::fs::rename(draft, &path)
+        };
+        write().with_context(|| format!("{} cannot be written", path.display()))
+    }
+}
+
+impl Choice {
+    /// `advertised` is where the servers say that they are.
+    pub(super) async fn make(
+        directory: &Path,
+        given: Option<Ipv4Addr>,
+        advertised: &[String],
+    ) -> anyhow::Result<Self> {
+        let mut joined = Joined::read(directory)?;
+        if joined.address.is_none() && !joined.servers.is_empty() {
+            joined.address = at_join(own(&joined.servers).await, own(advertised).await);
+            joined.write(directory)?;
+        }
+        let mut choice = Self {
+            address: given,
+            is_given: given.is_some(),
+            joined_with: joined.address,
+            servers: [&joined.servers, advertised].concat(),
+        };
+        if !choice.is_given {
+            choice.address = choice.best().await;
+            warn_of_open_choice(choice.address);
+        }
+        Ok(choice)
+    }
+
+    async fn best(&self) -> Option<Ipv4Addr> {
+        match self.joined_with.filter(|address| is_own(*address)) {
+            Some(address) => Some(address),
+            None => own(&self.servers).await,
+        }
+    }
+
+    /// Returns when the machine has lost the address and has another one that leads to a server, or
+    /// when the address with which it joined is back.
+    pub(super) async fn changed(self) {
+        if self.is_given {
+            return std::future::pending().await;
+        }
+        let known = self.address;
+        loop {
+            tokio::time::sleep(known.map_or(ADDRESS_WAIT_PERIOD, |_| ADDRESS_LOOK_PERIOD)).await;
+            let is_back = self.joined_with != known && self.joined_with.is_some_and(is_own);
+            if (is_back || !known.is_some_and(is_own))
+                && let Some(address) = self.best().await
+                && Some(address) != known
+            {
+                tracing::info!(%address, "the node has another address; the agent starts again");
+                return;
+            }
+        }
+    }
+}
+
+/// Refuses a `--node-ip` that the machine does not have.
+pub(super) fn check(given: Ipv4Addr) -> anyhow::Result<()> {
+    let machine = Interfaces::read().context("the machine's addresses cannot be read")?;
+    let checked = machine.check_node_address(given);
+    checked.map_err(|why| anyhow::anyhow!("node-ip: {why}"))
+}
+
+/// The way of the join counts. But one through a public load balancer must not draw the traffic of
+/// pods out of the servers' private network.
+fn at_join(joined: Option<Ipv4Addr>, advertised: Option<Ipv4Addr>) -> Option<Ipv4Addr> {
+    // VPNs such as Tailscale use 100.64.0.0/10 (RFC 6598).
+    let is_private = |ip: &Ipv4Addr| ip.is_private() || matches!(ip.octets(), [100, 64..128, ..]);
+    let both = || joined.into_iter().chain(advertised);
+    both().find(is_private).or(both().next())
+}
+
+fn warn_of_open_choice(chosen: Option<Ipv4Addr>) {
+    let candidates = Interfaces::read().unwrap_or_default().candidates();
+    if let Some(chosen) = chosen.filter(|_| candidates.len() > 1) {
+        tracing::warn!(
+            "this machine has several addresses: {}. Other nodes reach its pods through {chosen}, without encryption; --node-ip chooses",
+            candidates.join(", ")
+        );
+    }
+}
+
 /// The machine's address on the way to a server; `None` when that way leaves it nowhere, as over loopback.
-pub(super) async fn own(servers: &[String]) -> Option<Ipv4Addr> {
+async fn own(servers: &[String]) -> Option<Ipv4Addr> {
     for server in servers {
         let uri: http::Uri = server.parse().ok()?;
         let (host, port) = (uri.host()?.trim_matches(['[', ']']), uri.port_u16());
@@ -36,20 +175,6 @@ pub(super) async fn own(servers: &[String]) -> Option<Ipv4Addr> {
     None
 }
 
-/// Returns when the machine has lost the address `known` and has another one that leads to a server.
-pub(super) async fn changed(known: Option<Ipv4Addr>, servers: &[String]) {
-    loop {
-        tokio::time::sleep(known.map_or(ADDRESS_WAIT_PERIOD, |_| ADDRESS_LOOK_PERIOD)).await;
-        if !known.is_some_and(is_own)
-            && let Some(address) = own(servers).await
-            && Some(address) != known
-        {
-            tracing::info!(%address, "the node has another address; the agent starts again");
-            return;
-        }
-    }
-}
-
 /// Nothing is sent. Some machines let a socket bind to any address, but none lets it connect then.
 fn is_own(address: Ipv4Addr) -> bool {
     let socket = UdpSocket::bind((address, 0));
@@ -67,4 +192,23 @@ pub(super) fn start_again() -> io::Error {
         .arg0(words.next().unwrap_or_default())
         .args(words)
         .exec()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_way_of_the_join_counts_unless_it_alone_is_public() {
+        let ip = |text: &str| text.parse().ok();
+        for (joined, advertised, chosen) in [
+            ("10.0.0.2", "203.0.113.2", "10.0.0.2"),
+            ("100.64.0.2", "192.168.1.2", "100.64.0.2"),
+            ("203.0.113.2", "198.51.100.2", "203.0.113.2"),
+            ("203.0.113.2", "10.0.0.2", "10.0.0.2"),
+            ("none", "203.0.113.2", "203.0.113.2"),
+        ] {
+            assert_eq!(at_join(ip(joined), ip(advertised)), ip(chosen), "{joined}");
+        }
+    }
 }

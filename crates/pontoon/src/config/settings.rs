@@ -32,7 +32,10 @@ const SERVER_SETTINGS: &[&str] = &[
 /// The setting whose value is nobody's business.
 pub(super) const SECRET: &str = "token";
 
-/// Every setting of `dev` and `server`.
+/// The setting that only an agent has.
+pub(super) const NODE_IP: &str = "node-ip";
+
+/// Every setting of `dev`, `server` and `agent`.
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {
         name: "data-dir",
@@ -191,6 +194,12 @@ pub(super) const SETTINGS: &[Setting] = &[
         help: "The node's name [default: the host's name]",
     },
     Setting {
+        name: NODE_IP,
+        value: "IP",
+        default: "",
+        help: "The IPv4 address of this machine at which other nodes reach it [default: the one on the way to the server that it joins]",
+    },
+    Setting {
         name: "cluster-domain",
         value: "DOMAIN",
         default: "cluster.local",
@@ -235,8 +244,15 @@ pub(super) fn variable(name: &str) -> String {
 
 /// The flags of `dev`: every setting but a server's own, and `--config`.
 pub fn dev_arguments() -> Vec<Arg> {
-    let all = arguments().into_iter();
+    let all = server_arguments().into_iter();
     all.filter(|argument| !SERVER_SETTINGS.contains(&argument.get_id().as_str()))
+        .collect()
+}
+
+/// The flags of `server`.
+pub fn server_arguments() -> Vec<Arg> {
+    let all = arguments().into_iter();
+    all.filter(|argument| argument.get_id() != NODE_IP)
         .collect()
 }
 
@@ -266,9 +282,10 @@ pub fn arguments() -> Vec<Arg> {
 }
 
 /// Settings that an agent has too; the cluster says the rest.
-const AGENT_SETTINGS: [&str; 5] = [
+const AGENT_SETTINGS: [&str; 6] = [
     "data-dir",
     "node-name",
+    NODE_IP,
     "log-format",
     "log-filter",
     "otlp-endpoint",
