@@ -65,10 +65,24 @@ fn machines_become_a_cluster_with_two_commands_each_and_are_drained_within_budge
             .trim()
             .to_owned()
     };
+    // The default route leads out by another address than the cluster is to use.
+    let first = &machines[0].0;
+    first.run("ip", "address add 203.0.113.1/24 dev uplink");
+    first.run("ip", "route replace default via 203.0.113.254");
     says(
-        &on(1, &["init"]),
+        &on(1, &["init", "--node-ip", "192.168.77.9"]),
+        1,
+        &["192.168.77.9 is no address", "203.0.113.1 (uplink)"],
+    );
+    says(
+        &on(1, &["init", "--advertise", "192.168.77.1"]),
         0,
         &[&format!("pontoon cluster join {FIRST} TOKEN")],
+    );
+    says(
+        &on(1, &["init", "--advertise", "203.0.113.1"]),
+        1,
+        &["a server keeps its address"],
     );
     let revoked = token("server");
     says(
@@ -87,11 +101,18 @@ fn machines_become_a_cluster_with_two_commands_each_and_are_drained_within_budge
         &["journalctl -u pontoon-server"],
     );
     for (number, role) in [(2, "server"), (3, "server"), (4, "agent")] {
+        let address = format!("192.168.77.{number}");
         says(
-            &on(number, &["join", FIRST, &token(role)]),
+            &on(
+                number,
+                &["join", FIRST, &token(role), "--node-ip", &address],
+            ),
             0,
             &["pontoon-agent runs"],
         );
+        let settings = format!("{}/etc/pontoon/agent.env", machines[number - 1].1);
+        let settings = fs::read_to_string(settings).unwrap();
+        assert!(settings.contains(&format!("\nPONTOON_NODE_IP={address}\n")));
     }
     says(
         &on(1, &["join", FIRST, &token("server")]),
