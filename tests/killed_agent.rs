@@ -182,7 +182,7 @@ impl Stage {
         let processes = processes_of(directory, None).into_iter();
         // It lives as long as the agent. Shims have the same command line, and another name.
         let is_zygote = |pid: i32| {
-            let name = std::fs::read_to_string(format!("/proc/{pid}/comm"));
+            let name = fs::read_to_string(format!("/proc/{pid}/comm"));
             name.is_ok_and(|name| name == "pontoon-zygote\n")
         };
         let processes = processes.filter(|p| !is_zygote(p.pid)).map(|p| p.command);
