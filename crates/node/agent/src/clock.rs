@@ -1,11 +1,51 @@
-//! Compares the node's clock with a server's. The server keeps the result as the condition `ClockSkew`.
+//! The node's clock: a steady time for timers, and the comparison with a server's clock. The server
+//! keeps the result of that as the condition `ClockSkew`.
 
 use crate::context::Context;
 use crate::limits::{CLOCK_PERIOD, CLOCK_SKEW_SECONDS};
+use jiff::Timestamp;
+use pontoon_world::World;
 use std::sync::Arc;
+use std::time::Duration;
 use tonic::Status;
 
 const TOPIC: &str = "clock";
+
+/// The shortest sleep: a timer that stays due must not spin.
+const SLEEP_MIN: Duration = Duration::from_millis(1);
+
+/// A time that begins as the time of day and then follows the monotonic clock, so it never steps.
+#[derive(Debug)]
+pub(crate) struct SteadyClock {
+    world: World,
+    origin: Timestamp,
+    monotonic_origin: Duration,
+}
+
+impl SteadyClock {
+    pub(crate) fn start(world: &World) -> Self {
+        Self {
+            world: world.clone(),
+            origin: world.now(),
+            monotonic_origin: world.clock().monotonic(),
+        }
+    }
+
+    pub(crate) fn now(&self) -> Timestamp {
+        let monotonic = self.world.clock().monotonic();
+        let passed = monotonic.saturating_sub(self.monotonic_origin);
+        self.origin.checked_add(passed).unwrap_or(Timestamp::MAX)
+    }
+
+    /// Sleeps until `at`, for ever without one.
+    pub(crate) async fn sleep_until(&self, at: Option<Timestamp>) {
+        let Some(at) = at else {
+            return std::future::pending().await;
+        };
+        let left = Duration::try_from(at.duration_since(self.now())).unwrap_or_default();
+        tokio::time::sleep(left.max(SLEEP_MIN)).await;
+    }
+}
 
 /// Runs as long as one session.
 pub(crate) async fn compare(context: Arc<Context>) {

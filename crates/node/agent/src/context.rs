@@ -17,7 +17,6 @@ use crate::session::Connection;
 use crate::topics::Topics;
 use crate::trash::Trash;
 use crate::usage::Meter;
-use jiff::Timestamp;
 use parking_lot::RwLock;
 use pontoon_api::name::NodeName;
 use pontoon_devices::Devices;
@@ -29,15 +28,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::watch;
-
-/// The longest sleep on a timer of the wall clock: an operator may set the clock, and then timers
-/// move.
-const SLEEP_MAX: Duration = Duration::from_secs(60);
-
-/// The shortest: a timer that stays due must not spin.
-const SLEEP_MIN: Duration = Duration::from_millis(1);
 
 pub(crate) struct Context {
     pub(crate) node: NodeName,
@@ -115,15 +106,5 @@ impl Context {
         self.directory
             .join("logs")
             .join(format!("{namespace}_{name}_{uid}"))
-    }
-
-    /// Sleeps until about `at`, for ever without one. It may return early: whoever calls looks
-    /// again.
-    pub(crate) async fn sleep_until(&self, at: Option<Timestamp>) {
-        let Some(at) = at else {
-            return std::future::pending().await;
-        };
-        let left = Duration::try_from(at.duration_since(self.world.now())).unwrap_or_default();
-        tokio::time::sleep(left.clamp(SLEEP_MIN, SLEEP_MAX)).await;
     }
 }

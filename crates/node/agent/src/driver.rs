@@ -54,6 +54,7 @@ pub(crate) struct Driver {
     volumes_turn: tokio::sync::Mutex<bool>,
     /// Attempts whose `preStop` hook has begun: it runs once, however often a stop is asked for.
     hooked: Mutex<BTreeSet<(String, u32)>>,
+    renewals: Mutex<volumes::tokens::Renewals>,
     /// The user of each container's image, known once the image is there.
     image_users: Mutex<BTreeMap<String, ImageUser>>,
 }
@@ -91,6 +92,7 @@ impl Driver {
             csi: crate::csi::PodVolumes::default(),
             volumes_turn: tokio::sync::Mutex::new(false),
             hooked: Mutex::default(),
+            renewals: Mutex::default(),
             image_users: Mutex::default(),
         }
     }

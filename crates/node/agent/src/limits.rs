@@ -208,8 +208,8 @@ pub const RENEW_TIMEOUT: Duration = Duration::from_secs(15);
 /// that starts waits as long for a session.
 pub const TOKEN_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How often it is looked whether a pod has its first token. Until its renewal is due, some minutes
-/// are left.
+/// How often it is looked whether a pod has its first token, or the time of day has stepped. From
+/// the renewal of a token to its end, some minutes are left.
 pub const TOKEN_LOOK_PERIOD: Duration = Duration::from_secs(60);
 
 /// After a renewal, how long until the next one at the earliest. A fifth of a token's life is left

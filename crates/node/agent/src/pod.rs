@@ -1,5 +1,6 @@
 //! One task per pod: it feeds the pod's machine and has its actions carried out.
 
+use crate::clock::SteadyClock;
 use crate::context::Context;
 use crate::driver::{Answer, Current, Driver, exit_of};
 use crate::ledger::PodEntry;
@@ -78,6 +79,8 @@ pub(crate) struct PodTask {
     context: Arc<Context>,
     pub(crate) driver: Arc<Driver>,
     machine: Machine,
+    /// The time of the machine.
+    clock: SteadyClock,
     raw: Vec<Box<RawValue>>,
     /// The trace of the write that last assigned the pod: what is done for it goes on with it.
     trace: String,
@@ -122,6 +125,7 @@ impl PodTask {
         context: Arc<Context>,
         view: Arc<PodView>,
         machine: Machine,
+        clock: SteadyClock,
         assignment: &Assignment,
         sandbox: Option<SandboxId>,
         messages: mpsc::Receiver<Message>,
@@ -149,6 +153,7 @@ impl PodTask {
             phase: machine.phase(),
             over: false,
             machine,
+            clock,
             context,
         }
     }
@@ -176,12 +181,12 @@ impl PodTask {
                 Some(answer) = self.inputs.recv() => match answer {
                     Answer::Input(input) => self.answer(input),
                     Answer::Pull { container, image, step } => {
-                        let now = self.context.world.now();
+                        let now = self.read_clocks();
                         let actions = self.machine.handle_pull(now, &container, &image, step);
                         self.act_on(actions, now);
                     }
                 },
-                () = self.context.sleep_until(timer) => self.feed(Input::Tick),
+                () = self.clock.sleep_until(timer) => self.feed(Input::Tick),
                 Ok(()) = freed.changed(), if self.wanted.is_some() => self.resize_again(),
                 Some(joined) = self.actions.join_next() => {
                     if let Err(error) = joined
@@ -384,9 +389,16 @@ impl PodTask {
             },
             other => other,
         };
-        let now: Timestamp = self.context.world.now();
+        let now = self.read_clocks();
         let actions = self.machine.handle(now, input);
         self.act_on(actions, now);
+    }
+
+    /// Tells the machine the time of day, and returns its steady time.
+    fn read_clocks(&mut self) -> Timestamp {
+        let now = self.clock.now();
+        self.machine.set_time_of_day(now, self.context.world.now());
+        now
     }
 
     fn act_on(&mut self, actions: Vec<Action>, now: Timestamp) {

@@ -1,6 +1,7 @@
 //! All pods of the node: who drives which, what runtimes have that nobody claimed, and what is to
 //! go.
 
+use crate::clock::SteadyClock;
 use crate::container;
 use crate::context::Context;
 use crate::driver;
@@ -318,8 +319,8 @@ impl Pods {
         let node = NodeFacts {
             ips: self.context.host_ips(),
         };
-        let now = self.context.world.now();
-        let machine = Machine::new(assignment.pod.clone(), node, recovered, now);
+        let clock = SteadyClock::start(&self.context.world);
+        let machine = Machine::new(assignment.pod.clone(), node, recovered, clock.now());
         let is_taken = !matches!(first, Input::Reject(_));
         let first = match self.context.admission.admit_images(&assignment.pod) {
             // An earlier agent took the pod, with other settings.
@@ -343,6 +344,7 @@ impl Pods {
             Arc::clone(&self.context),
             Arc::clone(&view),
             machine,
+            clock,
             &assignment,
             sandbox,
             messages,

@@ -139,7 +139,7 @@ impl Machine {
 
     pub(crate) fn backs_off(&mut self, index: usize, now: Timestamp) -> bool {
         let slot = &self.slots[index];
-        let finished = slot.ended.as_ref().map(|ended| ended.exit.finished_at);
+        let finished = slot.ended.as_ref().map(|_| slot.changed_at);
         let held = finished.and_then(|at| slot.backoff.held_until(at));
         let Some(until) = held.filter(|until| *until > now && !slot.backoff_noted) else {
             return false;
@@ -183,11 +183,8 @@ impl Machine {
         let slot = &mut self.slots[index];
         let attempt = slot.next_attempt();
         slot.run = Run::Starting { attempt };
-        if let Some(ended) = &slot.ended
-            && !slot.backoff_noted
-            && !slot.must_restart
-        {
-            slot.backoff.restarted(ended.exit.finished_at, now);
+        if slot.ended.is_some() && !slot.backoff_noted && !slot.must_restart {
+            slot.backoff.restarted(slot.changed_at, now);
             slot.backoff_noted = true;
         }
         self.out.push(Action::StartContainer {
@@ -200,7 +197,7 @@ impl Machine {
     pub(crate) fn probe(&mut self, now: Timestamp) {
         let up = self.end.is_none();
         for slot in &mut self.slots {
-            let Some((attempt, started_at)) = slot.running() else {
+            let Some((attempt, _)) = slot.running() else {
                 continue;
             };
             let started = slot.is_started();
@@ -209,7 +206,7 @@ impl Machine {
             for prober in probers.filter(|prober| prober.goes_on(up, stopping)) {
                 let gates = prober.kind == ProbeKind::Startup;
                 if gates != started && !slot.post_start_due {
-                    prober.begin(started_at, now);
+                    prober.begin(slot.changed_at, now);
                 }
                 if let Some(timeout) = prober.take_due(now) {
                     self.out.push(Action::Probe {

@@ -7,7 +7,9 @@
 //!
 //! It starts nothing, reads no file and no clock, and knows no runtime. A driver carries out each
 //! [`Action`] and answers it with one [`Input`]. Each input comes with the time, and
-//! [`Machine::poll_timeout`] says when the driver must call again.
+//! [`Machine::poll_timeout`] says when the driver must call again. That time must be steady: it is
+//! the time of day when the machine is made, and follows the monotonic clock from then on.
+//! [`Machine::set_time_of_day`] gives the time that statuses show.
 //!
 //! Invariants ([`invariant`]), checked after every input:
 //! - a pod's phase only moves forward, and a pod that has ended stays ended;

@@ -16,7 +16,7 @@ use crate::phase::{self, Phase};
 use crate::resize::Resize;
 use crate::restart::{Doubling, Policy, later};
 use crate::slot::{Role, Run, Slot};
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Container, Pod, PodCondition, PodStatus};
 use std::net::IpAddr;
 use std::time::Duration;
@@ -103,7 +103,12 @@ pub struct Machine {
     pub(crate) volumes_retry: Doubling,
     pub(crate) phase: Phase,
     pub(crate) reason: Option<(String, String)>,
+    /// A time of day, for the status.
     pub(crate) start_time: Timestamp,
+    /// The same in steady time, for the deadline.
+    active_since: Timestamp,
+    /// How far the time of day is ahead of the steady time.
+    clock_offset: SignedDuration,
     pub(crate) end: Option<End>,
     /// Nothing of it runs or will run.
     pub(crate) ended: bool,
@@ -142,6 +147,7 @@ impl Machine {
             .chain(spec.containers.iter().map(|c| Slot::new(c, false)))
             .collect();
         let status = pod.status.clone().unwrap_or_default();
+        let start_time = status.start_time.map_or(now, |time| time.0);
         let mut machine = Self {
             policy: Policy::parse(spec.restart_policy.as_deref()),
             slots,
@@ -157,7 +163,9 @@ impl Machine {
             volumes_retry: Doubling::new(VOLUMES_RETRY_FIRST, VOLUMES_RETRY_MAX),
             phase: Phase::parse(status.phase.as_deref()),
             reason: status.reason.zip(Some(status.message.unwrap_or_default())),
-            start_time: status.start_time.map_or(now, |time| time.0),
+            start_time,
+            active_since: start_time.min(now),
+            clock_offset: SignedDuration::ZERO,
             end: None,
             ended: false,
             teardown: Teardown::Not(now),
@@ -184,6 +192,16 @@ impl Machine {
         self.advance(now);
         invariant::check(&before, self);
         std::mem::take(&mut self.out)
+    }
+
+    /// Says what the time of day is at the steady time `now`. It moves no timer. Without this call
+    /// both times are the same.
+    pub fn set_time_of_day(&mut self, now: Timestamp, time_of_day: Timestamp) {
+        self.clock_offset = time_of_day.duration_since(now);
+    }
+
+    pub(crate) fn time_of_day(&self, now: Timestamp) -> Timestamp {
+        now.checked_add(self.clock_offset).unwrap_or(now)
     }
 
     /// The pod as last given.
@@ -261,7 +279,7 @@ impl Machine {
         if !self.phase.is_terminal() {
             self.phase = self.phase.max(phase);
         }
-        let status = self.status(now);
+        let status = self.status(self.time_of_day(now));
         if self.reported.as_ref() == Some(&status) {
             return;
         }
@@ -356,7 +374,7 @@ impl Machine {
     pub(crate) fn deadline(&self) -> Option<Timestamp> {
         let seconds = self.pod.spec.as_ref()?.active_deadline_seconds?;
         let seconds = u64::try_from(seconds).unwrap_or(0);
-        Some(later(self.start_time, Duration::from_secs(seconds)))
+        Some(later(self.active_since, Duration::from_secs(seconds)))
     }
 }
 

@@ -41,8 +41,8 @@ impl Machine {
             return true;
         }
         let slot = &mut self.slots[trigger];
-        if let Some(ended) = &slot.ended {
-            slot.backoff.restarted(ended.exit.finished_at, now);
+        if slot.ended.is_some() {
+            slot.backoff.restarted(slot.changed_at, now);
         }
         for slot in &mut self.slots[..count] {
             reset(slot);

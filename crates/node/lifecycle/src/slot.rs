@@ -96,6 +96,9 @@ pub(crate) struct Slot {
     pub(crate) fetch: Fetch,
     /// How the newest attempt ended, unless it lives.
     pub(crate) ended: Option<Ended>,
+    /// When the newest attempt was seen to start or to end, in steady time. The runtime's own
+    /// times are times of day, so no timer may count from them.
+    pub(crate) changed_at: Timestamp,
     /// How the attempt before it ended.
     pub(crate) previous: Option<Ended>,
     /// Whether `ended` belongs to the present sandbox: init containers run again in another one.
@@ -136,6 +139,7 @@ impl Slot {
             fetch: Fetch::default(),
             resources: container.resources.clone(),
             ended: None,
+            changed_at: Timestamp::MIN,
             previous: None,
             ended_here: false,
             waiting: None,

@@ -123,7 +123,7 @@ impl Machine {
         (!statuses.is_empty()).then_some(statuses)
     }
 
-    /// The status as it is at `now`.
+    /// The status as it is at the time of day `now`.
     pub(crate) fn status(&self, now: Timestamp) -> PodStatus {
         let facts = conditions::Facts {
             pod: &self.pod,

@@ -3,7 +3,7 @@
 use super::Driver;
 use crate::limits::{TOKEN_LOOK_PERIOD, TOKEN_RETRY, TOKEN_TIMEOUT};
 use crate::volumes::VolumeError;
-use crate::volumes::tokens::{self, Tokens, Wanted};
+use crate::volumes::tokens::{self, TokenFile, Tokens, Wanted};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_lifecycle::Input;
 use pontoon_wire::node::v1::AccountTokenRequest;
@@ -18,10 +18,9 @@ impl Driver {
     pub(super) async fn tokens(&self, pod: &Pod, directory: &Path) -> Result<Tokens, VolumeError> {
         let mut found = Tokens::new();
         for wanted in tokens::wanted(pod) {
-            let now = self.context.world.now();
             let present = tokens::present(directory, &wanted.place);
             let token = match present {
-                Some(token) if now < tokens::renewal(&token) => token,
+                Some(token) if !self.until_renewal(&wanted.place, &token).is_zero() => token,
                 Some(token) => match self.ask(&wanted, Duration::ZERO).await {
                     Ok(newer) => newer,
                     Err(message) => {
@@ -38,9 +37,16 @@ impl Driver {
                     })?
                 }
             };
+            // The age of a new token counts from here.
+            self.until_renewal(&wanted.place, &token);
             found.insert(wanted.place, token);
         }
         Ok(found)
+    }
+
+    fn until_renewal(&self, place: &TokenFile, token: &str) -> Duration {
+        let clock = self.context.world.clock();
+        self.renewals.lock().left(place, token, clock)
     }
 
     /// Asks the server of the session. Waits at most `patience` for a session.
@@ -75,19 +81,22 @@ impl Driver {
     pub(crate) async fn keep_tokens(&self) {
         loop {
             let (directory, pod) = (self.volumes_directory(), self.snapshot().pod);
-            let next = move || {
-                let wanted = tokens::wanted(&pod).into_iter();
-                let present =
-                    wanted.filter_map(|wanted| tokens::present(&directory, &wanted.place));
-                present.map(|token| tokens::renewal(&token)).min()
+            let read = move || -> Tokens {
+                let places = tokens::wanted(&pod).into_iter().map(|wanted| wanted.place);
+                let token = |place| tokens::present(&directory, &place).map(|token| (place, token));
+                places.filter_map(token).collect()
             };
             // An error means that the function panicked. Then the next look decides.
-            let next = tokio::task::spawn_blocking(next).await.ok().flatten();
+            let present = tokio::task::spawn_blocking(read).await.unwrap_or_default();
+            let waits = present
+                .iter()
+                .map(|(place, token)| self.until_renewal(place, token));
+            let next = waits.min();
             match next {
                 // The pod has not come that far, or waits for its first token.
                 None => tokio::time::sleep(TOKEN_LOOK_PERIOD).await,
-                Some(due) if self.context.world.now() < due => {
-                    self.context.sleep_until(Some(due)).await;
+                Some(left) if !left.is_zero() => {
+                    tokio::time::sleep(left.min(TOKEN_LOOK_PERIOD)).await;
                 }
                 Some(_) => {
                     if let Input::VolumesFailed { volume, message } = self.prepare_volumes().await {

@@ -8,11 +8,13 @@
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_identity::account_token::lifetime;
+use pontoon_world::Clock;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
+use std::time::Duration;
 
 /// Kubernetes' default for a source that does not say how long its token lasts, in seconds.
 const SECONDS: i64 = 3_600;
@@ -83,8 +85,29 @@ pub(crate) fn keep_copy(directory: &Path, tokens: &Tokens) -> io::Result<()> {
     file.write_all(&serde_json::to_vec(&Vec::from_iter(tokens))?)
 }
 
-/// When a token is to be renewed.
-pub(crate) fn renewal(token: &str) -> Timestamp {
+/// When each token of a pod is to be renewed on the monotonic clock. So a clock that was set back
+/// does not let a token expire.
+#[derive(Debug, Default)]
+pub(crate) struct Renewals(BTreeMap<TokenFile, (String, Duration)>);
+
+impl Renewals {
+    /// The time until a token is due by either clock. The time of day counts too, because the
+    /// monotonic clock stands still while a machine sleeps.
+    pub(crate) fn left(&mut self, place: &TokenFile, token: &str, clock: &dyn Clock) -> Duration {
+        let (due, monotonic) = (renewal(token), clock.monotonic());
+        let until_due = |from| Duration::try_from(due.duration_since(from)).unwrap_or_default();
+        let known = self.0.entry(place.clone()).or_default();
+        if known.0 != token {
+            let issued = lifetime(token).and_then(|(at, _)| Timestamp::from_second(at).ok());
+            let period = issued.map_or(Duration::ZERO, until_due);
+            *known = (token.to_owned(), monotonic + period);
+        }
+        until_due(clock.now()).min(known.1.saturating_sub(monotonic))
+    }
+}
+
+/// The time of day at which a token is to be renewed.
+fn renewal(token: &str) -> Timestamp {
     let Some((issued, expires)) = lifetime(token) else {
         return Timestamp::MIN;
     };

@@ -27,7 +27,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
@@ -36,12 +36,13 @@ use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Endpoint;
 use tonic::{Request, Response, Status, Streaming};
 
-/// Time as tokio has it, which a test can pause.
-struct TokioClock(Instant);
+/// Time as tokio has it, which a test can pause. The time of day is ahead by so many seconds.
+struct TokioClock(Instant, Arc<AtomicI64>);
 
 impl Clock for TokioClock {
     fn now(&self) -> Timestamp {
-        Timestamp::from_second(1_800_000_000).unwrap() + self.0.elapsed()
+        let ahead = self.1.load(Ordering::SeqCst);
+        Timestamp::from_second(1_800_000_000 + ahead).unwrap() + self.0.elapsed()
     }
 
     fn monotonic(&self) -> Duration {
@@ -236,6 +237,8 @@ pub struct Stage {
     pub askers: Arc<Askers>,
     pub directory: tempfile::TempDir,
     pub world: World,
+    /// Seconds by which the node's time of day is ahead of the server's.
+    pub clock_ahead: Arc<AtomicI64>,
     pub runtime: FakeRuntime,
     pub dataplane: Arc<FakeDataplane>,
     pub server_away: Arc<AtomicBool>,
@@ -256,12 +259,15 @@ impl Stage {
     pub fn new() -> Self {
         let (sessions_in, sessions) = mpsc::channel(4);
         let (tunnels_in, tunnels) = mpsc::channel(4);
-        let clock = Arc::new(TokioClock(Instant::now()));
-        let world = World::new(clock, Arc::new(SeededEntropy::new(1)));
+        let clock_ahead = Arc::new(AtomicI64::new(0));
+        let entropy = Arc::new(SeededEntropy::new(1));
+        let world_with =
+            |ahead| World::new(Arc::new(TokioClock(Instant::now(), ahead)), entropy.clone());
+        let world = world_with(Arc::clone(&clock_ahead));
         let issued = Arc::new(Issued::default());
         let nodes = FakeNodes {
             issued: issued.clone(),
-            world: world.clone(),
+            world: world_with(Arc::default()),
             sessions: sessions_in,
             tunnels: tunnels_in,
         };
@@ -294,6 +300,7 @@ impl Stage {
             runtime: FakeRuntime::new(Arc::new(move || now.now())),
             dataplane: Arc::new(FakeDataplane::new(pods, Ipv4Addr::new(10, 96, 0, 10))),
             world,
+            clock_ahead,
             server_away,
             lines: Arc::new(lines),
             issued,

@@ -70,6 +70,20 @@ async fn a_pod_has_its_token_when_it_starts_and_another_before_it_expires() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_token_is_renewed_in_time_after_the_clock_was_set_back() {
+    let mut stage = Stage::new();
+    let _agent = stage.agent().await;
+    let mut session = stage.session().await;
+    session.assign(&with_token(), &[]).await;
+    session.until("web", is_ready).await;
+    let first = read(&stage);
+    stage.clock_ahead.store(-3_600, Ordering::SeqCst);
+    pass(&mut session, &stage, 900).await;
+    assert_ne!(read(&stage), first);
+    assert_eq!(stage.issued.requests.lock().len(), 2);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_pod_waits_for_its_token() {
     let mut stage = Stage::new();
     stage.issued.refuses.store(true, Ordering::SeqCst);

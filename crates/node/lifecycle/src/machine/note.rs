@@ -51,7 +51,7 @@ impl Machine {
                 attempt,
                 id,
                 started_at,
-            } => self.container_started(&container, attempt, id, started_at),
+            } => self.container_started(&container, attempt, id, started_at, now),
             Input::ContainerStartFailed {
                 container,
                 attempt,
@@ -61,7 +61,7 @@ impl Machine {
                 container,
                 attempt,
                 exit,
-            } => self.container_exited(&container, attempt, exit),
+            } => self.container_exited(&container, attempt, exit, now),
             Input::StopFailed {
                 container, attempt, ..
             } => self.stop_failed(&container, attempt, now),
@@ -219,9 +219,11 @@ impl Machine {
         }
         self.sandbox = Provision::Absent(now);
         self.sandbox_attempt = self.sandbox_attempt.saturating_add(1);
+        let time_of_day = self.time_of_day(now);
         for slot in &mut self.slots {
             if let Some((_, started_at)) = slot.running() {
-                slot.exited(unwitnessed(Some(started_at), now));
+                slot.exited(unwitnessed(Some(started_at), time_of_day));
+                slot.changed_at = now;
             }
             slot.ended_here = false;
         }
@@ -295,7 +297,14 @@ impl Machine {
         self.event(EventType::Warning, "Failed", second, Some(name));
     }
 
-    fn container_started(&mut self, name: &str, attempt: u32, id: String, at: Timestamp) {
+    fn container_started(
+        &mut self,
+        name: &str,
+        attempt: u32,
+        id: String,
+        at: Timestamp,
+        now: Timestamp,
+    ) {
         let Some(spec) = self.spec_of(name).cloned() else {
             return;
         };
@@ -304,6 +313,7 @@ impl Machine {
             return;
         }
         slot.started(&spec, attempt, id, at);
+        slot.changed_at = now;
         let hook = slot.post_start_due;
         let created = "Container created".to_owned();
         self.event(EventType::Normal, "Created", created, Some(name));
@@ -340,6 +350,7 @@ impl Machine {
                 exit.message = cut(exit.message);
                 let message = exit.message.clone();
                 slot.ended_unstarted(attempt, id, exit);
+                slot.changed_at = now;
                 slot.wait("RunContainerError", Some(message.clone()), now);
                 message
             }
@@ -348,11 +359,12 @@ impl Machine {
         self.event(EventType::Warning, "Failed", message, Some(name));
     }
 
-    fn container_exited(&mut self, name: &str, attempt: u32, mut exit: Exit) {
+    fn container_exited(&mut self, name: &str, attempt: u32, mut exit: Exit, now: Timestamp) {
         let Some(slot) = self.slot(name) else { return };
         if slot.runs_attempt(attempt) {
             exit.message = cut(exit.message);
             slot.exited(exit);
+            slot.changed_at = now;
         }
     }
 

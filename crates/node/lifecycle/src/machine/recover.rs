@@ -70,6 +70,7 @@ fn from_runtime(
         RecoveredState::Running { started_at } if usable => {
             let image = slot.image.clone();
             slot.started(spec, found.attempt, found.id.clone(), *started_at);
+            slot.changed_at = now.min(*started_at);
             slot.image = image;
             slot.post_start_due = false;
         }
@@ -116,6 +117,7 @@ impl Machine {
             .collect();
         for (slot, spec) in self.slots.iter_mut().zip(specs) {
             let Some(spec) = spec else { continue };
+            slot.changed_at = now;
             let said = statuses.iter().find(|status| status.name == slot.name);
             if let Some(said) = said {
                 from_status(slot, said, now);
