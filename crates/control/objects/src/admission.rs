@@ -23,6 +23,7 @@ mod limit_ranges;
 mod network_policies;
 mod pod_security;
 mod pods;
+mod restart_period;
 mod runtimes;
 
 use crate::limits::{WARNING_BYTES, WARNINGS};
@@ -72,6 +73,7 @@ const VALIDATIONS: &[Validation] = &[
     // Growth that a storage class does not allow.
     claims::validate,
     cluster_defaults::validate,
+    restart_period::validate,
     pod_security::validate,
     host_image::validate,
     // These only warn.

@@ -5,6 +5,7 @@ use crate::input::ProbeKind;
 use crate::limits::GRACE_MIN;
 use crate::machine::{Machine, Provision, Why};
 use crate::pull::Fetch;
+use crate::restart;
 use crate::slot::{Role, Run};
 use jiff::Timestamp;
 use std::time::Duration;
@@ -138,7 +139,9 @@ impl Machine {
     }
 
     pub(crate) fn backs_off(&mut self, index: usize, now: Timestamp) -> bool {
-        let slot = &self.slots[index];
+        let longest = restart::longest_wait(&self.pod);
+        let slot = &mut self.slots[index];
+        slot.backoff.limit(longest);
         let finished = slot.ended.as_ref().map(|_| slot.changed_at);
         let held = finished.and_then(|at| slot.backoff.held_until(at));
         let Some(until) = held.filter(|until| *until > now && !slot.backoff_noted) else {
@@ -204,6 +207,9 @@ impl Machine {
             let stopping = slot.stopping.is_some();
             let probers = slot.probers.iter_mut();
             for prober in probers.filter(|prober| prober.goes_on(up, stopping)) {
+                if !up {
+                    prober.end_extras();
+                }
                 let gates = prober.kind == ProbeKind::Startup;
                 if gates != started && !slot.post_start_due {
                     prober.begin(slot.changed_at, now);

@@ -60,3 +60,26 @@ pub const MEMORY_FREE_BYTES: u64 = 100 << 20;
 
 /// Part of the process ids that have to be free, in percent.
 pub const PIDS_FREE_PERCENT: u64 = 10;
+
+/// The shortest pause between extra probes. It leaves half of the 0.2 s in which a program that
+/// listens is to be Ready for the probe and the report.
+pub const EXTRA_PROBE_PAUSE_MIN: Duration = Duration::from_millis(100);
+
+/// For how long a container that has never passed a probe gets extra ones. After that a period is
+/// little beside the time that it has taken.
+pub const EXTRA_PROBES_FOR: Duration = Duration::from_secs(300);
+
+/// The pause between extra probes over the network is this part of the time since the first. So a
+/// container gets at most 450.
+pub const EXTRA_PROBE_AGE_DIVISOR: u32 = 100;
+
+/// The same for commands, each of which starts a process. A container gets at most 70.
+pub const EXTRA_EXEC_AGE_DIVISOR: u32 = 10;
+
+/// The pause is at least so many times as long as the last probe took. So a busy node or program
+/// gets fewer.
+pub const EXTRA_PROBE_REST_FACTOR: u32 = 4;
+
+/// The least that a pod may set as its longest wait before a restart: the least of kubelet's
+/// `maxContainerRestartPeriod` (KEP-5593).
+pub const RESTART_BACKOFF_MAX_LEAST: Duration = Duration::from_secs(1);

@@ -1,9 +1,25 @@
 //! How long a container is held back before it runs again.
 
-use crate::limits::{RESTART_BACKOFF_FIRST, RESTART_BACKOFF_MAX, RESTART_BACKOFF_RESET};
-use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Container;
+use crate::limits::{
+    RESTART_BACKOFF_FIRST, RESTART_BACKOFF_MAX, RESTART_BACKOFF_MAX_LEAST, RESTART_BACKOFF_RESET,
+};
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::core::v1::{Container, Pod};
 use std::time::Duration;
+
+/// Does for one pod what kubelet's `maxContainerRestartPeriod` does for a node (KEP-5593).
+const MAX_PERIOD: &str = "pontoon/max-container-restart-period";
+
+/// The longest wait before a container of this pod restarts. Admission refuses an annotation that is
+/// wrong. One that an older server has stored has no effect.
+pub(crate) fn longest_wait(pod: &Pod) -> Duration {
+    let annotations = pod.metadata.annotations.as_ref();
+    annotations
+        .and_then(|all| all.get(MAX_PERIOD)?.parse::<SignedDuration>().ok())
+        .and_then(|wait| Duration::try_from(wait).ok())
+        .filter(|wait| (RESTART_BACKOFF_MAX_LEAST..=RESTART_BACKOFF_MAX).contains(wait))
+        .unwrap_or(RESTART_BACKOFF_MAX)
+}
 
 /// Adds without leaving the calendar.
 pub(crate) fn later(at: Timestamp, by: Duration) -> Timestamp {
@@ -37,6 +53,13 @@ impl Backoff {
     #[must_use]
     pub fn wait(&self) -> Duration {
         self.entry.map_or(Duration::ZERO, |(wait, _)| wait)
+    }
+
+    /// Shortens the present wait to `longest`.
+    pub(crate) fn limit(&mut self, longest: Duration) {
+        if let Some((wait, _)) = &mut self.entry {
+            *wait = longest.min(*wait);
+        }
     }
 
     /// Notes a restart at `now` of a container that ended at `exited`.
@@ -167,6 +190,17 @@ mod tests {
             now = until;
         }
         assert_eq!(waits, [0, 10, 20, 40, 80, 160, 300, 300]);
+    }
+
+    #[test]
+    fn a_pod_sets_its_longest_wait_within_bounds() {
+        let seconds = |text: &str| {
+            let mut pod = Pod::default();
+            pod.metadata.annotations = Some([(MAX_PERIOD.to_owned(), text.to_owned())].into());
+            longest_wait(&pod).as_secs()
+        };
+        assert_eq!(["1s", "1m30s", "5m"].map(seconds), [1, 90, 300]);
+        assert_eq!(["0s", "-5s", "6m", "5", ""].map(seconds), [300; 5]);
     }
 
     #[test]

@@ -7,12 +7,15 @@ use crate::input::{Exit, Input, ProbeKind, ProbeOutcome, StartFailure};
 use crate::limits::{CONFIG_RETRY, PULL_ERROR_SHOWN, STOP_RETRY};
 use crate::probe::Verdict;
 use crate::resize::sizes;
-use crate::restart::later;
+use crate::restart::{later, longest_wait};
 use crate::slot::{Run, Stopping};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use std::net::IpAddr;
 use std::time::Duration;
+
+/// The reason of an exit that the kernel caused for lack of memory, and of its event.
+pub(super) const OOM_KILLED: &str = "OOMKilled";
 
 impl Machine {
     pub(super) fn note(&mut self, input: Input, now: Timestamp) {
@@ -129,6 +132,14 @@ impl Machine {
         }
         if sizes(&pod) != sizes(&self.pod) {
             self.resize.begin(now);
+        }
+        if longest_wait(&pod) < longest_wait(&self.pod) {
+            // The next look at the whole state holds them back for what is left of the shorter wait.
+            for slot in &mut self.slots {
+                if slot.waits_for("CrashLoopBackOff") {
+                    (slot.waiting, slot.not_before) = (None, None);
+                }
+            }
         }
         self.pod = pod;
         self.add_ephemeral();
@@ -363,9 +374,23 @@ impl Machine {
         let Some(slot) = self.slot(name) else { return };
         if slot.runs_attempt(attempt) {
             exit.message = cut(exit.message);
+            let is_out_of_memory = exit.reason == OOM_KILLED;
             slot.exited(exit);
             slot.changed_at = now;
+            if is_out_of_memory {
+                self.tell_out_of_memory(name);
+            }
         }
+    }
+
+    pub(super) fn tell_out_of_memory(&mut self, name: &str) {
+        let slot = self.slots.iter().find(|slot| slot.name == name);
+        let limit = slot.and_then(|slot| slot.resources.as_ref()?.limits.as_ref()?.get("memory"));
+        let limit = limit.map_or("it has no limit of its own".to_owned(), |limit| {
+            format!("its limit is {}", limit.0)
+        });
+        let message = format!("Container {name} ran out of memory and was killed; {limit}");
+        self.event(EventType::Warning, OOM_KILLED, message, Some(name));
     }
 
     fn stop_failed(&mut self, name: &str, attempt: u32, now: Timestamp) {
@@ -425,13 +450,14 @@ impl Machine {
             return;
         };
         let grace = prober.grace_seconds.map(seconds);
-        let verdict = prober.answered(outcome);
+        let is_quiet = stopping || prober.is_extra();
+        let verdict = prober.answered(outcome, now);
         let trouble = match outcome {
             ProbeOutcome::Success => None,
             ProbeOutcome::Failure(message) => Some(("failed", message)),
             ProbeOutcome::Unknown(message) => Some(("errored", message)),
         };
-        if let Some((verb, message)) = trouble.filter(|_| !stopping) {
+        if let Some((verb, message)) = trouble.filter(|_| !is_quiet) {
             let message = format!("{} probe {verb}: {message}", kind.title());
             self.event(EventType::Warning, "Unhealthy", message, Some(name));
         }

@@ -1,6 +1,6 @@
 //! How a machine begins when the pod is not new: what its status said last, and what its runtime has.
 
-use super::note::unwitnessed;
+use super::note::{OOM_KILLED, unwitnessed};
 use super::{Machine, Provision};
 use crate::input::{Exit, ProbeKind, Recovered, RecoveredContainer, RecoveredState};
 use crate::slot::{Ended, Role, Run, Slot};
@@ -88,6 +88,12 @@ fn from_runtime(
     }
 }
 
+/// The newest attempt, if it was killed for lack of memory.
+fn oom_killed(slot: &Slot) -> Option<u32> {
+    let ended = slot.ended.as_ref()?;
+    slot.attempt.filter(|_| ended.exit.reason == OOM_KILLED)
+}
+
 impl Machine {
     pub(super) fn recover(&mut self, recovered: Recovered, now: Timestamp) {
         let usable = matches!(recovered.sandbox, Some((_, true, _)));
@@ -115,6 +121,7 @@ impl Machine {
             .iter()
             .map(|slot| self.spec_of(&slot.name).cloned())
             .collect();
+        let mut out_of_memory = Vec::new();
         for (slot, spec) in self.slots.iter_mut().zip(specs) {
             let Some(spec) = spec else { continue };
             slot.changed_at = now;
@@ -129,7 +136,11 @@ impl Machine {
                 .filter(|found| slot.attempt.is_none_or(|attempt| found.attempt >= attempt))
                 .max_by_key(|found| found.attempt);
             if let Some(found) = found {
+                let told = oom_killed(slot);
                 from_runtime(slot, &spec, found, usable, now);
+                if oom_killed(slot).is_some_and(|attempt| told != Some(attempt)) {
+                    out_of_memory.push(slot.name.clone());
+                }
             }
             slot.ended_here = usable && slot.ended.is_some();
             if let Some(said) = said
@@ -138,6 +149,9 @@ impl Machine {
             {
                 resume(slot, said);
             }
+        }
+        for name in out_of_memory {
+            self.tell_out_of_memory(&name);
         }
         self.recover_initialized(usable);
     }

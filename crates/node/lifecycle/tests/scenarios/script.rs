@@ -79,7 +79,7 @@ impl Stage {
                     writeln!(self.out, "{}", waiting.message.unwrap_or_default()).unwrap();
                 }
             }
-            "advance" => self.advance(words[1].parse().unwrap()),
+            "advance" => self.advance(Duration::from_secs_f64(words[1].parse().unwrap())),
             "status" => {
                 let status = serde_json::to_string_pretty(&self.status).unwrap();
                 self.out.push_str(&status);
@@ -116,7 +116,10 @@ impl Stage {
                 started_at: self.start,
             },
             "starting" => RecoveredState::Starting,
-            code => RecoveredState::Exited(exit(code.parse().unwrap(), None, None, self.now)),
+            code => {
+                let reason = words.get(4).copied();
+                RecoveredState::Exited(exit(code.parse().unwrap(), reason, None, self.now))
+            }
         };
         self.recovered.containers.push(RecoveredContainer {
             name: words[1].to_owned(),
@@ -264,8 +267,8 @@ impl Stage {
 
     /// Lets time pass, stopping at every timer on the way. A timer that stays due would loop: that
     /// is a bug, and found.
-    fn advance(&mut self, seconds: u64) {
-        let end = self.now + Duration::from_secs(seconds);
+    fn advance(&mut self, by: Duration) {
+        let end = self.now + by;
         let mut stuck = 0;
         while let Some((at, _)) = self.machine.as_ref().unwrap().poll_timeout() {
             if at > end {

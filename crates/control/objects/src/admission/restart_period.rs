@@ -1,0 +1,47 @@
+//! Checks the annotation by which a pod shortens its restart back-off, in pods and in templates.
+
+use super::pod_security::pod_in;
+use crate::{Review, Stop};
+use jiff::SignedDuration;
+use pontoon_api::FieldError;
+use pontoon_api::kind::Refusal;
+use pontoon_api::validation::Path;
+use serde_json::Value;
+use std::ops::RangeInclusive;
+
+const ANNOTATION: &str = "pontoon/max-container-restart-period";
+
+/// The bounds of kubelet's `maxContainerRestartPeriod` (KEP-5593).
+const BOUNDS: RangeInclusive<SignedDuration> =
+    SignedDuration::from_secs(1)..=SignedDuration::from_mins(5);
+
+pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    let Some(text) = object.and_then(|object| annotation(review, object)) else {
+        return Ok(());
+    };
+    let is_valid = text
+        .parse::<SignedDuration>()
+        .is_ok_and(|period| BOUNDS.contains(&period));
+    // An object that has a wrong one already can still lose its finalizers.
+    if is_valid || review.old.and_then(|old| annotation(review, old)) == Some(text) {
+        return Ok(());
+    }
+    let path = match review.target.descriptor().plural {
+        "pods" => "metadata.annotations",
+        "podtemplates" => "template.metadata.annotations",
+        "cronjobs" => "spec.jobTemplate.spec.template.metadata.annotations",
+        _ => "spec.template.metadata.annotations",
+    };
+    let detail = "must be a duration from 1s to 5m, such as 10s";
+    let error = FieldError::invalid(&Path::new(path).key(ANNOTATION), text, detail);
+    Err(review.target.refused(Refusal::Invalid(vec![error])).into())
+}
+
+fn annotation<'a>(review: &Review<'_>, object: &'a Value) -> Option<&'a str> {
+    let pod = if review.writes("", "pods") {
+        object
+    } else {
+        pod_in(review, object)?
+    };
+    pod["metadata"]["annotations"][ANNOTATION].as_str()
+}
