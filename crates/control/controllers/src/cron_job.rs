@@ -93,7 +93,7 @@ fn decide(step: &mut Step<'_>) -> Result<(), PlanError> {
                 .active
                 .iter()
                 .flatten()
-                .any(|job| job.uid.as_deref() == Some(&run.object.meta.uid))
+                .any(|job| job.name.as_deref() == Some(&run.object.key.name))
         };
         if let Some(end) = batch::finished(&run.status).filter(|_| was_active()) {
             step.tell(
@@ -128,9 +128,34 @@ fn decide(step: &mut Step<'_>) -> Result<(), PlanError> {
             .or(metadata.creation_timestamp);
         if let Some(due) = run_if_due(step, &spec, last.map_or(step.now, |time| time.0), &active)? {
             status.last_schedule_time = Some(Time(due));
+            note_planned(&step.plan, status.active.get_or_insert_default());
+            status.active.take_if(|active| active.is_empty());
         }
     }
     step.write_status(&status, &before)
+}
+
+/// Brings the list of active Jobs up to what a plan does, so that a run is active in the same status
+/// that has its time. A new Job gets its uid only when it is proposed, so the next plan adds that.
+fn note_planned(plan: &Plan, active: &mut Vec<ObjectReference>) {
+    for write in &plan.writes {
+        match write {
+            Intent::Delete { base, .. } => {
+                active.retain(|job| job.name.as_deref() != Some(&base.key.name));
+            }
+            Intent::Create(job) => {
+                let text = |member: &str| job["metadata"][member].as_str().map(str::to_owned);
+                active.push(ObjectReference {
+                    api_version: Some(job::KIND.api_version.into()),
+                    kind: Some(job::KIND.kind.into()),
+                    namespace: text("namespace"),
+                    name: text("name"),
+                    ..ObjectReference::default()
+                });
+            }
+            _ => {}
+        }
+    }
 }
 
 /// The Jobs of the CronJob, oldest first.

@@ -5,6 +5,7 @@
 //! A pod and its missing claims are created in one transaction.
 
 mod claims;
+mod stuck;
 
 use crate::controller::{Context, Controller, Plan, PlanError};
 use crate::deployment::resolve;
@@ -160,6 +161,9 @@ impl Set<'_> {
         if self.fill(step)? && self.shrink(step) {
             self.roll(step);
         }
+        if step.plan.writes.is_empty() {
+            self.replace_stuck(step);
+        }
         // Growth comes last and alone, so that a refusal of it holds up no pod.
         if step.plan.writes.is_empty() && step.allowance > 0 {
             self.grow_claims(step)?;
@@ -173,6 +177,11 @@ impl Set<'_> {
 
     fn is_available(&self, step: &Step<'_>, pod: &Member) -> bool {
         pod.is_available(self.spec.min_ready_seconds, step.now)
+    }
+
+    fn rolls(&self) -> bool {
+        let strategy = self.spec.update_strategy.as_ref();
+        strategy.and_then(|strategy| strategy.type_.as_deref()) != Some("OnDelete")
     }
 
     fn rolling(&self) -> Option<&RollingUpdateStatefulSetStrategy> {
@@ -278,8 +287,7 @@ impl Set<'_> {
 
     /// Deletes outdated pods, highest first, while few enough pods are unavailable.
     fn roll(&self, step: &mut Step<'_>) {
-        let strategy = self.spec.update_strategy.as_ref();
-        if strategy.and_then(|strategy| strategy.type_.as_deref()) == Some("OnDelete") {
+        if !self.rolls() {
             return;
         }
         let replicas = self.spec.replicas.unwrap_or(1);

@@ -210,3 +210,18 @@ fn only_the_newest_finished_jobs_are_kept() {
         [format!("w-{}", now().as_second() / 60)]
     );
 }
+
+#[test]
+fn a_run_is_active_in_the_status_that_has_its_time() {
+    let spec = json!({"schedule": "30 * * * *", "concurrencyPolicy": "Replace"});
+    let plan = scheduled(spec, 3_600)
+        .settled(&CronJobController, CRON_JOB)
+        .changed("cronjobs.batch", ask(json!({"schedule": "@hourly"})))
+        .plan(&CronJobController, CRON_JOB);
+    let (job, status) = (written(&plan, 1), &written(&plan, 2)["status"]);
+    assert_eq!(status["lastScheduleTime"], ago(0));
+    assert_eq!(
+        status["active"],
+        json!([{"apiVersion": "batch/v1", "kind": "Job", "namespace": "default", "name": job["metadata"]["name"]}])
+    );
+}

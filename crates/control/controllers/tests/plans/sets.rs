@@ -144,3 +144,90 @@ fn with_a_surge_every_node_keeps_a_ready_pod() {
     }
     assert_eq!(world.get(DAEMON)["status"]["updatedNumberScheduled"], 3);
 }
+
+fn image(name: &'static str) -> impl Fn(&mut Value) {
+    move |set| set["spec"]["template"]["spec"]["containers"][0]["image"] = name.into()
+}
+
+fn images(world: &World) -> Vec<Value> {
+    let image =
+        |name| world.get(&format!("pods/default/{name}"))["spec"]["containers"][0]["image"].take();
+    world.names("pods").into_iter().map(image).collect()
+}
+
+/// Lets one pod run without being ready.
+fn unready(name: &'static str) -> impl Fn(&mut Value) {
+    move |pod| {
+        if pod["metadata"]["name"] == name {
+            pod["status"] = json!({"phase": "Running"});
+        }
+    }
+}
+
+fn with_image(world: &World, name: &'static str) -> World {
+    let world = world.changed("statefulsets.apps", image(name));
+    world.settled(&StatefulSetController, STATEFUL)
+}
+
+/// A set of three ready pods.
+fn three(mut spec: Value) -> World {
+    spec["replicas"] = 3.into();
+    (0..3).fold(stateful(spec), |world, _| {
+        let world = world.changed("pods", ready);
+        world.settled(&StatefulSetController, STATEFUL)
+    })
+}
+
+#[test]
+fn a_pod_of_a_bad_template_is_replaced_when_the_template_is_mended() {
+    let stuck = with_image(&three(json!({})), "bad").changed("pods", unready("w-2"));
+    assert_eq!(images(&stuck), ["first", "first", "bad"]);
+    for mended in ["first", "next"] {
+        assert_eq!(
+            images(&with_image(&stuck, mended)),
+            ["first", "first", mended]
+        );
+    }
+}
+
+#[test]
+fn a_first_template_that_never_worked_can_be_mended() {
+    let stuck = stateful(json!({"replicas": 3})).changed("pods", unready("w-0"));
+    assert_eq!(images(&with_image(&stuck, "next")), ["next"]);
+}
+
+#[test]
+fn a_pod_that_is_only_unready_keeps_its_turn_and_one_that_crashes_does_not() {
+    let limited = json!({"podManagementPolicy": "Parallel", "updateStrategy": {"rollingUpdate": {"maxUnavailable": 1}}});
+    for spec in [json!({}), limited] {
+        let world = with_image(&three(spec).changed("pods", unready("w-1")), "next");
+        assert_eq!(images(&world), ["first"; 3]);
+        let crashing = world.changed("pods", |pod| {
+            if pod["metadata"]["name"] == "w-1" {
+                let state = json!({"waiting": {"reason": "CrashLoopBackOff"}});
+                pod["status"]["containerStatuses"] = json!([{"name": "c", "state": state}]);
+            }
+        });
+        assert_eq!(
+            images(&with_image(&crashing, "next")),
+            ["first", "next", "first"]
+        );
+    }
+}
+
+#[test]
+fn a_template_that_fails_too_reaches_no_second_pod() {
+    let down = three(json!({})).changed("pods", |pod| pod["status"] = json!({"phase": "Pending"}));
+    assert_eq!(images(&with_image(&down, "bad")), ["bad", "first", "first"]);
+}
+
+#[test]
+fn a_stuck_pod_stays_below_the_partition_and_with_on_delete() {
+    for strategy in [
+        json!({"type": "OnDelete"}),
+        json!({"rollingUpdate": {"partition": 1}}),
+    ] {
+        let stuck = stateful(json!({"updateStrategy": strategy}));
+        assert_eq!(images(&with_image(&stuck, "next")), ["first"]);
+    }
+}
