@@ -59,6 +59,10 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     let client = server.grpc()?;
     let measured = singly(&mut rest, &client, HOST, effort, report).await;
     let measured = match measured {
+        Ok(()) => after_listen(&mut rest, &client, effort, report).await,
+        failed => failed,
+    };
+    let measured = match measured {
         Ok(()) => at_once(&server, &client, HOST, effort.of(BURST), report).await,
         failed => failed,
     };
@@ -129,6 +133,64 @@ pub async fn singly(
     report.add(&figure.latencies(up).peer("5,000 (its objective)"));
     let name = format!("pod from delete (no grace) to seen gone, {workload}, one at a time");
     report.add(&Figure::new(name, Unit::Milliseconds, down));
+    Ok(())
+}
+
+/// Sleeps, listens, and writes the time of day of that into a file, in nanoseconds.
+const LISTENER: &str = "\
+import socket, sys, time
+time.sleep(float(sys.argv[1]))
+server = socket.create_server(('', 8080))
+with open(sys.argv[2], 'w') as file:
+    file.write(str(time.time_ns()))
+while True:
+    server.accept()[0].close()
+";
+
+/// Pods with a default probe whose programs listen after 0.5 to 1.5 s, one after the other.
+async fn after_listen(
+    rest: &mut Rest,
+    client: &Client,
+    effort: Effort,
+    report: &mut Report,
+) -> Result<()> {
+    let path = format!("/api/v1/namespaces/{}/pods", objects::NAMESPACE);
+    let (directory, mut times) = (server::directory()?, Samples::default());
+    for at in 0..effort.samples {
+        let name = format!("listener-{at:04}");
+        let file = directory.path().join(&name);
+        // Delays that are no multiple of the pause between probes.
+        let delay = format!("{}", 0.5 + (at as f64 * 0.137).fract());
+        let mut pod = sleeper(&name, HOST);
+        let container = &mut pod["spec"]["containers"][0];
+        container["command"] = json!(["python3", "-c", LISTENER, delay, file]);
+        container["readinessProbe"] = json!({"tcpSocket": {"port": 8080}});
+        let (target, all) = (
+            target::collection::<Pod>(objects::NAMESPACE),
+            Selection::default(),
+        );
+        let revision = client.list_page(&target, &all, "").await?.revision;
+        let mut events = client.watch(&target, &all, revision).await?;
+        rest.post(&path, pod.to_string().into()).await?;
+        wait(&mut events, |event| {
+            let pod = event.object.as_ref();
+            pod.is_some_and(|pod| pod.name == name && ready(&pod.json))
+        })
+        .await?;
+        let seen = jiff::Timestamp::now();
+        rest.delete(&format!("{path}/{name}")).await?;
+        let gone = i32::from(pontoon_wire::pontoon::v1::watch_event::Type::Deleted);
+        wait(&mut events, |event| event.r#type == gone).await?;
+        let written = std::fs::read_to_string(&file).context("the program wrote no time")?;
+        let listened = jiff::Timestamp::from_nanosecond(written.parse()?)?;
+        times.add(seen.duration_since(listened).as_millis_f64());
+    }
+    let name = "pod from its program's listen to seen Ready, with a default probe";
+    report.add(
+        &Figure::new(name, Unit::Milliseconds, times.clone())
+            .aim(200.0)
+            .latencies(times),
+    );
     Ok(())
 }
 
