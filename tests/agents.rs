@@ -81,6 +81,49 @@ fn spoken(servers: &Servers, via: u8, pod: &str) -> Result<(), String> {
 }
 
 #[test]
+fn a_rebalance_gives_a_new_node_its_share_and_changes_no_workload() {
+    let servers = Servers::of(1);
+    let join = |name| {
+        let (token, url) = (servers.token(1, "agent"), Servers::url(1));
+        let flags = ["--runtime", "hollow", "--server", &url, "--token", &token];
+        AgentProcess::start(&servers, name, &flags)
+    };
+    let run = |line: &str| servers.pontoon(1, line.split(' ')).ok();
+    let _old = join("old");
+    apply(&servers, 1, &deployment(4));
+    run("rollout status deployment/web");
+    let _new = join("new");
+    eventually("two moves are shown", || {
+        let shown = run("rebalance");
+        (shown.matches("default/web-").count() == 2)
+            .then_some(())
+            .ok_or(shown)
+    });
+    let generations =
+        || run("get deployments,replicasets -o jsonpath={.items[*].metadata.generation}");
+    let before = generations();
+    assert_eq!(
+        run("rebalance --apply")
+            .matches(" moved to new as ")
+            .count(),
+        2
+    );
+    let pods = ready(&servers, 1, "pods", 4);
+    assert_eq!(
+        pods.iter()
+            .filter(|pod| pod["spec"]["nodeName"] == "new")
+            .count(),
+        2
+    );
+    for pod in &pods {
+        assert_eq!(pod["metadata"]["ownerReferences"][0]["kind"], "ReplicaSet");
+        assert_eq!(pod["metadata"]["labels"], pods[0]["metadata"]["labels"]);
+    }
+    assert_eq!(generations(), before);
+    assert!(run("rebalance").ends_with("No move would even out the load.\n"));
+}
+
+#[test]
 fn a_node_goes_on_with_any_server_and_every_server_reaches_it() {
     let mut servers = Servers::of(3);
     let token = servers.token(1, "agent");

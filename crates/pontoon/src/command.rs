@@ -6,7 +6,7 @@ mod switches;
 use crate::config::{Config, settings};
 use crate::{agent, dev, restore, server};
 use clap::{Arg, ArgAction, ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
-use pontoon_cli::{Console, Globals, Surroundings, UserCommand};
+use pontoon_cli::{Console, Globals, Surroundings, Verb};
 use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -57,7 +57,7 @@ pub(crate) fn command() -> Command {
         )
         .subcommand(crate::unshare::command());
     // Beside the verbs that ask a cluster, where a person looks for it: there is no cluster to ask.
-    let command = UserCommand::augment_subcommands(command)
+    let command = Verb::augment_subcommands(command)
         .mut_subcommand("cluster", |cluster| cluster.subcommand(restore::command()))
         .mut_subcommand("config", |config| config.subcommand(show));
     // Behind everything that brings a description of its own.
@@ -178,7 +178,7 @@ fn chain(error: &anyhow::Error) -> String {
 }
 
 fn verb(matches: &ArgMatches) -> ExitCode {
-    let parsed = UserCommand::from_arg_matches(matches)
+    let parsed = Verb::from_arg_matches(matches)
         .and_then(|verb| Ok((verb, Globals::from_arg_matches(matches)?)));
     let (verb, globals) = match parsed {
         Ok(parsed) => parsed,
@@ -200,7 +200,7 @@ fn verb(matches: &ArgMatches) -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    let code = runtime.block_on(pontoon_cli::run(
+    let code = runtime.block_on(pontoon_cli::run_verb(
         verb,
         globals,
         &surroundings,

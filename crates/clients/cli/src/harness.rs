@@ -2,7 +2,8 @@
 #![allow(clippy::unwrap_used)]
 
 use crate::{
-    Console, Globals, Surroundings, UserCommand, console::Terminal, finish, session::Session, verbs,
+    Console, Globals, Surroundings, UserCommand, Verb, console::Terminal, finish, session::Session,
+    verbs,
 };
 use clap::Parser;
 use parking_lot::Mutex;
@@ -18,7 +19,7 @@ pub struct Line {
     #[command(flatten)]
     globals: Globals,
     #[command(subcommand)]
-    verb: UserCommand,
+    verb: Verb,
 }
 
 /// What a command did.
@@ -164,7 +165,14 @@ impl Harness {
             terminal,
         );
         let session = Session::over(self.client.clone(), "default", &line.globals, &SURROUNDINGS);
-        let done = match line.verb {
+        let verb = match line.verb {
+            Verb::User(verb) => verb,
+            Verb::Rebalance(args) => {
+                let done = Box::pin(args.run(&session, &mut console)).await;
+                return finish(done, &mut console);
+            }
+        };
+        let done = match verb {
             UserCommand::Version(args) => {
                 args.run(Ok(session), SURROUNDINGS.version, &mut console)
                     .await

@@ -1,7 +1,7 @@
 //! The verbs of the `pontoon` command and the format of its output. Verbs, flags and output are
-//! those of kubectl where kubectl has them. `why` and `plan` are Pontoon's own.
+//! those of kubectl where kubectl has them. `why`, `plan` and `rebalance` are Pontoon's own.
 //!
-//! [`UserCommand`] is what clap parses. The program adds its own commands to it. [`run`] executes a
+//! [`Verb`] is what clap parses. The program adds its own commands to it. [`run_verb`] executes a
 //! verb.
 //!
 //! This crate does not run servers or nodes. Requests go through `pontoon.v1`, and output goes
@@ -19,6 +19,7 @@ pub mod globals;
 pub mod output;
 pub mod verbs;
 
+mod compat;
 mod error;
 mod fields;
 mod files;
@@ -40,18 +41,19 @@ mod harness;
 #[cfg(test)]
 mod tests;
 
+pub use compat::run;
 pub use console::Console;
 pub use globals::{Globals, Surroundings};
 pub use kubeconfig::finds;
-pub use verbs::UserCommand;
+pub use verbs::{UserCommand, Verb};
 
 use error::CliError;
 use futures::future::LocalBoxFuture;
 use std::process::ExitCode;
 
 /// Does what was typed. The answer is on the console; the code is for scripts.
-pub async fn run(
-    verb: UserCommand,
+pub async fn run_verb(
+    verb: Verb,
     globals: Globals,
     surroundings: &Surroundings,
     console: &mut Console,
@@ -63,7 +65,7 @@ pub async fn run(
 /// Boxed, so that the future is compiled in this crate and not in its caller's (ADR 24).
 #[inline(never)]
 fn dispatch_boxed<'a>(
-    verb: UserCommand,
+    verb: Verb,
     globals: Globals,
     surroundings: &'a Surroundings,
     console: &'a mut Console,

@@ -27,6 +27,7 @@ pub mod patch;
 pub mod plan;
 pub mod port_forward;
 pub mod proxy;
+pub mod rebalance;
 pub mod replace;
 pub mod rollout;
 pub mod run;
@@ -50,7 +51,19 @@ use crate::{
     session::Session,
 };
 
-/// What a person types behind `pontoon`.
+/// What a person types behind `pontoon`. Add a verb here: programs may match [`UserCommand`] whole.
+#[derive(Debug, clap::Subcommand)]
+#[non_exhaustive]
+#[allow(clippy::large_enum_variant, reason = "a process has one")]
+pub enum Verb {
+    /// One of the closed list.
+    #[command(flatten)]
+    User(UserCommand),
+    /// Show or make the moves of pods that even out the load of nodes.
+    Rebalance(rebalance::RebalanceArgs),
+}
+
+/// The closed list of verbs within [`Verb`].
 #[derive(Debug, clap::Subcommand)]
 pub enum UserCommand {
     /// Show objects.
@@ -139,11 +152,17 @@ pub enum UserCommand {
 
 /// Does what was typed; gives the code to exit with.
 pub(crate) async fn dispatch(
-    verb: UserCommand,
+    verb: Verb,
     globals: Globals,
     surroundings: &Surroundings,
     console: &mut Console,
 ) -> Result<u8, CliError> {
+    let verb = match verb {
+        Verb::User(verb) => verb,
+        Verb::Rebalance(args) => {
+            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+        }
+    };
     let compares = matches!(verb, UserCommand::Plan(_) | UserCommand::Diff(_));
     let done = match verb {
         UserCommand::Completion(args) => args.run(surroundings, console),

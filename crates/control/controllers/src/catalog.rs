@@ -24,6 +24,7 @@ use crate::quotas::QuotaController;
 use crate::replica_set::{ReplicaSetController, ReplicationController};
 use crate::root_ca::RootCaPublisher;
 use crate::service_accounts::ServiceAccountController;
+use crate::successors::SuccessorController;
 use crate::volumes;
 
 /// The controllers of roles and credentials, which a server runs beside those of [`of_cluster`].
@@ -83,5 +84,6 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(QuotaController),
         Box::new(DisruptionController),
         Box::new(BuiltInPriorities),
+        Box::new(SuccessorController),
     ]
 }

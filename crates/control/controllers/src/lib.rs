@@ -46,6 +46,7 @@ pub mod scheduling;
 pub mod service_accounts;
 pub mod service_ranges;
 pub mod stateful_set;
+pub mod successors;
 pub mod volumes;
 mod workload;
 

@@ -19,6 +19,13 @@ pub const BURST_REPLICAS: usize = 500;
 /// refuses every pod would cause a busy loop otherwise.
 pub const SHORTEST_POD_LIFE_SECONDS: i64 = 3;
 
+/// How long a successor has to take the place of its pod, beside `minReadySeconds`: the default of
+/// a Deployment's `progressDeadlineSeconds`.
+pub const SUCCESSOR_DEADLINE_SECONDS: i64 = 600;
+
+/// How often a successor that a disruption budget holds looks at the budget again.
+pub const SUCCESSOR_BUDGET_RETRY: Duration = Duration::from_secs(2);
+
 /// How long a Job waits after its first failed pod: Kubernetes' `DefaultJobPodFailureBackOff`.
 pub const JOB_BACKOFF_FIRST_SECONDS: i64 = 10;
 

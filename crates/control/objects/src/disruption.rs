@@ -17,6 +17,10 @@ use std::sync::Arc;
 /// The resource that budgets are stored under.
 pub const BUDGETS: &str = "poddisruptionbudgets.policy";
 
+/// The label, with the value `true`, of a pod that waits to take the place of another. No budget
+/// counts it until it has.
+pub const SUCCESSOR: &str = "pontoon/successor";
+
 /// A budget, read.
 #[derive(Debug)]
 pub struct Budget {
@@ -95,7 +99,7 @@ impl Budget {
                 Some((label, value)) => view.labelled("pods", namespace, label, value).collect(),
                 None => view.list("pods", namespace).collect(),
             };
-        pods.retain(|pod| self.selects(pod));
+        pods.retain(|pod| self.selects(pod) && !is_successor(pod));
         let expected = match (&self.spec.min_available, &self.spec.max_unavailable) {
             (None, None) => 0,
             (Some(IntOrString::Int(_)), _) => pods.len(),
@@ -113,6 +117,25 @@ impl Budget {
             healthy: pods,
         })
     }
+
+    /// Whether a pod may go in the transaction in which a ready successor takes its place. That
+    /// keeps a fixed number of pods available, so such a budget needs no room.
+    #[must_use]
+    pub fn allows_succession(&self, view: &View) -> bool {
+        let is_fixed = matches!(self.spec.min_available, Some(IntOrString::Int(_)));
+        self.balance(view).is_ok_and(|balance| {
+            balance.allowed() > 0 || (is_fixed && balance.healthy.len() >= balance.desired)
+        })
+    }
+}
+
+/// Whether a pod has the label [`SUCCESSOR`].
+#[must_use]
+pub fn is_successor(pod: &Object) -> bool {
+    pod.meta
+        .labels
+        .get(SUCCESSOR)
+        .is_some_and(|value| &**value == "true")
 }
 
 /// Whether a pod is ready, and not being deleted.

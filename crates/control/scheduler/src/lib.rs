@@ -13,7 +13,8 @@
 //! it calls [`Cluster::forget`], then [`Queue::wake`] with the result, and [`Queue::retry`].
 //!
 //! This crate reads no clock, no store and no random numbers. It keeps no timers and writes no
-//! bindings. For preemption it says which pods must go ([`Cluster::victims`]).
+//! bindings. For preemption it says which pods must go ([`Cluster::victims`]), and
+//! [`rebalance`] says which pods would be better on another node.
 //!
 //! Invariants ([`invariant`] checks the first three):
 //! - the used resources of a node are exactly the sum of the pods on it;
@@ -32,6 +33,7 @@ mod node;
 pub mod pending;
 mod place;
 pub mod queue;
+pub mod rebalance;
 pub mod requests;
 mod score;
 mod selector;

@@ -16,3 +16,7 @@ pub const MAX_TOPOLOGY_KEYS: usize = 32;
 /// Sets of node constraints whose verdicts are remembered between calls. One costs a byte per
 /// node.
 pub const MAX_REMEMBERED_CONSTRAINTS: usize = 256;
+
+/// Most moves in one plan of a rebalance. They are made one after the other, so more would take
+/// hours, and the plan would be stale. The next run goes on.
+pub const MAX_MOVES: usize = 1_000;

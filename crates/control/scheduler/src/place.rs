@@ -5,6 +5,7 @@
 //! choose from (kube-scheduler's `percentageOfNodesToScore`); a pod is refused only after every
 //! node was asked. Pods of equal shape share what can be worked out once.
 
+pub(crate) mod among;
 pub(crate) mod class;
 pub(crate) mod counters;
 

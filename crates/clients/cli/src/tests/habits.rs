@@ -198,6 +198,25 @@ async fn a_node_is_closed_emptied_and_opened() {
 }
 
 #[tokio::test]
+async fn a_wrong_restart_period_is_refused_in_a_pod_and_in_a_template() {
+    let at = Harness::new().await;
+    at.cluster.put(pod("web-1", "Running"));
+    let annotate = "annotate pod web-1 --overwrite pontoon/max-container-restart-period";
+    for wrong in ["5", "0s", "6m", "-1s"] {
+        let told = at.run(&format!("{annotate}={wrong}")).await.failed();
+        assert!(told.contains("must be a duration from 1s to 5m"), "{told}");
+    }
+    at.run(&format!("{annotate}=1m30s")).await.fine();
+    let annotated = "metadata: {annotations: {pontoon/max-container-restart-period: soon}, labels:";
+    let file = WEB.replace("metadata: {labels:", annotated);
+    let told = at.run_with("apply -f -", &file).await.failed();
+    assert!(
+        told.contains("spec.template.metadata.annotations[pontoon/"),
+        "{told}"
+    );
+}
+
+#[tokio::test]
 async fn bare_names_come_without_a_heading() {
     let at = Harness::new().await;
     at.cluster.put(pod("web-1", "Running"));

@@ -13,6 +13,7 @@ mod pods;
 mod preemption;
 mod services;
 mod sets;
+mod successors;
 mod volumes;
 mod workloads;
 mod world;

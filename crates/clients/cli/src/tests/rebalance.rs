@@ -1,0 +1,216 @@
+//! `rebalance`, with the test in the place of the controllers.
+
+use crate::harness::Harness;
+use serde_json::{Value, json};
+
+const MOVE: &str = "POD             FROM   TO\ndefault/web-1   n0     n1\n\n";
+
+fn owned(kind: &str, name: &str, owner: Value) -> Value {
+    let version = if kind == "Pod" { "v1" } else { "apps/v1" };
+    let metadata = json!({"name": name, "namespace": "default", "labels": {"app": "web"}, "ownerReferences": owner});
+    json!({"apiVersion": version, "kind": kind, "metadata": metadata})
+}
+
+fn owner(kind: &str, name: &str) -> Value {
+    json!([{"apiVersion": "apps/v1", "kind": kind, "name": name, "uid": format!("uid-{name}"), "controller": true}])
+}
+
+/// Two nodes, and a Deployment with both its pods on the first. Each object passes `change`.
+async fn uneven(change: impl Fn(&mut Value)) -> Harness {
+    let at = Harness::new().await;
+    let put = |mut object: Value| {
+        change(&mut object);
+        at.cluster.put(object);
+    };
+    let spec = json!({"containers": [{"name": "web", "image": "web"}]});
+    for (kind, name, owner) in [
+        ("Deployment", "web", json!([])),
+        ("ReplicaSet", "set", owner("Deployment", "web")),
+    ] {
+        let mut workload = owned(kind, name, owner);
+        let template = json!({"metadata": {"labels": {"app": "web"}}, "spec": spec});
+        workload["spec"] = json!({"replicas": 2, "selector": {"matchLabels": {"app": "web"}}, "template": template});
+        workload["status"] = json!({"replicas": 2, "availableReplicas": 2, "updatedReplicas": 2});
+        put(workload);
+    }
+    for number in 0..2 {
+        let name = format!("n{number}");
+        let status = json!({
+            "allocatable": {"cpu": "4", "memory": "8Gi", "pods": "110"},
+            "conditions": [{"type": "Ready", "status": "True"}],
+        });
+        let metadata = json!({"name": name, "labels": {"kubernetes.io/hostname": name}});
+        put(json!({"apiVersion": "v1", "kind": "Node", "metadata": metadata, "status": status}));
+        let mut pod = owned("Pod", &format!("web-{number}"), owner("ReplicaSet", "set"));
+        pod["spec"] = spec.clone();
+        pod["spec"]["nodeName"] = "n0".into();
+        pod["status"] = json!({"phase": "Running"});
+        put(pod);
+    }
+    at
+}
+
+async fn successors(at: &Harness) -> Vec<Value> {
+    let listed = at.run("get pods -l pontoon/successor -o json").await.output;
+    let mut list: Value = serde_json::from_str(&listed).unwrap();
+    serde_json::from_value(list["items"].take()).unwrap()
+}
+
+#[tokio::test]
+async fn without_apply_the_moves_are_shown_and_nothing_is_written() {
+    let at = uneven(|_| {}).await;
+    let before = at.cluster.revision();
+    assert_eq!(
+        at.run("rebalance").await.fine(),
+        format!("{MOVE}Nothing was changed. `pontoon rebalance --apply` makes the moves.\n")
+    );
+    assert_eq!(at.cluster.revision(), before);
+}
+
+#[tokio::test]
+async fn pods_that_must_not_move_are_counted_with_the_reason() {
+    let volume = |source: &str, value| json!([{"name": "v", source: value}]);
+    let unsafe_to_evict = json!({"cluster-autoscaler.kubernetes.io/safe-to-evict": "false"});
+    let no_surge = json!({"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}});
+    for (kind, part, field, value, reason) in [
+        (
+            "Pod",
+            "metadata",
+            "ownerReferences",
+            json!([]),
+            "not of a Deployment",
+        ),
+        (
+            "Pod",
+            "metadata",
+            "ownerReferences",
+            owner("StatefulSet", "db"),
+            "not of a Deployment",
+        ),
+        (
+            "Pod",
+            "metadata",
+            "annotations",
+            unsafe_to_evict,
+            "marked as not safe",
+        ),
+        (
+            "Pod",
+            "spec",
+            "volumes",
+            volume("persistentVolumeClaim", json!({"claimName": "c"})),
+            "with a claim",
+        ),
+        (
+            "Pod",
+            "spec",
+            "volumes",
+            volume("hostPath", json!({"path": "/srv"})),
+            "with a hostPath",
+        ),
+        (
+            "Pod",
+            "spec",
+            "volumes",
+            volume("emptyDir", json!({})),
+            "with an emptyDir",
+        ),
+        (
+            "ReplicaSet",
+            "status",
+            "availableReplicas",
+            json!(1),
+            "of a workload that rolls out",
+        ),
+        (
+            "Deployment",
+            "status",
+            "updatedReplicas",
+            json!(1),
+            "of a workload that rolls out",
+        ),
+        (
+            "Deployment",
+            "spec",
+            "strategy",
+            json!({"type": "Recreate"}),
+            "of a Deployment that allows no",
+        ),
+        (
+            "Deployment",
+            "spec",
+            "strategy",
+            no_surge,
+            "of a Deployment that allows no",
+        ),
+    ] {
+        let at = uneven(|object| {
+            if object["kind"] == kind {
+                object[part][field] = value.clone();
+            }
+        })
+        .await;
+        let told = at.run("rebalance --apply --timeout 1s").await.fine();
+        assert!(
+            told.starts_with(&format!("PODS   CANNOT MOVE\n2      {reason}")),
+            "{told}"
+        );
+        assert!(
+            told.ends_with("No move would even out the load.\n"),
+            "{told}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_budget_holds_a_move_unless_the_new_pod_keeps_it() {
+    let at = uneven(|_| {}).await;
+    for (member, number, moves) in [("maxUnavailable", 0, false), ("minAvailable", 2, true)] {
+        at.cluster.put(json!({
+            "apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
+            "metadata": {"name": "web", "namespace": "default"},
+            "spec": {member: number, "selector": {"matchLabels": {"app": "web"}}},
+            "status": {"disruptionsAllowed": 0, "currentHealthy": 2, "desiredHealthy": 2, "expectedPods": 2},
+        }));
+        assert_eq!(at.run("rebalance").await.fine().starts_with(MOVE), moves);
+    }
+}
+
+#[tokio::test]
+async fn a_move_makes_a_successor_for_the_node_and_waits_until_it_has_the_place() {
+    let at = uneven(|_| {}).await;
+    let controller = async {
+        let mut pod = loop {
+            if let Some(pod) = successors(&at).await.pop() {
+                break pod;
+            }
+        };
+        assert_eq!(pod["metadata"]["ownerReferences"][0]["uid"], "uid-web-1");
+        let required = &pod["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
+        assert_eq!(
+            required["nodeSelectorTerms"][0]["matchFields"][0]["values"],
+            json!(["n1"])
+        );
+        pod["metadata"]["labels"] = json!({"app": "web"});
+        at.cluster.put(pod.clone());
+        pod["metadata"]["name"].as_str().unwrap().to_owned()
+    };
+    let moving = async { at.run("rebalance --apply").await.fine() };
+    let (told, name) = tokio::join!(moving, controller);
+    assert_eq!(
+        told,
+        format!("{MOVE}pod default/web-1 moved to n1 as {name}\n")
+    );
+}
+
+#[tokio::test]
+async fn a_successor_that_is_not_ready_in_time_is_taken_back() {
+    let at = uneven(|_| {}).await;
+    let told = at.run("rebalance --apply --timeout 1ms").await.failed();
+    assert!(
+        told.contains("was not ready in time, and was deleted"),
+        "{told}"
+    );
+    assert!(told.contains("0 of 1 moves were made"), "{told}");
+    assert!(successors(&at).await.is_empty());
+}

@@ -1,0 +1,138 @@
+//! One move: creates the new pod, and waits until the server has put it in the place of the old.
+
+use super::snapshot::Movable;
+use crate::{
+    console::Console,
+    error::CliError,
+    fields,
+    progress::Progress,
+    session::{Session, found},
+    watching::{self, Watched},
+};
+use pontoon_client::{ClientError, DeleteOptions};
+use serde_json::{Value, json};
+use std::{ops::ControlFlow, time::Duration};
+
+/// The label by which the server knows a successor. It goes when the move is done.
+const SUCCESSOR: &str = "pontoon/successor";
+
+/// The name of the new pod, or why the old one stays.
+type Outcome = Result<String, String>;
+
+pub(super) async fn replace(
+    session: &Session,
+    console: &Console,
+    old: &Movable<'_>,
+    node: &str,
+    timeout: Option<Duration>,
+) -> Result<Outcome, CliError> {
+    let (pods, namespace) = (session.builtin("pods"), fields::namespace(old.set));
+    let body = manifest(old, node).to_string().into();
+    let creating = session.client.create(
+        pods.target(namespace, ""),
+        body,
+        session.write_options(false),
+    );
+    let created = match creating.await {
+        Ok(created) => created.object.unwrap_or_default(),
+        // A quota or a policy of one namespace must not hold up the others.
+        Err(error @ ClientError::Status(_)) => return Ok(Err(error.to_string())),
+        Err(error) => return Err(error.into()),
+    };
+    let name = fields::name(&found(&pods, &created)?.value).to_owned();
+    let waiting = format!("waiting until pod {namespace}/{name} is ready on {node}");
+    let _progress = Progress::new(console.terminal(), waiting);
+    let watched = Watched {
+        resource: pods.clone(),
+        namespace: namespace.to_owned(),
+        name: name.clone(),
+    };
+    let decide = |pod: Option<&Value>| {
+        Ok(outcome(pod).map_or(ControlFlow::Continue(()), ControlFlow::Break))
+    };
+    if let Some(outcome) = watching::until(session, &watched, timeout, decide).await? {
+        return Ok(outcome);
+    }
+    // It is deleted only as it was seen: the server may give it the place at this moment.
+    loop {
+        let pod = session
+            .find_in(&pods, namespace, &name)
+            .await?
+            .map(|pod| pod.value);
+        if let Some(outcome) = outcome(pod.as_ref()) {
+            return Ok(outcome);
+        }
+        let pod = pod.unwrap_or_default();
+        let options = DeleteOptions {
+            revision: fields::text(&pod, "/metadata/resourceVersion")
+                .parse()
+                .unwrap_or(1),
+            ..DeleteOptions::default()
+        };
+        match session
+            .client
+            .delete(pods.target(namespace, &name), options)
+            .await
+        {
+            Ok(_) => return Ok(Err(format!("{name} {}, and was deleted", obstacle(&pod)))),
+            Err(error) if error.is_conflict() || error.is_not_found() => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+}
+
+/// `None` while the move goes on.
+fn outcome(pod: Option<&Value>) -> Option<Outcome> {
+    let Some(pod) = pod.filter(|pod| pod.pointer("/metadata/deletionTimestamp").is_none()) else {
+        return Some(Err("its successor was deleted".to_owned()));
+    };
+    let is_done = pod["metadata"]["labels"].get(SUCCESSOR).is_none();
+    is_done.then(|| Ok(fields::name(pod).to_owned()))
+}
+
+fn obstacle(pod: &Value) -> String {
+    let condition = |kind| fields::condition(pod, kind).unwrap_or(&Value::Null);
+    if condition("PodScheduled")["status"] == "False" {
+        format!(
+            "was not placed ({})",
+            fields::text(condition("PodScheduled"), "/message")
+        )
+    } else if condition("Ready")["status"] == "True" {
+        "was ready, but minReadySeconds, a disruption budget or a server of an older version held it".to_owned()
+    } else {
+        "was not ready in time".to_owned()
+    }
+}
+
+/// A pod of the set's template that the old pod controls. Like the pod of a DaemonSet it names its
+/// node by affinity, so that the scheduler still checks that it fits.
+fn manifest(old: &Movable<'_>, node: &str) -> Value {
+    let (template, owner) = (&old.set["spec"]["template"], &old.pod.metadata);
+    let mut pod = json!({
+        "apiVersion": "v1", "kind": "Pod",
+        "metadata": {
+            "generateName": format!("{}-", fields::name(old.set)),
+            "namespace": fields::namespace(old.set),
+            "ownerReferences": [{"apiVersion": "v1", "kind": "Pod", "name": owner.name, "uid": owner.uid, "controller": true}],
+        },
+        "spec": template["spec"],
+    });
+    for member in ["labels", "annotations", "finalizers"] {
+        if let Some(value) = template["metadata"].get(member) {
+            pod["metadata"][member] = value.clone();
+        }
+    }
+    pod["metadata"]["labels"][SUCCESSOR] = "true".into();
+    let required = &mut pod["spec"]["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
+    let mut terms = fields::list(required, "/nodeSelectorTerms").to_vec();
+    if terms.is_empty() {
+        terms.push(json!({}));
+    }
+    for term in &mut terms {
+        let mut names = fields::list(term, "/matchFields").to_vec();
+        names.push(json!({"key": "metadata.name", "operator": "In", "values": [node]}));
+        term["matchFields"] = names.into();
+    }
+    required["nodeSelectorTerms"] = terms.into();
+    pod
+}
