@@ -1,7 +1,7 @@
 //! The shape every controller has.
 
 use crate::limits::LONGEST_TIMER;
-use crate::node_health::Survey;
+use crate::node_health::{Reach, Survey, Timing};
 use jiff::{SignedDuration, Timestamp};
 use pontoon_api::Part;
 use pontoon_api::deletion::Options;
@@ -75,6 +75,16 @@ pub trait Liveness: Send + Sync {
     /// When this leadership saw a node's object go. `None` when it did not, or has forgotten it.
     fn gone_since(&self, _node: &str) -> Option<Timestamp> {
         None
+    }
+
+    /// The other nodes that probe this one and have reached it before, each with its last result.
+    fn testimony(&self, _node: &str) -> Vec<(String, Reach)> {
+        Vec::new()
+    }
+
+    /// How long this leader waits for silent nodes.
+    fn timing(&self) -> Timing {
+        Timing::STANDARD
     }
 }
 

@@ -27,7 +27,7 @@ use pontoon_state::{Change, Key, Object, View};
 use std::sync::Arc;
 
 pub(crate) const RESOURCE: &str = "deployments.apps";
-const KIND: OwnerKind = OwnerKind {
+pub(crate) const KIND: OwnerKind = OwnerKind {
     api_version: "apps/v1",
     kind: "Deployment",
     resource: RESOURCE,

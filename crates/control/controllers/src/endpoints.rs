@@ -9,6 +9,7 @@ mod members;
 mod mirror;
 mod slices;
 
+use crate::node_health::suspicion;
 use k8s_openapi::api::core::v1::Service;
 use pontoon_api::selector::LabelSelector;
 use pontoon_state::{Change, Key, Object, View};
@@ -48,13 +49,14 @@ fn wake_services(change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
     }
 }
 
-/// Wakes the services of a node's pods when the node comes, goes, or moves to another zone.
+/// Wakes the services of a node's pods when the node comes, goes, moves to another zone, or when a
+/// suspicion of it begins or ends.
 fn wake_services_of_node(change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
     let zone = |node: &Option<Arc<Object>>| {
         node.as_ref()
             .map(|node| node.meta.labels.get(members::ZONE).cloned())
     };
-    if zone(&change.before) == zone(&change.after) {
+    if zone(&change.before) == zone(&change.after) && !suspicion::turns(change) {
         return;
     }
     for pod in view.on_node(&change.object().key.name) {

@@ -74,3 +74,32 @@ pub const POOL_ADDRESSES: usize = 512;
 
 /// LoadBalancer services that one plan writes, so that its transaction stays small.
 pub const BALANCERS_PER_PLAN: usize = 16;
+
+/// How often a node is looked at that has just fallen silent, or is suspected. It adds to the time
+/// until a dead node's pods leave their services.
+pub const SUSPICION_POLL: Duration = Duration::from_millis(200);
+
+/// The same for a node that has long been silent without a suspicion, and during a mass loss.
+pub const SUSPICION_REVIEW: Duration = Duration::from_secs(1);
+
+/// By how much a witness may have lost a node before the servers did. A machine that shuts down
+/// loses its links one after the other; a longer lead means that probes are filtered.
+pub const WITNESS_LEAD: Duration = Duration::from_secs(10);
+
+/// How long a suspected node must answer before it gets traffic. After a boot, its agent needs a
+/// moment to report that the pods are not ready.
+pub const RETURN_WAIT: Duration = Duration::from_secs(2);
+
+/// The same for a node that flaps. Each further failure would cost requests.
+pub const RETURN_WAIT_FLAPPING: Duration = Duration::from_secs(10);
+
+/// How long spare pods stay after their node has returned: its own pods may have to start again.
+pub const SPARES_KEPT: Duration = Duration::from_secs(10);
+
+/// A node flaps when it fails again within this time of its return. Its spare pods then stay as
+/// long, so one generation of them serves all its failures.
+pub const FLAP_WINDOW: Duration = Duration::from_secs(60);
+
+/// Spare pods of a set for each replica. A spare's node may fail too, but pods that tolerate the
+/// suspected node must not multiply on it.
+pub const SPARES_PER_REPLICA: usize = 2;

@@ -6,10 +6,15 @@
 //! Ready, and leave once they no longer tolerate its taint. When most nodes vanish at once
 //! ([`Survey`]), the control plane was probably the one cut off: then nodes are tainted against
 //! further pods only, until most are back.
+//!
+//! [`SuspicionController`] acts much sooner, but does only what can be taken back.
 
 mod eviction;
 mod survey;
+pub(crate) mod suspicion;
 mod taints;
+mod timing;
+mod witnesses;
 
 use crate::controller::{Context, Controller, EventNote, EventType, Intent, Plan, PlanError};
 use crate::glance::mentions;
@@ -24,7 +29,10 @@ use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(crate) use eviction::stays_on_lost_node;
 pub use survey::Survey;
+pub use timing::Timing;
+pub use witnesses::{Reach, SuspicionController};
 
 const RESOURCE: &str = "nodes";
 const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
@@ -92,10 +100,11 @@ impl Controller for NodeHealthController {
         let node: Node = object.decode()?;
         let status = ready(&node).map(|ready| ready.status.as_str());
         let silence = silence(&key.name, context);
+        let grace = context.liveness.timing().grace;
         let grace = if status.is_some() {
-            GRACE
+            grace
         } else {
-            STARTUP_GRACE
+            grace.max(STARTUP_GRACE)
         };
         if silence < grace {
             plan.look_again(grace - silence);

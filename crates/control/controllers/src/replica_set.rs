@@ -5,10 +5,13 @@
 //! first. A template whose pods would not be admitted makes none: the condition ReplicaFailure says
 //! why.
 
+mod spares;
+
 use crate::controller::{
     Context, Controller, EventNote, EventType, Intent, Plan, PlanError, Requeue,
 };
 use crate::limits::{ADMISSION_RETRY, BURST_REPLICAS};
+use crate::node_health::suspicion;
 use crate::ownership::{OwnerKind, claim, selector};
 use crate::pod::{self, Availability};
 use crate::workload::{self, PODS};
@@ -19,6 +22,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::{Part, admission};
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
+use spares::Spares;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -56,6 +60,7 @@ impl Controller for ReplicaSetController {
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         KIND.wakes(&[PODS], change, view, wake);
+        spares::wakes(KIND, change, view, wake);
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
@@ -78,6 +83,7 @@ impl Controller for ReplicationController {
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         LEGACY.wakes(&[PODS], change, view, wake);
+        spares::wakes(LEGACY, change, view, wake);
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
@@ -119,12 +125,18 @@ fn plan(
     }
     let mut pods = Vec::with_capacity(claimed.owned.len());
     for pod in &claimed.owned {
-        pods.push((pod.clone(), pod::outline(pod)?));
+        let mut outline = pod::outline(pod)?;
+        suspicion::discount(view, pod, &mut outline);
+        pods.push((pod.clone(), outline));
     }
     let wanted = usize::try_from(spec.replicas.unwrap_or(1)).unwrap_or(0);
     let active = pods.iter().filter(|(_, pod)| pod::is_active(pod));
+    let template = spec.template.as_ref().and_then(|it| it.spec.as_ref());
+    let spares = Spares::of(view, object, template, &pods, wanted, context)?;
+    let count = active.clone().count();
+    let aim = count.clamp(wanted + spares.least, wanted + spares.most);
     let mut failure = None;
-    match (wanted.checked_sub(active.clone().count()), refused) {
+    match (aim.checked_sub(count), refused) {
         _ if object.meta.deleting => {}
         (Some(1..), Some(why)) => failure = Some(why.to_owned()),
         (_, Some(why)) => plan.note(object, EventType::Warning, "FailedUpdate", why.to_owned()),
@@ -140,7 +152,7 @@ fn plan(
         }
         (None, None) => {
             let active: Vec<_> = active.cloned().collect();
-            delete_surplus(&mut plan, view, object, &active, wanted, context.now)?;
+            delete_surplus(&mut plan, view, object, &active, aim, context.now)?;
         }
     }
     if !plan.writes.is_empty() {
@@ -149,7 +161,11 @@ fn plan(
     }
     // The status follows once the pods are as many as they should be, or nothing else is to be
     // done.
+    spares.leave_out_replaced(&mut pods, wanted);
     update_status(&mut plan, object, &set, &pods, failure, context.now)?;
+    if let Some(wait) = spares.changes_in {
+        plan.look_again(wait);
+    }
     Ok(plan)
 }
 

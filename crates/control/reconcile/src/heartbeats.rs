@@ -9,6 +9,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 use pontoon_controllers::Liveness;
+use pontoon_controllers::node_health::{Reach, Timing};
 use pontoon_controllers::pods::QUARANTINE;
 use pontoon_state::{Change, Object};
 use pontoon_world::World;
@@ -95,6 +96,14 @@ impl Liveness for Heartbeats {
 
     fn gone_since(&self, node: &str) -> Option<Timestamp> {
         self.gone.get(node).and_then(|at| self.time_of(*at))
+    }
+
+    fn testimony(&self, node: &str) -> Vec<(String, Reach)> {
+        self.sessions.testimony(node)
+    }
+
+    fn timing(&self) -> Timing {
+        self.sessions.timing()
     }
 }
 

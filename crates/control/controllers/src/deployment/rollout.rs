@@ -2,6 +2,7 @@
 
 use super::{Revisions, Rollout, Set};
 use crate::controller::{Plan, PlanError};
+use crate::node_health::suspicion;
 use crate::pod::{self, Availability};
 use crate::replica_set;
 use k8s_openapi::api::apps::v1::RollingUpdateDeployment;
@@ -199,6 +200,15 @@ impl Rollout<'_> {
         Ok(active)
     }
 
+    /// The same, where those of suspected nodes are not Ready.
+    fn discounted_pods(&self, set: &Set) -> Result<Vec<(Arc<Object>, Pod)>, PlanError> {
+        let mut pods = self.active_pods(set)?;
+        for (object, pod) in &mut pods {
+            suspicion::discount(self.view, object, pod);
+        }
+        Ok(pods)
+    }
+
     /// What a set asks for, and has by what its pods say: its status follows them a moment later.
     fn count(&self, set: &Set, pods: &[(Arc<Object>, Pod)]) -> Count {
         let spec = set.set.spec.as_ref();
@@ -233,12 +243,16 @@ impl Rollout<'_> {
         let mut counts = Vec::new();
         let mut pods = Vec::new();
         for set in &old {
-            let active = self.active_pods(set)?;
+            let active = self.discounted_pods(set)?;
             counts.push(self.count(set, &active));
             pods.push(active);
         }
         let minimum = self.replicas() - self.max_unavailable();
-        let sizes = shrunk(&counts, self.count(new, &self.active_pods(new)?), minimum);
+        let sizes = shrunk(
+            &counts,
+            self.count(new, &self.discounted_pods(new)?),
+            minimum,
+        );
         for ((set, size), pods) in old.iter().zip(sizes).zip(&pods) {
             let size = size.max(set.desired() - most);
             most -= set.desired() - size;

@@ -1,7 +1,7 @@
 //! Endpoints, for clients that do not read slices.
 
 use super::members::{Member, MemberPort, members};
-use super::{selector, wake_services};
+use super::{selector, wake_services, wake_services_of_node};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::Service;
 use pontoon_api::Part;
@@ -31,6 +31,8 @@ impl Controller for EndpointsController {
         let key = &change.object().key;
         if &*key.resource == RESOURCE {
             wake(Key::new(super::SERVICES, &key.namespace, &key.name));
+        } else if &*key.resource == "nodes" {
+            wake_services_of_node(change, view, wake);
         } else {
             wake_services(change, view, wake);
         }

@@ -1,6 +1,7 @@
 //! The pods behind a service, and the ports they answer on.
 
 use crate::controller::PlanError;
+use crate::node_health::suspicion;
 use crate::{ownership, pod};
 use k8s_openapi::api::core::v1::{Pod, Service, ServicePort};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -49,7 +50,8 @@ pub(super) fn members(
     let namespace = service.metadata.namespace.clone().unwrap_or_default();
     let mut members = Vec::new();
     for object in ownership::selected(view, selector, "pods", &namespace) {
-        let pod: Pod = object.decode()?;
+        let mut pod: Pod = object.decode()?;
+        suspicion::discount(view, object, &mut pod);
         if let Some(mut member) = member(service, &pod) {
             if let Some(node) = &object.meta.node {
                 let node = view.get(&Key::new("nodes", "", node));

@@ -7,7 +7,7 @@
 use crate::controller::{EventNote, EventType, Intent, Plan, PlanError};
 use crate::pod;
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{Node, Pod, Taint, Toleration};
+use k8s_openapi::api::core::v1::{Node, Pod, PodSpec, Taint, Toleration};
 use pontoon_api::deletion::Options;
 use pontoon_state::{Object, View};
 use std::sync::Arc;
@@ -100,6 +100,18 @@ fn leaves_in(pod: &Pod, taints: &[Taint], now: Timestamp) -> Option<Duration> {
         leaves = Some(leaves.map_or(wait, |leaves| leaves.min(wait)));
     }
     leaves
+}
+
+/// Whether a pod is never evicted from a node that does not answer.
+pub(crate) fn stays_on_lost_node(spec: &PodSpec) -> bool {
+    let lost = Taint {
+        key: super::UNREACHABLE.into(),
+        effect: "NoExecute".into(),
+        ..Taint::default()
+    };
+    let all = spec.tolerations.iter().flatten();
+    let mut matching = all.filter(|it| tolerates(it, &lost)).peekable();
+    matching.peek().is_some() && matching.all(|it| it.toleration_seconds.is_none())
 }
 
 fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {

@@ -1,10 +1,12 @@
 //! Whether so many nodes are unwell that the fault is probably here.
 
-use super::{GRACE, ready, silence};
+use super::witnesses::is_watched;
+use super::{ready, silence};
 use crate::controller::Context;
 use k8s_openapi::api::core::v1::Node;
-use pontoon_state::View;
+use pontoon_state::{Object, View};
 use std::cell::OnceCell;
+use std::time::Duration;
 
 /// As few as this may always be given up (Kubernetes' `ComputeZoneState`).
 const FEW: usize = 2;
@@ -14,23 +16,46 @@ const DISRUPTION_PERCENT: usize = 55;
 
 /// What is found out once for all the plans that are made of one view at one time, because it takes a look at every node.
 #[derive(Debug, Default)]
-pub struct Survey(OnceCell<bool>);
+pub struct Survey {
+    disrupted: OnceCell<bool>,
+    mass_loss: OnceCell<bool>,
+}
 
 impl Survey {
     /// Whether no node is well, or most are not. Nodes that were cut off together are given up one after the other, as their last
     /// signs of life were: half the grace counts as silence here, so that the first of them is not alone.
     pub(super) fn is_disrupted(&self, view: &View, context: &Context<'_>) -> bool {
-        *self.0.get_or_init(|| {
-            let (mut all, mut unwell) = (0, 0);
-            for object in view.list(super::RESOURCE, None) {
-                let is_ready =
-                    |node: Node| ready(&node).is_some_and(|ready| ready.status == "True");
-                let is_well = silence(&object.key.name, context) < GRACE / 2
-                    && object.decode().is_ok_and(is_ready);
-                all += 1;
-                unwell += usize::from(!is_well);
-            }
-            unwell == all || (unwell > FEW && unwell * 100 >= all * DISRUPTION_PERCENT)
-        })
+        let patience = context.liveness.timing().grace / 2;
+        *self
+            .disrupted
+            .get_or_init(|| most_are_unwell(view, context, |_| patience))
     }
+
+    /// The same in the seconds of a suspicion, for the nodes that can be suspected.
+    pub(crate) fn is_mass_loss(&self, view: &View, context: &Context<'_>) -> bool {
+        let timing = context.liveness.timing();
+        let patience = |node: &Object| match timing.suspect {
+            Some(after) if is_watched(node) => after * 2 / 3,
+            _ => timing.grace / 2,
+        };
+        *self
+            .mass_loss
+            .get_or_init(|| most_are_unwell(view, context, patience))
+    }
+}
+
+fn most_are_unwell(
+    view: &View,
+    context: &Context<'_>,
+    patience: impl Fn(&Object) -> Duration,
+) -> bool {
+    let (mut all, mut unwell) = (0, 0);
+    for object in view.list(super::RESOURCE, None) {
+        let is_ready = |node: Node| ready(&node).is_some_and(|ready| ready.status == "True");
+        let is_well = silence(&object.key.name, context) < patience(object)
+            && object.decode().is_ok_and(is_ready);
+        all += 1;
+        unwell += usize::from(!is_well);
+    }
+    unwell == all || (unwell > FEW && unwell * 100 >= all * DISRUPTION_PERCENT)
 }

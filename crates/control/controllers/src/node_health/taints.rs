@@ -1,5 +1,6 @@
 //! The taints that stand for a node's conditions.
 
+use super::suspicion::SUSPECTED;
 use super::{UNREACHABLE, ready};
 use crate::controller::{Intent, PlanError};
 use jiff::Timestamp;
@@ -15,7 +16,8 @@ const NO_SCHEDULE: &str = "NoSchedule";
 const NO_EXECUTE: &str = "NoExecute";
 
 /// The taints for conditions that are True.
-const TROUBLES: [(&str, &str); 4] = [
+const TROUBLES: [(&str, &str); 5] = [
+    (SUSPECTED, UNREACHABLE),
     ("MemoryPressure", "node.kubernetes.io/memory-pressure"),
     ("DiskPressure", "node.kubernetes.io/disk-pressure"),
     ("PIDPressure", "node.kubernetes.io/pid-pressure"),
@@ -55,7 +57,9 @@ fn wanted(node: &Node, evicts: bool) -> Vec<(&'static str, &'static str)> {
         .and_then(|status| status.conditions.as_ref());
     for (kind, key) in TROUBLES {
         let mut conditions = conditions.into_iter().flatten();
-        if conditions.any(|condition| condition.type_ == kind && condition.status == "True") {
+        if conditions.any(|condition| condition.type_ == kind && condition.status == "True")
+            && !wanted.contains(&(key, NO_SCHEDULE))
+        {
             wanted.push((key, NO_SCHEDULE));
         }
     }

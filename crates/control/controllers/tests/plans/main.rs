@@ -14,6 +14,7 @@ mod preemption;
 mod services;
 mod sets;
 mod successors;
+mod suspicion;
 mod volumes;
 mod workloads;
 mod world;

@@ -7,7 +7,7 @@ pub use steps::{ask, workload};
 use bytes::Bytes;
 use jiff::{SignedDuration, Timestamp};
 use pontoon_api::{Term, kinds};
-use pontoon_controllers::node_health::Survey;
+use pontoon_controllers::node_health::{Reach, Survey};
 use pontoon_controllers::{Context, Controller, Intent, Liveness, Plan, Requeue};
 use pontoon_state::{
     Command, Entry, Key, Machine, MemKv, Object, Outcome, Transaction, View, encode,
@@ -30,18 +30,23 @@ pub fn ago(seconds: i64) -> String {
 #[derive(Default)]
 pub struct World {
     pub view: Arc<View>,
-    silent: BTreeMap<String, i64>,
+    silent: BTreeMap<String, Option<i64>>,
+    testimony: BTreeMap<String, Vec<(String, Reach)>>,
     gone: BTreeMap<String, i64>,
 }
 
 impl Liveness for World {
     fn last_heard(&self, node: &str) -> Option<Timestamp> {
-        let seconds = self.silent.get(node).copied().unwrap_or(0);
+        let seconds = self.silent.get(node).copied().unwrap_or(Some(0))?;
         Some(now() - SignedDuration::from_secs(seconds))
     }
 
     fn leading_since(&self) -> Timestamp {
         Timestamp::UNIX_EPOCH
+    }
+
+    fn testimony(&self, node: &str) -> Vec<(String, Reach)> {
+        self.testimony.get(node).cloned().unwrap_or_default()
     }
 
     fn gone_since(&self, node: &str) -> Option<Timestamp> {
@@ -88,8 +93,7 @@ impl World {
         ));
         Self {
             view: applied.view,
-            silent: BTreeMap::new(),
-            gone: BTreeMap::new(),
+            ..Self::default()
         }
     }
 
@@ -101,7 +105,20 @@ impl World {
 
     /// With a node that was last heard of so many seconds ago.
     pub fn silent(mut self, node: &str, seconds: i64) -> Self {
-        self.silent.insert(node.to_owned(), seconds);
+        self.silent.insert(node.to_owned(), Some(seconds));
+        self
+    }
+
+    /// With a node that this leader has not heard of.
+    pub fn never_heard(mut self, node: &str) -> Self {
+        self.silent.insert(node.to_owned(), None);
+        self
+    }
+
+    /// With what a witness says of a node.
+    pub fn witnessed(mut self, node: &str, witness: &str, reach: Reach) -> Self {
+        let all = self.testimony.entry(node.to_owned()).or_default();
+        all.push((witness.to_owned(), reach));
         self
     }
 

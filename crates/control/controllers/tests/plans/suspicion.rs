@@ -1,0 +1,297 @@
+//! Nodes that neither servers nor other nodes reach: the verdict, services, and spare pods.
+
+use crate::world::{World, ago, ask, looks_again, object, owner, workload, written};
+use pontoon_controllers::endpoints::{EndpointSliceController, EndpointsController};
+use pontoon_controllers::node_health::{NodeHealthController, Reach, SuspicionController};
+use pontoon_controllers::replica_set::ReplicaSetController;
+use pontoon_controllers::{Controller, deployment::DeploymentController};
+use serde_json::{Value, json};
+use std::time::Duration;
+
+const SET: &str = "replicasets.apps/default/w";
+
+fn node(name: &str) -> Value {
+    let probes = json!({"type": "PodsUnreachable", "status": "False"});
+    json!({
+        "apiVersion": "v1", "kind": "Node", "metadata": {"name": name},
+        "status": {"conditions": [probes, {"type": "Ready", "status": "True"}]},
+    })
+}
+
+/// Node `a` with the condition Suspected, which changed so many seconds ago.
+fn a(status: &str, reason: &str, seconds: i64) -> Value {
+    let mut node = node("a");
+    let condition = json!({"type": "Suspected", "status": status, "reason": reason, "lastTransitionTime": ago(seconds)});
+    let conditions = node["status"]["conditions"].as_array_mut();
+    conditions.unwrap().insert(0, condition);
+    node
+}
+
+fn cluster(a: Value, more: impl IntoIterator<Item = Value>) -> World {
+    World::of([a, node("b"), node("c"), node("d")].into_iter().chain(more))
+}
+
+fn lost(seconds: u64) -> Reach {
+    Reach::Lost(Duration::from_secs(seconds))
+}
+
+/// The condition that is written for node `a`.
+fn verdict(world: &World) -> Option<Value> {
+    let plan = world.plan(&SuspicionController, "nodes//a");
+    let writes = !plan.writes.is_empty();
+    assert!(writes || looks_again(&plan).is_some_and(|seconds| seconds <= 2));
+    writes.then(|| written(&plan, 0)["status"]["conditions"][0].clone())
+}
+
+#[test]
+fn a_node_is_suspected_only_when_it_is_silent_and_no_witness_reaches_it() {
+    let cases = [
+        ("it is dead", 2, vec![lost(2), lost(2)], true),
+        ("it has one witness", 2, vec![lost(2)], true),
+        ("it is cut from nodes only", 1, vec![lost(9)], false),
+        ("it lost the servers", 30, vec![Reach::Pods], false),
+        ("one reaches it", 5, vec![lost(5), Reach::Pods], false),
+        ("its machine runs", 5, vec![lost(5), Reach::Machine], false),
+        ("one has just lost it", 5, vec![lost(5), lost(1)], false),
+        ("nobody ever reached it", 30, vec![], false),
+        ("it filters ICMP by now", 5, vec![lost(600)], false),
+        ("one was cut long ago", 2, vec![lost(600), lost(2)], true),
+    ];
+    for (case, silent, reaches, suspected) in cases {
+        let mut world = cluster(node("a"), []).silent("a", silent);
+        for (witness, reach) in ["b", "c"].into_iter().zip(reaches) {
+            world = world.witnessed("a", witness, reach);
+        }
+        let status = verdict(&world).map(|condition| condition["status"].clone());
+        assert_eq!(status, suspected.then(|| json!("True")), "{case}");
+    }
+}
+
+#[test]
+fn a_silent_witness_neither_accuses_nor_defends() {
+    let world = || cluster(node("a"), []).silent("a", 3).silent("b", 3);
+    assert_eq!(verdict(&world().witnessed("a", "b", lost(3))), None);
+    let both = world().witnessed("a", "b", Reach::Pods);
+    let condition = verdict(&both.witnessed("a", "c", lost(3))).unwrap();
+    assert!(condition["message"].as_str().unwrap().contains("answer c:"));
+}
+
+#[test]
+fn the_node_of_an_agent_that_does_not_probe_is_never_suspected() {
+    let mut old = node("a");
+    old["status"]["conditions"] = json!([{"type": "Ready", "status": "True"}]);
+    let world = cluster(old, []).silent("a", 3).witnessed("a", "b", lost(3));
+    let plan = world.plan(&SuspicionController, "nodes//a");
+    assert!(plan.writes.is_empty() && looks_again(&plan).is_none());
+}
+
+#[test]
+fn a_mass_loss_makes_no_suspect_and_no_spare() {
+    let most = |world: World| world.silent("a", 9).silent("b", 9).silent("c", 9);
+    let world = most(cluster(node("a"), [])).witnessed("a", "d", lost(9));
+    assert_eq!(verdict(&world), None);
+    let world = most(cluster(a("True", "NotReached", 6), set(json!({}))));
+    assert_eq!(changes(&world), (0, 0));
+}
+
+#[test]
+fn a_suspicion_ends_when_the_node_has_answered_for_a_while() {
+    let gone = || cluster(a("True", "NotReached", 20), []).silent("a", 22);
+    assert_eq!(verdict(&gone()), None, "the witnesses have restarted");
+    let boots = gone().witnessed("a", "b", Reach::Machine);
+    assert_eq!(verdict(&boots), None);
+    assert_eq!(verdict(&gone().never_heard("a")), None, "a new leader");
+    for back in [
+        gone().silent("a", 0),
+        gone().witnessed("a", "b", Reach::Pods),
+    ] {
+        let condition = verdict(&back).unwrap();
+        assert_eq!(condition["status"], "True");
+        assert_eq!(condition["lastHeartbeatTime"], ago(0));
+        assert_eq!(condition["lastTransitionTime"], ago(20));
+    }
+    let answering = |reason, seconds| {
+        let mut node = a("True", reason, 20);
+        node["status"]["conditions"][0]["lastHeartbeatTime"] = ago(seconds).into();
+        cluster(node, [])
+    };
+    assert_eq!(verdict(&answering("NotReached", 1)), None);
+    assert_eq!(verdict(&answering("Flapping", 9)), None);
+    for (reason, seconds) in [("NotReached", 2), ("Flapping", 10), ("NotReached", -3_600)] {
+        let condition = verdict(&answering(reason, seconds)).unwrap();
+        assert_eq!(condition["status"], "False", "{reason} {seconds}");
+    }
+    let again = verdict(&answering("NotReached", 1).silent("a", 2)).unwrap();
+    assert!(again["status"] == "True" && again["lastHeartbeatTime"].is_null());
+}
+
+#[test]
+fn a_node_that_fails_again_within_a_minute_flaps() {
+    for (returned, reason) in [(59, "Flapping"), (60, "NotReached")] {
+        let world = cluster(a("False", "Returned", returned), []).silent("a", 2);
+        let condition = verdict(&world.witnessed("a", "b", lost(2))).unwrap();
+        assert_eq!(condition["reason"], reason);
+    }
+}
+
+#[test]
+fn a_suspected_node_gets_no_new_pods_and_loses_none() {
+    let world = cluster(a("True", "NotReached", 30), set(json!({}))).silent("a", 32);
+    let plan = world.plan(&NodeHealthController, "nodes//a");
+    assert_eq!(plan.writes.len(), 1);
+    let taints = written(&plan, 0)["spec"]["taints"].as_array().unwrap();
+    assert_eq!(taints.len(), 1);
+    assert_eq!(taints[0]["key"], "node.kubernetes.io/unreachable");
+    assert_eq!(taints[0]["effect"], "NoSchedule");
+}
+
+fn pod(name: &str, node: &str, spec: &Value) -> Value {
+    let owners = [owner("ReplicaSet", "w", true)];
+    let metadata = json!({"labels": {"app": "w"}, "ownerReferences": owners});
+    let mut pod = object("v1", "Pod", name, metadata);
+    pod["spec"] = json!({"containers": []});
+    ask(spec.clone())(&mut pod);
+    pod["spec"]["nodeName"] = node.into();
+    pod["status"] = json!({
+        "phase": "Running", "podIP": format!("10.1.0.{}", name.as_bytes()[0]),
+        "conditions": [{"type": "Ready", "status": "True"}],
+    });
+    pod
+}
+
+/// A set of two with these members in its pods' spec. Its pod `p` is on node `a`.
+fn set(spec: Value) -> Vec<Value> {
+    let mut set = workload("ReplicaSet", json!({"replicas": 2}));
+    ask(spec.clone())(&mut set["spec"]["template"]);
+    let account = object("v1", "ServiceAccount", "default", json!({}));
+    vec![set, pod("p", "a", &spec), pod("q", "b", &spec), account]
+}
+
+fn with_spare() -> Vec<Value> {
+    let mut objects = set(json!({}));
+    objects.push(pod("s", "c", &json!({})));
+    objects
+}
+
+/// How many pods the set creates and deletes.
+fn changes(world: &World) -> (usize, usize) {
+    let writes = world.writes(&ReplicaSetController, SET);
+    let count = |verb| writes.iter().filter(|it| it.starts_with(verb)).count();
+    (count("create"), count("delete"))
+}
+
+#[test]
+fn the_pods_of_a_suspected_node_leave_their_services() {
+    let mut service = object("v1", "Service", "web", json!({}));
+    service["spec"] =
+        json!({"clusterIP": "10.96.0.9", "selector": {"app": "w"}, "ports": [{"port": 80}]});
+    for (status, serves) in [("True", false), ("False", true)] {
+        let objects = set(json!({})).into_iter().chain([service.clone()]);
+        let world = cluster(a(status, "NotReached", 0), objects);
+        let plan = |controller: &dyn Controller| world.plan(controller, "services/default/web");
+        let slice = plan(&EndpointSliceController);
+        let endpoints = &written(&slice, 0)["endpoints"];
+        assert_eq!(endpoints[0]["conditions"]["ready"], serves);
+        assert_eq!(endpoints[0]["conditions"]["serving"], serves);
+        assert_eq!(endpoints[1]["conditions"]["ready"], true);
+        let legacy = plan(&EndpointsController);
+        let unready = &written(&legacy, 0)["subsets"][0]["notReadyAddresses"];
+        assert_eq!(unready[0].is_null(), serves);
+    }
+}
+
+#[test]
+fn a_set_makes_one_spare_after_five_seconds_and_counts_each_replica_once() {
+    let counts = |world: &World| {
+        let plan = world.plan(&ReplicaSetController, SET);
+        let status = &written(&plan, 0)["status"];
+        json!([
+            status["replicas"],
+            status["readyReplicas"],
+            looks_again(&plan)
+        ])
+    };
+    let early = cluster(a("True", "NotReached", 2), set(json!({})));
+    assert_eq!(counts(&early), json!([2, 1, 3]));
+    let due = cluster(a("True", "NotReached", 5), set(json!({})));
+    assert_eq!(changes(&due), (1, 0));
+    let done = cluster(a("True", "NotReached", 5), with_spare());
+    assert_eq!(counts(&done), json!([2, 2, null]));
+}
+
+#[test]
+fn the_surplus_goes_after_the_return_and_a_node_that_flaps_keeps_its_spares() {
+    for (status, reason, seconds, deleted) in [
+        ("False", "Returned", 9, 0),
+        ("False", "Returned", 10, 1),
+        ("True", "Flapping", 0, 0),
+        ("True", "Flapping", 30, 0),
+        ("False", "Flapping", 59, 0),
+        ("False", "Flapping", 60, 1),
+    ] {
+        let world = cluster(a(status, reason, seconds), with_spare());
+        assert_eq!(changes(&world), (0, deleted), "{reason} {seconds}");
+    }
+    let in_time = cluster(a("False", "Returned", 1), set(json!({})));
+    assert_eq!(changes(&in_time), (0, 0));
+}
+
+#[test]
+fn what_must_be_one_gets_no_spare() {
+    let suspected = |objects: Vec<Value>| changes(&cluster(a("True", "NotReached", 30), objects)).0;
+    let claim = json!({"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "c"}}]});
+    for spec in [
+        claim.clone(),
+        json!({"volumes": [{"name": "v", "ephemeral": {}}]}),
+        json!({"resourceClaims": [{"name": "c", "resourceClaimName": "c"}]}),
+        json!({"tolerations": [{"operator": "Exists"}]}),
+        json!({"nodeName": "a"}),
+    ] {
+        assert_eq!(suspected(set(spec.clone())), 0, "{spec}");
+    }
+    let mut older_than_the_template = set(json!({}));
+    older_than_the_template[1] = pod("p", "a", &claim);
+    assert_eq!(suspected(older_than_the_template), 0);
+    for (kind, strategy, spares) in [
+        ("Deployment", json!({}), 1),
+        ("Deployment", json!({"type": "Recreate"}), 0),
+        ("Deployment", json!({"rollingUpdate": {"maxSurge": 0}}), 0),
+        ("Rollout", json!({}), 0),
+    ] {
+        let mut objects = set(json!({}));
+        let mut reference = owner("Deployment", "w", true);
+        (reference["kind"], reference["uid"]) = (kind.into(), "d".into());
+        objects[0]["metadata"]["ownerReferences"] = json!([reference]);
+        let mut deployment = workload("Deployment", json!({"strategy": strategy}));
+        deployment["metadata"]["uid"] = "d".into();
+        objects.push(deployment);
+        assert_eq!(suspected(objects), spares, "{kind} {strategy}");
+    }
+}
+
+#[test]
+fn spares_that_land_on_the_suspected_node_do_not_multiply() {
+    let mut objects = set(json!({}));
+    objects.extend(["r", "s", "t", "u"].map(|name| pod(name, "a", &json!({}))));
+    let world = cluster(a("True", "NotReached", 30), objects);
+    assert_eq!(changes(&world), (0, 0));
+}
+
+#[test]
+fn a_rollout_does_not_count_on_the_pod_of_a_suspected_node() {
+    let strategy = json!({"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}});
+    let mut deployment = workload("Deployment", json!({"replicas": 2, "strategy": strategy}));
+    deployment["metadata"]["uid"] = "d".into();
+    deployment["spec"]["template"]["spec"]["containers"][0]["image"] = "second".into();
+    let mut objects = set(json!({}));
+    let mut reference = owner("Deployment", "w", true);
+    reference["uid"] = "d".into();
+    objects[0]["metadata"]["ownerReferences"] = json!([reference]);
+    objects[0]["metadata"]["labels"] = json!({"app": "w"});
+    // Of equal pods the first by name would go.
+    (objects[1], objects[2]) = (pod("p", "b", &json!({})), pod("q", "a", &json!({})));
+    objects.push(deployment);
+    let world = cluster(a("True", "NotReached", 1), objects);
+    let world = world.settled(&DeploymentController, "deployments.apps/default/w");
+    assert_eq!(world.names("pods"), ["p"]);
+}
