@@ -3,6 +3,7 @@
 
 mod access;
 mod address;
+mod node_timing;
 pub mod settings;
 
 use crate::limits::{HISTORY_SECONDS, SNAPSHOT_ENTRIES};
@@ -93,6 +94,8 @@ pub struct Config {
     pub snapshot_entries: u64,
     /// How long old revisions are kept.
     pub history: Duration,
+    /// How long the leader waits for silent nodes.
+    pub node_timing: pontoon_controllers::node_health::Timing,
     /// What the keyring is wrapped with.
     pub wrapping: Wrapping,
     /// Sign-in and the audit log.
@@ -265,6 +268,7 @@ impl Config {
             token: given(SECRET),
             snapshot_entries,
             history: Duration::from_secs(history_seconds),
+            node_timing: node_timing::read(text, wrong)?,
             wrapping: wrapping(given, wrong)?,
             access: access::Access::read(given, wrong)?,
             repair: is_auto("repair")?,

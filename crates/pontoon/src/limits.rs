@@ -72,6 +72,15 @@ pub(crate) const WATCHER_PATIENCE: Duration = Duration::from_secs(30);
 /// museum.
 pub(crate) const HISTORY_SECONDS: std::ops::RangeInclusive<u64> = 10..=604_800;
 
+/// What `--node-suspect-seconds` may be. A sign of life may need a second to reach the leader.
+pub(crate) const NODE_SUSPECT_SECONDS: std::ops::RangeInclusive<u64> = 2..=3_600;
+
+/// What `--node-spare-seconds` may be. After a day, pods have long been evicted.
+pub(crate) const NODE_SPARE_SECONDS: std::ops::RangeInclusive<u64> = 0..=86_400;
+
+/// What `--node-grace-seconds` may be. Half of it must hold a Lease's ten seconds between renewals.
+pub(crate) const NODE_GRACE_SECONDS: std::ops::RangeInclusive<u64> = 20..=3_600;
+
 /// How often an agent checks that the machine still has its address. A look is four system calls.
 pub(crate) const ADDRESS_LOOK_PERIOD: Duration = Duration::from_millis(250);
 

@@ -1,6 +1,7 @@
 //! The one place where services are joined.
 
 mod acme;
+mod liveness;
 mod planner;
 #[cfg(test)]
 mod rotation;
@@ -15,17 +16,15 @@ use crate::limits::{HAND_OVER, REMEMBER_PERIOD, TELL_PERIOD, WAIT_PAUSE};
 use crate::sealing;
 use crate::server_record::ServerRecord;
 use anyhow::{Context as _, anyhow};
-use jiff::Timestamp;
-use parking_lot::Mutex;
+use liveness::LeaderLiveness;
 use planner::Forecaster;
-use pontoon_api::Term;
 use pontoon_apiserver::authorize::BuiltIn;
 use pontoon_apiserver::gauges::Gauges;
-use pontoon_apiserver::{ApiServer, NodeLiveness, Others, Parts, grpc};
+use pontoon_apiserver::{ApiServer, Others, Parts, grpc};
 use pontoon_consensus::{Consensus, Standing, TlsParts, Tuning};
 use pontoon_controllers::autoscaler::Autoscaler;
+use pontoon_controllers::catalog;
 use pontoon_controllers::service_ranges::ServiceRanges;
-use pontoon_controllers::{Liveness, catalog};
 use pontoon_identity::{Authorities, ServerNames, tls};
 use pontoon_reconcile::Reconciler;
 use pontoon_state::level::{self, LEVEL};
@@ -232,6 +231,7 @@ impl ControlPlane {
             api.liveness(),
             replica.clone(),
             world.clone(),
+            config.node_timing,
         ));
         let mut tasks = JoinSet::new();
         let stop = CancellationToken::new();
@@ -594,51 +594,5 @@ impl Others for OtherServers {
 
     fn forget(&self, id: u64) {
         self.0.forget_peer(id);
-    }
-}
-
-/// When nodes were last heard of, as the controllers ask it: a new leadership gives every node its
-/// whole grace again.
-struct LeaderLiveness {
-    nodes: NodeLiveness,
-    replica: Arc<dyn Replica>,
-    world: World,
-    since: Mutex<(Term, Timestamp)>,
-}
-
-impl LeaderLiveness {
-    fn new(nodes: NodeLiveness, replica: Arc<dyn Replica>, world: World) -> Self {
-        let since = Mutex::new((replica.leadership().term, world.now()));
-        Self {
-            nodes,
-            replica,
-            world,
-            since,
-        }
-    }
-}
-
-impl Liveness for LeaderLiveness {
-    fn last_heard(&self, node: &str) -> Option<Timestamp> {
-        let ago = self
-            .world
-            .clock()
-            .monotonic()
-            .checked_sub(self.nodes.last(node)?)?;
-        let heard = self
-            .world
-            .now()
-            .checked_sub(jiff::SignedDuration::try_from(ago).ok()?)
-            .ok()?;
-        Some(heard.max(self.leading_since()))
-    }
-
-    fn leading_since(&self) -> Timestamp {
-        let mut since = self.since.lock();
-        let term = self.replica.leadership().term;
-        if since.0 != term {
-            *since = (term, self.world.now());
-        }
-        since.1
     }
 }

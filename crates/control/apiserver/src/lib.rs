@@ -43,7 +43,7 @@ pub mod verbs;
 
 pub use bootstrap::bootstrap;
 pub use error::VerbError;
-pub use node_service::{Alone, NodeLiveness, NodeService, Others};
+pub use node_service::{Alone, NodeLiveness, NodeService, Others, PeerPath};
 pub use planner::Planner;
 pub use pontoon_objects::services;
 pub use registrar::{Registrar, RegistrarError};

@@ -242,9 +242,18 @@ pub const SESSION_MESSAGES: usize = 256;
 /// node.
 pub const HEARTBEAT: Duration = Duration::from_secs(4);
 
-/// How often a server tells the leader which nodes it has heard of: a fraction of their grace, and
-/// cheap, since it is one message for all nodes.
-pub const SIGNS_PERIOD: Duration = Duration::from_secs(1);
+/// How often a server tells the leader which nodes it has heard of: a fraction of the silence after
+/// which a node can be suspected, and cheap, since it is one message for all nodes.
+pub const SIGNS_PERIOD: Duration = Duration::from_millis(500);
+
+/// Nodes in one note of paths. Agents probe four.
+pub const PATHS_PER_NODE: usize = 16;
+
+/// The size of such a note, with the longest names.
+pub const PATHS_BYTES: usize = 8 << 10;
+
+/// How long such a note counts. Agents repeat it every two seconds.
+pub const PATHS_KEPT: Duration = Duration::from_secs(8);
 
 /// For the leader's answer to that.
 pub const SIGNS_DEADLINE: Duration = Duration::from_secs(2);

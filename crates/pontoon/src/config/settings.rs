@@ -25,6 +25,9 @@ const SERVER_SETTINGS: &[&str] = &[
     "token",
     "snapshot-entries",
     "history-seconds",
+    "node-suspect-seconds",
+    "node-spare-seconds",
+    "node-grace-seconds",
     "new-formats",
     "repair",
 ];
@@ -102,6 +105,24 @@ pub(super) const SETTINGS: &[Setting] = &[
         value: "N",
         default: "300",
         help: "How long old revisions are kept, for watches that resume and for --at. The same on all servers",
+    },
+    Setting {
+        name: "node-suspect-seconds",
+        value: "N|off",
+        default: "2",
+        help: "A node that neither servers nor other nodes reach for this long gets no traffic. The same on all servers",
+    },
+    Setting {
+        name: "node-spare-seconds",
+        value: "N",
+        default: "5",
+        help: "How long after that ReplicaSets start spare pods on other nodes. The same on all servers",
+    },
+    Setting {
+        name: "node-grace-seconds",
+        value: "N",
+        default: "50",
+        help: "A node that is silent for this long is not ready, and the toleration time of its pods begins. The same on all servers",
     },
     Setting {
         name: "encryption-key-file",

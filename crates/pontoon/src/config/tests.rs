@@ -46,6 +46,31 @@ fn history_is_kept_for_five_minutes_or_as_long_as_is_said() {
 }
 
 #[test]
+fn the_times_of_a_failed_node_are_settings() {
+    let timing = |flags: &[&str]| read(flags, &[]).map(|config| config.node_timing);
+    let standard = pontoon_controllers::node_health::Timing::STANDARD;
+    assert_eq!(timing(&[]).unwrap(), standard);
+    let flags = [
+        "--node-suspect-seconds=off",
+        "--node-spare-seconds=0",
+        "--node-grace-seconds=20",
+    ];
+    let set = timing(&flags).unwrap();
+    assert_eq!(
+        (set.suspect, set.spare.as_secs(), set.grace.as_secs()),
+        (None, 0, 20)
+    );
+    for (flag, said) in [
+        ("--node-suspect-seconds=1", "from 2 to 3600, or off"),
+        ("--node-spare-seconds=5s", "from 0 to 86400"),
+        ("--node-grace-seconds=19", "from 20 to 3600"),
+    ] {
+        let error = timing(&[flag]).unwrap_err().to_string();
+        assert!(error.contains(said), "{error}");
+    }
+}
+
+#[test]
 fn a_flag_wins_over_the_environment_over_the_file_over_the_default() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("pontoon.yaml");

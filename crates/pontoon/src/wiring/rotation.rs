@@ -4,6 +4,8 @@
 
 use super::*;
 use crate::{config, joining, server_record};
+use jiff::Timestamp;
+use parking_lot::Mutex;
 use pontoon_apiserver::registrar::Wanted;
 use pontoon_client::messages::{CreateRequest, Target, WatchRequest};
 use pontoon_client::{Transport, transport};

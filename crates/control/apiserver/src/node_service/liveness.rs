@@ -1,8 +1,9 @@
 //! When each node was last heard of. Soft state of one server: it is not in the log, and after a change of
 //! leader every node gets its full grace period again.
 
+use super::testimony::{PeerPath, Testimony};
 use parking_lot::RwLock;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use std::time::Duration;
 #[derive(Debug, Clone, Default)]
 pub struct NodeLiveness {
     heard: Arc<RwLock<HashMap<String, Duration>>>,
+    testimony: Arc<RwLock<Testimony>>,
 }
 
 impl NodeLiveness {
@@ -30,8 +32,19 @@ impl NodeLiveness {
         self.heard.read().get(node).copied()
     }
 
+    /// The nodes that probe this one, each with its last result. Only the leader knows any.
+    #[must_use]
+    pub fn testimony(&self, node: &str, now: Duration) -> Vec<(String, PeerPath)> {
+        self.testimony.read().about(node, now)
+    }
+
+    pub(super) fn testify(&self, witness: &str, paths: BTreeMap<String, PeerPath>, now: Duration) {
+        self.testimony.write().replace(witness, paths, now);
+    }
+
     /// Forgets a node whose object is gone.
     pub fn forget(&self, node: &str) {
         self.heard.write().remove(node);
+        self.testify(node, BTreeMap::new(), Duration::ZERO);
     }
 }

@@ -86,7 +86,7 @@ impl Inner {
         let written = writer.write(self.own_request(), Start::Newest, |draft| {
             let current = draft.current(&target)?;
             let mut node = current.value.clone();
-            merge_conditions(&mut node["status"]["conditions"], &sent);
+            merge_node_conditions(&mut node, &sent);
             Ok(draft.amend(&target, &current, checked(&target, node, &current.value)?)?)
         });
         written.await.map(|_| ())
@@ -170,7 +170,16 @@ fn refresh(node: &mut Value, sent: &Value) {
         .cloned()
         .unwrap_or_default();
     if !conditions.is_empty() {
-        merge_conditions(&mut node["status"]["conditions"], &conditions);
+        merge_node_conditions(node, &conditions);
+    }
+}
+
+/// Keeps Ready in the last place, where scripts look for it.
+fn merge_node_conditions(node: &mut Value, sent: &[Value]) {
+    let stored = &mut node["status"]["conditions"];
+    merge_conditions(stored, sent);
+    if let Some(list) = stored.as_array_mut() {
+        list.sort_by_key(|condition| condition["type"] == "Ready");
     }
 }
 

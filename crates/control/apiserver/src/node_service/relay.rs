@@ -54,6 +54,14 @@ impl Relay for RelayFront {
         Ok(Response::new(wire::UsageResponse {}))
     }
 
+    async fn paths(
+        &self,
+        request: Request<wire::PathsRequest>,
+    ) -> Result<Response<wire::PathsResponse>, Status> {
+        self.0.take_relayed_paths(request.get_ref())?;
+        Ok(Response::new(wire::PathsResponse {}))
+    }
+
     async fn locate(
         &self,
         request: Request<wire::LocateRequest>,

@@ -1,5 +1,5 @@
 //! Signs of life on their way to the leader, which alone judges nodes: whichever server an agent has its session with tells the
-//! leader which nodes it has heard of, about once a second, in one message for all of them.
+//! leader which nodes it has heard of, about twice a second, in one message for all of them.
 //!
 //! The same message tells this server whether it still belongs to the cluster. One that reaches no leader for a while is
 //! cut off: it ends its sessions, so that agents go to a server that is not, before their nodes are taken for dead.

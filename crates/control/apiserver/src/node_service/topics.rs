@@ -37,6 +37,7 @@ impl Inner {
     pub(super) async fn take_note(&self, node: &str, note: &wire::Note) -> Result<Bytes, Status> {
         match note.topic.as_str() {
             "devices" => Ok(self.count_devices(node, &note.body).await?),
+            "paths" => self.take_paths(node, &note.body).await,
             "clock" => self.compare_clocks(node, &note.body).await,
             pontoon_csi::notes::TOPIC => Box::pin(self.take_csi_note(node, &note.body)).await,
             other => Err(Status::unimplemented(format!(

@@ -7,7 +7,7 @@ use hyper_util::rt::TokioIo;
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use pontoon_api::Term;
-use pontoon_apiserver::{ApiServer, Others};
+use pontoon_apiserver::{ApiServer, Others, PeerPath};
 use pontoon_state::{Leadership, Replica as _, Solo};
 use pontoon_wire::node::v1 as wire;
 use pontoon_world::manual::SeededEntropy;
@@ -144,6 +144,42 @@ async fn a_heartbeat_at_any_server_reaches_the_leader() {
     let (old, new) = (first.liveness().last("n1"), second.liveness().last("n1"));
     let apart = old.unwrap().abs_diff(new.unwrap());
     assert!(apart < Duration::from_millis(10), "{apart:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_a_node_sees_of_others_reaches_the_leader_and_expires() {
+    let (_solo, [first, _, third], _) = three().await;
+    let agent = Agent::start(&third, "n1").await;
+    let tell = async |body: String| {
+        let note = wire::Note {
+            topic: "paths".into(),
+            body: body.into(),
+        };
+        let answer = agent.nodes.clone().tell(note).await;
+        answer.map(drop).map_err(|status| status.code())
+    };
+    let about = |node, seconds| {
+        first
+            .liveness()
+            .testimony(node, Duration::from_secs(seconds))
+    };
+    let note = r#"{"n1": "pods", "n2": {"lostMillis": 2000}, "n3": "machine"}"#;
+    assert_eq!(tell(note.into()).await, Ok(()));
+    assert_eq!(about("n1", 0), [], "no node is its own witness");
+    assert_eq!(about("n2", 0), [("n1".into(), PeerPath::LostMillis(2000))]);
+    assert!(matches!(
+        about("n2", 5)[..],
+        [(_, PeerPath::LostMillis(2001..=7000))]
+    ));
+    assert_eq!(about("n2", 60), []);
+    assert_eq!(tell(r#"{"n3": "pods"}"#.into()).await, Ok(()));
+    assert_eq!(about("n2", 0), []);
+    let many: BTreeMap<_, _> = (0..17).map(|n| (format!("n{n}"), "pods")).collect();
+    let many = serde_json::to_string(&many).unwrap();
+    for bad in ["[]".into(), r#"{"n3": "gone"}"#.into(), many] {
+        assert_eq!(tell(bad).await, Err(Code::InvalidArgument));
+    }
+    assert_eq!(about("n3", 0), [("n1".into(), PeerPath::Pods)]);
 }
 
 #[tokio::test(start_paused = true)]
