@@ -237,3 +237,66 @@ fn a_machine_gets_another_address(servers: &Servers, machine: &NetworkNamespace,
         });
     }
 }
+
+/// A pod that begins on the third machine, and can move to the first.
+const MOVABLE: &str = "---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: movable}
+spec:
+  selector: {matchLabels: {app: movable}}
+  template:
+    metadata: {labels: {app: movable}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      nodeSelector: {takes: movable}
+      containers: [{name: main, image: host, command: [sleep, '600']}]
+";
+
+#[test]
+fn a_dead_machine_loses_its_traffic_and_one_without_an_agent_keeps_it() {
+    let mut machines = Machines::start();
+    let label = |servers: &Servers, node| servers.pontoon(1, ["label", node, "takes=movable"]).ok();
+    label(&machines.servers, "node/three");
+    machines.apply(&(manifest(&NAMES) + MOVABLE));
+    let servers = &machines.servers;
+    let condition = |node: &str, kind: &str, field: &str, expected: &str| {
+        let template = format!("{{.status.conditions[?(@.type=='{kind}')].{field}}}");
+        shows(servers, &format!("node/{node}"), &template, expected);
+    };
+    let served_by = |nodes: &str| {
+        let template = "{.subsets[0].addresses[*].nodeName}";
+        shows(servers, "endpoints/web", template, nodes);
+    };
+    served_by("one three two");
+    shows(
+        servers,
+        "deployment/movable",
+        "{.status.readyReplicas}",
+        "1",
+    );
+    for kind in ["PodsUnreachable", "ServicesUnreachable", "DNSUnreachable"] {
+        for node in NAMES {
+            condition(node, kind, "status", "False");
+        }
+    }
+    label(servers, "node/one");
+
+    machines.agents[1].kill();
+    servers.namespace().run("ip", "link set port3 down");
+    condition("three", "Suspected", "status", "True");
+    served_by("one two");
+    condition("one", "PodsUnreachable", "reason", "NodeSilent");
+    eventually("a spare pod runs beside the lost one", || {
+        let path = "-o=jsonpath={range .items[*]}{.spec.nodeName}:{.status.phase} {end}";
+        let pods = servers.pontoon(1, ["get", "pods", "-l", "app=movable", path]);
+        let pods = pods.ok();
+        let both = pods.contains("one:Running") && pods.contains("three:Running");
+        both.then_some(()).ok_or(pods)
+    });
+    condition("two", "Suspected", "status", "");
+
+    servers.namespace().run("ip", "link set port3 up");
+    served_by("one three two");
+    condition("one", "PodsUnreachable", "status", "False");
+}

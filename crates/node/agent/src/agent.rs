@@ -169,12 +169,14 @@ impl Agent {
         tasks.spawn(crate::overlap::watch(Arc::clone(&context)));
         let (sender, synced) = watch::channel(false);
         crate::gateway::start(&context, synced.clone(), &mut tasks);
+        let paths = crate::paths::start(&context, synced.clone(), &mut tasks);
         let session = Session {
             context: Arc::clone(&context),
             pods: Arc::clone(&pods),
             tunnels: Tunnels::new(Arc::clone(&pods)),
             dial,
             labels,
+            paths,
             synced: sender,
         };
         tasks.spawn(session.run());

@@ -62,7 +62,7 @@ pub(crate) async fn compare(context: Arc<Context>) {
 }
 
 /// By how many seconds this clock is ahead at least, however long the answer took. Zero for a small difference.
-async fn ahead(context: &Context) -> Result<i64, Status> {
+pub(crate) async fn ahead(context: &Context) -> Result<i64, Status> {
     let before = context.world.now().as_second();
     let theirs: i64 = context.tell(TOPIC, &()).await?;
     let ahead = theirs.max(before).min(context.world.now().as_second()) - theirs;

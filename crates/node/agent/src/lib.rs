@@ -45,6 +45,7 @@ mod observed;
 mod options;
 mod other_nodes;
 mod overlap;
+mod paths;
 mod pod;
 mod pods;
 mod policies;

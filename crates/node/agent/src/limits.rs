@@ -286,3 +286,39 @@ pub(crate) const PULL_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// The pause between two reports to `pontoon image pull`. They are not stored, and a person reads
 /// them.
 pub(crate) const PULL_FRAME_PAUSE: Duration = Duration::from_millis(200);
+
+/// Other nodes that one node probes. So many witnesses must fail with a node to hide its death.
+pub const PEERS_COUNT: usize = 4;
+
+/// How often each of them gets an echo request.
+pub const PROBE_ROUND: Duration = Duration::from_millis(400);
+
+/// Rounds without an answer after which a node is lost: two seconds after its last answer.
+pub const LOST_ROUNDS_COUNT: u32 = 4;
+
+/// Rounds after which a failure becomes a condition. Five seconds are enough for a repair, and for
+/// a new node to set its network up.
+pub const UNREACHABLE_ROUNDS_COUNT: u32 = 13;
+
+/// How often the leader is told the same about other nodes. A new leader knows nothing before.
+pub const PATHS_REPEAT: Duration = Duration::from_secs(2);
+
+/// How long the session's server may take to answer when another node has just been lost. A wrong
+/// guess costs a new session.
+pub const SERVER_CHECK_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How often a node that has witnesses gives a sign of life: four times in the silence after which
+/// it can be suspected.
+pub const PULSE_PERIOD: Duration = Duration::from_millis(500);
+
+/// How often a service and DNS are tested. Each test of the service is a connection to a server.
+pub const PATH_PERIOD: Duration = Duration::from_secs(5);
+
+/// How long one such test may take. TCP sends a lost SYN again after a second.
+pub const PATH_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// The pause after a failed test that is not yet a condition.
+pub const PATH_RETRY: Duration = Duration::from_secs(1);
+
+/// Failed tests in a row that make a condition. Fewer happen while the agent starts.
+pub const PATH_FAILURES_COUNT: u32 = 3;

@@ -8,7 +8,7 @@ use pontoon_network::dataplane::{Dataplane, RemoteNode};
 use pontoon_wire::node::v1::NodeRoutes;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 
 /// The other nodes.
 #[derive(Debug, Default)]
@@ -17,6 +17,8 @@ pub(crate) struct Nodes {
     changed: Notify,
     /// Wakes who looks after the network: a new node may be reached without a tunnel.
     connected: Notify,
+    /// Whether a server or the ledger has named the nodes. Each change of them sets it again.
+    named: watch::Sender<bool>,
 }
 
 impl Nodes {
@@ -24,6 +26,7 @@ impl Nodes {
     pub(crate) fn restore(&self, nodes: Vec<RemoteNode>) {
         let named = nodes.into_iter().map(|node| (node.name.clone(), node));
         *self.known.lock() = named.collect();
+        self.named.send_replace(true);
         self.changed.notify_one();
     }
 
@@ -54,7 +57,25 @@ impl Nodes {
         }
         ledger.put_nodes(&known.values().cloned().collect::<Vec<_>>());
         drop(known);
+        self.named.send_replace(true);
         self.changed.notify_one();
+    }
+
+    pub(crate) fn all(&self) -> Vec<RemoteNode> {
+        self.known.lock().values().cloned().collect()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.known.lock().is_empty()
+    }
+
+    /// Changes when the nodes do. It counts as changed at first if they are known.
+    pub(crate) fn changes(&self) -> watch::Receiver<bool> {
+        let mut changes = self.named.subscribe();
+        if *changes.borrow() {
+            changes.mark_changed();
+        }
+        changes
     }
 
     /// Tells the data plane of every change; run it as a task for as long as the agent lives.
@@ -62,8 +83,7 @@ impl Nodes {
         let mut retry = RULES_RETRY_FIRST;
         loop {
             self.changed.notified().await;
-            let nodes = self.known.lock().values().cloned().collect();
-            match dataplane.connect_nodes(nodes).await {
+            match dataplane.connect_nodes(self.all()).await {
                 Ok(()) => {
                     retry = RULES_RETRY_FIRST;
                     self.connected.notify_one();

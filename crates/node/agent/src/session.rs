@@ -9,8 +9,8 @@
 use crate::context::Context;
 use crate::ledger::{ServiceEntry, Settings};
 use crate::limits::{
-    HEARTBEAT_DEFAULT, RECONNECT_FIRST, RECONNECT_MAX, SESSION_STOOD, SESSION_UP_COUNT, TELL_AGAIN,
-    WELCOME_TIMEOUT,
+    HEARTBEAT_DEFAULT, PULSE_PERIOD, RECONNECT_FIRST, RECONNECT_MAX, SESSION_STOOD,
+    SESSION_UP_COUNT, TELL_AGAIN, WELCOME_TIMEOUT,
 };
 use crate::metrics;
 use crate::node;
@@ -83,6 +83,8 @@ enum SessionError {
     Silent,
     #[error("the server's first message was no greeting")]
     NoGreeting,
+    #[error("the server stopped answering together with another node")]
+    Lost,
 }
 
 pub(crate) struct Session {
@@ -91,6 +93,7 @@ pub(crate) struct Session {
     pub(crate) tunnels: Arc<Tunnels>,
     pub(crate) dial: Arc<dyn Dial>,
     pub(crate) labels: BTreeMap<String, String>,
+    pub(crate) paths: watch::Receiver<crate::paths::Report>,
     /// Whether a session is up and everything has been named: for readiness of the node and for
     /// tests.
     pub(crate) synced: watch::Sender<bool>,
@@ -162,6 +165,7 @@ impl Session {
         tokio::select! {
             error = reading => Err(error),
             error = sending => Err(error),
+            () = crate::paths::server_is_lost(&self.context, self.paths.clone()) => Err(SessionError::Lost),
         }
     }
 
@@ -308,7 +312,10 @@ impl Session {
         let mut observed = self.context.observed.subscribe();
         let mut ticks = tokio::time::interval(heartbeat);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut pulses = tokio::time::interval(PULSE_PERIOD);
+        pulses.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
+            let has_witnesses = !self.context.nodes.is_empty();
             let messages = tokio::select! {
                 biased;
                 Ok(()) = closed.changed() => [Some(self.beat(&mut conditions).await), None],
@@ -328,6 +335,7 @@ impl Session {
                 }
                 () = self.context.pressure.began.notified() => [Some(self.beat(&mut conditions).await), None],
                 _ = ticks.tick() => [Some(self.beat(&mut conditions).await), None],
+                _ = pulses.tick(), if has_witnesses => [Some(up::Message::Heartbeat(Heartbeat::default())), None],
             };
             for message in messages.into_iter().flatten() {
                 let message = Up {

@@ -20,6 +20,7 @@ pub mod handler;
 pub mod limits;
 pub mod metrics;
 pub mod node;
+pub mod probe;
 pub mod resolv;
 pub mod server;
 pub mod zone;

@@ -44,6 +44,16 @@ async fn serve(upstreams: Vec<SocketAddr>) -> Fixture {
     Fixture { dns, server }
 }
 
+#[tokio::test]
+async fn a_probe_gets_the_addresses_of_a_name() {
+    let fixture = serve(Vec::new()).await;
+    let probe = |name| pontoon_dns::probe::addresses(fixture.server.local_addr(), name);
+    let found = probe("web.shop.svc.cluster.local.").await.unwrap();
+    assert_eq!(found, [IpAddr::from([10, 96, 0, 20])]);
+    let missing = probe("none.shop.svc.cluster.local.").await.unwrap();
+    assert!(missing.is_empty());
+}
+
 fn entry(name: &str, address: Address, endpoints: u8) -> Entry {
     let endpoint = |index| Endpoint {
         addresses: vec![IpAddr::from([10, 244, 0, index])],

@@ -365,6 +365,11 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
         }
     }
 
+    /// What tests the paths to other nodes. `None` where pods have no network of their own.
+    fn prober(&self) -> Option<std::io::Result<Box<dyn crate::probing::Prober>>> {
+        None
+    }
+
     /// Whether load balancers and node ports lead to pods here.
     fn serves_outside(&self) -> bool {
         false

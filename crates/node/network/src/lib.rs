@@ -31,5 +31,6 @@ pub mod ledger;
 pub mod limits;
 pub mod linux;
 pub mod metrics;
+pub mod probing;
 mod ranges;
 pub mod rootless;

@@ -121,6 +121,10 @@ pub const MTU_SIZES_COUNT: u16 = 12;
 /// Nodes whose MTU is checked in one [`TEND_PERIOD`]. Their answers fit into a socket's buffer.
 pub const MTU_NODES_COUNT: usize = 32;
 
+/// ICMP packets that a prober reads at once: as many as its socket's buffer holds. Those of other
+/// programs arrive there too, and may never end.
+pub const PROBE_PACKETS_COUNT: usize = 512;
+
 /// Ids that a user namespace should have: images use those up to 65534 (`nobody`). `useradd` gives
 /// each user a range of this size.
 pub const SUBORDINATE_IDS_COUNT: u32 = 65_536;

@@ -22,6 +22,7 @@ mod names;
 pub(crate) mod netlink;
 mod openings;
 pub(crate) mod plumbing;
+mod prober;
 mod programs;
 mod remote;
 mod rules;
@@ -729,6 +730,10 @@ impl Dataplane for LinuxDataplane {
             .collect(),
             lacks,
         }
+    }
+
+    fn prober(&self) -> Option<std::io::Result<Box<dyn crate::probing::Prober>>> {
+        Some(prober::open(self))
     }
 
     fn routes_to_nodes(&self) -> bool {

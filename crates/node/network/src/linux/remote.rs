@@ -325,7 +325,7 @@ impl Remotes {
 impl Here {
     /// Whether a node is one to make a route to: another one, with an address that is not itself a
     /// pod's (as hollow nodes have), and pods that are part of this cluster and not ours.
-    fn reaches(&self, node: &RemoteNode) -> bool {
+    pub(super) fn reaches(&self, node: &RemoteNode) -> bool {
         self.cluster.contains(&node.pods)
             && !self.cluster.contains(&node.address)
             && !overlap(self.pods, node.pods)

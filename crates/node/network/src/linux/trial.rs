@@ -130,7 +130,7 @@ fn is_nothing(error: &io::Error) -> bool {
     )
 }
 
-fn request(id: u16, sequence: u16) -> [u8; 8] {
+pub(super) fn request(id: u16, sequence: u16) -> [u8; 8] {
     let [a, b] = id.to_be_bytes();
     let [c, d] = sequence.to_be_bytes();
     let sum = u32::from(ECHO_REQUEST) << 8;
@@ -143,7 +143,7 @@ fn request(id: u16, sequence: u16) -> [u8; 8] {
 }
 
 /// Who answers in a packet, which begins with its IP header; `None` where it is no answer to us.
-fn answer(packet: &[u8], id: u16) -> Option<Ipv4Addr> {
+pub(super) fn answer(packet: &[u8], id: u16) -> Option<Ipv4Addr> {
     let header = usize::from(packet.first()? & 0x0f) * 4;
     let message = packet.get(header..header + 8)?;
     let from: [u8; 4] = packet.get(12..16)?.try_into().ok()?;

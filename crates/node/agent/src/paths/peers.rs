@@ -1,0 +1,252 @@
+//! Which other nodes this one probes, and what their answers mean. It reads no clock.
+//!
+//! All nodes stand on a ring, in the order of the hashes of their names, and each probes the next
+//! few. So each node has as many witnesses, and similar names do not put them into one rack.
+//! Misses are counted in rounds: an agent that did not run has missed nothing.
+
+use crate::limits::{LOST_ROUNDS_COUNT, PEERS_COUNT, UNREACHABLE_ROUNDS_COUNT};
+use crate::observed::Observation;
+use pontoon_network::dataplane::RemoteNode;
+use pontoon_network::probing::{Prober, Route, pod_side};
+use serde::Serialize;
+use sha2::{Digest as _, Sha256};
+use std::time::Duration;
+
+/// How far this node reaches another one that has answered it before.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum PeerPath {
+    Pods,
+    Machine,
+    LostMillis(u64),
+}
+
+#[derive(Debug)]
+pub(super) struct Peers {
+    own: String,
+    /// By name. `None` until the other nodes are known.
+    peers: Option<Vec<Peer>>,
+    /// Rounds in a row in which this node did not forward packets.
+    not_forwarding: u32,
+}
+
+#[derive(Debug)]
+struct Peer {
+    node: RemoteNode,
+    /// When the last round's requests were sent.
+    asked: Option<Duration>,
+    /// When the last request was sent that got an answer.
+    reached: Option<Duration>,
+    pods_have_answered: bool,
+    /// Rounds in a row without an answer from the pods' network.
+    pod_misses: u32,
+    /// Rounds in a row without any answer.
+    misses: u32,
+}
+
+impl Peers {
+    pub(super) fn new(own: &str) -> Self {
+        Self {
+            own: own.to_owned(),
+            peers: None,
+            not_forwarding: 0,
+        }
+    }
+
+    /// Takes the other nodes. A peer that stays keeps its history, unless its addresses changed.
+    pub(super) fn choose(&mut self, mut nodes: Vec<RemoteNode>, prober: &dyn Prober) {
+        let own = place(&self.own);
+        nodes.retain(|node| prober.covers(node));
+        nodes.sort_by_cached_key(|node| place(&node.name).wrapping_sub(own));
+        nodes.truncate(PEERS_COUNT);
+        nodes.sort_by(|a, b| a.name.cmp(&b.name));
+        let mut before = self.peers.take().unwrap_or_default();
+        let peers = nodes.into_iter().map(|node| {
+            let found = before.iter().position(|peer| peer.node == node);
+            found.map_or_else(|| Peer::new(node), |at| before.swap_remove(at))
+        });
+        self.peers = Some(peers.collect());
+    }
+
+    /// Counts the answers to the last round, and asks again.
+    pub(super) fn round(&mut self, prober: &dyn Prober, now: Duration) {
+        let answered = prober.answered();
+        count(&mut self.not_forwarding, prober.forwards());
+        for peer in self.peers.iter_mut().flatten() {
+            if let Some(asked) = peer.asked.replace(now) {
+                let pods = answered.contains(&pod_side(&peer.node));
+                let any = pods || answered.contains(&peer.node.address);
+                count(&mut peer.pod_misses, pods);
+                count(&mut peer.misses, any);
+                peer.pods_have_answered |= pods;
+                peer.reached = any.then_some(asked).or(peer.reached);
+            }
+            prober.ask(pod_side(&peer.node));
+            if peer.pod_misses > 0 {
+                prober.ask(peer.node.address);
+            }
+        }
+    }
+
+    /// What the leader is told. A node that has never answered is left out: it may filter ICMP.
+    pub(super) fn report(&self, now: Duration) -> super::Report {
+        let paths = self.peers.iter().flatten().filter_map(|peer| {
+            let lost = now.saturating_sub(peer.reached?).as_millis();
+            let path = if peer.misses >= LOST_ROUNDS_COUNT {
+                PeerPath::LostMillis(lost.try_into().unwrap_or(u64::MAX))
+            } else if peer.pods_have_answered && peer.pod_misses < LOST_ROUNDS_COUNT {
+                PeerPath::Pods
+            } else {
+                PeerPath::Machine
+            };
+            Some((peer.node.name.clone(), path))
+        });
+        paths.collect()
+    }
+
+    /// The condition `PodsUnreachable`. `None` while it is too early to say.
+    pub(super) fn observation(&self, prober: &dyn Prober) -> Option<Observation> {
+        let (own, peers) = (&self.own, self.peers.as_ref()?);
+        let seen = |holds, reason, message| Observation {
+            holds,
+            unready: false,
+            reason,
+            message,
+        };
+        // The leader knows by this reason that the node has no witness.
+        if peers.is_empty() {
+            let message = format!("Node {own} has no other node to test.");
+            return Some(seen(false, "NoOtherNodes", message));
+        }
+        if self.not_forwarding >= UNREACHABLE_ROUNDS_COUNT {
+            let message = format!(
+                "The pods of node {own} do not reach those of {}: {own} does not forward packets. \
+                 Next: run `sysctl -w net.ipv4.ip_forward=1` on {own}",
+                names(peers.iter())
+            );
+            return Some(seen(true, "ForwardingOff", message));
+        }
+        let failing = peers.iter();
+        let failing = failing.filter(|peer| peer.pod_misses >= UNREACHABLE_ROUNDS_COUNT);
+        let causes: Vec<_> = failing.map(|peer| (peer, peer.cause(prober))).collect();
+        // A machine that answers is named first, because nothing else reports such a fault.
+        let Some((peer, cause)) = causes.iter().min_by_key(|(_, cause)| *cause) else {
+            let message = format!(
+                "Node {own} reaches the pod network of {}.",
+                names(peers.iter())
+            );
+            let is_known = peers.iter().all(|peer| peer.pods_have_answered);
+            return is_known.then(|| seen(false, "PodNetworksAnswer", message));
+        };
+        let (reason, explanation) = cause.words(own, &peer.node);
+        let all = names(causes.iter().map(|(peer, _)| *peer));
+        let message = format!("Node {own} does not reach the pod network of {all}. {explanation}");
+        Some(seen(true, reason, message))
+    }
+}
+
+/// Why a pod network probably does not answer.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    Tunnel,
+    Link,
+    NoRoute,
+    NeverAnswered,
+    Silent,
+}
+
+impl Cause {
+    fn words(self, own: &str, node: &RemoteNode) -> (&'static str, String) {
+        let (name, address, pods) = (&node.name, node.address, node.pods);
+        match self {
+            Self::Tunnel => (
+                "TunnelBlocked",
+                format!(
+                    "The machine of {name} answers at {address}, but not through VXLAN: a firewall \
+                     probably drops UDP port 4789, or its agent has not set the network up. \
+                     Next: allow UDP port 4789 between {own} and {name}, in both directions"
+                ),
+            ),
+            Self::Link => (
+                "PodAddressesDropped",
+                format!(
+                    "The machine of {name} answers at {address}, but not at an address of {pods}: \
+                     a firewall or the link probably drops the addresses of pods. \
+                     Next: allow the pods' addresses between {own} and {name}"
+                ),
+            ),
+            Self::NoRoute => (
+                "NoRoute",
+                format!(
+                    "{own} has no route to {pods} by way of {name}: another program may have \
+                     removed or overridden it. Next: run `ip route get {}` on {own}",
+                    pod_side(node)
+                ),
+            ),
+            Self::NeverAnswered => (
+                "NodeNeverAnswered",
+                format!(
+                    "The machine of {name} has never answered at {address} either: it is off, or a \
+                     firewall is between them. \
+                     Next: allow ICMP echo and UDP port 4789 between {own} and {name}"
+                ),
+            ),
+            Self::Silent => (
+                "NodeSilent",
+                format!(
+                    "The machine of {name} has stopped answering at {address} too: it is off, or \
+                     the network between them is cut. Next: run `ping {address}` on {own}"
+                ),
+            ),
+        }
+    }
+}
+
+impl Peer {
+    const fn new(node: RemoteNode) -> Self {
+        Self {
+            node,
+            asked: None,
+            reached: None,
+            pods_have_answered: false,
+            pod_misses: 0,
+            misses: 0,
+        }
+    }
+
+    fn cause(&self, prober: &dyn Prober) -> Cause {
+        if self.reached.is_none() {
+            return Cause::NeverAnswered;
+        }
+        if self.misses >= LOST_ROUNDS_COUNT {
+            return Cause::Silent;
+        }
+        match prober.route(&self.node) {
+            Route::Tunnel => Cause::Tunnel,
+            Route::Plain => Cause::Link,
+            _ => Cause::NoRoute,
+        }
+    }
+}
+
+fn count(misses: &mut u32, succeeded: bool) {
+    *misses = if succeeded {
+        0
+    } else {
+        misses.saturating_add(1)
+    };
+}
+
+fn names<'a>(peers: impl Iterator<Item = &'a Peer>) -> String {
+    let names: Vec<&str> = peers.map(|peer| peer.node.name.as_str()).collect();
+    names.join(", ")
+}
+
+/// A node's place on the ring. Agents of all versions must agree on it.
+fn place(name: &str) -> u64 {
+    let hash = Sha256::digest(name.as_bytes());
+    u64::from_be_bytes(std::array::from_fn(|at| hash[at]))
+}
+
+#[cfg(test)]
+mod tests;
