@@ -265,8 +265,13 @@ fn a_dead_machine_loses_its_traffic_and_one_without_an_agent_keeps_it() {
         shows(servers, &format!("node/{node}"), &template, expected);
     };
     let served_by = |nodes: &str| {
-        let template = "{.subsets[0].addresses[*].nodeName}";
-        shows(servers, "endpoints/web", template, nodes);
+        eventually(&format!("{nodes} serve"), || {
+            let path = "-o=jsonpath={.subsets[0].addresses[*].nodeName}";
+            let shown = servers.pontoon(1, ["get", "endpoints/web", path]).ok();
+            let mut serving: Vec<&str> = shown.split_whitespace().collect();
+            serving.sort_unstable();
+            (serving.join(" ") == nodes).then_some(()).ok_or(shown)
+        });
     };
     served_by("one three two");
     shows(

@@ -174,11 +174,13 @@ fn refresh(node: &mut Value, sent: &Value) {
     }
 }
 
-/// Keeps Ready in the last place, where scripts look for it.
+/// Ready stays in the last place if the agent sends it there, because scripts look for it there.
 fn merge_node_conditions(node: &mut Value, sent: &[Value]) {
     let stored = &mut node["status"]["conditions"];
     merge_conditions(stored, sent);
-    if let Some(list) = stored.as_array_mut() {
+    if let Some(list) = stored.as_array_mut()
+        && sent.last().is_some_and(|last| last["type"] == "Ready")
+    {
         list.sort_by_key(|condition| condition["type"] == "Ready");
     }
 }
