@@ -7,7 +7,7 @@ packages=(
   g++ make libclang-dev             # for the bindings of RocksDB; its C++ code is in the crate
   libseccomp-dev                    # filters of system calls
   python3-venv curl                 # clients of the API, for tests
-  iproute2 nftables conntrack       # the data plane
+  iproute2 nftables                 # the data plane
   iptables                          # other firewalls, for tests
   ca-certificates                   # registries, and the container image
   slirp4netns                       # outbound traffic of a cluster without root

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes the container image pontoon:VERSION from a built program and Debian's nft, conntrack, BusyBox
+# Makes the container image pontoon:VERSION from a built program and Debian's nft, BusyBox
 # and root certificates. PONTOON names the program. The default is target/release/pontoon.
 set -euo pipefail
 cd "$(dirname "$0")"
@@ -13,7 +13,7 @@ umask 022
 
 install -D --strip "$pontoon" "$root/usr/local/bin/pontoon"
 install entrypoint.sh "$root/usr/local/bin/entrypoint"
-tools=(/usr/sbin/nft /usr/sbin/conntrack)
+tools=(/usr/sbin/nft)
 # The dynamic loader and the libraries go to the paths where the loader looks for them.
 libraries=$(ldd "$pontoon" "${tools[@]}" | grep -oE '[[:space:]]/[^ ]+' | sort -u)
 for file in "${tools[@]}" /bin/busybox $libraries; do

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use crate::exposure::{BoundPort, ServiceChange};
 use crate::floating::Claims;
+use crate::upkeep::{Faults, Upkeep};
 use async_trait::async_trait;
 use ipnet::Ipv4Net;
 use pontoon_api::name::PodUid;
@@ -204,7 +205,7 @@ pub enum Enforced {
 /// What a data plane gives to pods, in words for `describe`, logs and `pontoon dev`'s greeting.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Description {
-    /// One word: `linux`, `host`, `hollow`, `fake`.
+    /// One word: `linux`, `host`, `unavailable`, `hollow`, `fake`.
     pub kind: &'static str,
     /// What pods have, a sentence each.
     pub gives: Vec<String>,
@@ -419,8 +420,34 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
     /// What isolation pods have, in words.
     fn describe(&self) -> Description;
 
-    /// Sees to what other programs may have changed meanwhile: a firewall that was started or
-    /// reloaded. To be called now and then.
+    /// Has queries for port 53 of [`Dataplane::dns_address`] arrive at another port there. A name
+    /// server of the machine can then listen on port 53 of all addresses.
+    ///
+    /// # Errors
+    /// Where that cannot be done. Queries then arrive where they did before.
+    async fn lead_dns_to(&self, _port: u16) -> Result<(), DataplaneError> {
+        let detail = "this node translates no ports".to_owned();
+        Err(DataplaneError::Config { detail })
+    }
+
+    /// The range from which pods get addresses that other nodes must route here.
+    fn pod_range(&self) -> Option<Ipv4Net> {
+        None
+    }
+
+    /// Repairs what other programs have changed. It is cheap while they change nothing. To be called
+    /// every [`crate::limits::KEEP_PERIOD`]. `None` from a data plane that has nothing to keep.
+    async fn keep(&self) -> Option<Upkeep> {
+        None
+    }
+
+    /// What cannot be repaired. `None` until that has been looked at.
+    fn faults(&self) -> Option<Faults> {
+        None
+    }
+
+    /// A thorough [`Dataplane::keep`], whose next call tells the result. Also tries the ways to other
+    /// nodes. To be called every [`crate::limits::TEND_PERIOD`].
     async fn tend(&self) {}
 
     /// Removes everything: pods' namespaces, addresses, rules, and the ledger.

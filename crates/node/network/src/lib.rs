@@ -2,8 +2,9 @@
 //!
 //! The port is [`dataplane::Dataplane`]. Through it, an agent gives each pod an address and a
 //! network namespace, and tells the node which endpoints belong to which service address. There are
-//! four implementations: for Linux (routed veth pairs with netlink, services as nftables verdict
-//! maps), for machines that forbid both, for hollow nodes, and a fake for tests.
+//! implementations for Linux (routed veth pairs with netlink, services as nftables verdict maps),
+//! for pods that share the machine's network, for a node without any, for hollow nodes, and for
+//! tests.
 //!
 //! The Linux implementation also makes the routes to the pods of other nodes.
 //!
@@ -34,3 +35,5 @@ pub mod metrics;
 pub mod probing;
 mod ranges;
 pub mod rootless;
+pub mod unavailable;
+pub mod upkeep;

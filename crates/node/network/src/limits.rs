@@ -33,7 +33,7 @@ pub const RULES_TIMEOUT: Duration = Duration::from_secs(30);
 /// The longest session affinity that Kubernetes allows (one day).
 pub const AFFINITY_MAX: Duration = Duration::from_secs(86_400);
 
-/// The largest message read back from the `nft` or `conntrack` program. A listing of 2,000 services
+/// The largest message read back from the `nft` program. A listing of 2,000 services
 /// takes 1.1 MB.
 pub const TOOL_OUTPUT_BYTES: usize = 64 << 20;
 
@@ -57,9 +57,32 @@ pub const TRIAL_PATIENCE: Duration = Duration::from_millis(900);
 /// hardware address.
 pub const TRIAL_REQUESTS_COUNT: u16 = 3;
 
-/// How often [`crate::dataplane::Dataplane::tend`] is to be called: as long as a reloaded firewall
-/// may keep pods apart. A look costs two or three runs of `nft`, some milliseconds.
+/// How often [`crate::dataplane::Dataplane::tend`] is to be called. A look costs a few runs of
+/// `nft`, and trial packets to other nodes.
 pub const TEND_PERIOD: Duration = Duration::from_secs(20);
+
+/// How often [`crate::dataplane::Dataplane::keep`] is to be called. That leaves four of five seconds
+/// for a repair.
+pub const KEEP_PERIOD: Duration = Duration::from_secs(1);
+
+/// Rounds in a row that a repair must fail before it is a fault. One can fail because a firewall is
+/// in the middle of a reload.
+pub const FAILED_ROUNDS_COUNT: u32 = 3;
+
+/// Legacy iptables is listed in one of so many rounds. A listing is a run of a program.
+pub const LEGACY_ROUNDS_COUNT: u64 = 3;
+
+/// Repairs that wait to be taken. A round has about ten at most; more are only logged.
+pub const UNTOLD_REPAIRS_COUNT: usize = 32;
+
+/// Pods that one sentence about a repair names.
+pub const NAMED_PODS_COUNT: usize = 3;
+
+/// Room for one datagram in which the kernel announces changes. It sends at most 32 KiB.
+pub const NOTICE_BYTES: usize = 32 << 10;
+
+/// Such datagrams that are read at once: many times what a socket holds.
+pub const NOTICES_COUNT: usize = 16_384;
 
 /// The step of the elections for floating addresses.
 pub const FLOAT_TICK: Duration = Duration::from_millis(100);

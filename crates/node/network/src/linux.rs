@@ -9,28 +9,34 @@
 //!   whole service network is *local* to the node (a route of type local, as for AnyIP), so the
 //!   node can connect without a default route, the DNS server can be bound to its service address,
 //!   and what no rule translates arrives at the input hook, where it is refused at once.
-//! - Chains of other programs that drop what is forwarded accept pods' packets by rules of ours
+//! - Chains of other programs that drop by default accept pods' packets by rules of ours
 //!   (`openings.rs`).
+//! - All of it is wanted state: `keeper.rs` repairs what other programs change.
 //! - Names carry the instance. Two clusters on one machine need distinct pod and service networks.
 //!
 //! The process must stay in one network and one mount namespace: the socket, the programs it runs
 //! and the files it mounts all belong to those of the thread that called [`LinuxDataplane::start`].
 
+mod conntrack;
 mod filter;
+mod journal;
+mod keeper;
 mod mtu;
 mod names;
 pub(crate) mod netlink;
+mod nfnetlink;
 mod openings;
 pub(crate) mod plumbing;
 mod prober;
 mod programs;
 mod remote;
 mod rules;
+mod sysctls;
 mod table;
 mod trial;
 mod turns;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -41,15 +47,18 @@ use parking_lot::Mutex;
 use pontoon_api::name::PodUid;
 
 use self::filter::Filter;
+use self::journal::{Journal, Part};
+use self::keeper::{Depth, Keeper};
 pub(crate) use self::names::hash;
 use self::names::{Names, TABLE_PREFIX};
-use self::netlink::Netlink;
-use self::openings::Openings;
+use self::netlink::{Netlink, Notices};
+use self::openings::{Firewall, Opened, Openings};
 use self::plumbing::{LOOPBACK, Plan, failed, refused, write_sysctl};
+use self::programs::Nft;
 pub(crate) use self::programs::find as find_program;
-use self::programs::{Conntrack, Nft};
 use self::remote::{Here, Remotes};
 use self::rules::{Fragment, Layout, Owner, RANGES, Wanted};
+use self::sysctls::Sysctl;
 use self::table::Table;
 use self::turns::{Turn, Turns};
 use crate::dataplane::{
@@ -63,6 +72,7 @@ use crate::ledger::{Lease, Ledger};
 use crate::limits::{ETHERNET_MTU_BYTES, NODES_COUNT, PORTS_PER_OBJECT_COUNT, SERVICES_COUNT};
 use crate::metrics;
 use crate::ranges::{first_host, overlap};
+use crate::upkeep::{Faults, Upkeep};
 use ipnet::Ipv4Net;
 
 /// What a node's data plane is made from.
@@ -101,19 +111,22 @@ pub struct LinuxDataplane {
     layout: Layout,
     table: tokio::sync::Mutex<Table>,
     filter: tokio::sync::Mutex<Filter>,
-    conntrack: Conntrack,
+    journal: Arc<Mutex<Journal>>,
     nft: Nft,
     openings: Openings,
     remotes: Mutex<Remotes>,
     mtu: u32,
-    /// Other programs' chains that drop forwarded packets and accept pods' by rules of ours, or why
-    /// that cannot be had.
-    opened: Mutex<Result<BTreeSet<String>, String>>,
+    opened: Mutex<BTreeMap<Firewall, Opened>>,
+    /// The pods whose network was complete and is still wanted. Only theirs is repaired.
+    built: Arc<Mutex<BTreeSet<String>>>,
+    keeper: tokio::sync::Mutex<Keeper>,
+    faults: Mutex<Option<Faults>>,
 }
 
 /// How a file in the state directory remembers that forwarding was off before us, and in which
 /// kernel instance that was.
 const FORWARDING_MARK: &str = "forwarding-was-off";
+const LEDGER: &str = "addresses.json";
 const FORWARDING: &str = "/proc/sys/net/ipv4/ip_forward";
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
@@ -130,15 +143,12 @@ impl LinuxDataplane {
         let names = Names::new(&config.instance, &config.state_dir)?;
         check(&config)?;
         let nft = Nft::find()?;
-        let conntrack = Conntrack::find();
-        if !conntrack.is_present() {
-            tracing::warn!(
-                "the program conntrack is missing: UDP clients of an endpoint that goes wait for a timeout"
-            );
-        }
+        let listen = |error| failed("listen for changes of the machine's network", error);
+        let journal = Arc::new(Mutex::new(Journal::open(names.clone()).map_err(listen)?));
+        let keeper = Keeper::new(Notices::open().map_err(listen)?);
         std::fs::create_dir_all(names.netns_dir())
             .map_err(|error| failed("make the state directory", error))?;
-        let ledger = Ledger::open(config.state_dir.join("addresses.json"), config.pods)?;
+        let ledger = Ledger::open(config.state_dir.join(LEDGER), config.pods)?;
         let node = Arc::new(Mutex::new(
             Netlink::open().map_err(|error| failed("open the routing socket", error))?,
         ));
@@ -148,6 +158,7 @@ impl LinuxDataplane {
             cluster: config.cluster,
             services: config.services,
             dns_address: config.dns_address,
+            dns_port: None,
             neighbours: BTreeSet::new(),
         };
         let here = Here {
@@ -162,14 +173,15 @@ impl LinuxDataplane {
             None => uplink_mtu(&mut node.lock(), config.node_address)
                 .map_err(|error| failed("find the largest packet of the node's link", error))?,
         };
-        let openings = Openings::new(names.table(), config.cluster);
+        let openings = Openings::new(names.table(), config.cluster, config.dns_address);
         let wanted = ledger
             .iter()
             .filter_map(|(uid, lease)| host_ports(&names, uid, lease))
             .collect();
-        let table = tokio::sync::Mutex::new(Table::new(layout.clone(), nft.clone()));
+        let table = Table::new(layout.clone(), nft.writing(Part::Services, &journal));
+        let policies = nft.writing(Part::Policies, &journal);
         let plane = Self {
-            filter: Filter::new(config.clone(), names.clone(), nft.clone()).into(),
+            filter: Filter::new(config.clone(), names.clone(), policies).into(),
             announcer: Announcer::new(Tenure::Machine, config.node_address.map(IpAddr::V4)),
             config,
             names,
@@ -177,29 +189,49 @@ impl LinuxDataplane {
             node,
             ledger: Mutex::new(ledger),
             turns: Turns::new(),
-            table,
-            conntrack,
+            table: table.into(),
+            journal,
             nft,
             openings,
             remotes,
             mtu,
-            opened: Mutex::new(Ok(BTreeSet::new())),
+            opened: Mutex::default(),
+            built: Arc::default(),
+            keeper: keeper.into(),
+            faults: Mutex::default(),
         };
-        plane.meet_others().await?;
-        plane.prepare_node()?;
-        plane.sweep()?;
-        plane.table.lock().await.prepare(wanted).await?;
-        plane.open_others().await;
-        metrics::pods_count(plane.ledger.lock().iter().count());
+        plane.take_over(wanted).await?;
         Ok(plane)
     }
 
+    async fn take_over(&self, host_ports: Wanted) -> Result<(), DataplaneError> {
+        self.meet_others().await?;
+        self.prepare_node()?;
+        self.turn_forwarding_on()?;
+        self.sweep()?;
+        self.table.lock().await.prepare(host_ports).await?;
+        // What fails from here on keeps nothing else from working. The keeper tries again and tells.
+        let _ = keeper::keep_tracking();
+        self.open(Firewall::Nftables).await;
+        self.open(Firewall::Legacy).await;
+        let (ledger, links) = (self.ledger.lock(), self.own_links()?);
+        // After a restart of the machine there are leases and nothing else.
+        let is_there = |uid: &&str| {
+            links.contains(&self.names.link(uid)) || plumbing::is_namespace(&self.names.netns(uid))
+        };
+        let built = ledger.iter().map(|(uid, _)| uid).filter(is_there);
+        self.built.lock().extend(built.map(str::to_owned));
+        metrics::pods_count(ledger.iter().count());
+        Ok(())
+    }
+
     /// Refuses to serve what another data plane on this machine serves. Both would answer for the
-    /// same addresses, and the first to end would take them from the other.
+    /// same addresses, and the first to end would take them from the other. Networks that
+    /// only our own earlier table has are given up.
     async fn meet_others(&self) -> Result<(), DataplaneError> {
         let own = self.names.table();
         for table in self.nft.tables().await? {
-            if !table.starts_with(TABLE_PREFIX) || table == own {
+            if !table.starts_with(TABLE_PREFIX) {
                 continue;
             }
             let present = self.nft.present(&table).await?.unwrap_or_default();
@@ -207,7 +239,9 @@ impl LinuxDataplane {
                 continue;
             }
             for range in self.nft.networks(&table, RANGES).await? {
-                if overlap(range, self.config.pods) || overlap(range, self.config.services) {
+                if table == own {
+                    self.give_up(range)?;
+                } else if overlap(range, self.config.pods) || overlap(range, self.config.services) {
                     let range = range.to_string();
                     return Err(DataplaneError::RangeTaken { range, table });
                 }
@@ -216,27 +250,17 @@ impl LinuxDataplane {
         Ok(())
     }
 
-    /// Has other programs' chains accept what pods send and get. That a firewall stays shut keeps
-    /// nothing else from working, so it is told and not an error.
-    async fn open_others(&self) {
-        let opened = self.openings.ensure(&self.nft).await;
-        let opened = opened.map_err(|error| error.to_string());
-        let mut known = self.opened.lock();
-        if *known == opened {
-            return;
+    /// Takes away the node's addresses in a pod range that it had before. Another node may have it.
+    fn give_up(&self, range: Ipv4Net) -> Result<(), DataplaneError> {
+        if range == self.config.pods.trunc() || !self.config.cluster.contains(&range) {
+            return Ok(());
         }
-        match &opened {
-            Ok(chains) => {
-                tracing::info!(
-                    ?chains,
-                    "other programs' chains drop forwarded packets; pods' are accepted there"
-                );
-            }
-            Err(error) => {
-                tracing::warn!(%error, "other programs' rules could not be changed; pods may not reach each other");
-            }
-        }
-        *known = opened;
+        let steps = vec![
+            netlink::delete_link(&self.names.tunnel()),
+            netlink::delete_address(LOOPBACK, first_host(range)),
+            netlink::delete_address(LOOPBACK, range.network()),
+        ];
+        self.node.lock().change(steps).map_err(refused)
     }
 
     /// Tries which near nodes are reached without a tunnel, and has pods keep their addresses on
@@ -280,8 +304,7 @@ impl LinuxDataplane {
         first_host(self.config.pods)
     }
 
-    /// Addresses, the service network's route, and forwarding. These are a handful of system calls,
-    /// each some microseconds.
+    /// The node's address for pods, and the service network's route.
     fn prepare_node(&self) -> Result<(), DataplaneError> {
         let mut node = self.node.lock();
         let links = node
@@ -297,28 +320,30 @@ impl LinuxDataplane {
             LOOPBACK,
             self.node_end(),
         ));
-        node.change(steps).map_err(refused)?;
-        self.turn_forwarding_on()
+        node.change(steps).map_err(refused)
     }
 
     /// Turns forwarding on and remembers it. What is remembered from before the machine was
     /// restarted is forgotten: forwarding that is on since then is somebody else's, and stays on at
-    /// the end.
-    fn turn_forwarding_on(&self) -> Result<(), DataplaneError> {
+    /// the end. Returns whether it was off.
+    fn turn_forwarding_on(&self) -> Result<bool, DataplaneError> {
         let forwarding = std::fs::read_to_string(FORWARDING)
             .map_err(|error| failed("read the forwarding setting", error))?;
         let boot = std::fs::read_to_string(BOOT_ID)
             .map_err(|error| failed("read the kernel's boot id", error))?;
         let mark = self.config.state_dir.join(FORWARDING_MARK);
         if forwarding.trim() == "0" {
-            std::fs::write(mark, boot)
-                .map_err(|error| failed("remember the forwarding setting", error))?;
-            return write_sysctl(FORWARDING, "1");
+            // A full disk must not keep pods apart.
+            if let Err(error) = std::fs::write(mark, boot) {
+                tracing::warn!(%error, "forwarding cannot be noted as ours; it stays on at the end");
+            }
+            return write_sysctl(FORWARDING, "1").map(|()| true);
         }
         match std::fs::read_to_string(&mark) {
             Ok(marked) if marked != boot => std::fs::remove_file(mark)
+                .map(|()| false)
                 .map_err(|error| failed("forget the forwarding setting", error)),
-            _ => Ok(()),
+            _ => Ok(false),
         }
     }
 
@@ -385,16 +410,11 @@ impl LinuxDataplane {
         listed.map_err(|error| failed("list pods' namespaces", error))
     }
 
-    /// Carries a change of rules out, and ends the flows that lost their endpoint.
     async fn change_rules(&self, wanted: Wanted) -> Result<(), DataplaneError> {
         let started = Instant::now();
-        let ended = {
-            let mut table = self.table.lock().await;
-            let ended = table.change(wanted).await?;
-            metrics::rules(started.elapsed(), table.services().count());
-            ended
-        };
-        self.conntrack.end(&ended).await;
+        let mut table = self.table.lock().await;
+        table.change(wanted).await?;
+        metrics::rules(started.elapsed(), table.services().count());
         Ok(())
     }
 
@@ -410,20 +430,19 @@ impl LinuxDataplane {
         }
     }
 
-    fn attached_of(&self, uid: &str, lease: &Lease) -> Attached {
-        Attached {
-            uid: PodUid::new(uid),
-            namespace: lease.namespace.clone(),
-            name: lease.name.clone(),
-            ip: IpAddr::V4(lease.ip),
-            netns_path: Some(self.names.netns(uid)),
-        }
-    }
-
     /// Runs the plumbing in a thread of its own, which the new namespace keeps until it ends.
-    async fn build(&self, plan: Plan, turn: Turn) -> (Result<(), DataplaneError>, Option<Turn>) {
+    async fn build(
+        &self,
+        uid: &str,
+        plan: Plan,
+        turn: Turn,
+    ) -> (Result<(), DataplaneError>, Option<Turn>) {
         let (answer, done) = tokio::sync::oneshot::channel();
-        let node = Arc::clone(&self.node);
+        let (node, built, uid) = (
+            Arc::clone(&self.node),
+            Arc::clone(&self.built),
+            uid.to_owned(),
+        );
         let started = std::thread::Builder::new()
             .name("pod-network".to_owned())
             .spawn(move || {
@@ -431,6 +450,10 @@ impl LinuxDataplane {
                     Ok(())
                 } else {
                     plumbing::build(&plan, &node)
+                };
+                match result {
+                    Ok(()) => built.lock().insert(uid),
+                    Err(_) => built.lock().remove(&uid),
                 };
                 // A caller that stopped waiting finds the pod attached when it asks again.
                 let _ = answer.send((result, turn));
@@ -480,6 +503,7 @@ impl LinuxDataplane {
         let Some(lease) = self.ledger.lock().get(uid).cloned() else {
             return Ok(());
         };
+        self.built.lock().remove(uid);
         if host_ports(&self.names, uid, &lease).is_some() {
             self.change_rules(Wanted::from([(Owner::Pod(uid.to_owned()), None)]))
                 .await?;
@@ -492,6 +516,26 @@ impl LinuxDataplane {
         metrics::pods_count(ledger.iter().count());
         Ok(())
     }
+}
+
+fn attached_of(names: &Names, uid: &str, lease: &Lease) -> Attached {
+    Attached {
+        uid: PodUid::new(uid),
+        namespace: lease.namespace.clone(),
+        name: lease.name.clone(),
+        ip: IpAddr::V4(lease.ip),
+        netns_path: Some(names.netns(uid)),
+    }
+}
+
+/// The pods that an earlier process has attached. The kernel is not asked.
+pub(crate) fn attached_earlier(config: &Config) -> Result<Vec<Attached>, DataplaneError> {
+    let names = Names::new(&config.instance, &config.state_dir)?;
+    let ledger = Ledger::open(config.state_dir.join(LEDGER), config.pods)?;
+    let pods = ledger
+        .iter()
+        .map(|(uid, lease)| attached_of(&names, uid, lease));
+    Ok(pods.collect())
 }
 
 /// The largest packet of the interface with the node's address, or Ethernet's.
@@ -564,7 +608,7 @@ impl Dataplane for LinuxDataplane {
                 ledger.iter().count(),
             )
         };
-        let (mut result, turn) = self.build(self.plan_of(uid, lease.ip), turn).await;
+        let (mut result, turn) = self.build(uid, self.plan_of(uid, lease.ip), turn).await;
         if result.is_ok()
             && let Some(wanted) = host_ports(&self.names, uid, &lease)
         {
@@ -577,7 +621,7 @@ impl Dataplane for LinuxDataplane {
             return Err(error);
         }
         metrics::attached(started.elapsed(), pods);
-        Ok(self.attached_of(uid, &lease))
+        Ok(attached_of(&self.names, uid, &lease))
     }
 
     async fn move_into(&self, uid: &PodUid, namespace: PathBuf) -> Result<(), DataplaneError> {
@@ -591,7 +635,7 @@ impl Dataplane for LinuxDataplane {
             given: Some(namespace),
             ..self.plan_of(uid, ip)
         };
-        self.build(plan, turn).await.0
+        self.build(uid, plan, turn).await.0
     }
 
     async fn limit(&self, uid: &PodUid, bandwidth: Bandwidth) -> Result<(), DataplaneError> {
@@ -627,7 +671,7 @@ impl Dataplane for LinuxDataplane {
         self.ledger
             .lock()
             .iter()
-            .map(|(uid, lease)| self.attached_of(uid, lease))
+            .map(|(uid, lease)| attached_of(&self.names, uid, lease))
             .collect()
     }
 
@@ -681,11 +725,7 @@ impl Dataplane for LinuxDataplane {
             .await?;
         // The rules come first: they keep the pod from the node's loopback addresses.
         if ports.iter().any(|port| port.address.is_loopback()) {
-            let link = self.names.link(uid);
-            write_sysctl(
-                &format!("/proc/sys/net/ipv4/conf/{link}/route_localnet"),
-                "1",
-            )?;
+            Sysctl::localnet(&self.names.link(uid)).raise()?;
         }
         Ok(())
     }
@@ -701,16 +741,7 @@ impl Dataplane for LinuxDataplane {
     fn describe(&self) -> Description {
         let mut lacks = self.config.lacks.clone();
         let opened = self.opened.lock().clone();
-        if let Err(error) = &opened {
-            let pods = self.config.cluster;
-            lacks.push(format!("Other programs' rules could not be read or changed ({error}): where they drop forwarded packets, pods reach each other only after, say, `iptables -I FORWARD -s {pods} -j ACCEPT` and `iptables -I FORWARD -d {pods} -j ACCEPT`, or `firewall-cmd --zone=trusted --add-source={pods}`."));
-        }
-        if !self.conntrack.is_present() {
-            lacks.push(
-                "conntrack is not installed: UDP clients of a pod that goes wait for a timeout."
-                    .to_owned(),
-            );
-        }
+        lacks.extend(opened.values().filter_map(|it| it.failure.clone()));
         Description {
             kind: "linux",
             gives: vec![
@@ -724,8 +755,8 @@ impl Dataplane for LinuxDataplane {
                 ),
             ]
             .into_iter()
-            .chain(opened.into_iter().flatten().map(|chain| {
-                format!("Another program drops forwarded packets; rules of Pontoon in its chain {chain} accept those of pods.")
+            .chain(opened.values().flat_map(|it| &it.chains).map(|chain| {
+                format!("A firewall drops packets by default; rules of Pontoon in its chain {chain} accept those of pods.")
             }))
             .collect(),
             lacks,
@@ -745,11 +776,27 @@ impl Dataplane for LinuxDataplane {
         self.remotes.lock().set(nodes)
     }
 
+    async fn lead_dns_to(&self, port: u16) -> Result<(), DataplaneError> {
+        self.table.lock().await.lead_dns_to(port).await
+    }
+
+    fn pod_range(&self) -> Option<Ipv4Net> {
+        Some(self.config.pods)
+    }
+
+    async fn keep(&self) -> Option<Upkeep> {
+        let mut keeper = self.keeper.lock().await;
+        self.round(&mut keeper, Depth::Announced).await;
+        Some(keeper.take())
+    }
+
+    fn faults(&self) -> Option<Faults> {
+        self.faults.lock().clone()
+    }
+
     async fn tend(&self) {
-        if let Err(error) = self.filter.lock().await.tend().await {
-            tracing::error!(%error, "the rules of network policies could not be checked");
-        }
-        self.open_others().await;
+        self.round(&mut *self.keeper.lock().await, Depth::Full)
+            .await;
         if let Err(error) = self.try_plain_routes().await {
             tracing::warn!(%error, "the plain way to other nodes could not be tried");
         }

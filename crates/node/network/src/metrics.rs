@@ -12,6 +12,8 @@ pub const ADDRESSES_COUNT: &str = "pontoon_network_floating_addresses_count";
 pub const PODS_COUNT: &str = "pontoon_network_pods_count";
 /// Services with rules.
 pub const SERVICES_COUNT: &str = "pontoon_network_services_count";
+/// Repairs of what another program had changed.
+pub const REPAIRS_TOTAL: &str = "pontoon_network_repairs_total";
 
 /// Says what each metric is. Called once at start.
 pub fn describe() {
@@ -26,6 +28,14 @@ pub fn describe() {
     );
     metrics::describe_gauge!(PODS_COUNT, "Pods that are attached to the network.");
     metrics::describe_gauge!(SERVICES_COUNT, "Services that have rules.");
+    metrics::describe_counter!(
+        REPAIRS_TOTAL,
+        "Repairs of what another program had changed."
+    );
+}
+
+pub(crate) fn repaired() {
+    metrics::counter!(REPAIRS_TOTAL).increment(1);
 }
 
 pub(crate) fn addresses_count(addresses: usize) {

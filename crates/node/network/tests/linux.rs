@@ -2,8 +2,7 @@
 //! nothing is added to the machine's.
 //!
 //! As root the namespaces are plain ones; an ordinary user's tests also get a user namespace. The
-//! program `unshare` (util-linux) makes them, and `nft` (nftables) and `conntrack` must be
-//! installed.
+//! program `unshare` (util-linux) makes them, and `nft` (nftables) must be installed.
 #![allow(clippy::unwrap_used)]
 
 #[path = "linux/bandwidth.rs"]
@@ -22,3 +21,5 @@ mod pods;
 mod policies;
 #[path = "linux/services.rs"]
 mod services;
+#[path = "linux/upkeep.rs"]
+mod upkeep;

@@ -7,6 +7,7 @@ mod shape;
 
 use self::shape::Shape;
 use super::Config;
+use super::journal::Changed;
 use super::names::Names;
 use super::programs::Nft;
 use super::remote;
@@ -92,15 +93,18 @@ impl Filter {
         Ok(Enforced::These)
     }
 
-    /// Makes the table again if another program has removed it.
-    pub(super) async fn tend(&mut self) -> Result<(), DataplaneError> {
-        if self.active && self.tables().await?.is_empty() {
-            tracing::warn!(
-                "another program has removed the rules of network policies; they are written anew"
-            );
-            self.replace(BTreeSet::new()).await?;
+    /// Makes the table again if it is missing or may have been changed. Returns whether that was
+    /// certainly needed.
+    pub(super) async fn repair(&mut self, changed: Changed) -> Result<bool, DataplaneError> {
+        if !self.active {
+            return Ok(false);
         }
-        Ok(())
+        let tables = self.tables().await?;
+        let is_needed = changed == Changed::Yes || tables.is_empty();
+        if is_needed || changed == Changed::Perhaps {
+            self.replace(tables).await?;
+        }
+        Ok(is_needed)
     }
 
     pub(super) async fn delete(&mut self) -> Result<(), DataplaneError> {
@@ -192,7 +196,7 @@ impl Filter {
     /// Makes the table that the facts ask for, and then deletes those with these numbers.
     async fn replace(&mut self, old: BTreeSet<u64>) -> Result<(), DataplaneError> {
         self.kernel = Kernel::Unknown;
-        let (prefix, mut kernel) = (self.prefix(), Kernel::NoTable);
+        let (prefix, mut kernel) = (self.names.policy_prefix(), Kernel::NoTable);
         if self.active {
             let table = format!("{prefix}{}", old.last().map_or(0, |last| last + 1));
             let tunnel = (remote::VXLAN_PORT, remote::number(self.config.cluster));
@@ -220,13 +224,12 @@ impl Filter {
         Ok(())
     }
 
-    fn prefix(&self) -> String {
-        format!("{}-policy-", self.names.table())
-    }
-
     /// The numbers of our tables.
     async fn tables(&self) -> Result<BTreeSet<u64>, DataplaneError> {
-        let (tables, prefix) = (self.nft.tables_of("inet").await?, self.prefix());
+        let (tables, prefix) = (
+            self.nft.tables_of("inet").await?,
+            self.names.policy_prefix(),
+        );
         Ok(tables
             .iter()
             .filter_map(|table| table.strip_prefix(&prefix)?.parse().ok())

@@ -47,6 +47,11 @@ impl Names {
         format!("{TABLE_PREFIX}{}", self.instance)
     }
 
+    /// What the tables of network policies begin with. A number follows.
+    pub(super) fn policy_prefix(&self) -> String {
+        format!("{}-policy-", self.table())
+    }
+
     /// What the node's ends of all pods' links begin with.
     pub(super) fn link_prefix(&self) -> &str {
         &self.link_prefix

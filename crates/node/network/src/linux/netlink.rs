@@ -9,6 +9,7 @@ mod leases;
 mod remote;
 mod routes;
 mod shaping;
+mod survey;
 
 use std::io;
 use std::net::Ipv4Addr;
@@ -39,6 +40,7 @@ pub(crate) use remote::{
     set_route_mtu,
 };
 pub(crate) use shaping::limit_rate;
+pub(crate) use survey::{Notices, Survey, reset_link};
 
 /// One open socket.
 #[derive(Debug)]
@@ -75,6 +77,9 @@ pub(crate) struct Link {
     pub(crate) mtu: u32,
     /// The address that a VXLAN interface sends from.
     pub(crate) tunnel_from: Option<Ipv4Addr>,
+    pub(crate) mac: Vec<u8>,
+    /// The number of the namespace in which the other end of a pair is.
+    pub(crate) peer_namespace: Option<i32>,
 }
 
 /// The table of the node's own addresses (`RT_TABLE_LOCAL`).
@@ -260,7 +265,17 @@ fn link_of(message: &LinkMessage) -> Link {
             LinkAttribute::Mtu(mtu) => Some(*mtu),
             _ => None,
         });
+    let (mut mac, mut peer_namespace) = (Vec::new(), None);
+    for attribute in &message.attributes {
+        match attribute {
+            LinkAttribute::Address(address) => mac.clone_from(address),
+            LinkAttribute::LinkNetNsId(id) => peer_namespace = Some(*id),
+            _ => {}
+        }
+    }
     Link {
+        mac,
+        peer_namespace,
         index: message.header.index,
         name: name.unwrap_or_default(),
         up: message

@@ -1,5 +1,6 @@
-//! Accept rules for pods in the chains of other programs that drop what is forwarded: Docker's, a
-//! firewall's.
+//! Accept rules for pods in the chains of other programs that drop by default: Docker's, a
+//! firewall's. They admit what is forwarded from and to pods, what pods send to the node's name
+//! server, and what the node sends to pods. The node's other ports stay as the firewall has them.
 //!
 //! A base chain of ours cannot overrule another one: a packet has to be accepted by each. So the
 //! rules go where the dropping is done, first in the chain; with Docker into `DOCKER-USER`, which
@@ -13,6 +14,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
+use std::net::Ipv4Addr;
 use std::slice;
 
 use serde_json::Value;
@@ -23,17 +25,55 @@ use super::programs::Nft;
 use crate::dataplane::DataplaneError;
 use ipnet::Ipv4Net;
 
+mod firewalld;
 mod legacy;
 
 /// The chain that Docker leaves to others, and where it jumps to it from.
 const DOCKER_USER: &str = "ip filter DOCKER-USER";
 const DOCKER_FORWARD: &str = "ip filter FORWARD";
 
+/// The kernel's two firewalls. A packet must pass both.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Firewall {
+    Legacy,
+    Nftables,
+}
+
+/// The state of a firewall after it was opened.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Opened {
+    /// The chains that accept pods by rules of ours.
+    pub(super) chains: BTreeSet<String>,
+    /// The places that had to be changed for it, each as the subject of a sentence.
+    pub(super) changed: BTreeSet<String>,
+    /// What stays shut, and what to do about it.
+    pub(super) failure: Option<String>,
+}
+
+/// Which packets a chain sees.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Hook {
+    Forward,
+    Input,
+    Output,
+}
+
+/// Which packets a rule of ours accepts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Pass {
+    FromPods,
+    ToPods,
+    /// Our own table refuses all ports but 53 at that address. The rule names none, because older
+    /// versions of `iptables` cannot list a table that has such a rule.
+    Dns,
+}
+
 /// The chains where rules of ours are or belong.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Gate {
     /// Family, table and name.
     chain: String,
+    hook: Hook,
     /// Whether it drops or rejects what no rule of it accepts.
     drops: bool,
     /// Whether it hands on to Docker's chain for others.
@@ -48,6 +88,7 @@ pub(super) struct Openings {
     /// What begins the comment of each rule.
     instance: String,
     pods: Ipv4Net,
+    dns: Ipv4Addr,
 }
 
 /// One rule more or less in a chain.
@@ -55,80 +96,161 @@ pub(super) struct Openings {
 enum Step<'a> {
     /// What deletes it, as the gate has it.
     Delete(&'a str),
-    /// Accept what comes from pods (`saddr`) or goes to them (`daddr`), before all else.
-    Accept(&'static str),
+    /// Accept before all else.
+    Accept(Pass),
 }
 
 impl Openings {
     /// For the pods of all nodes; `instance` is the name of our table.
-    pub(super) const fn new(instance: String, pods: Ipv4Net) -> Self {
-        Self { instance, pods }
+    pub(super) const fn new(instance: String, pods: Ipv4Net, dns: Ipv4Addr) -> Self {
+        Self {
+            instance,
+            pods,
+            dns,
+        }
     }
 
-    /// Sees to it that every chain which drops forwarded packets accepts those of pods. Does
-    /// nothing where that is so. Returns the chains that had to be opened.
-    ///
-    /// # Errors
-    /// What `nft` or `iptables` said; what could be opened is open.
-    pub(super) async fn ensure(&self, nft: &Nft) -> Result<BTreeSet<String>, DataplaneError> {
-        self.set_rules(nft, targets).await
+    /// Sees to it that every chain which drops by default accepts pods' packets. Does nothing where
+    /// that is so. What can be opened is open, whatever else fails.
+    pub(super) async fn ensure(&self, firewall: Firewall, nft: &Nft) -> Opened {
+        let mut opened = Opened::default();
+        let result = match firewall {
+            Firewall::Nftables => self.open_nftables(nft, &mut opened).await,
+            Firewall::Legacy => self.open_legacy(&mut opened).await,
+        };
+        if let Err(error) = result {
+            opened.failure = Some(self.failure("A firewall may drop the packets of pods", &error));
+        }
+        opened
     }
 
     /// Takes every rule of ours away.
     ///
     /// # Errors
-    /// What `nft` or `iptables` said.
+    /// What a firewall's program said.
     pub(super) async fn close(&self, nft: &Nft) -> Result<(), DataplaneError> {
-        self.set_rules(nft, |_| BTreeSet::new()).await.map(drop)
-    }
-
-    /// Has rules of ours in the chains that `choose` names, and in no others. Each chain is a
-    /// transaction of its own, as its owner may let nobody else change it.
-    async fn set_rules(
-        &self,
-        nft: &Nft,
-        choose: fn(&[Gate]) -> BTreeSet<String>,
-    ) -> Result<BTreeSet<String>, DataplaneError> {
-        let gates = gates(nft).await?;
-        let mut chosen = choose(&gates);
-        let mut outcome = Ok(());
-        for gate in &gates {
-            let script = self.script(slice::from_ref(gate), &chosen);
-            if !script.is_empty() {
-                outcome = outcome.and(nft.run(&script).await);
-            }
+        let (gates, none) = (gates(nft).await?, BTreeSet::new());
+        let script = self.script(&gates, &none);
+        if !script.is_empty() {
+            nft.run(&script).await?;
+        }
+        // With rules of ours in its chains, firewalld was not asked.
+        let is_firewalld = |gate: &Gate| gate.chain.starts_with(firewalld::CHAINS);
+        if gates.iter().any(is_firewalld) && !script.contains(firewalld::CHAINS) {
+            firewalld::distrust(self.pods).await?;
         }
         if let Some(legacy) = Legacy::in_use()? {
-            let gates = legacy.gates().await?;
-            let old = choose(&gates);
-            outcome = outcome.and(legacy.change(self, &gates, &old).await);
-            chosen.extend(
-                old.iter()
-                    .map(|chain| format!("{chain} of iptables-legacy")),
-            );
+            legacy.change(self, &legacy.gates().await?, &none).await?;
         }
-        outcome.map(|()| chosen)
+        Ok(())
     }
 
-    fn comment(&self, side: &str) -> String {
-        format!("{} {side} {}", self.instance, self.pods)
+    /// Each chain is a transaction of its own, as its owner may let nobody else change it.
+    async fn open_nftables(&self, nft: &Nft, opened: &mut Opened) -> Result<(), DataplaneError> {
+        let gates = gates(nft).await?;
+        let targets = targets(&gates);
+        let mut is_firewalld_shut = false;
+        for gate in &gates {
+            let (chain, script) = (&gate.chain, self.script(slice::from_ref(gate), &targets));
+            let result = match script.is_empty() {
+                true => Ok(()),
+                false => nft.run(&script).await,
+            };
+            match result {
+                _ if !targets.contains(chain) => {}
+                Ok(()) => {
+                    opened.chains.insert(chain.clone());
+                    let changed = (!script.is_empty()).then(|| format!("The chain {chain}"));
+                    opened.changed.extend(changed);
+                }
+                Err(_) if chain.starts_with(firewalld::CHAINS) => is_firewalld_shut = true,
+                Err(error) => {
+                    let seen = format!("The chain {chain} of a firewall drops the packets of pods");
+                    opened.failure = Some(self.failure(&seen, &error));
+                }
+            }
+        }
+        if is_firewalld_shut {
+            match firewalld::trust(self.pods).await {
+                Ok(false) => {}
+                Ok(true) => drop(opened.changed.insert("firewalld's zone trusted".to_owned())),
+                Err(error) => {
+                    opened.failure = Some(format!(
+                        "firewalld rejects the packets of pods, and cannot be told otherwise ({}). Next: {}",
+                        first_line(&error),
+                        firewalld::advice(self.pods)
+                    ));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn open_legacy(&self, opened: &mut Opened) -> Result<(), DataplaneError> {
+        let Some(legacy) = Legacy::in_use()? else {
+            return Ok(());
+        };
+        let gates = legacy.gates().await?;
+        let targets = targets(&gates);
+        legacy.change(self, &gates, &targets).await?;
+        for gate in gates.iter().filter(|gate| targets.contains(&gate.chain)) {
+            let chain = format!("{} of iptables-legacy", gate.chain);
+            let changed = !self.steps(gate, true).is_empty();
+            opened
+                .changed
+                .extend(changed.then(|| format!("The chain {chain}")));
+            opened.chains.insert(chain);
+        }
+        Ok(())
+    }
+
+    fn failure(&self, seen: &str, error: &DataplaneError) -> String {
+        let (pods, dns, cause) = (self.pods, self.dns, first_line(error));
+        format!(
+            "{seen}, and cannot be changed ({cause}). Next: in that firewall, accept forwarded packets from and to {pods}, and input from there to {dns}."
+        )
+    }
+
+    /// The source and the destination of the packets that a rule accepts.
+    fn ends(&self, pass: Pass) -> (Option<Ipv4Net>, Option<Ipv4Net>) {
+        match pass {
+            Pass::FromPods => (Some(self.pods), None),
+            Pass::ToPods => (None, Some(self.pods)),
+            Pass::Dns => (Some(self.pods), Some(self.dns.into())),
+        }
+    }
+
+    /// The same in a program's words, with a space at the end.
+    fn matches(&self, pass: Pass, (source, destination): (&str, &str)) -> String {
+        let (from, to) = self.ends(pass);
+        let word = |(name, network): (&str, Option<Ipv4Net>)| Some(format!("{name} {} ", network?));
+        [(source, from), (destination, to)]
+            .into_iter()
+            .filter_map(word)
+            .collect()
+    }
+
+    fn comment(&self, pass: Pass) -> String {
+        let matches = self.matches(pass, ("saddr", "daddr"));
+        format!("{} {}", self.instance, matches.trim_end())
     }
 
     /// What takes a chain from where it is to where it has each rule once, or none if it is not
     /// `wanted`.
     fn steps<'a>(&self, gate: &'a Gate, wanted: bool) -> Vec<Step<'a>> {
         let own = format!("{} ", self.instance);
-        let mut missing = if wanted {
-            vec!["saddr", "daddr"]
-        } else {
-            Vec::new()
+        let mut missing = match gate.hook {
+            _ if !wanted => Vec::new(),
+            Hook::Forward => vec![Pass::FromPods, Pass::ToPods],
+            Hook::Input => vec![Pass::Dns],
+            Hook::Output => vec![Pass::ToPods],
         };
         let mut steps = Vec::new();
         let ours = gate.commented.iter();
         for (rule, comment) in ours.filter(|(_, comment)| comment.starts_with(&own)) {
             match missing
                 .iter()
-                .position(|side| self.comment(side) == *comment)
+                .position(|pass| self.comment(*pass) == *comment)
             {
                 Some(index) => drop(missing.remove(index)),
                 None => steps.push(Step::Delete(rule)),
@@ -146,11 +268,11 @@ impl Openings {
             for step in self.steps(gate, targets.contains(chain)) {
                 let written = match step {
                     Step::Delete(handle) => writeln!(script, "delete rule {chain} handle {handle}"),
-                    Step::Accept(side) => writeln!(
+                    Step::Accept(pass) => writeln!(
                         script,
-                        "insert rule {chain} ip {side} {} counter accept comment \"{}\"",
-                        self.pods,
-                        self.comment(side)
+                        "insert rule {chain} {}counter accept comment \"{}\"",
+                        self.matches(pass, ("ip saddr", "ip daddr")),
+                        self.comment(pass)
                     ),
                 };
                 written.expect("text takes text");
@@ -160,35 +282,46 @@ impl Openings {
     }
 }
 
-/// Every base chain of others on the way of forwarded packets, and Docker's chain for others.
+fn first_line(error: &DataplaneError) -> String {
+    let words = error.to_string();
+    words.lines().next().unwrap_or_default().to_owned()
+}
+
+/// Every base chain of others that filters pods' packets, and Docker's chain for others.
 async fn gates(nft: &Nft) -> Result<Vec<Gate>, DataplaneError> {
     let listed = nft.list(&["list", "chains"]).await?;
     let mut gates = Vec::new();
-    for (chain, drops) in listed.iter().filter_map(candidate) {
+    for (chain, hook, drops) in listed.iter().filter_map(candidate) {
         let words: Vec<&str> = ["-a", "list", "chain"]
             .into_iter()
             .chain(chain.split(' '))
             .collect();
         let items = nft.list(&words).await?;
-        gates.push(gate(chain, drops, &items));
+        gates.push(gate(chain, hook, drops, &items));
     }
     Ok(gates)
 }
 
-/// A listed chain's full name and whether it drops, if rules of ours may be in it.
-fn candidate(item: &Value) -> Option<(String, bool)> {
+/// A listed chain's full name, its hook and whether it drops, if rules of ours may be in it.
+fn candidate(item: &Value) -> Option<(String, Hook, bool)> {
     let chain = item.get("chain")?;
     let text = |field: &str| chain.get(field).and_then(Value::as_str);
     let (family, table, name) = (text("family")?, text("table")?, text("name")?);
     let full = format!("{family} {table} {name}");
-    let forwards = text("hook") == Some("forward") && matches!(family, "ip" | "inet");
-    let others = !table.starts_with(TABLE_PREFIX);
+    let hook = match text("hook") {
+        Some("forward") => Hook::Forward,
+        Some("input") => Hook::Input,
+        Some("output") => Hook::Output,
+        None if full == DOCKER_USER => Hook::Forward,
+        _ => return None,
+    };
+    let filters = matches!(family, "ip" | "inet") && text("type") != Some("nat");
     // Names with spaces cannot be made by nft or iptables.
-    (others && (forwards || full == DOCKER_USER))
-        .then(|| (full, forwards && text("policy") == Some("drop")))
+    (filters && !table.starts_with(TABLE_PREFIX))
+        .then(|| (full, hook, text("policy") == Some("drop")))
 }
 
-fn gate(chain: String, drops: bool, items: &[Value]) -> Gate {
+fn gate(chain: String, hook: Hook, drops: bool, items: &[Value]) -> Gate {
     let rules = || items.iter().filter_map(|item| item.get("rule"));
     let commented = |rule: &Value| {
         let comment = rule.get("comment")?.as_str()?.to_owned();
@@ -206,6 +339,7 @@ fn gate(chain: String, drops: bool, items: &[Value]) -> Gate {
         asks_docker_user: rules().any(asks),
         commented: rules().filter_map(commented).collect(),
         drops: drops || rules().any(refuses_all),
+        hook,
         chain,
     }
 }
@@ -243,12 +377,17 @@ mod tests {
     use serde_json::json;
 
     fn openings() -> Openings {
-        Openings::new("pontoon_test".into(), "10.244.0.0/16".parse().unwrap())
+        Openings::new(
+            "pontoon_test".into(),
+            "10.244.0.0/16".parse().unwrap(),
+            Ipv4Addr::new(10, 96, 0, 10),
+        )
     }
 
     fn drops(chain: &str, asks_docker_user: bool, commented: &[(u64, &str)]) -> Gate {
         Gate {
             chain: chain.into(),
+            hook: Hook::Forward,
             drops: true,
             asks_docker_user,
             commented: commented
@@ -347,16 +486,17 @@ mod tests {
         assert_eq!(
             found,
             [
-                (DOCKER_FORWARD.to_owned(), true),
-                (DOCKER_USER.to_owned(), false),
-                ("inet fw fwd".to_owned(), false),
+                (DOCKER_FORWARD.to_owned(), Hook::Forward, true),
+                ("ip filter INPUT".to_owned(), Hook::Input, true),
+                (DOCKER_USER.to_owned(), Hook::Forward, false),
+                ("inet fw fwd".to_owned(), Hook::Forward, false),
             ]
         );
         let items = [
             json!({"rule": {"handle": 3, "expr": [{"counter": null}, {"jump": {"target": "DOCKER-USER"}}]}}),
             json!({"rule": {"handle": 4, "comment": "c", "expr": []}}),
         ];
-        let gate = gate(DOCKER_FORWARD.into(), true, &items);
+        let gate = gate(DOCKER_FORWARD.into(), Hook::Forward, true, &items);
         assert_eq!(gate, drops(DOCKER_FORWARD, true, &[(4, "c")]));
     }
 
@@ -364,7 +504,7 @@ mod tests {
     fn a_chain_may_drop_by_its_last_rule_as_well_as_by_its_policy() {
         let drops = |steps: Value| {
             let items = [json!({"rule": {"handle": 3, "expr": steps}})];
-            gate(DOCKER_FORWARD.into(), false, &items).drops
+            gate(DOCKER_FORWARD.into(), Hook::Forward, false, &items).drops
         };
         let counter = json!({"counter": {"packets": 0, "bytes": 0}});
         let matches =

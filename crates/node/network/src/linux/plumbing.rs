@@ -3,10 +3,11 @@
 //! Everything here blocks and must not run on a thread of the async runtime: [`build`] moves its
 //! own thread into the new namespace for good, so it takes a thread made for it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io;
 use std::net::Ipv4Addr;
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, AsRawFd as _};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::Instant;
@@ -19,8 +20,8 @@ use parking_lot::Mutex;
 
 use super::names::{HOST_MAC, LINK_GATEWAY, pod_mac};
 use super::netlink::{
-    Netlink, Refused, VethEnd, add_address, add_neighbour, add_route, add_veth, delete_link,
-    limit_rate, set_up,
+    Netlink, Refused, Request, VethEnd, add_address, add_neighbour, add_route, add_veth,
+    delete_link, limit_rate, set_up,
 };
 use crate::dataplane::{Bandwidth, DataplaneError};
 use crate::id_map::{self, Extent};
@@ -62,7 +63,8 @@ pub(crate) fn is_built(plan: &Plan) -> bool {
         && nix::net::if_::if_nametoindex(plan.link.as_str()).is_ok()
 }
 
-fn is_namespace(path: &Path) -> bool {
+/// Whether a namespace is mounted on a file.
+pub(crate) fn is_namespace(path: &Path) -> bool {
     statfs(path).is_ok_and(|stat| stat.filesystem_type().0 == NSFS_MAGIC)
 }
 
@@ -95,6 +97,40 @@ fn build_steps(plan: &Plan, node: &Mutex<Netlink>) -> Result<(), DataplaneError>
     {
         tracing::warn!(%error, "only root may ping in this pod");
     }
+    link(plan, &netns, node)?;
+    // The name comes last: a namespace that has one is complete. One without ends with this thread,
+    // and its link with it.
+    name(&netns, &plan.netns)
+}
+
+/// Gives a namespace that has lost its link a new one. The calling thread ends up in the namespace
+/// and should end.
+///
+/// # Errors
+/// What failed; the pod then has no link.
+pub(crate) fn relink(plan: &Plan, node: &Mutex<Netlink>) -> Result<(), DataplaneError> {
+    let netns = File::open(&plan.netns).map_err(|error| failed("open a pod's namespace", error))?;
+    setns(&netns, CloneFlags::CLONE_NEWNET)
+        .map_err(|errno| failed("enter the pod's namespace", errno.into()))?;
+    // The pod still has its end if the node's was renamed or moved.
+    let mut inside = Netlink::open().map_err(|error| failed("open the routing socket", error))?;
+    inside
+        .change(vec![delete_link(POD_LINK)])
+        .map_err(refused)?;
+    link(plan, &netns, node).inspect_err(|_| drop(inside.change(vec![delete_link(POD_LINK)])))
+}
+
+/// What leads from the node to a pod whose link has this index.
+pub(crate) fn way_to_pod(plan: &Plan, index: u32) -> [Request; 2] {
+    // The route names the pod as its own gateway: a packet that goes back out where it came from (a
+    // pod reaching itself through a service) would otherwise be answered with an ICMP redirect,
+    // which uses up the rate limit that refusals need.
+    let route = add_route(plan.ip.into(), plan.ip, index, Some(plan.node_end));
+    [route, add_neighbour(index, plan.ip, pod_mac(plan.ip))]
+}
+
+/// Links the node with `netns`, in which the calling thread is.
+fn link(plan: &Plan, netns: &File, node: &Mutex<Netlink>) -> Result<(), DataplaneError> {
     let mut inside = Netlink::open().map_err(|error| failed("open the routing socket", error))?;
 
     let here = VethEnd {
@@ -114,12 +150,7 @@ fn build_steps(plan: &Plan, node: &Mutex<Netlink>) -> Result<(), DataplaneError>
         let index = node
             .link_index(&plan.link)
             .map_err(|error| failed("find the new interface", error))?;
-        let pod = Ipv4Net::from(plan.ip);
-        // The route names the pod as its own gateway: a packet that goes back out where it came
-        // from (a pod reaching itself through a service) would otherwise be answered with an ICMP
-        // redirect, which uses up the rate limit that refusals need.
-        let route = add_route(pod, plan.ip, index, Some(plan.node_end));
-        node.change(vec![route, add_neighbour(index, plan.ip, there.mac)])
+        node.change(way_to_pod(plan, index).into())
             .map_err(refused)?;
         index
     };
@@ -138,11 +169,41 @@ fn build_steps(plan: &Plan, node: &Mutex<Netlink>) -> Result<(), DataplaneError>
     ];
     inside.change(steps).map_err(refused)?;
     await_link(|| inside.takes_packets(eth0))?;
-    await_link(|| node.lock().takes_packets(node_index))?;
-    // The name comes last: a namespace that has one is complete. One without ends with this thread,
-    // and its link with it.
-    File::create(&plan.netns).map_err(|error| failed("name the new namespace", error))?;
-    bind("/proc/thread-self/ns/net", &plan.netns)
+    await_link(|| node.lock().takes_packets(node_index))
+}
+
+/// Mounts a namespace on a file.
+///
+/// # Errors
+/// What the kernel said.
+pub(crate) fn name(namespace: &File, path: &Path) -> Result<(), DataplaneError> {
+    let made = path.parent().map_or(Ok(()), fs::create_dir_all);
+    made.and_then(|()| File::create(path))
+        .map_err(|error| failed("name a namespace", error))?;
+    bind(&format!("/proc/self/fd/{}", namespace.as_raw_fd()), path)
+}
+
+/// Finds the namespaces with these numbers by the processes that are in them.
+///
+/// # Errors
+/// When the processes cannot be listed.
+pub(crate) fn find_namespaces(
+    ids: &BTreeSet<i32>,
+    node: &Mutex<Netlink>,
+) -> Result<BTreeMap<i32, File>, DataplaneError> {
+    if ids.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    let processes = fs::read_dir("/proc").map_err(|error| failed("list processes", error))?;
+    let found = processes.filter_map(|process| {
+        let namespace = File::open(process.ok()?.path().join("ns/net")).ok()?;
+        let id = node.lock().namespace_id(namespace.as_fd()).ok()??;
+        ids.contains(&id).then_some((id, namespace))
+    });
+    // One by one, so that only one file of each namespace stays open.
+    let mut namespaces = BTreeMap::new();
+    namespaces.extend(found);
+    Ok(namespaces)
 }
 
 /// The widest `ping_group_range` for a user namespace with these groups.

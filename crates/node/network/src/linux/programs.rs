@@ -1,16 +1,18 @@
-//! The two programs we lean on: `nft` writes rules, `conntrack` ends flows. Each runs for one batch
-//! and is waited for.
+//! The programs that write rules, above all `nft`. Each runs for one batch and is waited for.
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 
-use super::rules::{Flow, Present};
+use super::journal::{Journal, Part};
+use super::rules::Present;
 use crate::dataplane::DataplaneError;
 use crate::limits::{RULES_TIMEOUT, TOOL_OUTPUT_BYTES};
 use ipnet::Ipv4Net;
@@ -31,6 +33,8 @@ pub(crate) fn find(program: &str) -> Option<PathBuf> {
 #[derive(Debug, Clone)]
 pub(super) struct Nft {
     path: PathBuf,
+    /// The table of ours that its scripts change, and where they are noted.
+    writes: Option<(Part, Arc<Mutex<Journal>>)>,
 }
 
 impl Nft {
@@ -41,7 +45,16 @@ impl Nft {
             program: "nft",
             package: "nftables",
         };
-        find("nft").map(|path| Self { path }).ok_or(missing)
+        let path = find("nft").ok_or(missing)?;
+        Ok(Self { path, writes: None })
+    }
+
+    /// The same for scripts that change one of our tables.
+    pub(super) fn writing(&self, part: Part, journal: &Arc<Mutex<Journal>>) -> Self {
+        Self {
+            path: self.path.clone(),
+            writes: Some((part, Arc::clone(journal))),
+        }
     }
 
     /// Runs a script as one transaction: the kernel takes all of it or nothing.
@@ -49,9 +62,11 @@ impl Nft {
     /// # Errors
     /// What `nft` said.
     pub(super) async fn run(&self, script: &str) -> Result<(), DataplaneError> {
-        run(&self.path, &["-f", "-"], script.as_bytes())
-            .await
-            .map(drop)
+        run(&self.path, &["-f", "-"], script.as_bytes()).await?;
+        if let Some((part, journal)) = &self.writes {
+            journal.lock().wrote(*part);
+        }
+        Ok(())
     }
 
     /// The names of what the table holds; `None` when there is no such table.
@@ -154,55 +169,6 @@ fn network(element: &serde_json::Value) -> Option<Ipv4Net> {
 
 fn name_of(item: &serde_json::Value, kind: &str) -> Option<String> {
     Some(item.get(kind)?.get("name")?.as_str()?.to_owned())
-}
-
-/// The `conntrack` program, where it is installed.
-#[derive(Debug)]
-pub(super) struct Conntrack {
-    path: Option<PathBuf>,
-}
-
-impl Conntrack {
-    pub(super) fn find() -> Self {
-        Self {
-            path: find("conntrack"),
-        }
-    }
-
-    /// Whether flows can be ended at all.
-    pub(super) fn is_present(&self) -> bool {
-        self.path.is_some()
-    }
-
-    /// Ends UDP flows, so that their clients' next packet goes to an endpoint that is there. A flow
-    /// that is not tracked is no error; a failure is logged, since the flow ends by itself after
-    /// its timeout.
-    pub(super) async fn end(&self, flows: &[Flow]) {
-        let Some(path) = &self.path else { return };
-        for flow in flows {
-            let port = flow.port.to_string();
-            let endpoint = flow.endpoint.to_string();
-            let address = flow.address.map(|address| address.to_string());
-            let mut words = vec![
-                "-D",
-                "-p",
-                "udp",
-                "--orig-port-dst",
-                &port,
-                "--reply-src",
-                &endpoint,
-            ];
-            if let Some(address) = &address {
-                words.extend(["--orig-dst", address]);
-            }
-            // The program's exit code is 1 when nothing matched.
-            if let Err(error) = run(path, &words, b"").await
-                && !error.to_string().contains("0 flow entries")
-            {
-                tracing::warn!(%error, ?flow, "a UDP flow to an endpoint that is gone could not be ended");
-            }
-        }
-    }
 }
 
 /// Runs a program on its input and returns what it prints.

@@ -14,12 +14,14 @@
 use super::mtu::Search;
 use super::names::{Names, pod_mac};
 use super::netlink::{
-    Netlink, NodeRoute, Request, Vxlan, Way, add_address, add_neighbour, add_node_route,
-    add_tunnel, add_vxlan, delete_link, delete_node_route, delete_tunnel, set_route_mtu,
+    Link, Netlink, NodeRoute, Request, Survey, Vxlan, Way, add_address, add_neighbour,
+    add_node_route, add_tunnel, add_vxlan, delete_link, delete_node_route, delete_tunnel,
+    set_route_mtu, set_up,
 };
-use super::plumbing::{LOOPBACK, failed, refused, write_sysctl};
+use super::plumbing::{LOOPBACK, failed, refused};
+use super::sysctls::Sysctl;
 use crate::dataplane::{DataplaneError, RemoteNode};
-use crate::limits::MTU_NODES_COUNT;
+use crate::limits::{ETHERNET_MTU_BYTES, MTU_NODES_COUNT};
 use crate::ranges::{first_host, overlap};
 use ipnet::Ipv4Net;
 use parking_lot::Mutex;
@@ -51,6 +53,8 @@ pub(super) struct Remotes {
     nodes: Vec<RemoteNode>,
     /// The place in `nodes` at which the next check of MTUs begins.
     next_measured: usize,
+    /// Why the last call of [`Remotes::set`] failed.
+    refusal: Option<String>,
 }
 
 /// A node on a link of this one.
@@ -81,11 +85,54 @@ impl Remotes {
             netlink,
             nodes: Vec::new(),
             next_measured: 0,
+            refusal: None,
         }
     }
 
     /// Has exactly these nodes' pods reached. A node that is reached already keeps its way.
     pub(super) fn set(&mut self, nodes: Vec<RemoteNode>) -> Result<(), DataplaneError> {
+        let result = self.connect(nodes);
+        self.refusal = result.as_ref().err().map(ToString::to_string);
+        result
+    }
+
+    pub(super) fn refusal(&self) -> Option<&str> {
+        self.refusal.as_deref()
+    }
+
+    /// Whether the kernel has all that leads to the nodes.
+    pub(super) fn is_whole(&self, survey: &Survey) -> Result<bool, DataplaneError> {
+        let Some(address) = self.here.address.filter(|_| !self.nodes.is_empty()) else {
+            return Ok(self.refusal.is_none());
+        };
+        let name = self.here.names.tunnel();
+        let fits = |link: &&Link| self.fits(link, address, survey.link_with(address));
+        let Some(tunnel) = survey.links.get(&name).filter(fits) else {
+            return Ok(false);
+        };
+        for setting in tunnel_settings(&name) {
+            if setting.is_low()? {
+                return Ok(false);
+            }
+        }
+        let (present, index) = (self.routes()?, tunnel.index);
+        Ok(self.refusal.is_none()
+            && tunnel.up
+            && survey.has_address(index, first_host(self.here.pods))
+            && survey.has_address(LOOPBACK, self.here.pods.network())
+            && self.nodes.iter().all(|node| {
+                self.is_reached(node, &present, index)
+                    && survey.neighbours.contains(&(index, node.pods.network()))
+                    && survey.tunnels.contains(&(index, node.address))
+            }))
+    }
+
+    /// Makes again what leads to the nodes.
+    pub(super) fn repair(&mut self) -> Result<(), DataplaneError> {
+        self.connect(self.nodes.clone())
+    }
+
+    fn connect(&mut self, nodes: Vec<RemoteNode>) -> Result<(), DataplaneError> {
         let nodes: Vec<_> = nodes
             .into_iter()
             .filter(|node| self.here.reaches(node))
@@ -93,26 +140,28 @@ impl Remotes {
         let Some(address) = self.here.address else {
             return Ok(());
         };
-        let present = self.routes()?;
-        if nodes.is_empty() && present.is_empty() {
+        if nodes.is_empty() && self.routes()?.is_empty() {
             self.nodes = nodes;
             return Ok(());
         }
         let tunnel = self.tunnel(address)?;
+        let present = self.routes()?;
         let mut steps = vec![add_address(LOOPBACK, self.here.pods.network())];
         steps.extend(self.leave(&nodes, &present, tunnel));
         for node in &nodes {
             steps.extend(enter(node, tunnel));
-            let is_reached = present
-                .get(&node.pods)
-                .is_some_and(|way| way.index == tunnel || self.is_plain_way(way, node));
-            if !is_reached {
+            if !self.is_reached(node, &present, tunnel) {
                 steps.push(self.route(node, Road::Tunnel(tunnel)));
             }
         }
         self.netlink.lock().change(steps).map_err(refused)?;
         self.nodes = nodes;
         Ok(())
+    }
+
+    fn is_reached(&self, node: &RemoteNode, routes: &BTreeMap<Ipv4Net, Way>, tunnel: u32) -> bool {
+        let route = routes.get(&node.pods);
+        route.is_some_and(|way| way.index == tunnel || self.is_plain_way(way, node))
     }
 
     /// Whether a route leads straight to a node. Either node may have moved to another network.
@@ -270,33 +319,40 @@ impl Remotes {
         let own = netlink.index_of(local);
         let own = own.map_err(|error| failed("find the node's own address", error))?;
         let uplink = links.iter().find(|link| Some(link.index) == own);
-        let mtu = uplink.map_or(1_500, |link| link.mtu) - VXLAN_BYTES;
         let found = links.iter().find(|link| link.name == name);
-        let fits = found.filter(|link| link.mtu == mtu && link.tunnel_from == Some(local));
-        if let Some(link) = fits {
-            return Ok(link.index);
+        if !found.is_some_and(|link| self.fits(link, local, uplink)) {
+            let vxlan = Vxlan {
+                name: &name,
+                group: self.here.names.link_group(),
+                mac: pod_mac(self.here.pods.network()),
+                id: number(self.here.cluster),
+                local,
+                mtu: tunnel_mtu(uplink),
+            };
+            let steps = vec![delete_link(&name), add_vxlan(&vxlan, VXLAN_PORT)];
+            netlink.change(steps).map_err(refused)?;
         }
-        let vxlan = Vxlan {
-            name: &name,
-            group: self.here.names.link_group(),
-            mac: pod_mac(self.here.pods.network()),
-            id: number(self.here.cluster),
-            local,
-            mtu,
-        };
-        let steps = vec![delete_link(&name), add_vxlan(&vxlan, VXLAN_PORT)];
-        netlink.change(steps).map_err(refused)?;
         let index = netlink
             .link_index(&name)
             .map_err(|error| failed("find the VXLAN interface", error))?;
         // What is masqueraded on its way through the tunnel gets this address, to which others know
         // the way.
-        let steps = vec![add_address(index, first_host(self.here.pods))];
+        let steps = vec![
+            set_up(index),
+            add_address(index, first_host(self.here.pods)),
+        ];
         netlink.change(steps).map_err(refused)?;
-        // A node may send through the tunnel while the plain way is used in the other direction
-        // (RFC 3704, loose mode).
-        write_sysctl(&format!("/proc/sys/net/ipv4/conf/{name}/rp_filter"), "2")?;
+        for setting in tunnel_settings(&name) {
+            setting.raise()?;
+        }
         Ok(index)
+    }
+
+    /// While no interface has the node's address, any MTU will do.
+    fn fits(&self, tunnel: &Link, local: Ipv4Addr, uplink: Option<&Link>) -> bool {
+        (uplink.is_none() || tunnel.mtu == tunnel_mtu(uplink))
+            && tunnel.tunnel_from == Some(local)
+            && tunnel.mac == pod_mac(self.here.pods.network())
     }
 
     fn tunnel_index(&self) -> Result<Option<u32>, DataplaneError> {
@@ -331,6 +387,16 @@ impl Here {
             && !overlap(self.pods, node.pods)
             && Some(node.address) != self.address
     }
+}
+
+fn tunnel_mtu(uplink: Option<&Link>) -> u32 {
+    let mtu = uplink.map_or(ETHERNET_MTU_BYTES, |link| link.mtu);
+    mtu.saturating_sub(VXLAN_BYTES)
+}
+
+/// A node may send through the tunnel while the plain way is used in the other direction.
+fn tunnel_settings(name: &str) -> [Sysctl; 2] {
+    [Sysctl::loose_paths(name), Sysctl::forwarding(name)]
 }
 
 /// Where trials are sent: the address of the node's pod network.

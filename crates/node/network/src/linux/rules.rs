@@ -14,7 +14,7 @@ mod service;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 
 use crate::dataplane::ServiceKey;
 use ipnet::Ipv4Net;
@@ -35,6 +35,8 @@ pub(super) struct Layout {
     pub(super) cluster: Ipv4Net,
     pub(super) services: Ipv4Net,
     pub(super) dns_address: Ipv4Addr,
+    /// The port at which the name server listens, if that is not 53.
+    pub(super) dns_port: Option<u16>,
     /// Nodes that know a plain way to our pods: they see pods' own addresses.
     pub(super) neighbours: BTreeSet<Ipv4Addr>,
 }
@@ -48,15 +50,17 @@ pub(super) enum Owner {
     Pod(String),
 }
 
-/// A UDP flow's shape: connection tracking keeps it on an endpoint that has gone, unless it is
-/// told.
+/// A way that UDP flows may take.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Flow {
+struct Flow {
     /// The service's address; `None` for a port of the node.
-    pub(super) address: Option<Ipv4Addr>,
-    pub(super) port: u16,
-    pub(super) endpoint: Ipv4Addr,
+    address: Option<Ipv4Addr>,
+    port: u16,
+    endpoint: SocketAddrV4,
 }
+
+/// The endpoints behind each UDP port of an address, or with `None` of the node.
+pub(super) type Fronts = BTreeMap<(Option<Ipv4Addr>, u16), BTreeSet<SocketAddrV4>>;
 
 type ElementKey = (&'static str, String);
 
@@ -79,6 +83,8 @@ pub(super) struct Book {
     fragments: BTreeMap<Owner, Fragment>,
     claims: BTreeMap<ElementKey, Owner>,
     hairpin: BTreeMap<Ipv4Addr, usize>,
+    /// The ports whose tracked flows may not fit the rules, without their endpoints.
+    doubted: Fronts,
 }
 
 /// A planned change: the script that makes it, and what to write into the book once the kernel has
@@ -86,7 +92,6 @@ pub(super) struct Book {
 #[derive(Debug)]
 pub(super) struct Change {
     pub(super) script: String,
-    pub(super) ended_flows: Vec<Flow>,
     pub(super) fragments: Vec<(Owner, Option<Fragment>)>,
 }
 
@@ -146,7 +151,6 @@ impl Book {
         }
         Change {
             script: script(&layout.table, &old, &new),
-            ended_flows: old.flows.difference(&new.flows).cloned().collect(),
             fragments,
         }
     }
@@ -154,7 +158,12 @@ impl Book {
     /// Writes a change down, once the kernel has it.
     pub(super) fn commit(&mut self, change: Change) {
         for (owner, fragment) in change.fragments {
-            if let Some(old) = self.fragments.remove(&owner) {
+            let old = self.fragments.remove(&owner);
+            if old.as_ref().map(|it| &it.flows) != fragment.as_ref().map(|it| &it.flows) {
+                let both = old.iter().chain(&fragment);
+                self.doubted.extend(both.flat_map(Fragment::ports));
+            }
+            if let Some(old) = old {
                 for ip in &old.hairpin {
                     let count = self
                         .hairpin
@@ -182,6 +191,25 @@ impl Book {
                 self.fragments.insert(owner, fragment);
             }
         }
+    }
+
+    /// Notes that flows may have begun under other rules than the book's.
+    pub(super) fn doubt_flows(&mut self) {
+        let all = self.fragments.values();
+        self.doubted.extend(all.flat_map(Fragment::ports));
+    }
+
+    /// All UDP ports and those that have gone, if any has changed since the last call.
+    pub(super) fn take_fronts(&mut self) -> Option<Fronts> {
+        if self.doubted.is_empty() {
+            return None;
+        }
+        let mut fronts = std::mem::take(&mut self.doubted);
+        for flow in self.fragments.values().flat_map(|it| &it.flows) {
+            let endpoints = fronts.entry((flow.address, flow.port)).or_default();
+            endpoints.insert(flow.endpoint);
+        }
+        Some(fronts)
     }
 
     /// The script that takes a table of unknown content to what the book holds, given the names of
@@ -241,7 +269,9 @@ pub(super) struct Present {
     pub(super) sets: BTreeSet<String>,
 }
 
-const BASE_CHAINS: [&str; 9] = [
+const BASE_CHAINS: [&str; 11] = [
+    "dns_in",
+    "dns_out",
     // While no agent answers DNS, a resolver must ask again. An ICMP error would end its lookup.
     "hush",
     "guard",
@@ -286,8 +316,10 @@ fn base(layout: &Layout) -> String {
         cluster,
         services,
         dns_address,
+        dns_port,
         neighbours,
     } = layout;
+    let dns = dns_script(layout, *dns_port);
     let gateway = pods.broadcast();
     let bound = "dnat ip to ip daddr . meta l4proto . th dport map @boundports";
     let neighbours = neighbours_script(table, neighbours);
@@ -346,8 +378,46 @@ add rule ip {table} input ip daddr @exclusive meta l4proto != icmp ct state new,
 add rule ip {table} refuse ip daddr {dns_address} meta l4proto {{ tcp, udp }} th dport 53 accept
 add rule ip {table} refuse meta l4proto tcp reject with tcp reset
 add rule ip {table} refuse reject with icmp type port-unreachable
-"
+{dns}"
     )
+}
+
+/// Has the name server get its queries at `port`.
+///
+/// The port is changed after all other chains, and changed back before them. So connection tracking,
+/// network policies and firewalls all see port 53.
+pub(super) fn dns_script(layout: &Layout, port: Option<u16>) -> String {
+    let (table, address) = (&layout.table, layout.dns_address);
+    let mut script = String::new();
+    for (chain, hook, side, field, ports) in [
+        (
+            "dns_in",
+            "input priority 2147483646",
+            "daddr",
+            "dport",
+            port.map(|port| (53, port)),
+        ),
+        (
+            "dns_out",
+            "output priority -450",
+            "saddr",
+            "sport",
+            port.map(|port| (port, 53)),
+        ),
+    ] {
+        let chain = format!("ip {table} {chain}");
+        let _ = writeln!(
+            script,
+            "add chain {chain} {{ type filter hook {hook}; policy accept; }}"
+        );
+        let _ = writeln!(script, "flush chain {chain}");
+        let Some((from, to)) = ports else { continue };
+        for protocol in ["udp", "tcp"] {
+            let change = format!("{protocol} {field} {from} {protocol} {field} set {to}");
+            let _ = writeln!(script, "add rule {chain} ip {side} {address} {change}");
+        }
+    }
+    script
 }
 
 /// Makes the set of neighbours these.
@@ -431,11 +501,16 @@ fn script(table: &str, old: &Fragment, new: &Fragment) -> String {
 }
 
 impl Fragment {
+    /// Its UDP ports, without their endpoints.
+    fn ports(&self) -> Fronts {
+        let ports = self.flows.iter().map(|flow| (flow.address, flow.port));
+        ports.map(|port| (port, BTreeSet::new())).collect()
+    }
+
     fn absorb(&mut self, other: &Self) {
         self.chains.extend(other.chains.clone());
         self.sets.extend(other.sets.clone());
         self.elements.extend(other.elements.clone());
-        self.flows.extend(other.flows.iter().cloned());
     }
 }
 

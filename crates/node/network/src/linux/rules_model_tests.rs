@@ -98,6 +98,7 @@ fn layout() -> Layout {
         cluster: "10.244.0.0/16".parse().unwrap(),
         services: "10.96.0.0/16".parse().unwrap(),
         dns_address: "10.96.0.10".parse().unwrap(),
+        dns_port: Some(61_053),
         neighbours: BTreeSet::new(),
     }
 }

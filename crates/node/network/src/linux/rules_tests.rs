@@ -11,6 +11,7 @@ fn layout() -> Layout {
         cluster: "10.244.0.0/16".parse().unwrap(),
         services: "10.96.0.0/16".parse().unwrap(),
         dns_address: "10.96.0.10".parse().unwrap(),
+        dns_port: Some(61_053),
         neighbours: BTreeSet::new(),
     }
 }
@@ -177,26 +178,23 @@ fn local_traffic_policy_sees_only_endpoints_of_this_node() {
 }
 
 #[test]
-fn a_udp_endpoint_that_goes_ends_its_flows() {
+fn flows_are_looked_at_when_a_udp_port_changes_and_only_then() {
     let mut book = Book::default();
     let mut web = service("web", "10.96.0.20", &["10.244.0.2:80", "10.244.0.3:80"]);
+    upsert(&mut book, &web);
+    assert_eq!(book.take_fronts(), None);
     web.ports[0].protocol = Protocol::Udp;
     upsert(&mut book, &web);
+    assert!(book.take_fronts().is_some());
+    upsert(&mut book, &web);
+    assert_eq!(book.take_fronts(), None);
     web.ports[0].endpoints.remove(0);
-    let fragment = Fragment::of_service(&layout(), &web, &Exposure::default());
-    let change = book.plan(
-        &layout(),
-        &Wanted::from([(Owner::Service(web.key.clone()), Some(fragment))]),
-    );
-    let endpoint = "10.244.0.2".parse().unwrap();
-    assert_eq!(
-        change.ended_flows,
-        [Flow {
-            address: Some("10.96.0.20".parse().unwrap()),
-            port: 80,
-            endpoint
-        }]
-    );
+    upsert(&mut book, &web);
+    let port = (Some("10.96.0.20".parse().unwrap()), 80);
+    let left = ["10.244.0.3:80".parse().unwrap()].into();
+    assert_eq!(book.take_fronts(), Some([(port, left)].into()));
+    remove(&mut book, "web");
+    assert_eq!(book.take_fronts(), Some([(port, BTreeSet::new())].into()));
 }
 
 #[test]

@@ -4,12 +4,12 @@
 //! user namespace that is `net.core.wmem_max` (some hundred services); a larger change is then cut
 //! in halves, each a transaction of its own, removals first. A table that is not what the book says
 //! (an earlier process left it, or somebody flushed all rules) is written anew with the next
-//! change.
+//! change or repair.
 
+use super::conntrack;
+use super::journal::Changed;
 use super::programs::Nft;
-use super::rules::{
-    Book, Change, Flow, Fragment, Layout, Owner, Present, Wanted, neighbours_script,
-};
+use super::rules::{Book, Fragment, Layout, Owner, Present, Wanted, dns_script, neighbours_script};
 use crate::dataplane::{DataplaneError, ServiceKey};
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
@@ -56,32 +56,48 @@ impl Table {
         Ok(())
     }
 
-    /// Changes what some owners have in the table, and returns the UDP flows that lost their
-    /// endpoint by it.
+    /// Changes what some owners have in the table, and ends the UDP flows that do not fit it.
     ///
     /// # Errors
     /// What `nft` said. The table is written anew with the next change.
-    pub(super) async fn change(&mut self, wanted: Wanted) -> Result<Vec<Flow>, DataplaneError> {
-        let mut ended = Vec::new();
-        if !self.known {
-            let mut change = self.book.plan(&self.layout, &wanted);
-            ended.append(&mut change.ended_flows);
-            self.book.commit(change);
-            self.rewrite().await?;
-            return Ok(ended);
-        }
-        match self.transact(&wanted).await {
-            Ok(flows) => Ok(flows),
-            Err(error) if is_too_long(&error) => self.in_parts(wanted).await,
-            Err(error) => {
-                tracing::warn!(%error, "service rules are not what they were; they are written anew");
-                let mut change = self.book.plan(&self.layout, &wanted);
-                ended.append(&mut change.ended_flows);
-                self.book.commit(change);
-                self.rewrite().await?;
-                Ok(ended)
+    pub(super) async fn change(&mut self, wanted: Wanted) -> Result<(), DataplaneError> {
+        if self.known {
+            match self.transact(&wanted).await {
+                Ok(()) => {}
+                Err(error) if is_too_long(&error) => self.in_parts(wanted.clone()).await?,
+                Err(error) => {
+                    tracing::warn!(%error, "service rules are not what they were; they are written anew");
+                }
             }
         }
+        if !self.known {
+            let change = self.book.plan(&self.layout, &wanted);
+            self.book.commit(change);
+            self.rewrite().await?;
+        }
+        self.end_stale_flows().await;
+        Ok(())
+    }
+
+    /// Writes the table anew if it is missing or may have been changed. Returns whether that was
+    /// certainly needed.
+    ///
+    /// # Errors
+    /// What `nft` said.
+    pub(super) async fn repair(&mut self, changed: Changed) -> Result<bool, DataplaneError> {
+        let is_needed = changed == Changed::Yes || !self.all().await?.contains(&self.layout.table);
+        if is_needed || changed == Changed::Perhaps {
+            self.known = false;
+            self.change(Wanted::new()).await?;
+        }
+        Ok(is_needed)
+    }
+
+    /// See [`crate::dataplane::Dataplane::lead_dns_to`].
+    pub(super) async fn lead_dns_to(&mut self, port: u16) -> Result<(), DataplaneError> {
+        self.nft.run(&dns_script(&self.layout, Some(port))).await?;
+        self.layout.dns_port = Some(port);
+        Ok(())
     }
 
     /// Says which nodes see pods' own addresses.
@@ -127,38 +143,38 @@ impl Table {
         self.nft.tables().await
     }
 
-    async fn transact(&mut self, wanted: &Wanted) -> Result<Vec<Flow>, DataplaneError> {
-        let Change {
-            script,
-            ended_flows,
-            fragments,
-        } = self.book.plan(&self.layout, wanted);
+    async fn end_stale_flows(&mut self) {
+        if let Some(fronts) = self.book.take_fronts()
+            && let Err(error) = conntrack::end_stale(fronts).await
+        {
+            tracing::warn!(%error, "UDP flows could not be ended; steady senders may miss a new pod");
+        }
+    }
+
+    async fn transact(&mut self, wanted: &Wanted) -> Result<(), DataplaneError> {
+        let change = self.book.plan(&self.layout, wanted);
+        let script = &change.script;
         if !script.is_empty() {
             // Unknown until the answer is here: a caller may stop waiting for it.
             self.known = false;
-            let result = self.nft.run(&script).await;
+            let result = self.nft.run(script).await;
             self.known = result.as_ref().err().is_none_or(is_too_long);
             result?;
         }
-        self.book.commit(Change {
-            script,
-            ended_flows: Vec::new(),
-            fragments,
-        });
-        Ok(ended_flows)
+        self.book.commit(change);
+        Ok(())
     }
 
-    async fn in_parts(&mut self, wanted: Wanted) -> Result<Vec<Flow>, DataplaneError> {
+    async fn in_parts(&mut self, wanted: Wanted) -> Result<(), DataplaneError> {
         let (removed, kept): (Vec<_>, Vec<_>) = wanted
             .into_iter()
             .partition(|(_, fragment)| fragment.is_none());
         let all: Vec<(Owner, Option<Fragment>)> = removed.into_iter().chain(kept).collect();
-        let mut ended = Vec::new();
         let mut parts = vec![all];
         while let Some(mut part) = parts.pop() {
             let wanted: Wanted = part.iter().cloned().collect();
             match self.transact(&wanted).await {
-                Ok(flows) => ended.extend(flows),
+                Ok(()) => {}
                 Err(error) if is_too_long(&error) && part.len() > 1 => {
                     let second = part.split_off(part.len() / 2);
                     parts.push(second);
@@ -170,11 +186,12 @@ impl Table {
                 }
             }
         }
-        Ok(ended)
+        Ok(())
     }
 
     /// Takes the table from whatever it is to what the book says.
     async fn rewrite(&mut self) -> Result<(), DataplaneError> {
+        self.book.doubt_flows();
         let present = self
             .nft
             .present(&self.layout.table)
@@ -209,7 +226,7 @@ impl Table {
         let result = self.nft.run(&self.book.resync(&self.layout, present)).await;
         self.known = result.is_ok();
         let result = match result {
-            Ok(()) => self.in_parts(book.wanted()).await.map(drop),
+            Ok(()) => self.in_parts(book.wanted()).await,
             Err(error) => Err(error),
         };
         if result.is_err() {

@@ -89,15 +89,7 @@ impl Netlink {
         });
         Ok(ours
             .filter_map(|route| {
-                let to = route
-                    .attributes
-                    .iter()
-                    .find_map(|attribute| match attribute {
-                        RouteAttribute::Destination(RouteAddress::Inet(address)) => Some(*address),
-                        _ => None,
-                    })?;
-                let to = Ipv4Net::new(to, route.header.destination_prefix_length).ok()?;
-                let way = way_of(route);
+                let (to, way) = (destination(route)?, way_of(route));
                 Some(NodeRoute { to, way })
             })
             .collect())
@@ -116,6 +108,17 @@ pub(super) fn tunnel_from(attribute: &LinkAttribute) -> Option<Ipv4Addr> {
         }),
         _ => None,
     })
+}
+
+pub(super) fn destination(route: &RouteMessage) -> Option<Ipv4Net> {
+    let to = route
+        .attributes
+        .iter()
+        .find_map(|attribute| match attribute {
+            RouteAttribute::Destination(RouteAddress::Inet(address)) => Some(*address),
+            _ => None,
+        })?;
+    Ipv4Net::new(to, route.header.destination_prefix_length).ok()
 }
 
 pub(super) fn way_of(route: &RouteMessage) -> Way {

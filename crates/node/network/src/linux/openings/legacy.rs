@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-use super::{DOCKER_FORWARD, DOCKER_USER, Gate, Openings, Step};
+use super::{DOCKER_FORWARD, DOCKER_USER, Gate, Hook, Openings, Step};
 use crate::dataplane::DataplaneError;
 use crate::linux::programs::{find, run};
 
@@ -79,7 +79,7 @@ impl Legacy {
 
 /// Reads what `iptables-save` prints.
 fn gates(listing: &str) -> Vec<Gate> {
-    let gate = |full: &str| {
+    let gate = |(full, hook): (&str, Hook)| {
         let name = name_of(full);
         let begin = format!("-A {name} ");
         let rules = || listing.lines().filter_map(|line| line.strip_prefix(&begin));
@@ -89,6 +89,7 @@ fn gates(listing: &str) -> Vec<Gate> {
         let refuses_all = |rule: &str| rule == "-j DROP" || rule.starts_with("-j REJECT");
         Some(Gate {
             chain: full.to_owned(),
+            hook,
             drops: policy.starts_with("DROP") || rules().any(refuses_all),
             asks_docker_user: rules().any(|rule| rule.ends_with("-j DOCKER-USER")),
             commented: rules()
@@ -96,10 +97,15 @@ fn gates(listing: &str) -> Vec<Gate> {
                 .collect(),
         })
     };
-    [DOCKER_FORWARD, DOCKER_USER]
-        .into_iter()
-        .filter_map(gate)
-        .collect()
+    [
+        (DOCKER_FORWARD, Hook::Forward),
+        (DOCKER_USER, Hook::Forward),
+        ("ip filter INPUT", Hook::Input),
+        ("ip filter OUTPUT", Hook::Output),
+    ]
+    .into_iter()
+    .filter_map(gate)
+    .collect()
 }
 
 fn name_of(chain: &str) -> &str {
@@ -120,12 +126,11 @@ fn script(openings: &Openings, gates: &[Gate], targets: &BTreeSet<String>) -> St
         for step in openings.steps(gate, targets.contains(&gate.chain)) {
             let written = match step {
                 Step::Delete(rule) => writeln!(lines, "-D {name} {rule}"),
-                Step::Accept(side) => writeln!(
+                Step::Accept(pass) => writeln!(
                     lines,
-                    "-I {name} {} {} -m comment --comment \"{}\" -j ACCEPT",
-                    if side == "saddr" { "-s" } else { "-d" },
-                    openings.pods,
-                    openings.comment(side)
+                    "-I {name} {}-m comment --comment \"{}\" -j ACCEPT",
+                    openings.matches(pass, ("-s", "-d")),
+                    openings.comment(pass)
                 ),
             };
             written.expect("text takes text");
@@ -158,7 +163,7 @@ COMMIT
 
     fn script_for(listing: &str) -> String {
         let pods = "10.244.0.0/16".parse().expect("a network");
-        let openings = Openings::new("pontoon_test".to_owned(), pods);
+        let openings = Openings::new("pontoon_test".to_owned(), pods, [10, 96, 0, 10].into());
         let gates = gates(listing);
         script(&openings, &gates, &targets(&gates))
     }

@@ -3,7 +3,7 @@
 use super::{Flow, Fragment};
 use crate::dataplane::{HostPort, Protocol};
 use crate::exposure::BoundPort;
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 
 impl Fragment {
     /// For ports on all addresses of the node, apart from loopback.
@@ -52,7 +52,7 @@ impl Fragment {
             self.flows.insert(Flow {
                 address,
                 port: host_port,
-                endpoint: ip,
+                endpoint: SocketAddrV4::new(ip, container_port),
             });
         }
     }

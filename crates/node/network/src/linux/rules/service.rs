@@ -157,7 +157,7 @@ impl Port<'_> {
                 .extend(targets.iter().map(|target| Flow {
                     address,
                     port,
-                    endpoint: *target.ip(),
+                    endpoint: *target,
                 }));
         }
     }
