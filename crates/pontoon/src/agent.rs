@@ -129,7 +129,7 @@ enum End {
     Asked,
     /// The machine shuts down.
     Shutdown,
-    /// The machine has another address.
+    /// The node has another address or pod range, or has become able to give pods their network.
     Moved,
     /// Another machine has joined under the node's name.
     Replaced(Refusal),
@@ -226,7 +226,12 @@ async fn nodes(
             .await?;
     let mut running = Vec::new();
     for (member, node) in started {
-        tasks.spawn(member.stay_fresh());
+        tasks.spawn(Arc::clone(&member).stay_fresh());
+        let moved = moved.clone();
+        tasks.spawn(async move {
+            member.node_cidr_changed().await;
+            moved.cancel();
+        });
         running.push(node);
     }
     let synced: Vec<_> = running.iter().map(Running::synced).collect();
@@ -360,11 +365,14 @@ async fn start(
             ground.agent.gateway =
                 Some(crate::gateway::prepare(directory, options.gateway.clone())?);
             let network = Network::start(&ground, directory, place()).await?;
-            let dial = member.clone();
+            let (dial, mended) = (member.clone(), network.mended());
             let node = Node::start(&ground, directory, network, engines, dial, world).await?;
             let moved = moved.clone();
             tokio::spawn(async move {
-                choice.changed().await;
+                tokio::select! {
+                    () = choice.changed() => {}
+                    () = mended => {}
+                }
                 moved.cancel();
             });
             Ok(Running::Real(Box::new(node), member.clone()))
@@ -386,7 +394,8 @@ fn place() -> NetworkHome {
     if nix::unistd::geteuid().is_root() {
         NetworkHome::Machine
     } else {
-        NetworkHome::Shared("Without root an agent can make no network for its pods.".to_owned())
+        let why = "Pods get no network, because the agent does not run as root. Next: start `pontoon agent` as root.";
+        NetworkHome::Unavailable(why.to_owned())
     }
 }
 

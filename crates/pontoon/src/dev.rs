@@ -5,6 +5,9 @@
 //! reached from outside all the same (see `pontoon_network::rootless`). Where that is forbidden,
 //! pods share the machine's network, and we say what that costs.
 
+mod range;
+
+use self::range::RangeDial;
 use crate::config::Config;
 use crate::limits::{END_TIMEOUT, SILENT_END};
 use crate::node::{Ground, Network, NetworkHome, Node, USER_AGENT};
@@ -39,6 +42,7 @@ pub(crate) fn run(
     let lock = lock::take(&data_dir, "dev.lock")?;
     let listener = wiring::bind(config.listen, "--listen")?;
     let mut ground = Ground::of_dev(&config)?;
+    range::recall(&mut ground, &data_dir);
     ground.agent.gateway = Some(crate::gateway::prepare(&data_dir, gateway)?);
     ground.agent.refuses_host_image = refuses_host_image;
     // Without root the ranges lie in a namespace of their own.
@@ -117,6 +121,9 @@ async fn cluster(
         Err(error) => return (Err(error), false),
     };
     let plane = network.plane.clone();
+    if let Some(why) = plane.faults().and_then(|faults| faults.unavailable) {
+        return (Err(anyhow!(why)), false);
+    }
     let started = Box::pin(start(
         config, process, &data_dir, listener, &ground, network,
     ));
@@ -125,12 +132,15 @@ async fn cluster(
         started = started => started,
         () = requests.second() => Err(anyhow!("it was told to end before it had started")),
     };
-    let (mut control, node) = match started {
+    let (mut control, node, dial) = match started {
         Ok(started) => started,
         // Pods of an earlier run may still be there: they stay.
         Err(error) => return (Err(error), Network::abandon(&*plane).await),
     };
-    let ended = run_until_asked(config, &mut control, &node, &requests, keep_pods, began).await;
+    let ended = tokio::select! {
+        ended = run_until_asked(config, &mut control, &node, &requests, keep_pods, began) => ended,
+        error = dial.differs() => Err(error),
+    };
     // A store that failed says nothing about the pods: they stay.
     let (stopped, empty) = if keep_pods || ended.is_err() {
         node.leave().await;
@@ -152,7 +162,7 @@ async fn start(
     listener: TcpListener,
     ground: &Ground,
     network: Network,
-) -> anyhow::Result<(ControlPlane, Node)> {
+) -> anyhow::Result<(ControlPlane, Node, Arc<RangeDial>)> {
     let outside = listener
         .local_addr()
         .context("the listener has no address")?;
@@ -185,16 +195,17 @@ async fn start(
         tls,
         user_agent: USER_AGENT.into(),
     })?;
+    let dial = Arc::new(RangeDial::new(dial, ground, data_dir));
     let node = Box::pin(Node::start(
         ground,
         data_dir,
         network,
         &[Engine::Process],
-        Arc::new(dial),
+        dial.clone(),
         &process.world,
     ))
     .await?;
-    Ok((control, node))
+    Ok((control, node, dial))
 }
 
 async fn run_until_asked(

@@ -84,6 +84,12 @@ pub(crate) const NODE_GRACE_SECONDS: std::ops::RangeInclusive<u64> = 20..=3_600;
 /// How often an agent checks that the machine still has its address. A look is four system calls.
 pub(crate) const ADDRESS_LOOK_PERIOD: Duration = Duration::from_millis(250);
 
+/// How often a name server that got no port tries again. A try is a few system calls.
+pub(crate) const DNS_RETRY_PERIOD: Duration = Duration::from_secs(2);
+
+/// How often a node without a network for pods tries to make one. A try may run `nft`.
+pub(crate) const NETWORK_RETRY_PERIOD: Duration = Duration::from_secs(3);
+
 /// How often an agent that started without an address looks for one. A look may ask a name server.
 pub(crate) const ADDRESS_WAIT_PERIOD: Duration = Duration::from_secs(5);
 

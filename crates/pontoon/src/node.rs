@@ -1,24 +1,28 @@
 //! A node of this machine, joined: network, DNS, runtime and agent.
 
+mod name_server;
+
+use self::name_server::{Listener, NameServer};
 use crate::config::{Config, ipv4_network};
-use crate::limits::END_TIMEOUT;
+use crate::limits::{END_TIMEOUT, NETWORK_RETRY_PERIOD};
 use crate::runtimes::{self, Engine, Home};
 use anyhow::Context as _;
 use ipnet::Ipv4Net;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
+use pontoon_agent::services::Listening;
 use pontoon_agent::{Agent, Dial, Memory, Names, Reserve};
 use pontoon_api::NodeName;
 use pontoon_dns::forward::Forwarder;
 use pontoon_dns::handler::Dns;
 use pontoon_dns::node::NodeResolver;
 use pontoon_dns::resolv::ResolvConf;
-use pontoon_dns::server::DnsServer;
 use pontoon_dns::zone::{Origin, Zone};
 use pontoon_network::dataplane::{Dataplane, DataplaneError};
 use pontoon_network::host::HostDataplane;
 use pontoon_network::linux::{self, LinuxDataplane};
 use pontoon_network::rootless::{Inside, Outbound};
+use pontoon_network::unavailable::UnavailableDataplane;
 use pontoon_world::World;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -45,6 +49,8 @@ pub(crate) enum NetworkHome {
     Inside(Inside),
     /// On the machine, without any right to its network; why there is nothing better.
     Shared(String),
+    /// Nowhere, so that the node runs only pods with `hostNetwork`; why, and what to do.
+    Unavailable(String),
 }
 
 impl NetworkHome {
@@ -52,7 +58,7 @@ impl NetworkHome {
     /// are named, because a condition of an earlier run stays until it is replaced.
     pub(crate) fn restrictions(&self) -> Vec<(&'static str, Option<String>)> {
         let (namespaces, ids, outbound) = match self {
-            Self::Machine => return Vec::new(),
+            Self::Machine | Self::Unavailable(_) => return Vec::new(),
             Self::Shared(why) => (Some(why.clone()), None, None),
             Self::Inside(inside) => {
                 let outbound = inside.entered.outbound.lacks();
@@ -116,10 +122,13 @@ pub(crate) struct Network {
     pub(crate) plane: Arc<dyn Dataplane>,
     place: NetworkHome,
     instance: String,
+    /// What could not be set up, and may be later.
+    missing: Option<linux::Config>,
 }
 
 impl Network {
-    /// Takes hold of the node's network.
+    /// Takes hold of the node's network. On the machine itself, a network that cannot be had makes a
+    /// node that is not Ready.
     pub(crate) async fn start(
         ground: &Ground,
         data_dir: &Path,
@@ -133,7 +142,9 @@ impl Network {
                 let ids = inside.id_shortage.clone();
                 ids.into_iter().chain(inside.entered.lacks()).collect()
             }
-            NetworkHome::Machine | NetworkHome::Shared(_) => Vec::new(),
+            NetworkHome::Machine | NetworkHome::Shared(_) | NetworkHome::Unavailable(_) => {
+                Vec::new()
+            }
         };
         let linux = linux::Config {
             instance: instance.clone(),
@@ -146,47 +157,54 @@ impl Network {
             mtu: None,
             lacks,
         };
-        if let NetworkHome::Shared(why) = &place {
-            return Self::shared(ground, directory, why.clone(), place.clone(), instance);
-        }
-        match LinuxDataplane::start(linux).await {
-            Ok(plane) => Ok(Self {
-                plane: Arc::new(plane),
-                place,
-                instance,
-            }),
-            Err(
-                error @ (DataplaneError::NotPermitted { .. }
-                | DataplaneError::ProgramMissing { .. }),
-            ) => {
-                let why = format!("{error}.");
-                Self::shared(
-                    ground,
-                    directory,
-                    why.clone(),
-                    NetworkHome::Shared(why),
-                    instance,
-                )
+        let failed = "the node's network cannot be set up";
+        let (mut place, mut missing) = (place, None);
+        let plane: Arc<dyn Dataplane> = match &place {
+            NetworkHome::Shared(why) => shared(ground, directory, why.clone())?,
+            NetworkHome::Unavailable(why) => {
+                Arc::new(UnavailableDataplane::new(linux, why.clone()).context(failed)?)
             }
-            Err(error) => Err(error).context("the node's network cannot be set up"),
-        }
-    }
-
-    fn shared(
-        ground: &Ground,
-        directory: PathBuf,
-        why: String,
-        place: NetworkHome,
-        instance: String,
-    ) -> anyhow::Result<Self> {
-        let resolver = IpAddr::V4(Ipv4Addr::LOCALHOST);
-        let plane = HostDataplane::start(directory, ground.shared, resolver, why)
-            .context("the node's network cannot be set up")?;
+            NetworkHome::Machine | NetworkHome::Inside(_) => {
+                match LinuxDataplane::start(linux.clone()).await {
+                    Ok(plane) => Arc::new(plane),
+                    Err(error) => match (lacking(&error), &place) {
+                        (None, _) => return Err(error).context(failed),
+                        (Some(why), NetworkHome::Machine) => {
+                            missing = Some(linux.clone());
+                            Arc::new(UnavailableDataplane::new(linux, why).context(failed)?)
+                        }
+                        // These pods share our namespace, not the machine's.
+                        (Some(_), _) => {
+                            place = NetworkHome::Shared(format!("{error}."));
+                            shared(ground, directory, format!("{error}."))?
+                        }
+                    },
+                }
+            }
+        };
         Ok(Self {
-            plane: Arc::new(plane),
+            plane,
             place,
             instance,
+            missing,
         })
+    }
+
+    /// Returns when a network that could not be set up can be. The node must then start again.
+    pub(crate) fn mended(&self) -> impl Future<Output = ()> + use<> {
+        let missing = self.missing.clone();
+        async move {
+            let Some(config) = missing else {
+                return std::future::pending().await;
+            };
+            loop {
+                tokio::time::sleep(NETWORK_RETRY_PERIOD).await;
+                let started = LinuxDataplane::start(config.clone()).await;
+                if started.err().as_ref().and_then(lacking).is_none() {
+                    return tracing::info!("the node has what it lacked; the agent starts again");
+                }
+            }
+        }
     }
 
     /// Takes the network down if no pod is in it, for a node that could not start. Whether it did.
@@ -215,7 +233,9 @@ impl Network {
                 let resolver = self.resolver_inside();
                 Forwarder::new(resolver.map(|ip| (ip, 53).into()).into_iter().collect())
             }
-            NetworkHome::Machine | NetworkHome::Shared(_) => Forwarder::following(machine.clone()),
+            NetworkHome::Machine | NetworkHome::Shared(_) | NetworkHome::Unavailable(_) => {
+                Forwarder::following(machine.clone())
+            }
         }
     }
 
@@ -226,15 +246,36 @@ impl Network {
                 Outbound::Slirp { resolver } => Some((*resolver).into()),
                 Outbound::None { .. } => None,
             },
-            NetworkHome::Machine | NetworkHome::Shared(_) => None,
+            NetworkHome::Machine | NetworkHome::Shared(_) | NetworkHome::Unavailable(_) => None,
         }
+    }
+}
+
+fn shared(ground: &Ground, directory: PathBuf, why: String) -> anyhow::Result<Arc<dyn Dataplane>> {
+    let resolver = IpAddr::V4(Ipv4Addr::LOCALHOST);
+    let plane = HostDataplane::start(directory, ground.shared, resolver, why);
+    Ok(Arc::new(
+        plane.context("the node's network cannot be set up")?,
+    ))
+}
+
+/// What the machine lacks and how to get it, if that is what an error means.
+fn lacking(error: &DataplaneError) -> Option<String> {
+    match error {
+        DataplaneError::ProgramMissing { program, package } => Some(format!(
+            "Pods get no network, because the program {program} is missing. Next: apt-get install {package}"
+        )),
+        DataplaneError::NotPermitted { operation, .. } => Some(format!(
+            "Pods get no network, because Pontoon is not permitted to {operation}. Next: run it with the capabilities NET_ADMIN and SYS_ADMIN."
+        )),
+        _ => None,
     }
 }
 
 /// A running node.
 pub(crate) struct Node {
     agent: Agent,
-    dns: Option<DnsServer>,
+    dns: NameServer,
     network: Network,
     /// What its pods have and lack, a sentence each.
     words: Vec<String>,
@@ -245,6 +286,7 @@ pub(crate) struct Node {
 struct ClusterNames {
     dns: Arc<Dns>,
     restored: Arc<tokio::sync::Notify>,
+    listening: Listening,
     machine: Arc<NodeResolver>,
     /// The only resolver that the node and its pods reach, where they are in namespaces of our own.
     inside: Option<IpAddr>,
@@ -253,6 +295,10 @@ struct ClusterNames {
 impl Names for ClusterNames {
     fn restored(&self) {
         self.restored.notify_one();
+    }
+
+    fn listening(&self) -> Option<Listening> {
+        Some(self.listening.clone())
     }
 
     fn upsert(&self, service: &Service, slices: &[EndpointSlice]) {
@@ -308,6 +354,7 @@ impl Node {
         let mut words = network.plane.describe().gives;
         words.extend(network.plane.describe().lacks);
         let restored = Arc::new(tokio::sync::Notify::new());
+        let listener = Listener::prepare(dns.clone(), network.plane.clone()).await;
         let home = Home {
             data_dir,
             instance: &network.instance,
@@ -326,7 +373,8 @@ impl Node {
             runtimes,
             dataplane: network.plane.clone(),
             names: Arc::new(ClusterNames {
-                dns: dns.clone(),
+                dns,
+                listening: listener.outcome(),
                 restored: restored.clone(),
                 machine,
                 inside: network.resolver_inside(),
@@ -345,14 +393,12 @@ impl Node {
         // agent is not awaited, because it waits for runtimes.
         let answering = async {
             restored.notified().await;
-            Ok(DnsServer::start(dns, (network.plane.dns_address(), 53).into()).await)
+            Ok(listener.start().await)
         };
         let starting = Agent::start_with(config, ground.agent.clone());
-        let (agent, names) =
+        let (agent, (names, unanswered)) =
             tokio::try_join!(starting, answering).context("the agent cannot be started")?;
-        let unanswered =
-            |error| words.push(format!("Names of services are not answered: {error}."));
-        let names = names.map_err(unanswered).ok();
+        words.extend(unanswered);
         Ok(Self {
             agent,
             dns: names,
@@ -391,17 +437,13 @@ impl Node {
     /// Ends the node and nothing else: its pods and their network go on.
     pub(crate) async fn leave(self) {
         self.agent.leave().await;
-        if let Some(dns) = self.dns {
-            dns.shutdown().await;
-        }
+        self.dns.shutdown().await;
     }
 
     /// Ends the node with its pods and their network. Once `hurry` is true, pods have no more time.
     pub(crate) async fn clear(self, hurry: &watch::Receiver<bool>) -> anyhow::Result<()> {
         self.agent.clear(END_TIMEOUT, hurry).await;
-        if let Some(dns) = self.dns {
-            dns.shutdown().await;
-        }
+        self.dns.shutdown().await;
         let cleared = self.network.plane.teardown().await;
         cleared.context("the node's network cannot be taken down whole")
     }

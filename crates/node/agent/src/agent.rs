@@ -6,7 +6,6 @@ use crate::housekeeping::{self, Pressure};
 use crate::ledger::{Contents, Ledger, LedgerError};
 use crate::limits::PODS_DEFAULT_COUNT;
 use crate::node::{Capacity, Reserve};
-use crate::nodes::Nodes;
 use crate::options::Options;
 use crate::other_nodes::OtherNodes;
 use crate::pods::Pods;
@@ -23,7 +22,6 @@ use parking_lot::RwLock;
 use pontoon_api::name::NodeName;
 use pontoon_dns::resolv::ResolvConf;
 use pontoon_network::dataplane::Dataplane;
-use pontoon_network::limits::TEND_PERIOD;
 use pontoon_runtime::Runtime;
 use pontoon_world::World;
 use std::collections::BTreeMap;
@@ -155,7 +153,6 @@ impl Agent {
         if let Some(policies) = &context.policies {
             tasks.spawn(Arc::clone(policies).run(Arc::clone(&dataplane)));
         }
-        tasks.spawn(tend(Arc::clone(&dataplane), Arc::clone(&context.nodes)));
         tasks.spawn(Arc::clone(&context.nodes).run(Arc::clone(&dataplane)));
         tasks.spawn(Arc::clone(&context.services).run(dataplane, world));
         crate::csi::start(&context, &mut tasks);
@@ -164,6 +161,7 @@ impl Agent {
         for runtime in context.runtimes.values() {
             tasks.spawn(Arc::clone(&pods).follow(Arc::clone(runtime)));
         }
+        crate::upkeep::start(&context, &pods, &mut tasks);
         housekeeping::start(&pods, &mut tasks);
         crate::devices::start(&context, &mut tasks);
         tasks.spawn(crate::overlap::watch(Arc::clone(&context)));
@@ -225,17 +223,6 @@ impl Agent {
         self.context.topics.save();
         self.context.ledger.flush().await;
         self.tasks.shutdown().await;
-    }
-}
-
-/// Looks after the network now and then, beside the changes of services: none waits for it.
-async fn tend(dataplane: Arc<dyn Dataplane>, nodes: Arc<Nodes>) {
-    loop {
-        tokio::select! {
-            () = tokio::time::sleep(TEND_PERIOD) => {}
-            () = nodes.connected() => {}
-        }
-        dataplane.tend().await;
     }
 }
 

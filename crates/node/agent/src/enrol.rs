@@ -105,6 +105,7 @@ pub struct Member {
     presented: Arc<Presented>,
     transport: Transport,
     world: World,
+    other_range: tokio::sync::Notify,
 }
 
 impl std::fmt::Debug for Member {
@@ -236,6 +237,7 @@ impl Applicant<'_> {
             presented,
             transport,
             world: self.world.clone(),
+            other_range: tokio::sync::Notify::new(),
         }))
     }
 }
@@ -310,6 +312,12 @@ impl Member {
         }
     }
 
+    /// Returns when the cluster has given the node another range, as it may after the Node was
+    /// deleted. [`Member::node_cidr`] then has it, and the node must start again to use it.
+    pub async fn node_cidr_changed(&self) {
+        self.other_range.notified().await;
+    }
+
     /// Keeps the certificate fresh for as long as the agent lives. Open connections go on; new ones
     /// show the new one.
     pub async fn stay_fresh(self: Arc<Self>) {
@@ -367,6 +375,24 @@ impl Dial for Member {
 
     fn refusal(&self) -> Option<String> {
         self.transport.refusal()
+    }
+
+    fn learn_range(&self, pod_cidr: &str) {
+        let known = self.enrolment().node_cidr;
+        if known.is_empty() || pod_cidr.is_empty() || known == pod_cidr {
+            return;
+        }
+        match self.keep(|enrolment| pod_cidr.clone_into(&mut enrolment.node_cidr)) {
+            Ok(()) => {
+                tracing::warn!(
+                    known,
+                    pod_cidr,
+                    "the node has another range of pod addresses"
+                );
+                self.other_range.notify_one();
+            }
+            Err(error) => tracing::error!(%error, pod_cidr, "the node's new range cannot be saved"),
+        }
     }
 
     fn learn(&self, servers: &[String]) {

@@ -62,6 +62,7 @@ mod termination;
 mod topics;
 mod trash;
 mod tunnel;
+mod upkeep;
 mod usage;
 mod view;
 pub mod volumes;

@@ -31,11 +31,19 @@ mod rule;
 use balancer::Balancer;
 use farewell::Progress;
 
+/// Whether a name server listens, or why not. `None` until it has tried.
+pub type Listening = watch::Receiver<Option<Result<(), String>>>;
+
 /// The name server of the node. The agent tells it all services with their endpoints, and the pods
 /// that ask it.
 pub trait Names: Send + Sync + fmt::Debug + 'static {
     /// The services that the last agent knew have been given. It is called once.
     fn restored(&self) {}
+
+    /// What the node reports of it. With `None`, nothing.
+    fn listening(&self) -> Option<Listening> {
+        None
+    }
 
     /// A service exists, or is another than before.
     fn upsert(&self, service: &Service, slices: &[EndpointSlice]);

@@ -48,6 +48,9 @@ pub trait Dial: Send + Sync {
     /// Where the cluster says its servers are.
     fn learn(&self, servers: &[String]);
 
+    /// The range of pod addresses that the cluster gives the node, told at each greeting.
+    fn learn_range(&self, _pod_cidr: &str) {}
+
     /// Why a server refused the node's certificate, if that is the last that was heard of any.
     fn refusal(&self) -> Option<String> {
         None
@@ -85,6 +88,8 @@ enum SessionError {
     NoGreeting,
     #[error("the server stopped answering together with another node")]
     Lost,
+    #[error("the cluster gives the node another range of pod addresses")]
+    OtherRange,
 }
 
 pub(crate) struct Session {
@@ -197,7 +202,12 @@ impl Session {
             millis => Duration::from_millis(u64::from(millis)),
         };
         self.context.others.begin(welcome.awaits_nodes);
+        self.dial.learn_range(&welcome.pod_cidr);
         self.keep_settings(welcome);
+        // A pod that started now would get an address of another node.
+        if !crate::upkeep::observe(&self.context) {
+            return Err(SessionError::OtherRange);
+        }
         self.pods.begin_session();
         self.context.topics.begin_session();
         self.context.services.begin_session();

@@ -67,6 +67,17 @@ impl Driver {
         Ok(place)
     }
 
+    /// Sets on a link that was repaired what the pod asks of it.
+    pub(crate) async fn configure_link(&self) {
+        let (pod, uid) = (self.snapshot().pod, PodUid::new(&self.view.pod.uid));
+        let ports = super::host_ports::bound(&pod);
+        let bound = self.context.dataplane.bind_ports(&uid, &ports).await;
+        let limited = self.limit_bandwidth(&pod).await;
+        if let Err(error) = bound.map_err(|error| error.to_string()).and(limited) {
+            tracing::warn!(pod = %self.view.pod.name, error, "a repaired link lacks a setting");
+        }
+    }
+
     /// A wrong annotation keeps the pod from starting, as in Kubernetes. A node that cannot limit
     /// traffic runs the pod and says so.
     async fn limit_bandwidth(&self, pod: &Pod) -> Result<(), String> {

@@ -17,6 +17,14 @@ impl Pods {
         found.map(|it| Arc::clone(&it.driver)).collect()
     }
 
+    /// Has a pod start again in a new sandbox.
+    pub(crate) async fn replace_sandbox(&self, driver: &Driver) {
+        let sandbox = driver.sandbox.lock().clone();
+        if let (Some(id), Some(sender)) = (sandbox, self.sender(&driver.view.pod.uid)) {
+            let _ = sender.send(Message::SandboxLost(id)).await;
+        }
+    }
+
     /// Gives a pod's machine an input, unless the pod is gone.
     pub(crate) async fn tell(&self, uid: &str, input: Input) {
         if let Some(sender) = self.sender(uid) {

@@ -6,6 +6,7 @@ mod host_image;
 mod pulls;
 mod stage;
 mod tokens;
+mod upkeep;
 
 use pontoon_network::dataplane::Dataplane;
 use pontoon_runtime::conformance::program::Program;
