@@ -29,7 +29,10 @@ pub(crate) fn start(context: &Arc<Context>, pods: &Arc<Pods>, tasks: &mut JoinSe
 /// range that the cluster routes to it.
 pub(crate) fn observe(context: &Context) -> bool {
     let faults = context.dataplane.faults();
-    if let Some(faults) = &faults {
+    // Without a network, nothing says that the rest is as it should be.
+    if let Some(faults) = &faults
+        && (faults.unavailable.is_none() || faults.drifted.is_some())
+    {
         let seen = match &faults.drifted {
             Some(message) => wrong("NotRepaired", message.clone()),
             None => well(

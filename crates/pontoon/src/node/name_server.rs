@@ -54,6 +54,12 @@ impl Listener {
     pub(super) async fn start(self) -> (NameServer, Option<String>) {
         let mut server = self.listen().await;
         let failure = server.as_ref().err().cloned();
+        // A node without a network cannot change the rules that an earlier agent left for its pods.
+        let faults = self.plane.faults().unwrap_or_default();
+        let spare = match faults.unavailable {
+            Some(_) if !self.is_led => self.bind(SIDE_PORT).await.ok(),
+            _ => None,
+        };
         let (end, mut ended) = oneshot::channel();
         let task = tokio::spawn(async move {
             loop {
@@ -63,7 +69,7 @@ impl Listener {
                 }
                 server = self.listen().await;
             }
-            if let Ok(server) = server {
+            for server in server.into_iter().chain(spare) {
                 server.shutdown().await;
             }
         });

@@ -53,7 +53,12 @@ impl Damage {
             Self::Unlinked => ("link", "was removed. It is made again"),
             Self::Unrouted | Self::Unbound => ("link or route", "was changed. It is set again"),
         };
-        format!("The {what} of pod {names} {cure}.")
+        let each = if pods.len() == 1 {
+            "pod"
+        } else {
+            "each of the pods"
+        };
+        format!("The {what} of {each} {names} {cure}.")
     }
 }
 
