@@ -261,3 +261,21 @@ async fn a_certificate_is_renewed_before_it_expires_and_kept_before_it_is_shown(
     );
     fresh.abort();
 }
+
+#[tokio::test]
+async fn another_pod_range_is_kept_before_the_node_is_told_to_start_again() {
+    use futures::FutureExt as _;
+    use pontoon_agent::Dial as _;
+    let stage = Stage::new().await;
+    let (place, node) = (stage.place(), NodeName::new("n1"));
+    let applicant = stage.applicant(&place, &node);
+    let mut joined = applicant.join(&stage.token, Duration::ZERO).await.unwrap();
+    joined.node_cidr = "10.244.2.0/24".to_owned();
+    let member = applicant.take(joined).unwrap();
+    member.learn_range("10.244.2.0/24");
+    assert_eq!(member.node_cidr_changed().now_or_never(), None);
+    member.learn_range("10.244.3.0/24");
+    assert_eq!(member.node_cidr_changed().now_or_never(), Some(()));
+    let kept = applicant.kept().unwrap().unwrap();
+    assert_eq!(kept.node_cidr, "10.244.3.0/24");
+}
