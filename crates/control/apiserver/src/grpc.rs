@@ -9,6 +9,7 @@ pub(crate) mod door;
 mod exchange;
 mod images;
 mod join;
+mod listeners;
 mod objects;
 mod pods;
 

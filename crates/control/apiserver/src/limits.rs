@@ -232,6 +232,9 @@ pub const WEBSOCKET_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Largest page behind `proxy` whose links are rewritten. It is in memory meanwhile.
 pub const PROXY_PAGE_BYTES: usize = 1 << 20;
 
+/// Of a node's list of a pod's sockets: room for the 16,384 that an agent reports at most.
+pub(crate) const LISTENERS_BYTES: usize = 2 << 20;
+
 /// How long the agent has to answer an opened tunnel.
 pub const TUNNEL_OPEN: Duration = Duration::from_secs(10);
 

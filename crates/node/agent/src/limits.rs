@@ -233,6 +233,9 @@ pub(crate) const GATEWAY_SYNC_MAX: Duration = Duration::from_secs(5);
 /// Problems of the gateway that become events. The others follow when these are mended.
 pub(crate) const GATEWAY_PROBLEMS_COUNT: usize = 16;
 
+/// Listening sockets that are reported of one pod: more than a media server with a range of ports has.
+pub(crate) const LISTENERS_COUNT: usize = 16_384;
+
 /// A problem that lasts is reported again, well before its event expires.
 pub(crate) const GATEWAY_REMINDER_PERIOD: Duration = Duration::from_secs(600);
 

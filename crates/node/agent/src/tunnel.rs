@@ -5,6 +5,7 @@
 //! heartbeat. Each tunnel ends with a frame that says how: an exit code, or an error. A server that
 //! gets neither knows that the stream broke.
 
+mod listeners;
 mod node;
 
 use crate::context::Context;

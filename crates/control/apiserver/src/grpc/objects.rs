@@ -3,7 +3,7 @@
 use super::convert::{
     caller, document, from_json, kind_info, manager, named, object, options, target,
 };
-use super::exchange;
+use super::{exchange, listeners};
 use crate::error::VerbError;
 use crate::metrics::Finished;
 use crate::planner::{Fate, PodForecast};
@@ -63,8 +63,11 @@ impl ObjectsFront {
     pub(super) async fn read_one(
         &self,
         caller: &Caller,
-        request: wire::GetRequest,
+        mut request: wire::GetRequest,
     ) -> Result<wire::Object, VerbError> {
+        if let Some(target) = request.target.take_if(|it| listeners::is_asked(it)) {
+            return Box::pin(listeners::get(&self.server, caller, target)).await;
+        }
         let target = named(&self.server.verbs, Purpose::Read, request.target).await?;
         let freshness = match request.at_revision {
             0 => Freshness::Newest,

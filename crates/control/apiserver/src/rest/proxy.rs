@@ -3,7 +3,7 @@
 //! The request goes through the tunnel of the pod's node, as port-forward does. The caller's
 //! credentials stay here.
 
-mod exchange;
+pub(crate) mod exchange;
 mod links;
 
 use super::Asked;

@@ -52,6 +52,19 @@ async fn page(
             format = "application/json";
             (StatusCode::OK, Census::take(&pods).await.summary())
         }
+        path if let Some(uid) = path.strip_prefix("/listeners/") => {
+            let listeners = match pods.view(uid) {
+                Some(view) => super::listeners::of(&view).await,
+                None => Err("the pod is not on its node".to_owned()),
+            };
+            match listeners {
+                Ok(listeners) => {
+                    format = "application/json";
+                    (StatusCode::OK, listeners.to_string())
+                }
+                Err(why) => (StatusCode::CONFLICT, why),
+            }
+        }
         _ => (
             StatusCode::NOT_FOUND,
             "a node has /healthz, /metrics, /metrics/cadvisor, /metrics/resource and /stats/summary\n".to_owned(),

@@ -20,7 +20,7 @@ use tokio_rustls::TlsConnector;
 ///
 /// # Errors
 /// 503 when the program is not reached or does not speak HTTP.
-pub(super) async fn send(
+pub(crate) async fn send(
     tunnel: Tunnel,
     request: Request<Body>,
     tls: bool,
