@@ -186,6 +186,15 @@ impl NodeService {
         self.inner.open_tunnel(&node, Request::Exec(request)).await
     }
 
+    /// The error that [`NodeService::exec`] would give for the pod's sake. Nothing is run.
+    pub(crate) async fn check_entry(&self, pod: &Object, asked: &str) -> Result<(), VerbError> {
+        let (node, value) = placed(pod)?;
+        running(&value, pod)?;
+        container(&value, asked)?;
+        let tunnel = self.forward_to_node(&node, pontoon_wire::AGENT_PORT).await;
+        tunnel.map(drop)
+    }
+
     /// Connects to a port of a node.
     ///
     /// # Errors

@@ -68,8 +68,8 @@ const DIALECTS: [(&str, Dialect); 5] = [
 pub(super) struct Entered {
     pub(super) permit: WatchPermit,
     pub(super) pod: Arc<Object>,
-    /// 501 for a request that is not a WebSocket's. Admission comes before this error: after a
-    /// refusal kubectl asks again over SPDY, and shows only the second answer.
+    /// 501 for a request that is not a WebSocket's. Every other reason comes before this error:
+    /// after a refusal kubectl asks again over SPDY, and shows only the second answer.
     pub(super) handshake: Result<Handshake, VerbError>,
 }
 
@@ -149,6 +149,9 @@ pub(super) async fn answer(
         tty,
     };
     let options = server.verbs.admit_exec(&caller, target, options).await?;
+    if handshake.is_err() {
+        server.nodes.check_entry(&pod, &options.container).await?;
+    }
     let handshake = handshake?;
     if !(wanted.stdin || wanted.stdout || wanted.stderr) {
         return Err(VerbError::BadRequest(
