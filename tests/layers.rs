@@ -122,6 +122,7 @@ fn pure_crates_reach_no_clock_file_socket_or_runtime() {
         "scheduler",
         "controllers",
         "lifecycle",
+        "diagnosis",
     ] {
         let manifest = std::fs::read_to_string(crates()[name].join("Cargo.toml")).unwrap();
         let manifest: toml::Table = manifest.parse().unwrap();

@@ -15,6 +15,7 @@ mod continuity;
 mod crash;
 mod custom_resources;
 mod dev;
+mod diagnosis;
 mod disks;
 mod encryption;
 mod gateway;

@@ -20,21 +20,18 @@ pub mod output;
 pub mod verbs;
 
 mod compat;
+mod diagnosis;
 mod error;
-mod fields;
 mod files;
 mod kubeconfig;
 mod limits;
 mod manifests;
 mod pods;
 mod progress;
-mod pulls;
 mod resources;
-mod rights;
 mod session;
 mod subjects;
 mod watching;
-mod why;
 
 #[cfg(test)]
 mod harness;
@@ -49,6 +46,7 @@ pub use verbs::{UserCommand, Verb};
 
 use error::CliError;
 use futures::future::LocalBoxFuture;
+use pontoon_diagnosis::{fields, rights};
 use std::process::ExitCode;
 
 /// Does what was typed. The answer is on the console; the code is for scripts.

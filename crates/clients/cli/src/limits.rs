@@ -59,3 +59,18 @@ pub const SETUP_PAUSE: Duration = Duration::from_millis(200);
 
 /// Between two attempts to evict a pod that a disruption budget holds.
 pub const EVICTION_PAUSE: Duration = Duration::from_secs(1);
+
+/// Lines at the end of a failed container's log that `why` searches for a refusal of the API.
+pub const WHY_LOG_LINES: i64 = 50;
+
+/// Of those lines together, in bytes: room for long lines of JSON.
+pub const WHY_LOG_BYTES: i64 = 256 << 10;
+
+/// How long `why` waits for a node's answer. One that is connected needs milliseconds.
+pub const NODE_WAIT: Duration = Duration::from_secs(3);
+
+/// How long it waits for the answers of all nodes, so that many silent ones do not add up.
+pub const NODES_WAIT: Duration = Duration::from_secs(10);
+
+/// Faults of pods that one wait prints. More would only repeat the first ones.
+pub const FAULTS_TOLD: usize = 10;

@@ -603,6 +603,31 @@ async fn why_follows_the_owners_and_the_node() {
 }
 
 #[tokio::test]
+async fn why_without_a_name_lists_what_is_ill_and_what_it_could_not_check() {
+    let at = Harness::new().await;
+    let ready = json!({"conditions": [{"type": "Ready", "status": "True"}]});
+    at.cluster.put(
+        json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "one"}, "status": ready}),
+    );
+    at.cluster.put(pod("web-1", "Pending"));
+    at.cluster.put(pod("web-2", "Running"));
+    at.cluster.put(deployment(1));
+    let told = at.run("why").await.fine();
+    assert!(told.starts_with("Pod default/web-1 is starting"), "{told}");
+    for words in [
+        "\nEffect: Deployment default/web is rolling out",
+        "\nNot checked: what pod default/web-2 listens on: node one is not connected",
+    ] {
+        assert!(told.contains(words), "{told}");
+    }
+    let told = at.run("why -n kube-system").await.fine();
+    assert!(
+        told.starts_with("No fault was found in 1 object."),
+        "{told}"
+    );
+}
+
+#[tokio::test]
 async fn what_the_server_has_is_listed() {
     let at = Harness::new().await;
     let table = at.run("api-resources --api-group=apps").await.fine();

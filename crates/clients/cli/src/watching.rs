@@ -33,6 +33,16 @@ pub async fn until<T>(
     timeout: Option<Duration>,
     mut decide: impl FnMut(Option<&Value>) -> Result<ControlFlow<T>, CliError>,
 ) -> Result<Option<T>, CliError> {
+    until_async(session, watched, timeout, async |object| decide(object)).await
+}
+
+/// As [`until`], with a decision that may ask the cluster.
+pub async fn until_async<T>(
+    session: &Session,
+    watched: &Watched,
+    timeout: Option<Duration>,
+    mut decide: impl AsyncFnMut(Option<&Value>) -> Result<ControlFlow<T>, CliError>,
+) -> Result<Option<T>, CliError> {
     let selection = Selection {
         fields: format!("metadata.name={}", watched.name),
         ..Selection::default()
@@ -62,7 +72,7 @@ pub async fn until<T>(
                 Err(error) if known && error.is_transient() => continue,
                 Err(error) => return Err(error.into()),
             }
-            if known && let ControlFlow::Break(done) = decide(present.as_ref())? {
+            if known && let ControlFlow::Break(done) = decide(present.as_ref()).await? {
                 return Ok(Some(done));
             }
         }

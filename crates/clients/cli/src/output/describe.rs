@@ -10,12 +10,9 @@ mod sets_and_jobs;
 mod workload;
 
 use super::sheet::Sheet;
-use crate::{
-    fields,
-    verbs::events::{first_seen, last_seen},
-};
+use crate::fields;
 use jiff::Timestamp;
-use pontoon_api::kinds::duration::since;
+use pontoon_diagnosis::events::{age, last_seen};
 use serde_json::Value;
 
 pub(crate) use workload::template;
@@ -169,15 +166,6 @@ fn events(sheet: &mut Sheet, events: &[Value], now: Timestamp) {
                 age(event, now)
             ),
         );
-    }
-}
-
-/// `5m`, or `5m (x3 over 10m)`.
-pub(crate) fn age(event: &Value, now: Timestamp) -> String {
-    let last = since(last_seen(event), now);
-    match first_seen(event) {
-        (first, count) if count > 1 => format!("{last} (x{count} over {})", since(first, now)),
-        _ => last,
     }
 }
 

@@ -108,3 +108,57 @@ async fn a_wait_for_a_workload_names_the_pull_of_its_pod() {
     let expected = "web: 1.0 of 4.0 MB (25%), pulling image \"two\" (pod web-1); ";
     assert!(told.contains(expected), "{told}");
 }
+
+#[tokio::test]
+async fn a_rollout_names_the_crash_that_it_waits_for() {
+    let at = Harness::new().await;
+    let mut pod = super::pod("web-1", "Pending");
+    pod["status"]["containerStatuses"][0]["state"] =
+        json!({"waiting": {"reason": "CrashLoopBackOff"}});
+    at.cluster.put(pod);
+    at.cluster.put(deployment(1));
+    let errors = Captured::new();
+    let following = at.start(
+        "rollout status deploy/web",
+        "",
+        Captured::new(),
+        errors.clone(),
+    );
+    let happening = async {
+        errors
+            .until("pod web-1 fails: container web stops again and again")
+            .await;
+        at.cluster.put(deployment(2));
+    };
+    assert_eq!(tokio::join!(following, happening).0, 0);
+}
+
+#[tokio::test]
+async fn a_wait_for_a_config_map_is_one_for_the_rollout_that_it_starts() {
+    let at = Harness::new().await;
+    let mut web = deployment(2);
+    web["metadata"]["annotations"] = json!({
+        "rollout.pontoon/on-config-change": "true", "rollout.pontoon/config": "configmaps/conf=earlier",
+    });
+    at.cluster.put(web.clone());
+    let conf = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "conf"}, "data": {"MODE": "good"}});
+    let (conf, output) = (conf.to_string(), Captured::new());
+    let waiting = at.start("apply -f - --wait", &conf, output.clone(), Captured::new());
+    let happening = async {
+        output.until("configmap/conf ready").await;
+        let status = at
+            .run("rollout status deploy/web --watch=false")
+            .await
+            .fine();
+        assert_eq!(
+            status,
+            "Waiting for the change of ConfigMap conf to be observed...\n"
+        );
+        assert!(!output.text().contains("web ready"), "{}", output.text());
+        web["metadata"]["annotations"]["rollout.pontoon/config"] =
+            "configmaps/conf=673fb9050bd64d64".into();
+        at.cluster.put(web);
+    };
+    assert_eq!(tokio::join!(waiting, happening).0, 0);
+    assert!(output.text().ends_with("deployment.apps/web ready\n"));
+}

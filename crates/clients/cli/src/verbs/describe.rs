@@ -123,7 +123,7 @@ async fn beginning_with(
 }
 
 /// What stands around an object: its events for every kind, and what its own kind needs.
-pub(super) async fn related(session: &Session, found: &Found) -> Result<Related, CliError> {
+async fn related(session: &Session, found: &Found) -> Result<Related, CliError> {
     let object = &found.value;
     let namespace = fields::namespace(object);
     let mut related = Related {
@@ -169,14 +169,7 @@ pub(super) async fn related(session: &Session, found: &Found) -> Result<Related,
             let on_it = format!("spec.nodeName={}", fields::name(object));
             related.pods = listed("pods", "", String::new(), on_it).await?;
         }
-        _ => {
-            for service in crate::why::routing::backends(object) {
-                let labels = format!("kubernetes.io/service-name={service}");
-                // A route may name what cannot be a service, and its reader may not see endpoints.
-                let slices = listed("endpointslices", namespace, labels, String::new()).await;
-                related.slices.extend(slices.unwrap_or_default());
-            }
-        }
+        _ => {}
     }
     Ok(related)
 }

@@ -13,9 +13,10 @@ use crate::{
     subjects,
 };
 use futures::StreamExt as _;
-use jiff::Timestamp;
 use pontoon_client::{Selection, messages::watch_event};
 use serde_json::Value;
+
+pub use pontoon_diagnosis::events::{first_seen, last_seen};
 
 /// Arguments of `events`.
 #[derive(Debug, clap::Args)]
@@ -189,32 +190,4 @@ impl EventsArgs {
         }
         Ok(())
     }
-}
-
-/// When it last happened.
-pub fn last_seen(event: &Value) -> Option<Timestamp> {
-    [
-        "/series/lastObservedTime",
-        "/lastTimestamp",
-        "/eventTime",
-        "/firstTimestamp",
-        "/metadata/creationTimestamp",
-    ]
-    .iter()
-    .find_map(|pointer| fields::time(event, pointer))
-}
-
-/// When it first happened, and how often since.
-pub fn first_seen(event: &Value) -> (Option<Timestamp>, i64) {
-    let first = [
-        "/firstTimestamp",
-        "/eventTime",
-        "/metadata/creationTimestamp",
-    ]
-    .iter()
-    .find_map(|pointer| fields::time(event, pointer));
-    let count = fields::integer(event, "/series/count")
-        .or(fields::integer(event, "/count"))
-        .unwrap_or(1);
-    (first, count.max(1))
 }

@@ -1,7 +1,6 @@
 //! `rollout`: how a workload comes from one version to the next, and back.
 
 pub mod history;
-mod sets;
 pub mod status;
 pub mod undo;
 

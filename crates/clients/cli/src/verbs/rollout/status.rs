@@ -1,18 +1,20 @@
 //! `rollout status`: how far a workload has come, in kubectl's words.
 
-use super::sets;
 use crate::{
     console::Console,
+    diagnosis::{self, Faults},
     error::CliError,
     exit, fields,
     globals::duration,
-    session::Session,
+    session::{Found, Session},
     subjects::SubjectArgs,
     watching::{self, Watched},
 };
-use pontoon_api::rollout::{ROLLED_BACK, TRIAL};
+use pontoon_api::rollout::ROLLED_BACK;
 use serde_json::Value;
-use std::{ops::ControlFlow, time::Duration};
+use std::{cell::RefCell, ops::ControlFlow, time::Duration};
+
+pub use pontoon_diagnosis::rollout::{Progressed, gist, of, of_deployment, rolled_back};
 
 /// Arguments of `rollout status`.
 #[derive(Debug, clap::Args)]
@@ -31,107 +33,9 @@ pub struct StatusArgs {
     pub timeout: Duration,
 }
 
-/// How far it has come.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Progressed {
-    /// To the end; in words.
-    Done(String),
-    /// Not yet; in words.
-    Waiting(String),
-}
-
-/// How far a Deployment, StatefulSet or DaemonSet has come; an error when it will not come further.
-pub fn of(workload: &Value) -> Result<Progressed, String> {
-    match fields::text(workload, "/kind") {
-        "StatefulSet" => Ok(sets::of_stateful_set(workload)),
-        "DaemonSet" => Ok(sets::of_daemon_set(workload)),
-        _ => of_deployment(workload),
-    }
-}
-
-/// What is waited for, without the words before and after it.
-pub fn gist(waiting: &str) -> String {
-    let what = waiting
-        .split_once("rollout to finish: ")
-        .map_or(waiting, |(_, what)| what);
-    what.trim_end_matches('.').replacen("Waiting", "waiting", 1)
-}
-
-/// Why the last change of a Deployment was rolled back, if it was.
-pub fn rolled_back(deployment: &Value) -> Option<&str> {
-    deployment["metadata"]["annotations"][ROLLED_BACK].as_str()
-}
-
 /// Whether the condition of a trial tells of a canary.
 pub(super) fn is_canary(trial: &Value) -> bool {
     fields::text(trial, "/reason").starts_with("Canary")
-}
-
-/// The share of the pods that have the new revision, such as `[##........] 1 of 5 pods`.
-fn bar(updated: i64, all: i64) -> String {
-    let cells: String = (0..10)
-        .map(|cell| {
-            if all.saturating_mul(cell) < updated.saturating_mul(10) {
-                '#'
-            } else {
-                '.'
-            }
-        })
-        .collect();
-    format!("[{cells}] {updated} of {all} pods")
-}
-
-/// How far a Deployment has come; an error when it will not come further.
-pub fn of_deployment(deployment: &Value) -> Result<Progressed, String> {
-    let name = fields::name(deployment);
-    let number = |pointer: &str| fields::integer(deployment, pointer).unwrap_or(0);
-    if number("/metadata/generation") > number("/status/observedGeneration") {
-        return Ok(Progressed::Waiting(
-            "Waiting for deployment spec update to be observed...".to_owned(),
-        ));
-    }
-    let stuck = fields::condition(deployment, "Progressing")
-        .is_some_and(|condition| fields::text(condition, "/reason") == "ProgressDeadlineExceeded");
-    let trial = fields::condition(deployment, TRIAL);
-    let returns = trial.is_some()
-        && deployment["metadata"]["annotations"]["rollout.pontoon/auto-rollback"] == "true";
-    if stuck && !returns {
-        return Err(format!(
-            "deployment {name:?} exceeded its progress deadline"
-        ));
-    }
-    let wanted = fields::integer(deployment, "/spec/replicas").unwrap_or(1);
-    let updated = number("/status/updatedReplicas");
-    let available = number("/status/availableReplicas");
-    let old = number("/status/replicas") - updated;
-    let waiting = |what: String| {
-        Ok(Progressed::Waiting(format!(
-            "Waiting for deployment {name:?} rollout to finish: {what}..."
-        )))
-    };
-    if let Some(trial) = trial {
-        return waiting(format!(
-            "{} at {}",
-            bar(updated, updated + old),
-            fields::text(trial, "/message")
-        ));
-    }
-    if updated < wanted {
-        return waiting(format!(
-            "{updated} out of {wanted} new replicas have been updated"
-        ));
-    }
-    if old > 0 {
-        return waiting(format!("{old} old replicas are pending termination"));
-    }
-    if available < updated {
-        return waiting(format!(
-            "{available} of {updated} updated replicas are available"
-        ));
-    }
-    Ok(Progressed::Done(format!(
-        "deployment {name:?} successfully rolled out"
-    )))
 }
 
 impl StatusArgs {
@@ -143,107 +47,86 @@ impl StatusArgs {
         let limit = (self.timeout > Duration::ZERO).then_some(self.timeout);
         for subject in super::workloads(&self.subjects, session, console).await? {
             // What does not exist is a mistake, not something to wait for.
-            subject.get(session).await?;
-            let watched = Watched {
-                resource: subject.resource.clone(),
-                namespace: subject.namespace.clone(),
-                name: subject.name.clone(),
-            };
-            let mut told = String::new();
-            let done = watching::until(session, &watched, limit, |deployment| {
-                let Some(deployment) = deployment else {
-                    return Err(CliError::usage("object has been deleted"));
-                };
-                match of(deployment).map_err(CliError::usage)? {
-                    Progressed::Done(text) => {
-                        if let Some(why) = rolled_back(deployment) {
-                            let shown = subject.shown();
-                            return Err(CliError::hinted(why, format!("the good revision runs; `pontoon annotate {shown} {ROLLED_BACK}-` acknowledges this")));
-                        }
-                        console.line(&text)?;
-                        Ok(ControlFlow::Break(()))
-                    }
-                    Progressed::Waiting(text) => {
-                        if text != told {
-                            console.line(&text)?;
-                            told = text;
-                        }
-                        Ok(if self.watch {
-                            ControlFlow::Continue(())
-                        } else {
-                            ControlFlow::Break(())
-                        })
-                    }
-                }
-            })
-            .await?;
-            if done.is_none() {
-                return Err(CliError::hinted(
-                    "timed out waiting for the condition",
-                    format!(
-                        "`pontoon why {}` explains what it waits for",
-                        subject.shown()
-                    ),
-                ));
+            let found = subject.get(session).await?;
+            if Box::pin(self.follow(session, console, &found, limit))
+                .await?
+                .is_none()
+            {
+                let message = "timed out waiting for the condition".to_owned();
+                return Err(diagnosis::timed_out(session, &found, message).await);
             }
         }
         Ok(exit::OK)
     }
-}
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-
-    fn deployment(generation: i64, numbers: [i64; 4]) -> Value {
-        let [wanted, replicas, updated, available] = numbers;
-        json!({"metadata": {"name": "web", "generation": generation}, "spec": {"replicas": wanted},
-               "status": {"observedGeneration": 1, "replicas": replicas, "updatedReplicas": updated,
-                          "availableReplicas": available}})
-    }
-
-    #[test]
-    fn progress_reads_as_kubectl_prints_it() {
-        let waiting = |text: &str| Ok(Progressed::Waiting(text.to_owned()));
-        assert_eq!(
-            of_deployment(&deployment(2, [1, 1, 1, 1])),
-            waiting("Waiting for deployment spec update to be observed...")
-        );
-        assert_eq!(
-            of_deployment(&deployment(1, [3, 3, 1, 3])),
-            waiting(
-                "Waiting for deployment \"web\" rollout to finish: 1 out of 3 new replicas have been updated..."
-            )
-        );
-        assert_eq!(
-            of_deployment(&deployment(1, [3, 4, 3, 3])),
-            waiting(
-                "Waiting for deployment \"web\" rollout to finish: 1 old replicas are pending termination..."
-            )
-        );
-        assert_eq!(
-            of_deployment(&deployment(1, [3, 3, 3, 2])),
-            waiting(
-                "Waiting for deployment \"web\" rollout to finish: 2 of 3 updated replicas are available..."
-            )
-        );
-        assert_eq!(
-            of_deployment(&deployment(1, [3, 3, 3, 3])),
-            Ok(Progressed::Done(
-                "deployment \"web\" successfully rolled out".to_owned()
-            ))
-        );
-    }
-
-    #[test]
-    fn a_missed_deadline_is_an_error() {
-        let mut stuck = deployment(1, [3, 3, 1, 3]);
-        stuck["status"]["conditions"] =
-            json!([{"type": "Progressing", "reason": "ProgressDeadlineExceeded"}]);
-        assert_eq!(
-            of_deployment(&stuck),
-            Err("deployment \"web\" exceeded its progress deadline".to_owned())
-        );
+    /// Prints each stage of one rollout, and each fault of its pods. None if the time ran out.
+    async fn follow(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        found: &Found,
+        limit: Option<Duration>,
+    ) -> Result<Option<()>, CliError> {
+        let watched = Watched {
+            resource: found.resource.clone(),
+            namespace: fields::namespace(&found.value).to_owned(),
+            name: fields::name(&found.value).to_owned(),
+        };
+        let (console, waits) = (RefCell::new(console), tokio::sync::Notify::new());
+        let mut told = String::new();
+        let done = watching::until_async(session, &watched, limit, async |workload| {
+            let workload = workload.ok_or_else(|| CliError::usage("object has been deleted"))?;
+            let pending =
+                diagnosis::resolve(session, |it| it.pending_config(workload, session.now()));
+            let progressed = match pending.await? {
+                Some(source) => Progressed::Waiting(format!(
+                    "Waiting for the change of {source} to be observed..."
+                )),
+                None => of(workload).map_err(CliError::usage)?,
+            };
+            match progressed {
+                Progressed::Done(_) if let Some(why) = rolled_back(workload) => {
+                    let Watched {
+                        name, namespace, ..
+                    } = &watched;
+                    let command =
+                        format!("pontoon annotate deployment/{name} -n {namespace} {ROLLED_BACK}-");
+                    Err(CliError::hinted(
+                        why,
+                        format!("the good revision runs; `{command}` acknowledges this"),
+                    ))
+                }
+                Progressed::Done(text) => {
+                    console.borrow_mut().line(&text)?;
+                    Ok(ControlFlow::Break(()))
+                }
+                Progressed::Waiting(text) => {
+                    if text != told {
+                        console.borrow_mut().line(&text)?;
+                        told = text;
+                    }
+                    waits.notify_one();
+                    Ok(if self.watch {
+                        ControlFlow::Continue(())
+                    } else {
+                        ControlFlow::Break(())
+                    })
+                }
+            }
+        });
+        let mut faults = Faults::default();
+        let follow = async {
+            waits.notified().await;
+            diagnosis::follow(session, found, |obstacle| {
+                if let Some(fault) = faults.news(obstacle) {
+                    console.borrow_mut().note(fault);
+                }
+            })
+            .await
+        };
+        tokio::select! {
+            done = done => done,
+            never = Box::pin(follow) => never,
+        }
     }
 }

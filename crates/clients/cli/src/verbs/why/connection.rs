@@ -4,7 +4,6 @@ use crate::{
     error::CliError,
     fields, pods,
     session::{Found, Session},
-    why::Facts,
 };
 use pontoon_client::Selection;
 use pontoon_policy::{
@@ -58,6 +57,10 @@ fn port(text: &str) -> Result<(Protocol, u16), &'static str> {
 }
 
 impl ConnectionArgs {
+    pub(super) fn is_asked(&self) -> bool {
+        self.to.is_some() || self.from.is_some()
+    }
+
     /// The answer, if a connection is asked about.
     pub(super) async fn explain(
         &self,
@@ -252,11 +255,14 @@ fn tell(
 }
 
 /// What policies do to a pod, or to the first pod of an object. Nothing for a user who may not read them.
-pub(super) async fn isolation(session: &Session, facts: &Facts) -> Option<String> {
-    let object = match fields::built_in_kind(&facts.object) {
-        "Pod" => &facts.object,
-        "Node" => return None,
-        _ => facts.related.pods.first()?,
+pub(super) async fn isolation(session: &Session, found: &Found) -> Option<String> {
+    let object = &match fields::built_in_kind(&found.value) {
+        "Pod" => found.value.clone(),
+        "PersistentVolumeClaim" | "PodDisruptionBudget" | "" => return None,
+        _ => {
+            let behind = pods::one(session, &found.resource, fields::name(&found.value));
+            behind.await.ok()?.value
+        }
     };
     let (pod, name) = (endpoint(object)?, fields::name(object));
     let policies = policies(session, &pod.namespace).await.ok()?;

@@ -2,9 +2,14 @@
 
 use super::{Findings, admission, server, server_url};
 use crate::verbs::cluster::members::Shown;
-use crate::{error::CliError, fields, session::Session};
+use crate::{
+    error::CliError,
+    fields,
+    session::{Found, Session},
+};
 use jiff::Timestamp;
 use pontoon_client::Selection;
+use pontoon_diagnosis::node::{self, Harm};
 use serde_json::Value;
 
 pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<Findings, CliError> {
@@ -61,27 +66,52 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
         check_node(&node.value, &mut findings);
     }
     findings.otherwise("nodes", format!("{0} of {0} are ready.", nodes.len()));
+    check_paths(&nodes, &mut findings);
     findings.otherwise("time", "No clock of a server or a node is known to differ.");
     admission::check(session, &mut findings).await;
     Ok(findings)
 }
 
+/// Says that the network works only if every node has tested it.
+fn check_paths(nodes: &[Found], findings: &mut Findings) {
+    let untested = nodes.iter().map(|it| node::untested(&it.value));
+    let untested: Vec<_> = untested.filter(|paths| !paths.is_empty()).collect();
+    let mut faults = nodes.iter().flat_map(|it| node::faults(&it.value));
+    if let Some(paths) = untested.first() {
+        let (some, all, paths) = (untested.len(), nodes.len(), paths.join(", "));
+        let words =
+            format!("Not checked: {some} of {all} nodes report no test of the way to {paths}.");
+        findings.warning("paths", words);
+    } else if !nodes.is_empty() && !faults.any(|it| it.harm <= Harm::Network) {
+        findings.ok(
+            "paths",
+            "Every node reaches other nodes' pods, services and DNS.",
+        );
+    }
+}
+
 fn check_node(node: &Value, findings: &mut Findings) {
     let name = fields::name(node);
-    for condition in fields::list(node, "/status/conditions") {
-        let message = fields::text(condition, "/message").trim_end_matches('.');
-        match (
-            fields::text(condition, "/type"),
-            condition["status"] == "True",
-        ) {
-            ("Ready", false) => {
-                findings.problem("nodes", format!("Node {name} is not ready: {message}."))
-            }
-            ("ClockSkew", true) => findings.problem("time", format!("Node {name}: {message}.")),
-            ("Ready", true) | (_, false) => {}
-            (kind, true) => {
-                findings.warning("nodes", format!("Node {name} has {kind}: {message}."))
-            }
+    if fields::condition(node, "Ready").is_none() {
+        findings.warning(
+            "nodes",
+            format!("Node {name} has not reported its state yet."),
+        );
+    }
+    for fault in node::faults(node) {
+        let message = fault.message.trim_end_matches('.');
+        let mut words = match fault.condition {
+            "Ready" => format!("Node {name} is not ready: {message}."),
+            "ClockSkew" => format!("Node {name}: {message}."),
+            kind => format!("Node {name} has {kind}: {message}."),
+        };
+        if !fault.next.is_empty() {
+            words += &format!(" Next: {}", fault.next);
+        }
+        match (fault.condition, fault.harm) {
+            ("ClockSkew", _) => findings.problem("time", words),
+            (_, Harm::Down | Harm::Network) => findings.problem("nodes", words),
+            _ => findings.warning("nodes", words),
         }
     }
     if fields::is_true(node, "/spec/unschedulable") {

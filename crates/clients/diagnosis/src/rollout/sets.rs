@@ -1,6 +1,6 @@
 //! How far the rollout of a StatefulSet or DaemonSet has come, in kubectl's words.
 
-use super::status::Progressed;
+use super::Progressed;
 use crate::fields;
 use serde_json::Value;
 

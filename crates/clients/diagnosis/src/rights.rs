@@ -1,7 +1,7 @@
 //! The rule that a user lacks, in a form to paste into a role.
 
 /// For a resource. The namespace is empty for the whole cluster.
-pub(crate) fn missing(verb: &str, group: &str, resource: &str, namespace: &str) -> String {
+pub fn missing(verb: &str, group: &str, resource: &str, namespace: &str) -> String {
     told(
         &format!("apiGroups: [{group:?}], resources: [{resource:?}]"),
         verb,
@@ -10,7 +10,7 @@ pub(crate) fn missing(verb: &str, group: &str, resource: &str, namespace: &str) 
 }
 
 /// For a URL.
-pub(crate) fn missing_path(verb: &str, path: &str) -> String {
+pub fn missing_path(verb: &str, path: &str) -> String {
     told(&format!("nonResourceURLs: [{path:?}]"), verb, "")
 }
 
@@ -23,7 +23,7 @@ fn told(what: &str, verb: &str, namespace: &str) -> String {
 }
 
 /// For a text that holds a refusal of the API, such as an error or a line of a pod's log.
-pub(crate) fn of_refusal(text: &str) -> Option<String> {
+pub fn of_refusal(text: &str) -> Option<String> {
     // Programs log the refusal inside a quoted text.
     let text = text.replace('\\', "");
     let (verb, rest) = text.rsplit_once("\" cannot ")?.1.split_once(' ')?;

@@ -1,0 +1,223 @@
+//! Fetches what a judgement of `pontoon-diagnosis` asks for. This crate has no judgement of its own.
+
+use crate::{
+    error::CliError,
+    fields, limits, pods,
+    session::{Found, Session, found},
+};
+use futures::{StreamExt as _, TryStreamExt as _};
+use pontoon_client::{
+    ClientError, Selection,
+    messages::LogsRequest,
+    target,
+    watcher::{self, Event},
+};
+use pontoon_diagnosis::{
+    Answer, Finding, Listener, Query, Snapshot,
+    wait::{Obstacle, obstacle},
+};
+use serde_json::Value;
+use std::{collections::BTreeMap, pin::pin};
+use tokio::time::{Instant, timeout_at};
+
+/// Answers the queries of a judgement until it has its result.
+pub(crate) async fn resolve<T>(
+    session: &Session,
+    judge: impl Fn(&Snapshot) -> Result<T, Vec<Query>>,
+) -> Result<T, CliError> {
+    let mut snapshot = Snapshot::default();
+    loop {
+        let queries = match judge(&snapshot) {
+            Ok(result) => return Ok(result),
+            Err(queries) => queries,
+        };
+        for (query, answer) in Box::pin(answers(session, queries)).await? {
+            snapshot.insert(query, answer);
+        }
+    }
+}
+
+/// The finding for one object.
+pub(crate) async fn diagnose(session: &Session, object: &Value) -> Result<Finding, CliError> {
+    resolve(session, |known| known.diagnose(object, session.now())).await
+}
+
+async fn answers(session: &Session, queries: Vec<Query>) -> Result<Vec<(Query, Answer)>, CliError> {
+    let end = Instant::now() + limits::NODES_WAIT;
+    let answered = futures::stream::iter(queries).map(async |query| {
+        let answer = match answer(session, &query, end).await {
+            Err(CliError::Server(error)) if error.reason() == Some("Forbidden") => {
+                Answer::Unavailable("forbidden".to_owned())
+            }
+            answer => answer?,
+        };
+        Ok((query, answer))
+    });
+    answered.buffer_unordered(limits::READS).try_collect().await
+}
+
+async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer, CliError> {
+    let objects =
+        |found: Vec<Found>| Answer::Objects(found.into_iter().map(|it| it.value).collect());
+    match query {
+        Query::Object {
+            api_version,
+            kind,
+            namespace,
+            name,
+        } => {
+            // Objects may refer to what cannot be a name.
+            let is_name = !name.is_empty() && !name.contains(['/', '%', '\0']);
+            let found = match session.of_kind(api_version, kind).await? {
+                Some(resource) if is_name => session.find_in(&resource, namespace, name).await?,
+                _ => None,
+            };
+            Ok(objects(Vec::from_iter(found)))
+        }
+        Query::List {
+            api_version,
+            kind,
+            namespace,
+            labels,
+            fields,
+        } => {
+            let selection = Selection {
+                labels: labels.clone(),
+                fields: fields.clone(),
+                ..Selection::default()
+            };
+            Ok(objects(match session.of_kind(api_version, kind).await? {
+                Some(resource) => session.list(&resource, namespace, &selection).await?.0,
+                None => Vec::new(),
+            }))
+        }
+        Query::Log {
+            namespace,
+            pod,
+            container,
+            previous,
+        } => {
+            let request = LogsRequest {
+                namespace: namespace.clone(),
+                pod: pod.clone(),
+                container: container.clone(),
+                previous: *previous,
+                tail_lines: Some(limits::WHY_LOG_LINES),
+                limit_bytes: Some(limits::WHY_LOG_BYTES),
+                ..LogsRequest::default()
+            };
+            of_node(log(session, request), end).await
+        }
+        Query::Listeners { namespace, pod } => {
+            of_node(listeners(session, namespace, pod), end).await
+        }
+        _ => Ok(Answer::Unavailable("this command cannot".to_owned())),
+    }
+}
+
+/// A node that fails to answer does not fail the command.
+async fn of_node(
+    asking: impl Future<Output = Result<Answer, ClientError>>,
+    end: Instant,
+) -> Result<Answer, CliError> {
+    let late = || Answer::Unavailable("its node did not answer in time".to_owned());
+    if Instant::now() >= end {
+        return Ok(late());
+    }
+    match timeout_at(end.min(Instant::now() + limits::NODE_WAIT), asking).await {
+        Ok(Err(error)) if error.reason() != Some("Forbidden") => {
+            Ok(Answer::Unavailable(error.to_string()))
+        }
+        Ok(answer) => Ok(answer?),
+        Err(_) => Ok(late()),
+    }
+}
+
+async fn log(session: &Session, request: LogsRequest) -> Result<Answer, ClientError> {
+    let chunks: Vec<_> = session.client.logs(request).await?.try_collect().await?;
+    let text = String::from_utf8_lossy(&chunks.concat()).into_owned();
+    Ok(Answer::Log(text))
+}
+
+async fn listeners(session: &Session, namespace: &str, pod: &str) -> Result<Answer, ClientError> {
+    #[derive(serde::Deserialize)]
+    struct Listeners {
+        items: Vec<Listener>,
+    }
+    let pod = session.builtin("pods").target(namespace, pod);
+    let asked = target::subresource(pod, "listeners");
+    let object = session.client.get(asked, 0).await?;
+    let read: Listeners = serde_json::from_slice(&object.json)
+        .map_err(|error| ClientError::Malformed(error.to_string()))?;
+    Ok(Answer::Listeners(read.items))
+}
+
+/// Tells what holds up the pods of a workload, or a pod itself, after each change of them: a fault
+/// if there is one. It goes on until it is dropped, and is silent if the pods may not be watched.
+pub(crate) async fn follow<T>(
+    session: &Session,
+    owner: &Found,
+    mut tell: impl FnMut(Option<&Obstacle>),
+) -> T {
+    let mut selection = Selection::default();
+    match (
+        fields::built_in_kind(&owner.value),
+        pods::selector(&owner.resource, &owner.value),
+    ) {
+        ("Pod", _) => selection.fields = format!("metadata.name={}", fields::name(&owner.value)),
+        ("PersistentVolumeClaim", _) | (_, Err(_)) => return std::future::pending().await,
+        (_, Ok(selector)) => selection.labels = selector.to_string(),
+    }
+    let kind = session.builtin("pods");
+    let target = kind.target(fields::namespace(&owner.value), "");
+    let events = watcher::watch(session.client.clone(), target, selection, |delay| delay);
+    let mut events = pin!(events);
+    // Faults come first.
+    let mut obstacles: BTreeMap<(bool, String), Obstacle> = BTreeMap::new();
+    while let Some(event) = events.next().await {
+        match &event {
+            Ok(Event::Init) => obstacles.clear(),
+            Ok(Event::Apply(object) | Event::Delete(object)) => {
+                for is_harmless in [false, true] {
+                    obstacles.remove(&(is_harmless, object.name.clone()));
+                }
+                if let (Ok(Event::Apply(_)), Ok(pod)) = (&event, found(&kind, object))
+                    && let Some(new) = obstacle(&pod.value, session.now())
+                {
+                    obstacles.insert((!new.is_fault, object.name.clone()), new);
+                }
+            }
+            Ok(Event::InitDone { .. }) => {}
+            Err(error) if error.is_transient() => {}
+            Err(_) => break,
+        }
+        tell(obstacles.values().next());
+    }
+    std::future::pending().await
+}
+
+/// Picks the faults that were not told yet.
+#[derive(Debug, Default)]
+pub(crate) struct Faults(std::collections::BTreeSet<String>);
+
+impl Faults {
+    pub(crate) fn news<'a>(&mut self, obstacle: Option<&'a Obstacle>) -> Option<&'a str> {
+        let summary = &obstacle.filter(|it| it.is_fault)?.summary;
+        (self.0.len() < limits::FAULTS_TOLD && self.0.insert(summary.clone())).then_some(summary)
+    }
+}
+
+/// The error of a wait that timed out, with the finding for what was waited for.
+pub(crate) async fn timed_out(session: &Session, found: &Found, message: String) -> CliError {
+    let (namespace, name) = (fields::namespace(&found.value), fields::name(&found.value));
+    let explain = async {
+        let present = session.get_in(&found.resource, namespace, name).await?;
+        diagnose(session, &present.value).await
+    };
+    match tokio::time::timeout(limits::NODES_WAIT, Box::pin(explain)).await {
+        Ok(Ok(finding)) => {
+            CliError::usage(format!("{message}\n{}", finding.to_string().trim_end()))
+        }
+        _ => CliError::usage(message),
+    }
+}

@@ -1,0 +1,44 @@
+//! Turns objects, events and observations into findings: what is wrong, why, on which evidence, and
+//! what to do next.
+//!
+//! The crate is pure. A judgement reads a [`Snapshot`]. If the snapshot lacks something, the
+//! judgement gives [`Query`]s instead of a result. The caller answers them and asks again, so it
+//! needs to know nothing about kinds.
+//!
+//! Invariants:
+//! - an object is called well only if everything that its judgement asked for was answered;
+//! - a command in a finding has no placeholder, and names its namespace;
+//! - objects of any shape are judged without a panic.
+
+pub mod events;
+pub mod fields;
+pub mod node;
+pub mod rights;
+pub mod rollout;
+pub mod wait;
+
+mod batch;
+mod claim;
+mod collection;
+mod finding;
+mod limits;
+mod listeners;
+mod look;
+mod object;
+mod pod;
+mod pulls;
+mod rootless;
+mod routing;
+mod service;
+mod snapshot;
+mod story;
+mod survey;
+mod workload;
+
+pub use finding::{Finding, Health, Subject, Unchecked};
+pub use listeners::Listener;
+pub use snapshot::{Answer, Query, Snapshot};
+pub use survey::Survey;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,31 @@
+//! How many and how long. Each says why that number.
+
+/// Owners above an object that are followed: a ReplicaSet, its Deployment, and what may stand above.
+pub(crate) const OWNERS_COUNT: usize = 4;
+
+/// Pods, nodes or events that a finding names one by one. More would hide the first.
+pub(crate) const NAMED_COUNT: usize = 3;
+
+/// Listeners that a finding names: more than a server with metrics and an admin port has.
+pub(crate) const LISTENERS_COUNT: usize = 8;
+
+/// Of a line that is quoted from a log: three lines of a terminal.
+pub(crate) const LOG_LINE_CHARS: usize = 240;
+
+/// A container that runs for less than this after many restarts is taken to be in a crash loop.
+pub(crate) const SETTLED_SECONDS: i64 = 60;
+
+/// Restarts that count as many. One or two are common while a dependency starts.
+pub(crate) const RESTARTS_COUNT: i64 = 3;
+
+/// A source that has used up its burst of events tells one in five minutes.
+pub(crate) const EVENT_REFILL_SECONDS: i64 = 300;
+
+/// From this count on an event may be throttled: it shares a burst of 25 with others.
+pub(crate) const EVENT_THROTTLED_COUNT: i64 = 10;
+
+/// How long an event takes from a node to a reader, with a small difference between their clocks.
+pub(crate) const EVENT_DELAY_SECONDS: i64 = 10;
+
+/// A node repeats a lasting problem every ten minutes. An older warning is of the past.
+pub(crate) const NODE_WARNING_SECONDS: i64 = 630;

@@ -1,0 +1,112 @@
+//! Why a pod has no node, or has the one that it has.
+
+use crate::{
+    claim, fields,
+    look::Look,
+    story::{Story, said},
+};
+use serde_json::Value;
+
+/// What nodes say of themselves by taints, behind `node.kubernetes.io/`.
+const TAINTS: [(&str, &str); 5] = [
+    (
+        "disk-pressure",
+        "more than 90% of its disk is full. It gets new pods again when there is room",
+    ),
+    ("memory-pressure", "it is short of memory"),
+    ("pid-pressure", "it has almost no process ids left"),
+    ("not-ready", "it is not ready"),
+    ("unreachable", "it does not answer"),
+];
+
+pub(super) fn unplaced(look: &Look<'_>, pod: &Value) -> Story {
+    let gates: Vec<&str> = fields::list(pod, "/spec/schedulingGates")
+        .iter()
+        .map(|gate| fields::text(gate, "/name"))
+        .collect();
+    if !gates.is_empty() {
+        return Story::ill("waits: it has scheduling gates.").because(format!(
+            "The scheduler places it when these gates are removed: {}.",
+            gates.join(", ")
+        ));
+    }
+    if let Some(story) = claim::in_the_way(look, pod) {
+        return story;
+    }
+    let scheduled = fields::condition(pod, "PodScheduled");
+    let scheduler = fields::text(pod, "/spec/schedulerName");
+    match scheduled.filter(|scheduled| fields::text(scheduled, "/status") == "False") {
+        Some(refused) => {
+            let mut story = Story::ill("waits for a node: no node fits.")
+                .because(format!("The scheduler says: {}", said(refused)));
+            for (taint, meaning) in TAINTS {
+                if said(refused).contains(&format!("node.kubernetes.io/{taint}:")) {
+                    story = story.because(format!("The taint {taint} of a node means: {meaning}."));
+                }
+            }
+            if said(refused).contains("were unschedulable") {
+                story = story.because(
+                    "An unschedulable node is cordoned: `pontoon uncordon NODE` undoes that.",
+                );
+            }
+            let wanted = wants(pod);
+            if !wanted.is_empty() {
+                story = story.because(format!("It asks for {}.", wanted.join(", ")));
+            }
+            story.next("pontoon describe nodes")
+        }
+        None if !matches!(scheduler, "" | "default-scheduler") => Story::ill(format!(
+            "waits for a node: the scheduler {scheduler} has not placed it."
+        ))
+        .because("Pontoon leaves it to that scheduler (spec.schedulerName), which must run in the cluster."),
+        None => Story::ill("waits for a node: the scheduler has not looked at it yet.").because(
+            "That takes a moment. If it takes longer, see `pontoon cluster status`: there may be no leader.",
+        ),
+    }
+}
+
+/// What narrows the choice of nodes.
+fn wants(pod: &Value) -> Vec<String> {
+    let mut wants = Vec::new();
+    for resource in ["cpu", "memory"] {
+        let asked: Vec<String> = fields::list(pod, "/spec/containers")
+            .iter()
+            .map(|container| fields::text(container, &format!("/resources/requests/{resource}")))
+            .filter(|amount| !amount.is_empty())
+            .map(str::to_owned)
+            .collect();
+        if !asked.is_empty() {
+            wants.push(format!("{} {resource}", asked.join(" + ")));
+        }
+    }
+    for (key, value) in fields::entries(pod, "/spec/nodeSelector") {
+        wants.push(format!("a node labelled {key}={}", fields::plain(value)));
+    }
+    if pod.pointer("/spec/affinity").is_some() {
+        wants.push("what its affinity says".to_owned());
+    }
+    let class = fields::text(pod, "/spec/runtimeClassName");
+    if !class.is_empty() {
+        wants.push(format!("the runtime class {class}"));
+    }
+    wants
+}
+
+/// Why it sits where it does.
+pub(super) fn placed(story: Story, pod: &Value) -> Story {
+    let on = fields::text(pod, "/spec/nodeName");
+    if on.is_empty() {
+        return story;
+    }
+    let wanted = wants(pod);
+    let chosen = if fields::condition(pod, "PodScheduled").is_some() {
+        format!("It is on node {on}, which the scheduler chose")
+    } else {
+        format!("It is on node {on}")
+    };
+    if wanted.is_empty() {
+        story.because(format!("{chosen}."))
+    } else {
+        story.because(format!("{chosen}; it asks for {}.", wanted.join(", ")))
+    }
+}

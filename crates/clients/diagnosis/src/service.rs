@@ -1,0 +1,146 @@
+//! Services: whether anything answers behind them, and if not why.
+
+mod targets;
+
+use crate::{
+    Finding, Subject,
+    collection::Key,
+    fields,
+    limits::NAMED_COUNT,
+    look::{Look, NODES},
+    node::{self, Harm},
+    object, pod,
+    story::{Story, WELL, command, counted, is_deleted, verb},
+    workload,
+};
+use serde_json::Value;
+
+/// The finding for a service behind a route. What it could not check counts for the route too.
+pub(crate) fn finding(look: &Look<'_>, service: &Value) -> Finding {
+    let (subject, known) = (Subject::of(service), &look.pass.services);
+    let found = known.borrow().get(&subject).cloned();
+    let found = found.unwrap_or_else(|| object::finding(look.pass, service));
+    for unchecked in &found.unchecked {
+        look.not_checked(&unchecked.what, &unchecked.why);
+    }
+    known.borrow_mut().insert(subject, found.clone());
+    found
+}
+
+pub(crate) fn story(look: &Look<'_>, service: &Value) -> Story {
+    if fields::text(service, "/spec/type") == "ExternalName" {
+        return Story::unknown(format!(
+            "is an alias: DNS answers with {}.",
+            fields::text(service, "/spec/externalName")
+        ));
+    }
+    let slices = look.labelled(
+        ("discovery.k8s.io/v1", "EndpointSlice"),
+        fields::namespace(service),
+        ("kubernetes.io/service-name", fields::name(service)),
+    );
+    let Some(slices) = slices else {
+        return Story::unknown("exists.");
+    };
+    let endpoints = slices.iter().flat_map(|it| fields::list(it, "/endpoints"));
+    let (ready, waiting): (Vec<&Value>, Vec<&Value>) =
+        endpoints.partition(|it| it["conditions"]["ready"] != false);
+    let pods = workload::pods_of(look, service);
+    if ready.is_empty() {
+        return deserted(look, service, pods);
+    }
+    let behind = counted(ready.len(), "ready endpoint", "ready endpoints");
+    let mut story = if fields::entries(service, "/spec/selector").is_empty() {
+        Story::unknown(format!("has {behind}, and no selector."))
+    } else {
+        let ready = counted(ready.len(), "endpoint is", "endpoints are");
+        Story::well(format!("{WELL}{ready} ready behind it."))
+    };
+    let mut pods = pods.unwrap_or_default();
+    pods.retain(|it| pod::is_ready(it) && !is_deleted(it));
+    let ill = workload::ill(look, &pods);
+    if ill.is_empty() {
+        story = targets::listened(look, story, service, &pods);
+    } else {
+        let story_of_pods = story.but(format!("has {behind}, but a pod behind it has a fault."));
+        story = workload::name(look, story_of_pods, &ill);
+    }
+    story = clients(look, targets::unnamed(story, service, &pods), &behind);
+    if !waiting.is_empty() {
+        let more = counted(waiting.len(), "more is", "more are");
+        story = story.because(format!("{more} not ready yet."));
+    }
+    address(story, service)
+}
+
+/// A service without a ready endpoint.
+fn deserted(look: &Look<'_>, service: &Value, pods: Option<Vec<&Value>>) -> Story {
+    let story = Story::ill("has no ready endpoint: connections to it are refused.");
+    let selector = fields::entries(service, "/spec/selector");
+    if selector.is_empty() {
+        return story.because("It has no selector: somebody has to write EndpointSlices for it.");
+    }
+    let Some(pods) = pods else {
+        return story;
+    };
+    if pods.is_empty() {
+        let labels: Vec<String> = selector
+            .iter()
+            .map(|(key, value)| format!("{key}={}", fields::plain(value)))
+            .collect();
+        return story
+            .because(format!(
+                "No pod in its namespace has the labels of its selector: {}.",
+                labels.join(",")
+            ))
+            .next(command(service, "get pods --show-labels"));
+    }
+    let story = workload::name(look, story, &workload::ill(look, &pods));
+    let story = targets::unnamed(story, service, &pods);
+    match pods.iter().filter(|it| pod::is_ready(it)).count() {
+        ready @ 1.. if story.because.is_empty() => story.because(format!(
+            "{} ready: endpoints follow within moments.",
+            counted(ready, "pod is", "pods are")
+        )),
+        _ => story,
+    }
+}
+
+/// The nodes from which a service may not be reached.
+fn clients(look: &Look<'_>, mut story: Story, behind: &str) -> Story {
+    let Some(nodes) = look.all(NODES, "", "") else {
+        return story;
+    };
+    for one in nodes.by(&Key::CutOff).take(NAMED_COUNT) {
+        if !story.is_ill() {
+            story = story.caused_by(one);
+        }
+        let name = fields::name(one);
+        story = story.but(format!(
+            "has {behind}, but pods on node {name} may not reach it."
+        ));
+        for fault in node::faults(one)
+            .iter()
+            .filter(|it| it.harm == Harm::Network)
+        {
+            if !story.because.iter().any(|it| it.contains(fault.message)) {
+                story = story.because(format!("Node {}", node::told(one, fault)));
+            }
+        }
+        story = story.next(verb("why", one));
+    }
+    story
+}
+
+/// A LoadBalancer that has no address.
+fn address(story: Story, service: &Value) -> Story {
+    if service["spec"]["type"] != "LoadBalancer"
+        || !fields::list(service, "/status/loadBalancer/ingress").is_empty()
+    {
+        return story;
+    }
+    story.but("has no external address.").because(fields::text(
+        service,
+        "/metadata/annotations/pontoon~1load-balancer",
+    ))
+}

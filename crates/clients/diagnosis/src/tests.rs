@@ -1,0 +1,271 @@
+#![allow(clippy::unwrap_used)]
+use crate::{Answer, Query, Snapshot, fields, wait::Progress};
+use jiff::Timestamp;
+use proptest::prelude::*;
+use serde_json::{Value, json};
+use std::path::PathBuf;
+
+/// A cluster that answers queries from a case of a script. The head of the script has its keys.
+struct Cluster {
+    case: Value,
+    object: Value,
+    objects: Vec<Value>,
+    asked: Vec<Query>,
+}
+
+fn now() -> Timestamp {
+    "2026-01-02T03:10:00Z".parse().unwrap()
+}
+
+/// Sets what a case leaves out.
+fn fill(object: &mut Value, defaults: &Value) {
+    match (&mut *object, defaults) {
+        (Value::Null, _) => *object = defaults.clone(),
+        (Value::Object(own), Value::Object(defaults)) => {
+            for (key, value) in defaults {
+                fill(own.entry(key).or_insert(Value::Null), value);
+            }
+        }
+        _ => {}
+    }
+}
+
+impl Cluster {
+    fn new(case: Value) -> Self {
+        let mut object = case["object"].clone();
+        if case["pods"].is_array() || case["replicaSets"].is_array() {
+            fill(&mut object, &json!({"spec": {"selector": {"app": "web"}}}));
+        }
+        let (name, namespace) = (fields::name(&object), fields::namespace(&object));
+        let labels = json!({"app": "web", "kubernetes.io/service-name": name});
+        let metadata = json!({"namespace": namespace, "labels": labels});
+        let about = json!({"kind": object["kind"], "namespace": namespace, "name": name});
+        let mut objects = Vec::new();
+        for (key, defaults) in [
+            ("owners", json!({"metadata": metadata})),
+            ("pods", json!({"kind": "Pod", "metadata": metadata})),
+            ("replicaSets", json!({"metadata": metadata})),
+            (
+                "slices",
+                json!({"kind": "EndpointSlice", "metadata": metadata}),
+            ),
+            (
+                "events",
+                json!({"kind": "Event", "metadata": metadata, "involvedObject": about}),
+            ),
+            ("others", json!({})),
+        ] {
+            for mut one in case[key].as_array().cloned().unwrap_or_default() {
+                fill(&mut one, &defaults);
+                objects.push(one);
+            }
+        }
+        let mut owned = &mut object;
+        for owner in &mut objects[..fields::list(&case, "/owners").len()] {
+            let reference =
+                json!({"kind": owner["kind"], "name": fields::name(owner), "controller": true});
+            fill(
+                owned,
+                &json!({"metadata": {"ownerReferences": [reference]}}),
+            );
+            owned = owner;
+        }
+        let mut node = case["node"].clone();
+        let conditions = json!([
+            {"type": "Ready", "status": "True"}, {"type": "PodsUnreachable", "status": "False"},
+            {"type": "ServicesUnreachable", "status": "False"}, {"type": "DNSUnreachable", "status": "False"},
+        ]);
+        fill(
+            &mut node,
+            &json!({"kind": "Node", "metadata": {"name": "one"}, "status": {"conditions": conditions}}),
+        );
+        objects.push(node);
+        Self {
+            case,
+            object,
+            objects,
+            asked: Vec::new(),
+        }
+    }
+
+    fn answer(&self, query: &Query) -> Answer {
+        let among = |kind: &str, namespace: &str, name: &str| {
+            if fields::list(&self.case, "/forbidden").contains(&json!(kind)) {
+                return Answer::Unavailable("forbidden".into());
+            }
+            let chosen = self.objects.iter().filter(|it| {
+                it["kind"] == kind
+                    && ["", fields::namespace(it)].contains(&namespace)
+                    && ["", fields::name(it)].contains(&name)
+            });
+            Answer::Objects(chosen.cloned().collect())
+        };
+        let silent = || Answer::Unavailable("node one is not connected".into());
+        match query {
+            Query::Object {
+                kind,
+                namespace,
+                name,
+                ..
+            } => among(kind, namespace, name),
+            Query::List {
+                kind, namespace, ..
+            } => among(kind, namespace, ""),
+            Query::Log { pod, .. } => (self.case["logs"][pod].as_str())
+                .map_or_else(silent, |text| Answer::Log(text.into())),
+            Query::Listeners { pod, .. } => {
+                let listener = |socket: &Value| {
+                    let socket: std::net::SocketAddr = socket.as_str().unwrap().parse().unwrap();
+                    let (protocol, address, port) = ("TCP".into(), socket.ip(), socket.port());
+                    crate::Listener {
+                        protocol,
+                        address,
+                        port,
+                    }
+                };
+                (self.case["listeners"][pod].as_array()).map_or_else(silent, |all| {
+                    Answer::Listeners(all.iter().map(listener).collect())
+                })
+            }
+        }
+    }
+
+    fn resolve<T>(&mut self, judge: impl Fn(&Snapshot) -> Result<T, Vec<Query>>) -> T {
+        let mut snapshot = Snapshot::default();
+        loop {
+            match judge(&snapshot) {
+                Ok(result) => return result,
+                Err(queries) => {
+                    for query in queries {
+                        assert!(!self.asked.contains(&query), "{query:?} is asked again");
+                        snapshot.insert(query.clone(), self.answer(&query));
+                        self.asked.push(query);
+                    }
+                }
+            }
+        }
+    }
+
+    fn tell(&mut self) -> String {
+        let (object, mut applied) = (self.object.clone(), self.case["applied"].clone());
+        if object.is_null() {
+            return self.resolve(|known| known.survey("", now())).to_string();
+        }
+        if applied.is_null() {
+            return self
+                .resolve(|known| known.diagnose(&object, now()))
+                .to_string();
+        }
+        fill(&mut applied, &object);
+        match self.resolve(|known| known.progress(&applied, &object, now())) {
+            Progress::Done => "done".to_owned(),
+            Progress::Waiting(what) => format!("waiting: {what}"),
+            Progress::Failed(why) => format!("failed: {why}"),
+        }
+    }
+}
+
+/// A case is a title, a YAML document, `----`, and the answer. `UPDATE_TESTDATA=1` writes the answers.
+fn run(name: &str) {
+    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
+        .join("testdata")
+        .join(name);
+    let script = std::fs::read_to_string(&path).unwrap();
+    let mut written = String::new();
+    for case in script.split("\n\n\n") {
+        let (asked, _) = case.split_once("----").unwrap();
+        assert!(
+            asked.starts_with("# "),
+            "a case begins with its title: {asked:?}"
+        );
+        let document = pontoon_api::decode::yaml(asked.as_bytes()).unwrap();
+        let answer = Cluster::new(document.value).tell();
+        written.push_str(&format!("{asked}----\n{}\n\n\n", answer.trim_end()));
+    }
+    let written = format!("{}\n", written.trim_end());
+    if std::env::var_os("UPDATE_TESTDATA").is_some() {
+        std::fs::write(&path, written).unwrap();
+    } else {
+        assert_eq!(script, written, "UPDATE_TESTDATA=1 writes what is told");
+    }
+}
+
+#[test]
+fn each_object_is_judged_as_written() {
+    run("findings.txt");
+}
+
+#[test]
+fn each_cluster_is_surveyed_as_written() {
+    run("surveys.txt");
+}
+
+#[test]
+fn each_change_is_awaited_as_written() {
+    run("waits.txt");
+}
+
+#[test]
+fn a_survey_asks_no_more_of_many_replicas_than_of_two() {
+    let asked = |replicas: usize| {
+        let owner = json!({"kind": "ReplicaSet", "name": "web", "controller": true});
+        let pod = |index| {
+            json!({
+                "kind": "Pod", "spec": {"nodeName": "one"},
+                "metadata": {"name": format!("web-{index}"), "namespace": "shop", "ownerReferences": [owner]},
+                "status": {"containerStatuses": [{"name": "web", "state": {"terminated": {"exitCode": 1}}}]},
+            })
+        };
+        let mut cluster = Cluster::new(json!({"others": Vec::from_iter((0..replicas).map(pod))}));
+        let survey = cluster.resolve(|known| known.survey("", now()));
+        assert_eq!(survey.causes.len(), 1);
+        cluster.asked
+    };
+    assert_eq!(asked(500), asked(2));
+}
+
+fn odd() -> impl Strategy<Value = Value> {
+    let leaf = prop_oneof![
+        Just(Value::Null),
+        any::<i64>().prop_map(Value::from),
+        "[a-zA-Z]{0,6}".prop_map(Value::from)
+    ];
+    leaf.prop_recursive(5, 64, 4, |inner| {
+        let key = prop_oneof![
+            Just("status".to_owned()),
+            Just("spec".to_owned()),
+            Just("metadata".to_owned()),
+            Just("conditions".to_owned()),
+            Just("containerStatuses".to_owned()),
+            Just("state".to_owned()),
+            Just("waiting".to_owned()),
+            Just("endpoints".to_owned()),
+        ];
+        prop_oneof![
+            prop::collection::vec(inner.clone(), 0..3).prop_map(Value::from),
+            prop::collection::btree_map(key, inner, 0..4)
+                .prop_map(|map| Value::Object(map.into_iter().collect())),
+        ]
+    })
+}
+
+proptest! {
+    #[test]
+    fn objects_of_any_shape_are_explained(
+        odd in odd(),
+        kind in prop::sample::select(vec![
+            "Pod", "Deployment", "ReplicaSet", "Service", "Node", "Lease", "Job", "Ingress", "PersistentVolumeClaim",
+        ]),
+    ) {
+        let mut object = odd.clone();
+        if !object.is_object() {
+            object = json!({});
+        }
+        object["kind"] = kind.into();
+        let case = json!({"object": object, "pods": [odd], "events": [odd], "slices": [odd], "node": odd, "others": [object]});
+        let mut cluster = Cluster::new(case);
+        prop_assert!(cluster.tell().starts_with(kind));
+        cluster.asked.clear();
+        cluster.resolve(|known| known.survey("", now()));
+    }
+}

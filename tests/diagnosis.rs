@@ -1,0 +1,89 @@
+//! `why` and `apply --wait` with a real node and real controllers.
+
+use pontoon_tests::{Cluster, eventually};
+
+fn says(cluster: &Cluster, words: &str, wanted: &str) -> String {
+    eventually(wanted, || {
+        let told = cluster.pontoon(words.split(' ')).ok();
+        told.contains(wanted).then(|| told.clone()).ok_or(told)
+    })
+}
+
+/// Runs the first `Next:` of an answer as a shell reads it.
+fn follow(cluster: &Cluster, answer: &str) -> String {
+    let mut lines = answer.lines();
+    let next = lines.find_map(|line| line.strip_prefix("Next: "));
+    cluster.call("sh", ["-c", next.unwrap()], "").ok()
+}
+
+#[test]
+fn why_sees_sockets_and_logs_and_its_commands_work() {
+    let cluster = Cluster::start();
+    let run = |words: &str| cluster.pontoon(words.split(' ')).ok();
+    run("create namespace shop");
+    run("run web -n shop --port 8080 -- busybox httpd -f -p 8080");
+    run("expose pod web -n shop --port 80 --target-port 80");
+    run("run shy -n shop --port 8080 --expose -- busybox httpd -f -p 127.0.0.1:8080");
+    run("run broken -n shop -- cat /no-such-file");
+
+    let told = says(&cluster, "why svc/web -n shop", ":8080.");
+    follow(&cluster, &told);
+    says(&cluster, "why svc/web -n shop", "is well");
+    let told = says(&cluster, "why broken -n shop", "ends with: cat: ");
+    follow(&cluster, &told);
+
+    let told = says(
+        &cluster,
+        "why",
+        "Effect: Service shop/shy leads to port 8080",
+    );
+    assert!(
+        told.contains("Pod shop/shy runs and is ready, but listens on port 8080 only at 127.0.0.1"),
+        "{told}"
+    );
+}
+
+#[test]
+fn a_wait_succeeds_only_for_the_configuration_that_was_applied() {
+    let cluster = Cluster::start();
+    cluster.wait_for_node();
+    let file = cluster.home().join("web.yaml");
+    let apply = |mode: &str, timeout: &str| {
+        let manifest = format!(
+            "
+{{apiVersion: v1, kind: Secret, metadata: {{name: conf}}, stringData: {{MODE: {mode}}}}}
+---
+{{apiVersion: v1, kind: ConfigMap, metadata: {{name: conf}}, data: {{LABEL: {mode}}}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {{name: web, annotations: {{rollout.pontoon/on-config-change: 'true'}}}}
+spec:
+  selector: {{matchLabels: {{app: web}}}}
+  template:
+    metadata: {{labels: {{app: web}}}}
+    spec:
+      terminationGracePeriodSeconds: 0
+      containers:
+      - name: web
+        image: host
+        command: [sleep, '1000']
+        envFrom: [{{secretRef: {{name: conf}}}}, {{configMapRef: {{name: conf}}}}]
+        readinessProbe: {{exec: {{command: [sh, -c, '[ $MODE != bad ]']}}, periodSeconds: 1}}
+"
+        );
+        std::fs::write(&file, manifest).unwrap();
+        cluster.pontoon([
+            "apply",
+            "-f",
+            file.to_str().unwrap(),
+            "--wait",
+            "--timeout",
+            timeout,
+        ])
+    };
+    let _ = apply("good", "60s").ok();
+    let told = apply("bad", "1s").failed();
+    assert!(told.contains("timed out waiting for"), "{told}");
+    let _ = apply("mended", "60s").ok();
+}
