@@ -94,7 +94,7 @@ fn a_rebalance_gives_a_new_node_its_share_and_changes_no_workload() {
     run("rollout status deployment/web");
     let _new = join("new");
     eventually("two moves are shown", || {
-        let shown = run("rebalance");
+        let shown = run("rebalance --dry-run");
         (shown.matches("default/web-").count() == 2)
             .then_some(())
             .ok_or(shown)
@@ -102,12 +102,7 @@ fn a_rebalance_gives_a_new_node_its_share_and_changes_no_workload() {
     let generations =
         || run("get deployments,replicasets -o jsonpath={.items[*].metadata.generation}");
     let before = generations();
-    assert_eq!(
-        run("rebalance --apply")
-            .matches(" moved to new as ")
-            .count(),
-        2
-    );
+    assert_eq!(run("rebalance").matches(" moved to new as ").count(), 2);
     let pods = ready(&servers, 1, "pods", 4);
     assert_eq!(
         pods.iter()
@@ -120,7 +115,7 @@ fn a_rebalance_gives_a_new_node_its_share_and_changes_no_workload() {
         assert_eq!(pod["metadata"]["labels"], pods[0]["metadata"]["labels"]);
     }
     assert_eq!(generations(), before);
-    assert!(run("rebalance").ends_with("No move would even out the load.\n"));
+    assert!(run("rebalance --dry-run").ends_with("No move would even out the load.\n"));
 }
 
 #[test]

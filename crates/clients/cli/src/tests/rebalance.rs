@@ -57,12 +57,12 @@ async fn successors(at: &Harness) -> Vec<Value> {
 }
 
 #[tokio::test]
-async fn without_apply_the_moves_are_shown_and_nothing_is_written() {
+async fn in_a_dry_run_the_moves_are_shown_and_nothing_is_written() {
     let at = uneven(|_| {}).await;
     let before = at.cluster.revision();
     assert_eq!(
-        at.run("rebalance").await.fine(),
-        format!("{MOVE}Nothing was changed. `pontoon rebalance --apply` makes the moves.\n")
+        at.run("rebalance --dry-run").await.fine(),
+        format!("{MOVE}Nothing was changed (dry run).\n")
     );
     assert_eq!(at.cluster.revision(), before);
 }
@@ -150,7 +150,7 @@ async fn pods_that_must_not_move_are_counted_with_the_reason() {
             }
         })
         .await;
-        let told = at.run("rebalance --apply --timeout 1s").await.fine();
+        let told = at.run("rebalance --timeout 1s").await.fine();
         assert!(
             told.starts_with(&format!("PODS   CANNOT MOVE\n2      {reason}")),
             "{told}"
@@ -172,7 +172,10 @@ async fn a_budget_holds_a_move_unless_the_new_pod_keeps_it() {
             "spec": {member: number, "selector": {"matchLabels": {"app": "web"}}},
             "status": {"disruptionsAllowed": 0, "currentHealthy": 2, "desiredHealthy": 2, "expectedPods": 2},
         }));
-        assert_eq!(at.run("rebalance").await.fine().starts_with(MOVE), moves);
+        assert_eq!(
+            at.run("rebalance --dry-run").await.fine().starts_with(MOVE),
+            moves
+        );
     }
 }
 
@@ -195,7 +198,7 @@ async fn a_move_makes_a_successor_for_the_node_and_waits_until_it_has_the_place(
         at.cluster.put(pod.clone());
         pod["metadata"]["name"].as_str().unwrap().to_owned()
     };
-    let moving = async { at.run("rebalance --apply").await.fine() };
+    let moving = async { at.run("rebalance").await.fine() };
     let (told, name) = tokio::join!(moving, controller);
     assert_eq!(
         told,
@@ -206,7 +209,7 @@ async fn a_move_makes_a_successor_for_the_node_and_waits_until_it_has_the_place(
 #[tokio::test]
 async fn a_successor_that_is_not_ready_in_time_is_taken_back() {
     let at = uneven(|_| {}).await;
-    let told = at.run("rebalance --apply --timeout 1ms").await.failed();
+    let told = at.run("rebalance --timeout 1ms").await.failed();
     assert!(
         told.contains("was not ready in time, and was deleted"),
         "{told}"

@@ -19,9 +19,9 @@ use std::time::Duration;
 #[derive(Debug, clap::Args)]
 #[non_exhaustive]
 pub struct RebalanceArgs {
-    /// Make the moves, one after the other. Without it they are only shown.
+    /// Show the moves, and make none.
     #[arg(long)]
-    pub apply: bool,
+    pub dry_run: bool,
     /// Also move pods with emptyDir volumes, whose data is lost.
     #[arg(long)]
     pub delete_emptydir_data: bool,
@@ -49,17 +49,10 @@ impl RebalanceArgs {
         console.print(&reasons(&staying))?;
         if moves.is_empty() {
             console.line("No move would even out the load.")?;
-        } else if self.apply {
-            return self.make(session, console, &moves, &movable).await;
+        } else if self.dry_run {
+            console.line("Nothing was changed (dry run).")?;
         } else {
-            let flag = if self.delete_emptydir_data {
-                " --delete-emptydir-data"
-            } else {
-                ""
-            };
-            console.line(&format!(
-                "Nothing was changed. `pontoon rebalance --apply{flag}` makes the moves."
-            ))?;
+            return self.make(session, console, &moves, &movable).await;
         }
         Ok(exit::OK)
     }
