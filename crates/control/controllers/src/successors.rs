@@ -13,7 +13,8 @@ use crate::{pod, replica_set};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::ReplicaSet;
 use pontoon_api::deletion::Options;
-use pontoon_objects::disruption::{Budget, SUCCESSOR, is_successor};
+use pontoon_api::pod_metadata::SUCCESSOR;
+use pontoon_objects::disruption::{Budget, is_successor};
 use pontoon_state::{Change, Key, Object, View};
 use std::sync::Arc;
 

@@ -7,6 +7,7 @@ use crate::write::Current;
 use crate::{Catalogue, Cause, Draft, VerbError};
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use pontoon_api::pod_metadata::SUCCESSOR;
 use pontoon_api::selector::LabelSelector;
 use pontoon_state::{Key, Object, View};
 use serde::Deserialize;
@@ -16,10 +17,6 @@ use std::sync::Arc;
 
 /// The resource that budgets are stored under.
 pub const BUDGETS: &str = "poddisruptionbudgets.policy";
-
-/// The label, with the value `true`, of a pod that waits to take the place of another. No budget
-/// counts it until it has.
-pub const SUCCESSOR: &str = "pontoon/successor";
 
 /// A budget, read.
 #[derive(Debug)]

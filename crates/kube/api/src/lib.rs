@@ -22,6 +22,7 @@ pub mod kinds;
 pub mod limits;
 pub mod name;
 pub mod patch;
+pub mod pod_metadata;
 pub mod pool;
 pub mod pretty;
 pub mod quantity;

@@ -79,7 +79,3 @@ pub const EXTRA_EXEC_AGE_DIVISOR: u32 = 10;
 /// The pause is at least so many times as long as the last probe took. So a busy node or program
 /// gets fewer.
 pub const EXTRA_PROBE_REST_FACTOR: u32 = 4;
-
-/// The least that a pod may set as its longest wait before a restart: the least of kubelet's
-/// `maxContainerRestartPeriod` (KEP-5593).
-pub const RESTART_BACKOFF_MAX_LEAST: Duration = Duration::from_secs(1);

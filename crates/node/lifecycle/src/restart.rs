@@ -1,23 +1,17 @@
 //! How long a container is held back before it runs again.
 
-use crate::limits::{
-    RESTART_BACKOFF_FIRST, RESTART_BACKOFF_MAX, RESTART_BACKOFF_MAX_LEAST, RESTART_BACKOFF_RESET,
-};
-use jiff::{SignedDuration, Timestamp};
+use crate::limits::{RESTART_BACKOFF_FIRST, RESTART_BACKOFF_MAX, RESTART_BACKOFF_RESET};
+use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, Pod};
+use pontoon_api::pod_metadata::{MAX_RESTART_PERIOD, max_restart_period};
 use std::time::Duration;
-
-/// Does for one pod what kubelet's `maxContainerRestartPeriod` does for a node (KEP-5593).
-const MAX_PERIOD: &str = "pontoon/max-container-restart-period";
 
 /// The longest wait before a container of this pod restarts. Admission refuses an annotation that is
 /// wrong. One that an older server has stored has no effect.
 pub(crate) fn longest_wait(pod: &Pod) -> Duration {
     let annotations = pod.metadata.annotations.as_ref();
     annotations
-        .and_then(|all| all.get(MAX_PERIOD)?.parse::<SignedDuration>().ok())
-        .and_then(|wait| Duration::try_from(wait).ok())
-        .filter(|wait| (RESTART_BACKOFF_MAX_LEAST..=RESTART_BACKOFF_MAX).contains(wait))
+        .and_then(|all| max_restart_period(all.get(MAX_RESTART_PERIOD)?))
         .unwrap_or(RESTART_BACKOFF_MAX)
 }
 
@@ -196,7 +190,8 @@ mod tests {
     fn a_pod_sets_its_longest_wait_within_bounds() {
         let seconds = |text: &str| {
             let mut pod = Pod::default();
-            pod.metadata.annotations = Some([(MAX_PERIOD.to_owned(), text.to_owned())].into());
+            pod.metadata.annotations =
+                Some([(MAX_RESTART_PERIOD.to_owned(), text.to_owned())].into());
             longest_wait(&pod).as_secs()
         };
         assert_eq!(["1s", "1m30s", "5m"].map(seconds), [1, 90, 300]);

@@ -2,26 +2,17 @@
 
 use super::pod_security::pod_in;
 use crate::{Review, Stop};
-use jiff::SignedDuration;
 use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
+use pontoon_api::pod_metadata::{MAX_RESTART_PERIOD, max_restart_period};
 use pontoon_api::validation::Path;
 use serde_json::Value;
-use std::ops::RangeInclusive;
-
-const ANNOTATION: &str = "pontoon/max-container-restart-period";
-
-/// The bounds of kubelet's `maxContainerRestartPeriod` (KEP-5593).
-const BOUNDS: RangeInclusive<SignedDuration> =
-    SignedDuration::from_secs(1)..=SignedDuration::from_mins(5);
 
 pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
     let Some(text) = object.and_then(|object| annotation(review, object)) else {
         return Ok(());
     };
-    let is_valid = text
-        .parse::<SignedDuration>()
-        .is_ok_and(|period| BOUNDS.contains(&period));
+    let is_valid = max_restart_period(text).is_some();
     // An object that has a wrong one already can still lose its finalizers.
     if is_valid || review.old.and_then(|old| annotation(review, old)) == Some(text) {
         return Ok(());
@@ -33,7 +24,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         _ => "spec.template.metadata.annotations",
     };
     let detail = "must be a duration from 1s to 5m, such as 10s";
-    let error = FieldError::invalid(&Path::new(path).key(ANNOTATION), text, detail);
+    let error = FieldError::invalid(&Path::new(path).key(MAX_RESTART_PERIOD), text, detail);
     Err(review.target.refused(Refusal::Invalid(vec![error])).into())
 }
 
@@ -43,5 +34,5 @@ fn annotation<'a>(review: &Review<'_>, object: &'a Value) -> Option<&'a str> {
     } else {
         pod_in(review, object)?
     };
-    pod["metadata"]["annotations"][ANNOTATION].as_str()
+    pod["metadata"]["annotations"][MAX_RESTART_PERIOD].as_str()
 }

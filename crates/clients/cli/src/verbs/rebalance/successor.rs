@@ -9,12 +9,10 @@ use crate::{
     session::{Session, found},
     watching::{self, Watched},
 };
+use pontoon_api::pod_metadata::SUCCESSOR;
 use pontoon_client::{ClientError, DeleteOptions};
 use serde_json::{Value, json};
 use std::{ops::ControlFlow, time::Duration};
-
-/// The label by which the server knows a successor. It goes when the move is done.
-const SUCCESSOR: &str = "pontoon/successor";
 
 /// The name of the new pod, or why the old one stays.
 type Outcome = Result<String, String>;
