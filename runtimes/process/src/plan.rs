@@ -221,6 +221,9 @@ pub(crate) struct ExecRequest {
     pub env: Vec<(String, String)>,
     /// Columns and rows. The helper then sends the master over its standard input, a socket.
     pub terminal: Option<(u16, u16)>,
+    /// The pid of the agent that asks. One of an earlier version does not say it.
+    #[serde(default)]
+    pub agent: Option<u32>,
 }
 
 impl LaunchPlan {

@@ -86,6 +86,7 @@ fn leave_request(container: &Container, spec: &ExecSpec) -> io::Result<PathBuf> 
         command: spec.command.clone(),
         env: spec.env.clone(),
         terminal: spec.terminal.map(|size| (size.columns, size.rows)),
+        agent: Some(std::process::id()),
     };
     layout::write_record(&path, &request, Durability::UntilReboot)?;
     Ok(path)

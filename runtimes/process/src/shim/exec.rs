@@ -59,7 +59,7 @@ fn run(directory: &ContainerDirectory, request: &Path) -> Result<u8, StartFailur
     // Ctrl-C at the agent's own terminal must not reach the command.
     let _ = setsid();
     orders::block().step("signals")?;
-    let orders = Orders::from(parent()?).step("agent")?;
+    let orders = Orders::from(parent(wanted.agent)?).step("agent")?;
     nix::sys::prctl::set_child_subreaper(true).step("subreaper")?;
     let own = ProcessIdentity::of(procfs::own_pid().step("/proc")?).step("/proc")?;
     let marker = marked::marker(&format!("{}-{}", own.pid, own.start));
@@ -88,9 +88,10 @@ fn read<T: DeserializeOwned>(path: &Path) -> Result<T, StartFailure> {
     record.ok_or(Errno::ENOENT).step("exec")
 }
 
-/// A handle of the agent, which is still this process's parent once the handle is open.
-fn parent() -> Result<OwnedFd, StartFailure> {
-    let agent = nix::unistd::getppid();
+/// A handle of the agent, which is still this process's parent once the handle is open. If the
+/// agent has died already, the parent is a process that will never give an order.
+fn parent(agent: Option<u32>) -> Result<OwnedFd, StartFailure> {
+    let agent = agent.map_or_else(nix::unistd::getppid, |pid| Pid::from_raw(pid.cast_signed()));
     let handle = syscall::pidfd_open(agent.as_raw()).step("agent")?;
     match nix::unistd::getppid() == agent {
         true => Ok(handle),

@@ -359,6 +359,28 @@ async fn the_death_of_the_zygote_ends_no_container_and_prevents_none() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_exec_whose_agent_died_before_it_began_runs_nothing_and_ends() {
+    let case = case().await;
+    case.run(&Program::Forever).await;
+    let (directory, mark) = (
+        container_directory(&case, "main-0"),
+        case.subject.directory().join("mark"),
+    );
+    let mut agent = Command::new("true").spawn().unwrap();
+    agent.wait().unwrap();
+    let request = directory.join("exec-1-0");
+    let words = serde_json::json!({"command": ["touch", mark], "env": [], "agent": agent.id()});
+    fs::write(&request, words.to_string()).unwrap();
+    let mut helper = tokio::process::Command::new(std::env::current_exe().unwrap());
+    helper.args(["__shim", "exec"]).args([&directory, &request]);
+    let status = in_time("end of the helper", helper.kill_on_drop(true).status()).await;
+    assert!(!status.unwrap().success() && !mark.exists());
+    let failure = fs::read_to_string(directory.join("exec-1-0.failed")).unwrap();
+    assert!(failure.contains("agent"), "{failure}");
+    case.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_shim_that_does_not_obey_is_killed_with_its_container() {
     let case = case().await;
     let status = case.run(&Program::Forever).await;
