@@ -126,8 +126,9 @@ pub(super) fn wakes(kind: OwnerKind, change: &Change, view: &View, wake: &mut dy
 /// Whether a second pod of this kind may start while the first one may still run.
 fn may_run_twice(spec: &PodSpec) -> bool {
     let mut volumes = spec.volumes.iter().flatten();
-    !volumes.any(|it| it.persistent_volume_claim.is_some() || it.ephemeral.is_some())
-        && spec.resource_claims.as_ref().is_none_or(Vec::is_empty)
+    !volumes.any(|it| {
+        it.persistent_volume_claim.is_some() || it.ephemeral.is_some() || it.host_path.is_some()
+    }) && spec.resource_claims.as_ref().is_none_or(Vec::is_empty)
         && !stays_on_lost_node(spec)
 }
 

@@ -243,6 +243,7 @@ fn what_must_be_one_gets_no_spare() {
     for spec in [
         claim.clone(),
         json!({"volumes": [{"name": "v", "ephemeral": {}}]}),
+        json!({"volumes": [{"name": "v", "hostPath": {"path": "/srv/data"}}]}),
         json!({"resourceClaims": [{"name": "c", "resourceClaimName": "c"}]}),
         json!({"tolerations": [{"operator": "Exists"}]}),
         json!({"nodeName": "a"}),
