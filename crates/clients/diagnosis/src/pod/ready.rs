@@ -82,13 +82,13 @@ pub(crate) fn ports(look: &Look<'_>, mut story: Story, pod: &Value) -> Story {
     let declared: Vec<(&str, u64)> = listeners::declared(pod)
         .filter_map(|port| Some((listeners::protocol(port), port["containerPort"].as_u64()?)))
         .collect();
-    // Nothing is expected of a pod that declares no port, so its sockets only add detail.
-    let sockets = match declared.is_empty() {
-        true if look.pass.is_survey() => None,
-        true => Look::new(look.pass).listeners(pod),
-        false => look.listeners(pod),
-    };
-    let Some(sockets) = sockets else {
+    // Nothing is expected of a pod that declares no port. But the answer shows that its node is
+    // connected, and so that its status is up to date.
+    let is_left_out = look.pass.is_survey() || fields::is_true(pod, "/spec/hostNetwork");
+    if declared.is_empty() && is_left_out {
+        return story;
+    }
+    let Some(sockets) = look.listeners(pod) else {
         return story;
     };
     let mut tcp = sockets.iter().filter(|it| it.protocol == "TCP").peekable();
