@@ -254,7 +254,8 @@ pub enum DataplaneError {
     /// Another data plane on this machine serves some of the same addresses.
     #[error(
         "{range} is served by another Pontoon on this machine already (table {table} of nftables): end that one, or give this one \
-         networks of its own (--pod-cidr, --service-cidr). If its data directory is gone, `nft delete table ip {table}` removes it"
+         networks of its own (--pod-cidr, --service-cidr). If its data directory is gone or replaced, restart the machine: \
+         its pods may still run, and would then run twice"
     )]
     RangeTaken {
         /// What both would serve.
