@@ -14,6 +14,7 @@
 //! * [`lock`]: a client that was fenced off writes nothing. [`availability`]: there are never two
 //!   where there must be one, and never fewer than promised.
 //! * [`holding`]: a thing, such as an index of a Job or a volume, has one holder at a time.
+//! * [`outage`]: soon after a fault of a machine, requests succeed or `pontoon why` names it.
 //! * [`edn`] writes histories in the format of Jepsen.
 //!
 //! Invariants:
@@ -30,6 +31,7 @@ pub mod limits;
 pub mod lock;
 pub mod once;
 pub mod operation;
+pub mod outage;
 pub mod paging;
 pub mod register;
 pub mod search;
