@@ -125,6 +125,8 @@ fn remove(name: &str, directory: &Path) {
     for mount in mounts_below(directory) {
         let _ = umount2(&mount, MntFlags::MNT_DETACH);
     }
+    let hosts = fs::read_dir(directory).into_iter().flatten().flatten();
+    hosts.for_each(|host| crate::control_groups::remove(&host.path()));
     let _ = fs::remove_dir_all(directory);
 }
 

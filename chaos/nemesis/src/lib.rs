@@ -5,6 +5,8 @@
 //! * [`disk`] is a file system that knows which data was synced. It can lose the rest in a power
 //!   cut, tear writes, fail them, or be full.
 //! * [`machines`] starts servers on both. It can kill and pause them and change their clocks.
+//! * [`host`] is a machine for a node with real pods. A power cut ends all its processes, and its
+//!   kernel forgets links, routes and rules.
 //! * [`damage`] changes bytes in the files of a stopped server.
 //! * [`ground`] names everything after the process that made it. So the next run can remove what a
 //!   killed run left.
@@ -13,9 +15,11 @@
 //! program provides the file systems. So faults of real network cards, disks and their firmware are
 //! not covered.
 
+mod control_groups;
 pub mod damage;
 pub mod disk;
 pub mod ground;
+pub mod host;
 pub mod limits;
 pub mod machines;
 pub mod switch;

@@ -15,7 +15,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Instant;
 
 /// Where Debian's `faketime` has the library that tells programs another time.
-const FAKETIME: &str = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
+pub(crate) const FAKETIME: &str = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1";
 
 /// Several machines on one switch, and ports for those who talk to them.
 ///
@@ -165,7 +165,7 @@ impl Machines {
 
 /// A command that enters a network namespace. What it starts ends with the thread that started it,
 /// so that nothing outlives a killed run.
-fn inside(namespace: &str) -> Command {
+pub(crate) fn inside(namespace: &str) -> Command {
     let mut command = Command::new("nsenter");
     command
         .arg(format!("--net={}", namespace_file(namespace).display()))
