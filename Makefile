@@ -90,6 +90,11 @@ chaos: packages ## Injects faults into five real servers for ten minutes, as roo
 	$(CARGO) build --release $(CHAOTIC)
 	$(TARGET)/release/chaos $(or $(CHAOS),--servers 5 --seconds 600) --out $(TARGET)/chaos
 
+.PHONY: chaos-nodes
+chaos-nodes: packages ## Breaks the machines of three real nodes for ten minutes, as root. CHAOS="--seed 1 --faults power,cut" changes the run
+	$(CARGO) build --release $(CHAOTIC)
+	$(TARGET)/release/chaos-nodes --out $(TARGET)/chaos $(CHAOS)
+
 .PHONY: power-cuts
 power-cuts: packages ## Cuts the power of three real servers as often as possible for ten minutes, as root
 	$(CARGO) build --release $(CHAOTIC)

@@ -1,0 +1,198 @@
+//! Injects faults into the machines of real nodes, while clients use their pods.
+//!
+//! The seed chooses the faults, their nodes and their forms. A run fails in these cases:
+//! - the verdict of [`pontoon_history::outage`] is not "valid";
+//! - a fault found nothing to break, or a requested kind was never injected;
+//! - a program ended by itself or panicked;
+//! - the cluster did not become whole after a fault.
+
+mod bench;
+mod cluster;
+mod faults;
+mod journal;
+mod limits;
+mod programs;
+mod workloads;
+
+use anyhow::{Context as _, Result, ensure};
+use clap::Parser;
+use cluster::Cluster;
+use journal::{between, now};
+use pontoon_history::outage::{History, Kind};
+use rand::{SeedableRng as _, rngs::SmallRng, seq::SliceRandom as _};
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::{Duration, Instant};
+
+/// Breaks the machines of nodes, and checks that nothing stays broken in silence. It needs root.
+#[derive(Debug, Parser)]
+struct Arguments {
+    /// No fault begins later than this. Each takes about half a minute.
+    #[arg(long, default_value_t = 600)]
+    seconds: u64,
+    /// What chooses the faults [default: a random one].
+    #[arg(long)]
+    seed: Option<u64>,
+    /// The kinds of fault [default: all].
+    #[arg(long, value_delimiter = ',', value_parser = kind)]
+    faults: Vec<Kind>,
+    /// Each kind at least once is demanded unless this is given.
+    #[arg(long)]
+    some: bool,
+    /// The program under test [default: the one beside this].
+    #[arg(long, env = "PONTOON_BIN")]
+    program: Option<PathBuf>,
+    /// Where logs, requests and the answers of `why` go.
+    #[arg(long, default_value = "target/chaos")]
+    out: PathBuf,
+    /// Where the machines' files lie while the run lasts.
+    #[arg(long, default_value = "/tmp")]
+    ground: PathBuf,
+    #[command(subcommand)]
+    instead: Option<Instead>,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Instead {
+    /// Measures an overload and power cuts, and prints the figures as JSON.
+    Bench {
+        /// How many power cuts.
+        #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u8).range(1..))]
+        cuts: u8,
+        /// How long all cores are overloaded.
+        #[arg(long, default_value_t = 300)]
+        overload_seconds: u64,
+    },
+    #[command(subcommand, hide = true)]
+    Pod(programs::Program),
+}
+
+fn kind(name: &str) -> Result<Kind, String> {
+    let found = Kind::ALL.into_iter().find(|it| it.to_string() == name);
+    found.ok_or_else(|| format!("choose from {}", listed(&Kind::ALL)))
+}
+
+fn listed(kinds: &[Kind]) -> String {
+    let names: Vec<String> = kinds.iter().map(Kind::to_string).collect();
+    names.join(",")
+}
+
+fn main() -> ExitCode {
+    let mut arguments = Arguments::parse();
+    let passed = match arguments.instead.take() {
+        None => campaign(&arguments),
+        Some(Instead::Pod(program)) => program.run().map(|()| true),
+        Some(Instead::Bench {
+            cuts,
+            overload_seconds,
+        }) => measure(&arguments, cuts.into(), overload_seconds).map(|()| true),
+    };
+    match passed {
+        Ok(true) => ExitCode::SUCCESS,
+        Ok(false) => ExitCode::FAILURE,
+        Err(error) => {
+            eprintln!("error: {error:#}");
+            ExitCode::from(2)
+        }
+    }
+}
+
+fn machines(arguments: &Arguments) -> Result<Cluster> {
+    let program = match &arguments.program {
+        Some(path) => std::path::absolute(path)?,
+        None => std::env::current_exe()?.with_file_name("pontoon"),
+    };
+    ensure!(
+        program.exists(),
+        "{} is not there: build the package pontoon as this was built, or set PONTOON_BIN",
+        program.display()
+    );
+    Cluster::new(&arguments.ground, program).context("make the machines")
+}
+
+fn measure(arguments: &Arguments, cuts: usize, overload_seconds: u64) -> Result<()> {
+    let mut cluster = machines(arguments)?;
+    let overload = Duration::from_secs(overload_seconds);
+    let figures = (cluster.start()).and_then(|()| bench::measure(&mut cluster, cuts, overload));
+    cluster.keep(&arguments.out.join("nodes-bench"))?;
+    println!("{}", figures?);
+    Ok(())
+}
+
+fn campaign(arguments: &Arguments) -> Result<bool> {
+    let seed = arguments.seed.unwrap_or_else(rand::random);
+    let mut kinds = match arguments.faults.is_empty() {
+        true => Kind::ALL.to_vec(),
+        false => arguments.faults.clone(),
+    };
+    let (seconds, faults) = (arguments.seconds, listed(&kinds));
+    println!("--seconds {seconds} --seed {seed} --faults {faults}");
+    let mut cluster = machines(arguments)?;
+    let ended = inject(&mut cluster, &kinds, seed, Duration::from_secs(seconds));
+    cluster.read_journal()?;
+    let folder = arguments.out.join(format!("nodes-seed-{seed}"));
+    let mut failures = cluster.keep(&folder)?;
+    failures.extend(ended.err().map(|error| format!("{error:#}")));
+    let history = &cluster.history;
+    kinds.retain(|kind| history.faults.iter().all(|it| it.kind != *kind));
+    if !kinds.is_empty() && !arguments.some {
+        failures.push(format!("never injected: {}", listed(&kinds)));
+    }
+    let verdict = history.check();
+    println!(
+        "{} faults, {} requests, {} answers of `why`, {} processes of singletons: {verdict}",
+        history.faults.len(),
+        history.requests.len(),
+        history.diagnoses.len(),
+        history.processes.len()
+    );
+    failures.iter().for_each(|it| println!("FAILED: {it}"));
+    let passed = verdict.is_valid() && failures.is_empty();
+    let word = if passed { "passed" } else { "failed" };
+    println!("{word}: {}", folder.display());
+    Ok(passed)
+}
+
+/// Each round has every kind once, in an order of its own.
+fn inject(cluster: &mut Cluster, kinds: &[Kind], seed: u64, time: Duration) -> Result<()> {
+    if kinds.contains(&Kind::Clock) {
+        let mut nodes = cluster.hosts[..limits::NODES].iter();
+        nodes.try_for_each(|node| node.set_clock(0))?;
+    }
+    cluster.start()?;
+    let (mut random, since) = (SmallRng::seed_from_u64(seed), Instant::now());
+    loop {
+        let mut round = kinds.to_vec();
+        round.shuffle(&mut random);
+        for kind in round {
+            if since.elapsed() >= time {
+                return Ok(());
+            }
+            let plan = faults::Plan::draw(kind, &mut random);
+            let story = faults::run(cluster, plan).with_context(|| format!("inject {kind}"))?;
+            let settled = cluster.settle();
+            tell(&cluster.history, &story);
+            settled?;
+        }
+    }
+}
+
+/// Prints what came of the last fault.
+fn tell(history: &History, story: &str) {
+    let Some(fault) = history.faults.last() else {
+        return;
+    };
+    let after = |moment: Option<_>| match moment {
+        Some(moment) => format!("{:.1} s", between(fault.from, moment).as_secs_f64()),
+        None => "-".to_owned(),
+    };
+    println!(
+        "{} {:<8} {}: last failed request {}, named {}, next fault {}; {story}",
+        fault.from,
+        fault.kind,
+        fault.node,
+        after(history.last_failure(fault).map(|it| it.at)),
+        after(history.first_named(fault)),
+        after(Some(now())),
+    );
+}
