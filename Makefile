@@ -48,12 +48,12 @@ fix: packages ## Formats the code, and applies the suggestions of clippy
 	$(CARGO) fmt --all
 
 # All commands name the same packages. So dependencies get the same features and are built once.
-MEASURED := -p pontoon -p pontoon-dns -p pontoon-scheduler -p pontoon-state -p pontoon-tests
+MEASURED := -p pontoon -p pontoon-campaign -p pontoon-dns -p pontoon-scheduler -p pontoon-state -p pontoon-tests
 
 .PHONY: bench
 bench: ## Measures speed and memory (docs/benchmarks.md). BENCH="writes --quick" measures a part
 	@deploy/packages.sh --bench
-	$(CARGO) build --release $(MEASURED) --bin pontoon --bench throughput --bench apply --bench queries --bench cluster
+	$(CARGO) build --release $(MEASURED) --bin pontoon --bin chaos-nodes --bench throughput --bench apply --bench queries --bench cluster
 	$(CARGO) bench $(MEASURED) --bench throughput --bench apply --bench queries
 	$(CARGO) bench $(MEASURED) --bench cluster -- $(BENCH)
 

@@ -1,6 +1,7 @@
 //! What is measured, one module for each kind of question.
 
 pub mod bind;
+pub mod dead_node;
 pub mod disk;
 pub mod etcd;
 pub mod footprint;
@@ -31,6 +32,7 @@ pub enum Figures {
     Etcd(usize),
     Failover,
     Moves,
+    DeadNode,
     Start,
     Writes,
     Rules,
@@ -77,6 +79,7 @@ pub const ALL: &[(&str, Figures)] = &[
     ("node-containerd", Figures::Node("containerd")),
     ("node-bare", Figures::ContainerdAlone),
     ("runtimes", Figures::Runtimes),
+    ("dead-node", Figures::DeadNode),
 ];
 
 /// How long to look. The quick one shows that everything works; its numbers mean little.
@@ -94,6 +97,8 @@ pub struct Effort {
     pub scale: usize,
     /// How long an idle cluster is looked at.
     pub idle: Duration,
+    /// How long all cores are overloaded.
+    pub overload: Duration,
 }
 
 impl Effort {
@@ -104,6 +109,7 @@ impl Effort {
         samples: 30,
         scale: 10,
         idle: Duration::from_secs(30),
+        overload: Duration::from_secs(300),
     };
 
     pub const QUICK: Self = Self {
@@ -113,6 +119,7 @@ impl Effort {
         samples: 5,
         scale: 1,
         idle: Duration::from_secs(3),
+        overload: Duration::from_secs(15),
     };
 
     /// A number of objects, smaller when quick.

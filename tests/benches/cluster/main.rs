@@ -78,6 +78,7 @@ fn run(
         Figures::Etcd(members) => runtime.block_on(figures::etcd::measure(members, effort, report)),
         Figures::Failover => runtime.block_on(figures::etcd::fail_over(effort, report)),
         Figures::Moves => figures::moves::measure(effort, report),
+        Figures::DeadNode => figures::dead_node::measure(effort, report),
         Figures::Start => runtime.block_on(figures::start::measure(effort, report)),
         Figures::Writes => runtime.block_on(figures::writes::measure(effort, report)),
         Figures::Reads => runtime.block_on(figures::reads::measure(effort, report)),

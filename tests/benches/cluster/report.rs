@@ -13,6 +13,7 @@ pub enum Unit {
     Bytes,
     /// Percent of one core.
     Percent,
+    Count,
 }
 
 impl Unit {
@@ -24,6 +25,7 @@ impl Unit {
             Self::Megabytes => "MB",
             Self::Bytes => "B",
             Self::Percent => "% of a core",
+            Self::Count => "times",
         }
     }
 

@@ -36,12 +36,17 @@ pub fn binary() -> Result<PathBuf> {
     if let Some(named) = std::env::var_os("PONTOON") {
         return Ok(named.into());
     }
+    built("pontoon")
+}
+
+/// A program that was built beside this one.
+pub fn built(name: &str) -> Result<PathBuf> {
     let this = std::env::current_exe()?;
     let profile = this
         .parent()
         .and_then(Path::parent)
         .context("no target directory")?;
-    let binary = profile.join("pontoon");
+    let binary = profile.join(name);
     ensure!(
         binary.exists(),
         "{} is missing: build it first",
