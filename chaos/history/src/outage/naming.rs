@@ -34,7 +34,7 @@ pub(super) fn names(text: &str, fault: &Fault) -> bool {
         Kind::Cut => {
             (fault.peer.as_deref()).is_some_and(|peer| pods(node, &[peer]) || pods(peer, &[node]))
         }
-        Kind::Clock => machine(&["clock"]),
+        Kind::Clock => says(node, &["ClockSkew"], &["clock"]),
         Kind::Address => machine(&["address"]),
     }
 }

@@ -4,6 +4,8 @@ const WELL: &str = "No fault was found in 9 objects.\n";
 const DOWN: &str = "Node n1 seems to be down.\n  - Suspected: No server and no node reaches it.\n";
 const CUT: &str = "Node n2 is ready, but has PodsUnreachable.
   - PodsUnreachable: Node n2 does not reach the pod network of n1.\n";
+const SKEW: &str = "Node n1 is ready, but has ClockSkew.
+  - ClockSkew: its clock is 60 s behind its server's\n";
 const RULES: &str = "Node n1 is ready, but has ServicesUnreachable.
   - ServicesUnreachable: its rules for services are probably missing.\n";
 
@@ -94,7 +96,7 @@ fn an_answer_names_only_its_own_kind_of_fault() {
         (drifted("Cannot write a sysctl"), &[Kind::Sysctls]),
         (drifted("Cannot make a link"), &[Kind::Links]),
         (drifted("Cannot make routes"), &[Kind::Routes]),
-        (drifted("Its clock is wrong"), &[Kind::Clock]),
+        (SKEW.to_owned(), &[Kind::Clock]),
         (drifted("It has lost its address"), &[Kind::Address]),
     ];
     for (text, named) in answers {
