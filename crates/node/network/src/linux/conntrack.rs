@@ -1,13 +1,17 @@
-//! Ends the tracked UDP flows that the rules would lead elsewhere.
+//! Ends the tracked flows that the rules would lead elsewhere.
 //!
 //! The kernel decides where a flow goes at its first packet, and each further packet keeps that
 //! decision alive. A steady sender would stay with a pod that is gone, or with no pod at all if it
-//! began while there was none. Numbers are those of `linux/netfilter/nfnetlink_conntrack.h`.
+//! began while there was none. An unanswered TCP connection is tracked for two minutes, and takes
+//! each later one from its source port to the same dead pod.
+//!
+//! Numbers are those of `linux/netfilter/nfnetlink_conntrack.h`.
 
 use super::netlink::Netlink;
 use super::nfnetlink::{self, attribute, find};
-use super::rules::Fronts;
+use super::rules::{Flow, Fronts};
 use rtnetlink::packet_core::{NLA_F_NESTED, NLM_F_ACK, NLM_F_DUMP};
+use rtnetlink::sys::Socket;
 use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
@@ -18,9 +22,15 @@ const DELETE: u16 = 0x0102;
 /// Attributes of an entry.
 const ORIGINAL: u16 = 1;
 const REPLY: u16 = 2;
+const STATUS: u16 = 3;
 const ID: u16 = 12;
 const ZONE: u16 = 18;
 const FILTER: u16 = 25;
+const STATUS_MASK: u16 = 26;
+
+/// Bits of an entry's status.
+const SEEN_REPLY: u32 = 1 << 1;
+const TRANSLATED: u32 = 1 << 5;
 
 /// Attributes of a tuple, and those within them.
 const IP: u16 = 1;
@@ -33,6 +43,7 @@ const DESTINATION: (u16, u16) = (2, 3);
 const FILTER_ORIGINAL: u16 = 1;
 const BY_PROTOCOL: u32 = 1 << 3;
 
+const TCP: u8 = 6;
 const UDP: u8 = 17;
 
 /// Ends the flows that do not fit `fronts`, with one pass over the kernel's table.
@@ -41,22 +52,54 @@ pub(super) async fn end_stale(fronts: Fronts) -> io::Result<()> {
     let work = move || {
         let addresses = routing.addresses()?;
         let own = addresses.iter().map(|it| it.network.addr()).collect();
-        let mut stale = Vec::new();
-        nfnetlink::ask(&socket, (GET, NLM_F_DUMP), &only_udp(), |message| {
-            let entry = message.attributes();
-            if ends(entry).is_some_and(|(asked, led)| is_stale(&fronts, &own, asked, led)) {
-                stale.extend(key(entry));
-            }
-        })?;
-        for key in stale {
-            match nfnetlink::ask(&socket, (DELETE, NLM_F_ACK), &key, |_| {}) {
-                Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
-                _ => {}
-            }
-        }
-        Ok(())
+        end(&socket, &only_udp(), |entry| {
+            ends(entry, UDP).is_some_and(|(asked, led)| is_stale(&fronts, &own, asked, led))
+        })
     };
     tokio::task::spawn_blocking(work).await?
+}
+
+/// Ends the TCP connections on these ways that have had no answer. The client's next SYN then goes
+/// where the rules lead. Connections that were answered go on.
+pub(super) async fn end_unanswered(closed: BTreeSet<Flow>) -> io::Result<()> {
+    let socket = nfnetlink::open()?;
+    let mask = TRANSLATED | SEEN_REPLY;
+    // Kernels before 5.15 ignore it and list all entries.
+    let filter = [(STATUS, TRANSLATED), (STATUS_MASK, mask)];
+    let filter = filter.map(|(kind, bits)| attribute(kind, &bits.to_be_bytes()));
+    let is_stale = move |entry: &[u8]| {
+        let status = u32::from_be_bytes(find(entry, &[STATUS])?.try_into().ok()?);
+        let (asked, endpoint) = ends(entry, TCP)?;
+        let port = asked.port();
+        let ways = [Some(*asked.ip()), None].map(|address| Flow {
+            address,
+            port,
+            endpoint,
+        });
+        Some(status & mask == TRANSLATED && ways.iter().any(|way| closed.contains(way)))
+    };
+    let work = move || {
+        end(&socket, &filter.concat(), |entry| {
+            is_stale(entry) == Some(true)
+        })
+    };
+    tokio::task::spawn_blocking(work).await?
+}
+
+fn end(socket: &Socket, filter: &[u8], is_stale: impl Fn(&[u8]) -> bool) -> io::Result<()> {
+    let mut stale = Vec::new();
+    nfnetlink::ask(socket, (GET, NLM_F_DUMP), filter, |message| {
+        if is_stale(message.attributes()) {
+            stale.extend(key(message.attributes()));
+        }
+    })?;
+    for key in stale {
+        match nfnetlink::ask(socket, (DELETE, NLM_F_ACK), &key, |_| {}) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 /// Kernels before 5.8 ignore it and list all protocols.
@@ -69,14 +112,14 @@ fn only_udp() -> Vec<u8> {
         .collect()
 }
 
-/// Where the client of a UDP flow sends to, and where its packets are led.
-fn ends(entry: &[u8]) -> Option<(SocketAddrV4, SocketAddrV4)> {
+/// Where the client of a flow of this protocol sends to, and where its packets are led.
+fn ends(entry: &[u8], protocol: u8) -> Option<(SocketAddrV4, SocketAddrV4)> {
     let end = |tuple, (address, port)| {
         let address: [u8; 4] = find(entry, &[tuple, IP, address])?.try_into().ok()?;
         let port = find(entry, &[tuple, TRANSPORT, port])?.try_into().ok()?;
         Some(SocketAddrV4::new(address.into(), u16::from_be_bytes(port)))
     };
-    if find(entry, &[ORIGINAL, TRANSPORT, PROTOCOL])? != [UDP] {
+    if find(entry, &[ORIGINAL, TRANSPORT, PROTOCOL])? != [protocol] {
         return None;
     }
     Some((end(ORIGINAL, DESTINATION)?, end(REPLY, SOURCE)?))

@@ -50,13 +50,13 @@ pub(super) enum Owner {
     Pod(String),
 }
 
-/// A way that UDP flows may take.
+/// A way that UDP flows or TCP connections may take.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Flow {
+pub(super) struct Flow {
     /// The service's address; `None` for a port of the node.
-    address: Option<Ipv4Addr>,
-    port: u16,
-    endpoint: SocketAddrV4,
+    pub(super) address: Option<Ipv4Addr>,
+    pub(super) port: u16,
+    pub(super) endpoint: SocketAddrV4,
 }
 
 /// The endpoints behind each UDP port of an address, or with `None` of the node.
@@ -72,6 +72,7 @@ pub(super) struct Fragment {
     elements: BTreeMap<ElementKey, String>,
     hairpin: BTreeSet<Ipv4Addr>,
     flows: BTreeSet<Flow>,
+    tcp_flows: BTreeSet<Flow>,
 }
 
 /// What some owners should have in the table; `None` takes theirs away.
@@ -85,6 +86,8 @@ pub(super) struct Book {
     hairpin: BTreeMap<Ipv4Addr, usize>,
     /// The ports whose tracked flows may not fit the rules, without their endpoints.
     doubted: Fronts,
+    /// The ways of TCP that have left the rules.
+    closed: BTreeSet<Flow>,
 }
 
 /// A planned change: the script that makes it, and what to write into the book once the kernel has
@@ -164,6 +167,9 @@ impl Book {
                 self.doubted.extend(both.flat_map(Fragment::ports));
             }
             if let Some(old) = old {
+                let stays = |flow| fragment.iter().any(|it| it.tcp_flows.contains(flow));
+                let closed = old.tcp_flows.iter().filter(|flow| !stays(*flow));
+                self.closed.extend(closed.cloned());
                 for ip in &old.hairpin {
                     let count = self
                         .hairpin
@@ -197,6 +203,11 @@ impl Book {
     pub(super) fn doubt_flows(&mut self) {
         let all = self.fragments.values();
         self.doubted.extend(all.flat_map(Fragment::ports));
+    }
+
+    /// The ways of TCP that have left the rules since the last call, if any has.
+    pub(super) fn take_closed(&mut self) -> Option<BTreeSet<Flow>> {
+        Some(std::mem::take(&mut self.closed)).filter(|closed| !closed.is_empty())
     }
 
     /// All UDP ports and those that have gone, if any has changed since the last call.

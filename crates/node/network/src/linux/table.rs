@@ -56,7 +56,7 @@ impl Table {
         Ok(())
     }
 
-    /// Changes what some owners have in the table, and ends the UDP flows that do not fit it.
+    /// Changes what some owners have in the table, and ends the flows that do not fit it.
     ///
     /// # Errors
     /// What `nft` said. The table is written anew with the next change.
@@ -148,6 +148,11 @@ impl Table {
             && let Err(error) = conntrack::end_stale(fronts).await
         {
             tracing::warn!(%error, "UDP flows could not be ended; steady senders may miss a new pod");
+        }
+        if let Some(closed) = self.book.take_closed()
+            && let Err(error) = conntrack::end_unanswered(closed).await
+        {
+            tracing::warn!(%error, "attempts to connect could not be ended; a few may miss a new pod");
         }
     }
 

@@ -1,16 +1,16 @@
 //! Service addresses: spread, refusal, affinity, hairpin, UDP, node ports, DNS.
 
 use std::collections::BTreeSet;
-use std::io::ErrorKind;
-use std::net::{SocketAddr, UdpSocket};
+use std::io::{ErrorKind, Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream, UdpSocket};
 use std::time::{Duration, Instant};
 
 use pontoon_network::dataplane::{Dataplane, Protocol, ServiceDelta, ServiceRule};
 use pontoon_network::linux::LinuxDataplane;
 
 use super::isolation::{
-    ask, attach, call, inside, isolated, key, output_of, serve_tcp, serve_udp, service, start,
-    test_name, udp_to,
+    ask, attach, call, greeting, inside, isolated, key, output_of, serve_tcp, serve_udp, service,
+    start, test_name, udp_to,
 };
 
 /// What "at once" means: far below any retransmission (one second), far above a loaded machine's delays.
@@ -101,8 +101,7 @@ fn a_service_may_stand_for_something_on_the_node_itself() {
             )],
         )
         .await;
-        let connect =
-            || std::net::TcpStream::connect_timeout(&at("10.96.0.1:443"), PROMPT).unwrap();
+        let connect = || TcpStream::connect_timeout(&at("10.96.0.1:443"), PROMPT).unwrap();
         let _held = inside(&pod, connect);
         assert_eq!(listener.accept().unwrap().1.ip(), pod.ip);
         let _held = connect();
@@ -211,6 +210,34 @@ fn affinity_ends_after_its_timeout() {
             call(at("10.96.0.20:80")).unwrap().0 != first
         });
         assert!(moved);
+    });
+}
+
+#[test]
+fn only_an_unanswered_tcp_connection_moves_on_when_its_endpoint_goes() {
+    isolated(test_name!(), |dir| async move {
+        let plane = start(&dir).await;
+        let (a, b) = (attach(&plane, "a").await, attach(&plane, "b").await);
+        let (at_a, at_b, front) = (serve_tcp(&a), serve_tcp(&b), "10.96.0.30:80");
+        upsert(&plane, &[service("web", front, Protocol::Tcp, &[at_a])]).await;
+        let mut answered = TcpStream::connect(front).unwrap();
+        assert_eq!(greeting(&mut answered).unwrap().0, "a");
+        let deaf = "add table ip deaf; add chain ip deaf in { type filter hook input priority 0; }; \
+                    add rule ip deaf in tcp flags == syn drop";
+        inside(&a, || output_of("nft", &[deaf]));
+        // The first poll sends the SYN.
+        let mut attempt = std::pin::pin!(tokio::net::TcpStream::connect(front));
+        assert!(futures::poll!(&mut attempt).is_pending());
+
+        upsert(&plane, &[service("web", front, Protocol::Tcp, &[at_b])]).await;
+        let moved = tokio::time::timeout(Duration::from_secs(20), attempt).await;
+        let mut moved = moved.expect("it stays with a").unwrap().into_std().unwrap();
+        moved.set_nonblocking(false).unwrap();
+        assert_eq!(greeting(&mut moved).unwrap().0, "b");
+        answered.write_all(b"!").unwrap();
+        let mut echo = [0];
+        answered.read_exact(&mut echo).unwrap();
+        assert_eq!(&echo, b"!");
     });
 }
 

@@ -151,14 +151,15 @@ impl Port<'_> {
             None => ("nodeports", format!("{protocol} . {port}")),
         };
         self.fragment.elements.insert(key, format!(" : {verdict}"));
+        let flows = targets.iter().map(|target| Flow {
+            address,
+            port,
+            endpoint: *target,
+        });
         if protocol == Protocol::Udp {
-            self.fragment
-                .flows
-                .extend(targets.iter().map(|target| Flow {
-                    address,
-                    port,
-                    endpoint: *target,
-                }));
+            self.fragment.flows.extend(flows);
+        } else if protocol == Protocol::Tcp {
+            self.fragment.tcp_flows.extend(flows);
         }
     }
 
