@@ -12,6 +12,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "pontoon/v1/join.proto",
         "node/v1/node.proto",
         "node/v1/relay.proto",
+        "node/v1/backups.proto",
         "raft/v1/raft.proto",
     ];
     for file in files {

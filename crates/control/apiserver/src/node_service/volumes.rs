@@ -35,6 +35,7 @@ fn order(view: &View, node: &str, key: &Key) -> Option<(VolumeOrder, PersistentV
     let wish = match local::confirmed(&volume) {
         _ if has_data && local::is_doomed(&volume) => Wish::Delete,
         _ if object.meta.deleting || !local::is_behind(&volume) => return None,
+        None if local::awaits_data(&volume) => return None,
         None => Wish::Make,
         Some(_) => Wish::Grow,
     };

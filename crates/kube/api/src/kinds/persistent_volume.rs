@@ -75,7 +75,6 @@ impl Definition for PersistentVolumes {
         "spec",
         &[
             "local.fsType",
-            "mountOptions",
             "persistentVolumeReclaimPolicy=Recycle",
             "volumeMode=Block",
         ],
@@ -154,16 +153,23 @@ impl Definition for PersistentVolumes {
     }
 
     fn warnings(object: &PersistentVolume) -> Vec<String> {
-        if volume::local::is_local(object) {
+        let Some(spec) = &object.spec else {
             return Vec::new();
-        }
-        let sources = object.spec.iter().flat_map(sources);
-        sources
-            .filter(|(name, _)| !matches!(*name, "hostPath" | "local" | "csi"))
+        };
+        let mut warnings: Vec<String> = sources(spec)
+            .into_iter()
+            .filter(|(name, _)| !matches!(*name, "hostPath" | "local" | "csi" | "nfs"))
             .map(|(name, _)| {
                 format!("spec.{name}: Pontoon has no volumes of this kind yet; pods with one do not start")
             })
-            .collect()
+            .collect();
+        let has_driver = spec.csi.is_some() && !volume::local::is_local(object);
+        let has_options = spec.mount_options.iter().flatten().next().is_some();
+        if has_options && spec.nfs.is_none() && !has_driver {
+            let text = "spec.mountOptions: only nfs volumes and those of CSI drivers take options";
+            warnings.push(text.to_owned());
+        }
+        warnings
     }
 
     fn validate_update(

@@ -18,6 +18,8 @@ pub const DIRECTORY: &str = "pontoon/directory";
 pub const FINALIZER: &str = "pontoon/local-data";
 /// The parameter of a class that, with the value `false`, asks for plain directories.
 pub const ENFORCE_SIZE: &str = "enforceSize";
+/// The attribute of a volume that says where its first data comes from: `backup` or `move`.
+pub const SOURCE: &str = "source";
 
 /// Whether it is such a volume. Its handle must be its name, so no two objects share their data.
 #[must_use]
@@ -32,6 +34,14 @@ pub fn is_local(volume: &PersistentVolume) -> bool {
 #[must_use]
 pub fn confirmed(volume: &PersistentVolume) -> Option<i64> {
     annotation(&volume.metadata, BYTES)?.parse().ok()
+}
+
+/// Whether the volume must be filled from its [`SOURCE`]. Its node must not make it empty.
+#[must_use]
+pub fn awaits_data(volume: &PersistentVolume) -> bool {
+    let source = volume.spec.as_ref().and_then(|spec| spec.csi.as_ref());
+    let attributes = source.and_then(|source| source.volume_attributes.as_ref());
+    confirmed(volume).is_none() && attributes.is_some_and(|all| all.contains_key(SOURCE))
 }
 
 /// Whether the node has still to make the volume, or to make it larger.

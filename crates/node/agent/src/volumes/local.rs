@@ -11,6 +11,7 @@
 //! - only [`LocalVolumes::delete`] deletes one, and not while a pod links to it.
 
 mod image;
+pub(crate) mod loan;
 mod subvolume;
 
 use super::claims::links;
@@ -79,6 +80,16 @@ impl LocalVolumes {
     /// Makes a volume unless it exists. With `bytes` it tries to enforce that size, and says why if
     /// this node cannot.
     pub(crate) fn make(&self, name: &str, bytes: Option<u64>) -> io::Result<Option<String>> {
+        self.make_from(name, bytes, |_| Ok(()))
+    }
+
+    /// Like [`Self::make`], but `fill` writes into the directory for pods before the volume appears.
+    pub(crate) fn make_from(
+        &self,
+        name: &str,
+        bytes: Option<u64>,
+        fill: impl FnOnce(&Path) -> io::Result<()>,
+    ) -> io::Result<Option<String>> {
         let (path, draft) = (self.path(name)?, self.draft(name));
         if path.try_exists()? {
             return Ok(None);
@@ -98,7 +109,15 @@ impl LocalVolumes {
         };
         fs::create_dir_all(home.data())?;
         fs::set_permissions(home.data(), fs::Permissions::from_mode(0o777))?;
-        File::open(home.data())?.sync_all()?;
+        if let Err(error) = fill(&home.data()) {
+            return home.remove().and(Err(error));
+        }
+        let data = File::open(home.data())?;
+        if fs::read_dir(home.data())?.next().is_some() {
+            rustix::fs::syncfs(&data)?;
+        }
+        data.sync_all()?;
+        drop(data);
         Image(&home).unmount()?;
         home.lock.sync_all()?;
         fs::rename(&draft, &path)?;
@@ -140,6 +159,11 @@ impl LocalVolumes {
         if self.is_used(&path)? {
             return Err(io::Error::other("a pod of this node still uses the volume"));
         }
+        if home.is_lent() {
+            return Err(io::Error::other(
+                "a backup or a move still reads the volume",
+            ));
+        }
         home.remove()
     }
 
@@ -151,6 +175,7 @@ impl LocalVolumes {
             if !used.iter().any(|target| target.starts_with(&path))
                 && let Ok(home) = Home::lock(&path, FlockOperation::NonBlockingLockExclusive)
                 && Image(&home).is_mounted()
+                && !home.is_lent()
                 && self.is_used(&path).is_ok_and(|used| !used)
                 && let Err(error) = Image(&home).unmount()
             {

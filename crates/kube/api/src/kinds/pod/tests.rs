@@ -246,7 +246,7 @@ fn identity_is_carried_over_and_cannot_change() {
 fn fields_without_effect_are_named() {
     let admitted = pods()
         .create(body(
-            json!({"setHostnameAsFQDN": true, "hostPID": true, "volumes": [{"name": "v", "nfs": {"server": "s", "path": "/"}}],
+            json!({"setHostnameAsFQDN": true, "hostPID": true, "volumes": [{"name": "v", "gitRepo": {"repository": "r"}}],
             "containers": [{"name": "c", "image": "a", "securityContext": {"privileged": true,
                 "appArmorProfile": {"type": "RuntimeDefault"}, "seLinuxOptions": {"type": "spc_t"}}}]}),
         ))
@@ -261,7 +261,7 @@ fn fields_without_effect_are_named() {
         [
             "spec.setHostnameAsFQDN",
             "spec.containers[0].securityContext.seLinuxOptions",
-            "spec.volumes[0].nfs"
+            "spec.volumes[0].gitRepo"
         ]
     );
 }

@@ -25,7 +25,6 @@ pub(in crate::kinds) const WITHOUT_EFFECT: &[&str] = &[
     "volumes[].gitRepo",
     "volumes[].glusterfs",
     "volumes[].iscsi",
-    "volumes[].nfs",
     "volumes[].photonPersistentDisk",
     "volumes[].portworxVolume",
     "volumes[].projected.sources[].clusterTrustBundle",

@@ -1,0 +1,68 @@
+//! Lends a volume to the agent itself, which reads it for a backup or a move.
+
+use super::{Home, LocalVolumes};
+use rustix::fs::{FlockOperation, flock};
+use std::fs::File;
+use std::io;
+use std::path::PathBuf;
+
+/// The file on which each loan holds a shared lock.
+const FILE: &str = "loans";
+
+/// While this lives, the volume stays mounted and is not deleted. Pods go on using it.
+#[derive(Debug)]
+pub(crate) struct Loan {
+    /// The directory that pods get.
+    pub(crate) data: PathBuf,
+    _lock: File,
+}
+
+impl LocalVolumes {
+    /// Mounts a volume if it needs that, and keeps it.
+    pub(crate) fn borrow(&self, name: &str) -> io::Result<Loan> {
+        let home = self.open(name)?;
+        let lock = File::create(home.path.join(FILE))?;
+        flock(&lock, FlockOperation::LockShared)?;
+        Ok(Loan {
+            data: home.attach()?,
+            _lock: lock,
+        })
+    }
+}
+
+impl Home {
+    pub(super) fn is_lent(&self) -> bool {
+        File::open(self.path.join(FILE))
+            .is_ok_and(|lock| flock(&lock, FlockOperation::NonBlockingLockExclusive).is_err())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn a_volume_is_not_deleted_while_it_is_read() {
+        let directory = tempfile::tempdir().unwrap();
+        let volumes = LocalVolumes::new(directory.path());
+        volumes.make("a", None).unwrap();
+        let loan = volumes.borrow("a").unwrap();
+        assert!(volumes.delete("a").is_err());
+        assert!(loan.data.is_dir());
+        drop(loan);
+        volumes.delete("a").unwrap();
+    }
+
+    #[test]
+    fn a_volume_whose_filling_fails_does_not_appear() {
+        let directory = tempfile::tempdir().unwrap();
+        let volumes = LocalVolumes::new(directory.path());
+        let half = |data: &std::path::Path| {
+            std::fs::write(data.join("row"), "1")?;
+            Err(io::Error::other("the source is gone"))
+        };
+        assert!(volumes.make_from("a", None, half).is_err());
+        assert!(volumes.borrow("a").is_err());
+    }
+}
