@@ -19,6 +19,8 @@ mod engines;
 mod lan;
 #[path = "harness/netns.rs"]
 mod netns;
+#[path = "harness/postgres.rs"]
+mod postgres;
 #[path = "harness/processes.rs"]
 mod processes;
 #[path = "harness/proxy.rs"]
@@ -33,6 +35,7 @@ pub use cluster::{Cluster, Output, User};
 pub use engines::Engines;
 pub use lan::Lan;
 pub use netns::{NetworkNamespace, NetworkTraces};
+pub use postgres::{Postgres, Writer, shop_images};
 pub use processes::{Process, control_groups_of, mounts_below, processes_of};
 pub use proxy::{Caller, Following, ProxyProcess};
 pub use script::Script;

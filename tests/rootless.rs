@@ -1,8 +1,8 @@
 //! The same without root: an ordinary user's cluster is in namespaces of its own.
 
 use crate::dev::{program_of, sleeper};
-use crate::runtimes::shop_images;
 use nix::sys::signal::Signal;
+use pontoon_tests::shop_images;
 use pontoon_tests::{Cluster, User, eventually, mounts_below, processes_of, root, testdata};
 use std::fs;
 use std::net::UdpSocket;

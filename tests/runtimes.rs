@@ -1,23 +1,9 @@
 //! The same manifest and the same images on every runtime.
 
 use crate::nodes::{Machines, NAMES};
-use pontoon_tests::{Engines, binary, eventually, root};
-use std::process::Command;
+use pontoon_tests::{Engines, eventually, root, shop_images};
 
 const TIERS: [&str; 3] = ["web", "api", "db"];
-
-/// The directory with the images of `make images`, which are built if they are not current.
-pub(crate) fn shop_images() -> std::path::PathBuf {
-    static TURN: std::sync::Mutex<()> = std::sync::Mutex::new(());
-    let _turn = TURN.lock();
-    let images = binary().with_file_name("../images");
-    let built = Command::new(root().join("examples/shop/build.sh"))
-        .arg(&images)
-        .output()
-        .unwrap();
-    assert!(built.status.success(), "make images: {built:?}");
-    images
-}
 
 #[test]
 fn a_shop_runs_on_three_nodes_with_each_runtime() {

@@ -187,7 +187,7 @@ fn a_size_holds_on_btrfs_and_a_full_disk_is_explained() {
 
 #[test]
 fn postgres_loses_no_committed_row_with_its_node() {
-    crate::runtimes::shop_images();
+    let _ = pontoon_tests::shop_images();
     play("examples/postgres/demo.sh");
 }
 
