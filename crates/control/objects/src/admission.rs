@@ -25,6 +25,7 @@ mod pod_security;
 mod pods;
 mod restart_period;
 mod runtimes;
+mod two_writers;
 
 use crate::limits::{WARNING_BYTES, WARNINGS};
 use crate::{Answer, Origin, Question, Request, Stop, Target, User};
@@ -79,6 +80,7 @@ const VALIDATIONS: &[Validation] = &[
     // These only warn.
     network_policies::validate,
     runtimes::validate,
+    two_writers::validate,
 ];
 
 /// What the cluster's users have set up: policies and webhooks.
