@@ -6,6 +6,9 @@ use std::time::Duration;
 /// handle may be the reason, and their changes do not wake it.
 pub const ATTACHMENT_WAIT_PERIOD: Duration = Duration::from_secs(30);
 
+/// How long the data of a deleted claim is kept: a mistake of one working day is seen on the next.
+pub const DELETED_DATA_KEPT_SECONDS: i64 = 24 * 3_600;
+
 /// Pods placed in one scheduling round.
 pub const PODS_PER_ROUND: usize = 2_048;
 

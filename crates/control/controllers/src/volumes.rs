@@ -11,11 +11,13 @@ mod capacity;
 mod claims;
 mod classes;
 mod ephemeral;
+mod kept;
 mod needs;
 mod phases;
 pub(crate) mod placing;
 mod provision;
 mod slots;
+mod space;
 mod stock;
 
 pub use attachments::AttachController;

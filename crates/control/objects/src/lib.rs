@@ -29,6 +29,7 @@ pub mod scale;
 pub mod services;
 pub mod show;
 mod target;
+pub mod volumes;
 mod webhooks;
 pub mod write;
 mod writer;

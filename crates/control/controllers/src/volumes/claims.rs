@@ -2,16 +2,15 @@
 
 use super::stock::Stock;
 use super::{
-    BIND_COMPLETED, BOUND_BY_CONTROLLER, Claim, Volume, annotate, claim_keys, hold, keys_of,
+    BIND_COMPLETED, BOUND_BY_CONTROLLER, Claim, Volume, annotate, claim_keys, hold, kept, keys_of,
     possible_users, provision, with_claims,
 };
 use crate::controller::EventType::{Normal, Warning};
-use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::controller::{Context, Controller, Plan, PlanError};
 use crate::glance::mentions;
 use k8s_openapi::api::core::v1::PersistentVolumeClaimCondition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::Part;
-use pontoon_api::deletion::Options;
 use pontoon_api::volume::{self, CLAIMS, CLASSES, VOLUMES, local};
 use pontoon_objects::admission::claims::default_class;
 use pontoon_state::{Change, Key, View};
@@ -85,6 +84,12 @@ impl Controller for ClaimController {
                 };
             }
             Some(volume) if volume.claim_key().is_none() => return bind_named(claim, volume),
+            Some(volume) if kept::was_of_namesake(&volume, &claim) => {
+                return match volume.mismatch(&claim) {
+                    Some(why) => Ok(mismatched(&claim, &volume, why)),
+                    None => bind(claim, volume),
+                };
+            }
             Some(_) => "belongs to another claim",
             None => "does not exist",
         };
@@ -140,8 +145,12 @@ fn bind_named(claim: Claim, volume: Volume) -> Result<Plan, PlanError> {
     else {
         return bind(claim, volume);
     };
+    Ok(mismatched(&claim, &volume, why))
+}
+
+fn mismatched(claim: &Claim, volume: &Volume, why: &str) -> Plan {
     let message = format!("cannot bind to volume {:?}: {why}", volume.base.key.name);
-    Ok(claim.tell(Warning, "VolumeMismatch", message))
+    claim.tell(Warning, "VolumeMismatch", message)
 }
 
 fn bind(mut claim: Claim, mut volume: Volume) -> Result<Plan, PlanError> {
@@ -231,7 +240,7 @@ fn follow(mut claim: Claim, mut volume: Volume, context: &Context<'_>) -> Result
     Ok(Plan::default())
 }
 
-/// Lets a deleted claim go once no pod uses it. The same transaction deletes its local volume, if
+/// Lets a deleted claim go once no pod uses it. The same transaction dooms its local volume, if
 /// the policy says so: a claim that is merely missing is no reason to delete data.
 fn release(view: &View, mut claim: Claim) -> Result<Plan, PlanError> {
     if !hold(&mut claim.object.metadata, volume::CLAIM_PROTECTION, false) || is_used(view, &claim) {
@@ -245,10 +254,7 @@ fn release(view: &View, mut claim: Claim) -> Result<Plan, PlanError> {
         && volume.claim_uid() == Some(&*claim.base.meta.uid)
         && local::takes_data_along(&volume.object)
     {
-        plan.writes.push(Intent::Delete {
-            base: volume.base,
-            options: Options::default(),
-        });
+        plan.writes.push(kept::doom(volume, &claim)?);
     }
     Ok(plan)
 }

@@ -12,9 +12,11 @@ use pontoon_state::{Change, Key, View, level};
 use serde_json::json;
 
 const LOCAL_CLASS: &str = "pontoon-local";
+/// The class for claims that are larger than the disks.
+pub(super) const DIRECTORY_CLASS: &str = "pontoon-directory";
 
-/// Makes the class `pontoon-local` once a node keeps volumes. It becomes the default unless there
-/// is one.
+/// Makes the classes `pontoon-local` and `pontoon-directory` once a node keeps volumes. The first
+/// becomes the default unless there is one.
 #[derive(Debug, Clone, Copy)]
 pub struct LocalClass;
 
@@ -34,22 +36,30 @@ impl Controller for LocalClass {
     }
 
     fn keys(&self, _view: &View) -> Vec<Key> {
-        vec![Key::new(CLASSES, "", LOCAL_CLASS)]
+        [LOCAL_CLASS, DIRECTORY_CLASS]
+            .map(|name| Key::new(CLASSES, "", name))
+            .into()
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
         let mut nodes = view.labelled("nodes", None, local::NODE_KEEPS, "true");
         if view.get(key).is_none() && nodes.next().is_some() && level::of(view) >= level::ANY_KIND {
-            let is_default = default_class(view).is_none().to_string();
-            plan.writes.push(Intent::Create(json!({
+            let mut class = json!({
                 "apiVersion": "storage.k8s.io/v1",
                 "kind": "StorageClass",
-                "metadata": {"name": LOCAL_CLASS, "annotations": {volume::DEFAULT_CLASS: is_default}},
+                "metadata": {"name": &*key.name},
                 "provisioner": local::DRIVER,
                 "volumeBindingMode": "WaitForFirstConsumer",
                 "allowVolumeExpansion": true,
-            })));
+            });
+            if &*key.name == LOCAL_CLASS {
+                let is_default = default_class(view).is_none().to_string();
+                class["metadata"]["annotations"] = json!({volume::DEFAULT_CLASS: is_default});
+            } else {
+                class["parameters"] = json!({local::ENFORCE_SIZE: "false"});
+            }
+            plan.writes.push(Intent::Create(class));
         }
         Ok(plan)
     }

@@ -99,6 +99,12 @@ impl Wanted {
             .unwrap_or_default()
     }
 
+    /// The claims whose node is chosen, each with that node.
+    pub(super) fn selected(&self) -> impl Iterator<Item = (&Claim, &str)> {
+        let coming = self.claims.iter().filter(|it| it.1 == Stage::Coming);
+        coming.filter_map(|(claim, _)| Some((claim, claim.selected_node()?)))
+    }
+
     /// The claims that only one pod may use.
     pub(super) fn exclusive(&self) -> impl Iterator<Item = &Key> {
         self.claims.iter().filter_map(|(claim, _)| {
@@ -108,6 +114,16 @@ impl Wanted {
                 .any(|mode| mode == "ReadWriteOncePod")
                 .then_some(&claim.base.key)
         })
+    }
+
+    /// The open claims for which a node would have to make a volume.
+    pub(super) fn to_make(&self, node: &str, labels: &BTreeMap<String, String>) -> Vec<&Claim> {
+        let offers = self.needs.assign(node, labels).unwrap_or_default();
+        let claims = self.claims.iter().zip(offers);
+        claims
+            .filter(|((_, stage), offer)| *stage == Stage::Open && offer.free_volume.is_none())
+            .map(|((claim, _), _)| claim)
+            .collect()
     }
 
     /// The writes that give each open claim a free volume of the node, or the node for a new one.

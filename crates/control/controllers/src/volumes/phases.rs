@@ -1,10 +1,12 @@
 //! The life of a volume: available, bound, released, gone.
 
-use super::{BOUND_BY_CONTROLLER, Claim, Volume, hold, keys_of, provision};
+use super::{BOUND_BY_CONTROLLER, Claim, Volume, hold, kept, keys_of, provision};
 use crate::controller::{Context, Controller, EventType, Plan, PlanError};
+use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::Part;
 use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
+use pontoon_objects::volumes::{KEPT, kept_since};
 use pontoon_state::{Change, Key, View};
 use std::time::Duration;
 
@@ -61,14 +63,8 @@ impl Controller for VolumeController {
             _ if is_provisioned(&volume) || policy(&volume) == Some("Retain") => "Released",
             _ => "Failed",
         };
-        let status = volume.object.status.get_or_insert_default();
-        if status.phase.as_deref() != Some(phase) {
-            status.phase = Some(phase.to_owned());
-            status.last_phase_transition_time = Some(Time(context.now));
-            status.message = (phase == "Failed").then(|| {
-                "no provisioner made this volume, so none deletes its data; do that by hand"
-                    .to_owned()
-            });
+        let is_claimed = claim.is_some_and(|claim| !claim.meta.deleting);
+        if set_status(&mut volume, phase, is_claimed, context.now) {
             return volume.write(Part::Status);
         }
         let stays = !volume.base.meta.deleting || phase == "Bound";
@@ -79,6 +75,9 @@ impl Controller for VolumeController {
             | hold(metadata, local::FINALIZER, has_data)
         {
             return volume.write(Part::Main);
+        }
+        if let Some(since) = kept_since(view, &volume.object).filter(|_| stays) {
+            return Ok(kept::expire(volume, since, context.now));
         }
         if phase == "Released" && stays && local::takes_data_along(&volume.object) {
             let message =
@@ -91,6 +90,29 @@ impl Controller for VolumeController {
         }
         Ok(plan)
     }
+}
+
+/// Tells whether that is a change.
+fn set_status(volume: &mut Volume, phase: &str, is_claimed: bool, now: Timestamp) -> bool {
+    let may_be_kept =
+        !is_claimed && phase != "Available" && local::takes_data_along(&volume.object);
+    let status = volume.object.status.get_or_insert_default();
+    let ended = status.reason.take_if(|it| it == KEPT && !may_be_kept);
+    let is_new = status.phase.as_deref() != Some(phase);
+    if is_new {
+        status.phase = Some(phase.to_owned());
+        status.last_phase_transition_time = Some(Time(now));
+    } else if ended.is_none() {
+        return false;
+    }
+    status.message = match phase {
+        "Failed" => Some(
+            "no provisioner made this volume, so none deletes its data; do that by hand".to_owned(),
+        ),
+        "Released" if status.reason.as_deref() == Some(KEPT) => Some(kept::message(now)),
+        _ => None,
+    };
+    true
 }
 
 fn policy(volume: &Volume) -> Option<&str> {

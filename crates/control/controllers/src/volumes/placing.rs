@@ -7,6 +7,7 @@
 use super::capacity::CAPACITIES;
 use super::needs::{Stage, Wanted};
 use super::slots::{self, CSI_NODES};
+use super::space::{Disks, Shortage};
 use super::{DRIVERS, Volume, claim_keys};
 use crate::controller::Intent;
 use crate::scheduling::Placement;
@@ -31,7 +32,9 @@ pub(crate) struct Claimants {
     chosen: BTreeMap<Key, NodeName>,
     /// The nodes that have too many volumes for a waiting pod.
     full: BTreeMap<Key, BTreeSet<String>>,
-    /// The view for the coming round, if nodes have drivers.
+    /// The nodes that have too little disk space for a waiting pod.
+    short: BTreeMap<Key, Shortage>,
+    /// The view for the coming round, if pods wait.
     view: Option<View>,
 }
 
@@ -74,6 +77,10 @@ impl Claimants {
 
     pub(crate) fn observe(&mut self, change: &Change) {
         let object = change.object();
+        if !self.short.is_empty() && Shortage::may_end_with(change) {
+            self.stale
+                .extend(std::mem::take(&mut self.short).into_keys());
+        }
         match &*object.key.resource {
             "pods" if change.after.is_none() => {
                 if let Some(node) = &object.meta.node
@@ -111,6 +118,7 @@ impl Claimants {
     fn remove_pod(&mut self, key: &Key) {
         self.wake_rivals(key);
         self.waiting.remove(key);
+        self.short.remove(key);
         for claim in self.claims.remove(key).unwrap_or_default() {
             if self
                 .users
@@ -128,6 +136,7 @@ impl Claimants {
 
     pub(crate) fn wake_all(&mut self) {
         self.full.clear();
+        self.short.clear();
         self.stale.extend(self.waiting.keys().cloned());
     }
 
@@ -151,8 +160,7 @@ impl Claimants {
 
     /// Tells the queue what the pods need whose claims have changed.
     pub(crate) fn resolve(&mut self, view: &View, cluster: &mut Cluster, queue: &mut Queue) {
-        self.view =
-            (!self.waiting.is_empty() && view.count(CSI_NODES, None) > 0).then(|| view.clone());
+        self.view = (!self.waiting.is_empty()).then(|| view.clone());
         while let Some(key) = self.stale.pop_first() {
             let Some(mut waiting) = self.waiting.remove(&key) else {
                 continue;
@@ -166,11 +174,13 @@ impl Claimants {
                 ));
                 self.contested.insert(claim);
             }
-            waiting
-                .wanted
-                .needs
-                .0
-                .extend(self.full.get(&key).map(slots::elsewhere));
+            if waiting.wanted.stage() != Stage::Open {
+                self.short.remove(&key);
+            }
+            let full = self.full.get(&key);
+            let full = full.map(|nodes| slots::elsewhere(nodes, slots::REFUSAL));
+            let short = self.short.get(&key).map(Shortage::need);
+            waiting.wanted.needs.0.extend(full.into_iter().chain(short));
             queue.set_pod_with(&waiting.pod, waiting.wanted.needs.clone());
             if let Some(uid) = waiting
                 .held
@@ -202,7 +212,10 @@ impl Claimants {
             return;
         }
         if let Some(view) = self.view.take() {
-            self.keep_limits(&view, placements, cluster);
+            if view.count(CSI_NODES, None) > 0 {
+                self.keep_limits(&view, placements, cluster);
+            }
+            self.keep_space(&view, placements, cluster);
         }
         // Of the pods that got one exclusive claim in this round, the first keeps it.
         placements.reverse();
@@ -256,6 +269,36 @@ impl Claimants {
                 .entry(key.clone())
                 .or_default()
                 .insert(node.to_string());
+            self.stale.insert(key.clone());
+            false
+        });
+    }
+
+    /// Takes back the first placements whose new volumes do not fit on the node's disk.
+    fn keep_space(&mut self, view: &View, placements: &mut Vec<Placement>, cluster: &Cluster) {
+        let is_open = |it: &Waiting| it.wanted.stage() == Stage::Open;
+        if !placements
+            .iter()
+            .any(|it| it.node.is_ok() && self.waiting.get(&it.key).is_some_and(is_open))
+        {
+            return;
+        }
+        let mut disks = Disks::new(view);
+        for (key, waiting) in &self.waiting {
+            let is_held = waiting.held.is_some() && !self.stale.contains(key);
+            let open_on = cluster.node_of(&key.path()).filter(|_| is_held);
+            disks.count(&waiting.wanted, open_on.map(NodeName::as_str));
+        }
+        placements.retain(|Placement { key, uid, node, .. }| {
+            let (Ok(node), Some(waiting)) = (node, self.waiting.get_mut(key)) else {
+                return true;
+            };
+            let Err(mut shortage) = disks.take(&waiting.wanted, node.as_str()) else {
+                return true;
+            };
+            waiting.held = Some(uid.clone());
+            shortage.join(self.short.remove(key));
+            self.short.insert(key.clone(), shortage);
             self.stale.insert(key.clone());
             false
         });

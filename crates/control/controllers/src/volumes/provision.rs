@@ -1,12 +1,13 @@
 //! New volumes for claims: an order to a node, or a request to the provisioner of the class.
 
-use super::{Claim, annotate};
+use super::{Claim, Volume, annotate};
 use crate::controller::EventType::{Normal, Warning};
 use crate::controller::{Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::{NodeSelectorRequirement, NodeSelectorTerm};
 use k8s_openapi::api::storage::v1::StorageClass;
 use pontoon_api::Part;
 use pontoon_api::volume::{self, local};
+use pontoon_objects::volumes::KEEP_DELETED;
 use pontoon_scheduler::volumes::Reach;
 use pontoon_state::{Key, View};
 use serde_json::{Value, json};
@@ -93,9 +94,18 @@ pub(super) fn plan(view: &View, mut claim: Claim, class: &StorageClass) -> Resul
         }
         Some(node) if class.provisioner == local::DRIVER => {
             let mut plan = Plan::default();
-            if view.get(&volume_key(&claim)).is_none() {
-                plan.writes
-                    .push(Intent::Create(local_volume(&claim, class, node)));
+            match Volume::get(view, &volume_key(&claim))? {
+                None => plan
+                    .writes
+                    .push(Intent::Create(local_volume(&claim, class, node))),
+                Some(volume) if !volume.is_for(&claim) => {
+                    let message = format!(
+                        "volume {} has data that this claim got after the backup that the cluster was restored from; to use it, set spec.volumeName of the claim to that name",
+                        volume.base.key.name
+                    );
+                    return Ok(claim.tell(Warning, "ProvisioningFailed", message));
+                }
+                Some(_) => {}
             }
             Ok(plan.only_while(&claim.base))
         }
@@ -128,12 +138,13 @@ fn obstacle(class: &StorageClass, claim: &Claim) -> Option<String> {
         .as_ref()
         .filter(|_| class.provisioner == local::DRIVER)?;
     let mut parameters = class.parameters.iter().flatten();
+    let known = [local::ENFORCE_SIZE, KEEP_DELETED];
     let unknown = parameters
-        .find(|(name, value)| *name != local::ENFORCE_SIZE || value.parse::<bool>().is_err());
+        .find(|(name, value)| !known.contains(&name.as_str()) || value.parse::<bool>().is_err());
     if let Some((name, value)) = unknown {
-        let known = local::ENFORCE_SIZE;
+        let known = known.join(" and ");
         return Some(format!(
-            "the class has the parameter {name}={value}; only {known}=true or false is known"
+            "the class has the parameter {name}={value}; only {known} are known, each true or false"
         ));
     }
     let attributes = spec.volume_attributes_class_name.as_deref().unwrap_or("");

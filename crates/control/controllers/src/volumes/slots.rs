@@ -11,6 +11,7 @@ use pontoon_state::{Key, View};
 use std::collections::BTreeSet;
 
 pub(super) const CSI_NODES: &str = "csinodes.storage.k8s.io";
+pub(super) const REFUSAL: &str = "node(s) exceed max volume count";
 
 /// Whether a node with the claims `present` cannot take the claims `wanted`.
 pub(super) fn exceeded<'a>(
@@ -57,7 +58,7 @@ fn driver_of(view: &View, claim: &Key) -> Option<String> {
 }
 
 /// The need for any node but these.
-pub(super) fn elsewhere(full: &BTreeSet<String>) -> Need {
+pub(super) fn elsewhere(full: &BTreeSet<String>, refusal: &str) -> Need {
     let others = full.iter().map(|node| NodeSelectorRequirement {
         key: "metadata.name".to_owned(),
         operator: "NotIn".to_owned(),
@@ -72,6 +73,6 @@ pub(super) fn elsewhere(full: &BTreeSet<String>) -> Need {
             free_volume: None,
             reach,
         }],
-        refusal: "node(s) exceed max volume count".to_owned(),
+        refusal: refusal.to_owned(),
     }
 }

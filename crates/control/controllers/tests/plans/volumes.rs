@@ -1,6 +1,6 @@
 //! Claims, volumes, and pods that need them.
 
-use crate::world::{World, ago, object, told, written};
+use crate::world::{World, ago, looks_again, object, told, written};
 use pontoon_controllers::scheduling::Scheduling;
 use pontoon_controllers::volumes::{AttachController, ClaimController, VolumeController};
 use serde_json::{Value, json};
@@ -98,6 +98,141 @@ fn a_volume_whose_claim_is_merely_missing_keeps_its_data() {
     let plan = World::of([volume]).plan(&VolumeController, "persistentvolumes//v");
     assert!(plan.writes.is_empty());
     assert_eq!(plan.events[0].reason, "VolumeKept");
+}
+
+/// As `bound`, once the node has made the volume and somebody has deleted the claim.
+fn deleted() -> [Value; 2] {
+    let [mut claim, mut volume] = bound("Delete");
+    claim["metadata"]["deletionTimestamp"] = json!(ago(1));
+    volume["metadata"]["annotations"] = json!({"pontoon/bytes": "1073741824"});
+    [claim, volume]
+}
+
+/// A volume on node `b` whose claim `data` went so many seconds ago.
+fn kept(seconds: i64) -> Value {
+    let [_, mut volume] = deleted();
+    volume["metadata"]["labels"] = json!({"pontoon/node": "b"});
+    volume["status"] =
+        json!({"phase": "Released", "reason": "Kept", "lastPhaseTransitionTime": ago(seconds)});
+    volume
+}
+
+const V: &str = "persistentvolumes//v";
+
+#[test]
+fn the_data_of_a_deleted_claim_is_kept_unless_it_is_ephemeral_or_its_class_says_no() {
+    let fate = |change: &dyn Fn(&mut [Value; 2])| {
+        let mut objects = deleted();
+        change(&mut objects);
+        told(&World::of(objects).plan(&ClaimController, DATA).writes[1])
+    };
+    let plan = World::of(deleted()).plan(&ClaimController, DATA);
+    assert_eq!(written(&plan, 1)["status"]["reason"], "Kept");
+    let no = json!({"keepDeleted": "false"});
+    assert!(
+        fate(&|it| it[1]["spec"]["csi"]["volumeAttributes"] = no.clone()).starts_with("delete")
+    );
+    for (name, verb) in [("web-0-scratch", "delete"), ("data-web-0", "update")] {
+        let [mut claim, volume] = deleted();
+        claim["metadata"]["name"] = json!(name);
+        claim["metadata"]["uid"] = json!("data");
+        claim["metadata"]["ownerReferences"] = json!([
+            {"apiVersion": "v1", "kind": "Pod", "name": "web-0", "uid": "p", "controller": true}
+        ]);
+        let key = format!("persistentvolumeclaims/default/{name}");
+        let writes = World::of([claim, volume]).writes(&ClaimController, &key);
+        assert!(writes[1].starts_with(verb), "{name}: {writes:?}");
+    }
+}
+
+#[test]
+fn kept_data_goes_after_a_day_unless_somebody_retains_it() {
+    let early = World::of([kept(86_000)]).plan(&VolumeController, V);
+    assert_eq!((early.writes.len(), looks_again(&early)), (0, Some(400)));
+    let late = World::of([kept(86_400)]);
+    assert_eq!(
+        late.writes(&VolumeController, V),
+        ["delete persistentvolumes/v"]
+    );
+    let retained = late.changed("persistentvolumes", |it| {
+        it["spec"]["persistentVolumeReclaimPolicy"] = json!("Retain")
+    });
+    let plan = retained.plan(&VolumeController, V);
+    assert_eq!(written(&plan, 0)["status"]["reason"], Value::Null);
+}
+
+#[test]
+fn only_a_claim_with_the_old_name_that_names_a_kept_volume_gets_it() {
+    let again = |name: &str, volume: Option<&str>| {
+        let mut claim = claim(name);
+        claim["metadata"]["uid"] = json!("new");
+        claim["spec"]["volumeName"] = json!(volume);
+        let key = format!("persistentvolumeclaims/default/{name}");
+        World::of([claim, kept(86_400)]).plan(&ClaimController, &key)
+    };
+    assert!(again("data", None).writes.is_empty());
+    assert!(again("other", Some("v")).writes.is_empty());
+    let plan = again("data", Some("v"));
+    let [claim, volume] = [0, 1].map(|at| written(&plan, at).clone());
+    assert_eq!(volume["spec"]["claimRef"]["uid"], "new");
+    let plan = World::of([claim, volume]).plan(&VolumeController, V);
+    let status = &written(&plan, 0)["status"];
+    assert_eq!(
+        (&status["phase"], &status["reason"]),
+        (&json!("Bound"), &Value::Null)
+    );
+}
+
+/// Nodes of which only `b` has room, for two and a half claims, and pods with a claim each.
+fn small_disks(pods: &[&str], more: impl IntoIterator<Item = Value>) -> World {
+    let mut class = storage_object("StorageClass", "disk", Value::Null);
+    class["provisioner"] = json!("local.pontoon");
+    let pods = pods
+        .iter()
+        .flat_map(|name| [claim(name), pod(name, &[name])]);
+    with_nodes(pods.chain([class]).chain(more)).changed("nodes", |node| {
+        let is_roomy = node["metadata"]["name"] == "b";
+        node["metadata"]["labels"] = json!({"pontoon/local-volumes": "true"});
+        node["status"]["capacity"] =
+            json!({"pontoon/volume-space": if is_roomy { "2560Mi" } else { "100Mi" }});
+    })
+}
+
+/// The node that each claim gets, then why the other pods wait. No reservation is written meanwhile.
+fn selected(world: &World) -> (Vec<Value>, Vec<String>) {
+    let (mut scheduling, mut refusals) = (Scheduling::new(&world.view, 1), Vec::new());
+    let mut plan = pontoon_controllers::Plan::default();
+    for _ in 0..5 {
+        refusals.extend(round(&mut scheduling, world));
+        while let Some((_, writes)) = scheduling.reservation(&world.view) {
+            plan.writes.extend(writes);
+        }
+    }
+    assert!(!scheduling.has_work());
+    let annotations =
+        (0..plan.writes.len()).map(|at| &written(&plan, at)["metadata"]["annotations"]);
+    let nodes = annotations.map(|it| it["volume.kubernetes.io/selected-node"].clone());
+    (nodes.collect(), refusals)
+}
+
+#[test]
+fn claims_that_are_placed_at_once_share_the_disk_and_the_last_is_told_the_figures() {
+    let (nodes, refusals) = selected(&small_disks(&["x", "y", "z"], []));
+    assert_eq!(nodes, ["b", "b"]);
+    let figures = "3 node(s) did not have enough free storage (the claims reserve 1Gi, and at most 512Mi is free";
+    assert!(refusals.last().unwrap().contains(figures), "{refusals:?}");
+}
+
+#[test]
+fn a_volume_takes_room_unless_it_is_only_kept() {
+    let mut missing = kept(1);
+    missing["status"]["reason"] = Value::Null;
+    for (volume, placed) in [(kept(1), 2), (missing, 1)] {
+        assert_eq!(
+            selected(&small_disks(&["x", "y"], [volume])).0.len(),
+            placed
+        );
+    }
 }
 
 #[test]

@@ -1,0 +1,70 @@
+//! The data of a deleted claim is kept for a day, in a volume that is `Released`.
+//!
+//! The transaction that lets the claim go marks the volume's status. A volume without that mark
+//! never expires. Its node may ask for the room sooner.
+
+use super::{Claim, Volume};
+use crate::controller::{EventType, Intent, Plan, PlanError};
+use crate::limits::DELETED_DATA_KEPT_SECONDS;
+use jiff::{SignedDuration, Timestamp};
+use pontoon_api::Part;
+use pontoon_api::deletion::Options;
+use pontoon_api::volume::local;
+use pontoon_objects::json::timestamp;
+use pontoon_objects::volumes::{KEEP_DELETED, KEPT, has_parameter};
+
+/// The write for a volume with the policy `Delete` whose claim goes.
+pub(super) fn doom(mut volume: Volume, claim: &Claim) -> Result<Intent, PlanError> {
+    let is_kept = local::confirmed(&volume.object).is_some()
+        && has_parameter(&volume.object, KEEP_DELETED)
+        && !is_ephemeral(claim)
+        && !volume.base.meta.deleting;
+    if !is_kept {
+        return Ok(delete(volume));
+    }
+    let status = volume.object.status.get_or_insert_default();
+    status.reason = Some(KEPT.to_owned());
+    // A claim that came back and went at once must not inherit the time of the earlier one.
+    status.phase = Some("Bound".to_owned());
+    volume.update(Part::Status)
+}
+
+/// A pod also owns the claims that a StatefulSet deletes after it. Those end with its name.
+fn is_ephemeral(claim: &Claim) -> bool {
+    claim.base.controller().is_some_and(|owner| {
+        let rest = claim.base.key.name.strip_prefix(&*owner.name);
+        &*owner.kind == "Pod" && rest.is_some_and(|rest| rest.starts_with('-'))
+    })
+}
+
+/// The status message of a volume that is kept from this time on.
+pub(super) fn message(since: Timestamp) -> String {
+    let until = since.checked_add(SignedDuration::from_secs(DELETED_DATA_KEPT_SECONDS));
+    format!(
+        "its claim was deleted; the data stays until {}, unless the node needs the room",
+        timestamp(until.unwrap_or(Timestamp::MAX))
+    )
+}
+
+/// Deletes a kept volume when its time is over.
+pub(super) fn expire(volume: Volume, since: Timestamp, now: Timestamp) -> Plan {
+    let mut plan = Plan::default();
+    if plan.has_waited(since, DELETED_DATA_KEPT_SECONDS, now) {
+        let message = "its claim was deleted a day ago, and its data is deleted now";
+        plan = volume.tell(EventType::Normal, "VolumeExpired", message);
+        plan.writes.push(delete(volume));
+    }
+    plan
+}
+
+/// Whether a local volume belonged to an earlier claim with this claim's namespace and name.
+pub(super) fn was_of_namesake(volume: &Volume, claim: &Claim) -> bool {
+    local::is_local(&volume.object) && volume.claim_key().as_ref() == Some(&claim.base.key)
+}
+
+fn delete(volume: Volume) -> Intent {
+    Intent::Delete {
+        base: volume.base,
+        options: Options::default(),
+    }
+}

@@ -1,0 +1,47 @@
+//! What controllers and the sessions of nodes must agree on about local volumes: which of them are
+//! kept after their claim, and which take room on a node's disk.
+
+use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
+use pontoon_api::volume::{CLAIMS, local};
+use pontoon_state::{Key, View};
+
+/// The `status.reason` of a volume whose claim was deleted, while its data is kept.
+pub const KEPT: &str = "Kept";
+/// The parameter of a class that, with the value `false`, deletes data together with its claim.
+pub const KEEP_DELETED: &str = "keepDeleted";
+/// The entry in a node's `status.capacity` with the bytes that its volumes may reserve in all. A
+/// node that reserves nothing has none.
+pub const SPACE: &str = "pontoon/volume-space";
+
+/// Whether a parameter of the volume's class was on. All are on by default.
+#[must_use]
+pub fn has_parameter(volume: &PersistentVolume, name: &str) -> bool {
+    let source = volume.spec.as_ref().and_then(|spec| spec.csi.as_ref());
+    let value = source.and_then(|source| source.volume_attributes.as_ref()?.get(name));
+    value.is_none_or(|value| value != "false")
+}
+
+/// The key of the claim that names this volume and that the volume names.
+#[must_use]
+pub fn owner(view: &View, volume: &PersistentVolume) -> Option<Key> {
+    let named = volume.spec.as_ref()?.claim_ref.as_ref()?;
+    let key = Key::new(CLAIMS, named.namespace.as_ref()?, named.name.as_ref()?);
+    let claim: PersistentVolumeClaim = view.get(&key)?.decode().ok()?;
+    (claim.metadata.uid == named.uid && claim.spec?.volume_name == volume.metadata.name)
+        .then_some(key)
+}
+
+/// When the claim went, if the volume is only kept and may be given up for its room.
+#[must_use]
+pub fn kept_since(view: &View, volume: &PersistentVolume) -> Option<Timestamp> {
+    let status = volume.status.as_ref()?;
+    // The status lags behind a new binding, and behind the removal of `claimRef`.
+    let is_kept = status.reason.as_deref() == Some(KEPT)
+        && status.phase.as_deref() == Some("Released")
+        && local::takes_data_along(volume)
+        && volume.spec.as_ref()?.claim_ref.as_ref()?.uid.is_some()
+        && owner(view, volume).is_none();
+    let since = status.last_phase_transition_time.as_ref()?;
+    is_kept.then_some(since.0)
+}
