@@ -28,6 +28,10 @@ test: engines clients images guest ## Runs all tests: unit, property, scripted, 
 test-guest: guest ## Runs the whole suites of the runtimes with control groups v2. CASES="limits:: stop::" runs a part
 	PONTOON_GUEST_CASES="$(or $(CASES),all)" $(CARGO) test --workspace --test '*_conformance' version_2 -- --nocapture
 
+.PHONY: test-nfs
+test-nfs: packages build ## Mounts NFS shares in pods, in a user-mode Linux: some minutes
+	PONTOON=$(TARGET)/debug/pontoon tests/guest/nfs.sh $(TARGET)/nfs
+
 .PHONY: quick
 quick: packages ## Runs the tests that need no cluster: about a minute after the build
 	$(CARGO) test --workspace --lib

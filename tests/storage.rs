@@ -120,6 +120,11 @@ fn data_outlives_pods_and_agents_within_a_size_that_can_grow() {
     run(&servers, "delete pvc data --wait=false");
     assert_eq!(log(), "start\nstart\nstart\n");
     run(&servers, "delete pod writer");
+    run(
+        &servers,
+        "wait --for=jsonpath={.status.phase}=Released pv --all",
+    );
+    run(&servers, "delete pv --all");
     until("the volume goes", "", || run(&servers, "get pv -o name"));
     assert_eq!(
         std::fs::read_dir(data.ancestors().nth(3).unwrap())
@@ -183,6 +188,11 @@ fn a_csi_volume_follows_its_pod_and_is_never_on_two_nodes() {
 #[test]
 fn a_size_holds_on_btrfs_and_a_full_disk_is_explained() {
     play("tests/testdata/storage/disks.sh");
+}
+
+#[test]
+fn a_volume_comes_back_after_errors_a_deletion_and_a_restore() {
+    play("tests/testdata/storage/returns.sh");
 }
 
 #[test]
@@ -273,5 +283,6 @@ fn local_and_csi_volumes_pass_from_runtime_to_runtime() {
         run(&servers, &format!("delete pod {runtime}"));
     }
     run(&servers, "delete pvc data");
+    run(&servers, "delete pv --all");
     until("the volume goes", "", || run(&servers, "get pv -o name"));
 }

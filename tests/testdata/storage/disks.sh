@@ -23,6 +23,7 @@ if grep -qw btrfs /proc/filesystems || modprobe btrfs; then
   write writer
   run delete pod writer
   run delete pvc data
+  run delete pv --all
   await "the volume goes" prints '' "$pontoon" get pv -o name
   prints '' on 1 btrfs subvolume list "$volumes"
 else
@@ -32,11 +33,22 @@ fi
 say "On a full disk a claim says so, and waits for room"
 on 1 mount --mkdir -t tmpfs -o size=32M small "$volumes"
 on 1 fallocate -l 32760K "$volumes/filler"
+# The agent measures another disk now.
+restart_agent 1
+await "the node reports its space" prints 0 field node/node-1 '.status.capacity.pontoon/volume-space'
 claim late pontoon-local
 pod late 1 "$(of late)"
-told late 'No space left'
+told late 'the claims reserve 16Mi, and at most 0 is free'
+await "why names it" says 'no node has the disk space' why pvc/late
 on 1 rm "$volumes/filler"
-# A change of the volume repeats its order at once.
-run label "$("$pontoon" get pv -o name)" room=yes
 ready late
 grep 'No space left' <(write late)
+
+say "A new claim gets the room of a deleted one"
+run delete pod/late pvc/late
+kept="$("$pontoon" get pv -o 'jsonpath={.items[0].metadata.name}')"
+await "the data is kept" prints Released/Kept field "pv/$kept" '.status.phase}/{.status.reason'
+claim next pontoon-local
+pod next 1 "$(of next)"
+ready next
+told "$kept" 'deleted early'

@@ -21,6 +21,10 @@ pub const OIDC_KEYS_AGE: Duration = Duration::from_secs(300);
 /// Bytes of a document of the provider. Large providers send 20 KiB.
 pub const OIDC_DOCUMENT_BYTES: usize = 256 << 10;
 
+/// The volumes of a node from which on no forgotten one is added. It bounds what a node can make
+/// the cluster store, at about ten times its pods.
+pub const NODE_VOLUMES_FOR_ADOPTION: usize = 1_024;
+
 /// How often a node is told again of an order for a volume that is not done.
 pub const VOLUME_ORDER_PERIOD: Duration = Duration::from_secs(5);
 

@@ -167,6 +167,7 @@ impl Agent {
         tasks.spawn(crate::overlap::watch(Arc::clone(&context)));
         let (sender, synced) = watch::channel(false);
         crate::gateway::start(&context, synced.clone(), &mut tasks);
+        crate::provisioner::start(&pods, synced.clone(), &mut tasks);
         let paths = crate::paths::start(&context, synced.clone(), &mut tasks);
         let session = Session {
             context: Arc::clone(&context),
@@ -244,6 +245,7 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
     let pods = config.pods.unwrap_or(PODS_DEFAULT_COUNT);
     let topics = Arc::new(Topics::new(Arc::clone(&ledger)));
     let capacity = Capacity::measure(&config.directory, pods, reserve);
+    let volumes = LocalVolumes::leaving(&config.directory, options.housekeeping.thresholds.clone());
     Ok(Context {
         capacity,
         admission: Admission::new(&capacity, &options),
@@ -256,7 +258,7 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
             .then(|| Policies::follow(&topics)),
         topics,
         others: OtherNodes::default(),
-        provisioner: Arc::new(Provisioner::new(LocalVolumes::new(&config.directory))),
+        provisioner: Arc::new(Provisioner::new(volumes)),
         csi: crate::csi::Csi::default(),
         names: config.names,
         pressure: Pressure::default(),

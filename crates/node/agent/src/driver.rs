@@ -11,7 +11,7 @@ use crate::published_logs;
 use crate::references::References;
 use crate::termination;
 use crate::view::{Attempt, PodAddresses, PodView};
-use crate::volumes::{self, Usage, VolumeError, sub_paths};
+use crate::volumes::{self, Usage, VolumeError, nfs, sub_paths};
 use k8s_openapi::api::core::v1::{Container, Pod, Service};
 use parking_lot::{Mutex, RwLock};
 use pontoon_lifecycle::{Action, Exit, Input, PullStep, StartFailure, ephemeral};
@@ -34,7 +34,8 @@ pub(crate) mod pulls;
 mod resize;
 mod sandbox;
 mod tokens;
-mod written;
+mod volumes_ready;
+pub(crate) mod written;
 
 /// The pod as it is at present.
 #[derive(Clone, Debug)]
@@ -50,6 +51,8 @@ pub(crate) struct Driver {
     pub(crate) current: RwLock<Current>,
     pub(crate) sandbox: Mutex<Option<SandboxId>>,
     pub(crate) csi: crate::csi::PodVolumes,
+    /// Held by a question to the pod's NFS servers, for as long as that hangs.
+    nfs_turn: Arc<tokio::sync::Mutex<()>>,
     /// Held while volumes are prepared. True once that has succeeded.
     volumes_turn: tokio::sync::Mutex<bool>,
     /// Attempts whose `preStop` hook has begun: it runs once, however often a stop is asked for.
@@ -90,6 +93,7 @@ impl Driver {
             current: RwLock::new(current),
             sandbox: Mutex::new(None),
             csi: crate::csi::PodVolumes::default(),
+            nfs_turn: Arc::default(),
             volumes_turn: tokio::sync::Mutex::new(false),
             hooked: Mutex::default(),
             renewals: Mutex::default(),
@@ -180,6 +184,9 @@ impl Driver {
             return Input::VolumesReady;
         }
         if let Err(VolumeError { volume, message }) = self.mount_csi(&current).await {
+            return Input::VolumesFailed { volume, message };
+        }
+        if let Err(VolumeError { volume, message }) = self.mount_nfs(&current).await {
             return Input::VolumesFailed { volume, message };
         }
         let directory = self.volumes_directory();
@@ -292,8 +299,14 @@ impl Driver {
         self.link_images(&sandbox, &current.pod, wanted)
             .await
             .map_err(refused)?;
-        let options = self.start_options(&current, wanted).map_err(refused)?;
-        let spec = self.runtime_spec(&current, wanted, attempt, &pod_ips, &services);
+        self.check_volumes(&current, wanted)
+            .await
+            .map_err(refused)?;
+        let options = nfs::may_hang(&current, || self.start_options(&current, wanted));
+        let options = options.map_err(refused)?;
+        let spec = nfs::may_hang(&current, || {
+            self.runtime_spec(&current, wanted, attempt, &pod_ips, &services)
+        });
         let mut spec = spec.map_err(|error| StartFailure::Config {
             message: error.message,
         })?;
@@ -314,7 +327,7 @@ impl Driver {
             }
         }
         let pins = sub_paths::Pins::of(&self.volumes_directory(), wanted, attempt);
-        let pinned = pins.hold(&mut spec.mounts);
+        let pinned = nfs::may_hang(&current, || pins.hold(&mut spec.mounts));
         pinned.map_err(|error| refused(format!("subPath: {error}")))?;
         let started = self
             .view

@@ -251,6 +251,33 @@ pub const VOLUME_ORDERS_COUNT: usize = 8;
 /// After this long an event says that an order for a volume hangs. Formatting takes seconds.
 pub const VOLUME_ORDER_PATIENCE: Duration = Duration::from_secs(60);
 
+/// Space for an image is reserved in steps of this size. XFS wants as much free as one call names,
+/// also where that range has its blocks already.
+pub(crate) const VOLUME_RESERVE_STEP_BYTES: u64 = 32 << 20;
+
+/// How often local volumes are looked at for errors and for space that is not reserved. A look
+/// reads a few small files for each volume.
+pub(crate) const VOLUME_KEEP_PERIOD: Duration = Duration::from_secs(5);
+
+/// The node reports its space for volumes again when the free part has changed by one part in so
+/// many. Each report writes the Node.
+pub(crate) const VOLUME_SPACE_PRECISION: u64 = 16;
+
+/// How long the node waits for a server to take a note about volumes, and for the order that
+/// deletes a volume which it has given up: a few repetitions of an order.
+pub(crate) const VOLUME_NOTE_WAIT: Duration = Duration::from_secs(20);
+
+/// How long the loop device of a damaged volume may stay after its unmount. The kernel frees the
+/// mounts of ended containers in the background.
+pub(crate) const VOLUME_DETACH_WAIT: Duration = Duration::from_secs(3);
+
+/// How often the node looks whether a loop device or a volume that it waits for has gone.
+pub(crate) const VOLUME_GONE_POLL: Duration = Duration::from_millis(50);
+
+/// How long an NFS server has for a mount, and for an answer before a container starts. A pod that
+/// is deleted meanwhile waits as long.
+pub(crate) const NFS_WAIT: Duration = Duration::from_secs(20);
+
 /// The smallest image of a volume: the journal of ext4 alone takes 4 MiB.
 pub const VOLUME_IMAGE_MIN_BYTES: u64 = 16 << 20;
 

@@ -1,6 +1,12 @@
 //! Carries out the orders for local volumes. It keeps no list of them: a server repeats an order
 //! until the result is stored, and each order can be repeated.
 
+mod keeper;
+mod kept;
+mod recovery;
+
+pub(crate) use keeper::start;
+
 use crate::limits::{VOLUME_ORDER_PATIENCE, VOLUME_ORDERS_COUNT};
 use crate::volumes::local::LocalVolumes;
 use parking_lot::Mutex;
@@ -16,6 +22,8 @@ pub(crate) struct Provisioner {
     /// The volumes whose order waits or runs.
     busy: Mutex<BTreeSet<String>>,
     turns: Semaphore,
+    /// Deletions have their own, because the other orders may wait for their room.
+    deletions: Semaphore,
 }
 
 impl Provisioner {
@@ -24,6 +32,7 @@ impl Provisioner {
             volumes,
             busy: Mutex::default(),
             turns: Semaphore::new(VOLUME_ORDERS_COUNT),
+            deletions: Semaphore::new(VOLUME_ORDERS_COUNT),
         }
     }
 
@@ -35,7 +44,10 @@ impl Provisioner {
     }
 
     async fn run(self: Arc<Self>, order: VolumeOrder, up: mpsc::WeakSender<Up>) {
-        let _turn = self.turns.acquire().await;
+        let _turn = match order.wish() {
+            Wish::Delete => self.deletions.acquire().await,
+            _ => self.turns.acquire().await,
+        };
         let failed = |error: String| VolumeReport {
             error,
             ..VolumeReport::default()

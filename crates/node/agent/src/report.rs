@@ -220,7 +220,7 @@ impl Reporter {
         self.event_about("Node", &node, &event);
     }
 
-    fn event_about(&self, kind: &str, pod: &PodRef, event: &pontoon_lifecycle::Event) {
+    pub(crate) fn event_about(&self, kind: &str, pod: &PodRef, event: &pontoon_lifecycle::Event) {
         let key = EventKey {
             uid: pod.uid.clone(),
             reason: event.reason.to_owned(),

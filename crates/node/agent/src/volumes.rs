@@ -28,6 +28,7 @@ pub(crate) mod claims;
 pub(crate) mod local;
 mod memory;
 mod nested;
+pub(crate) mod nfs;
 mod ownership;
 pub(crate) mod sub_paths;
 pub(crate) mod tokens;
@@ -131,7 +132,7 @@ fn prepare_one(
     usage: Usage,
     volume: &Volume,
 ) -> Result<Option<String>, Problem> {
-    if claims::is_linked(volume) {
+    if claims::is_linked(volume) || volume.nfs.is_some() {
         return Ok(None);
     }
     let path = path_of(directory, volume);
@@ -148,7 +149,7 @@ fn prepare_one(
     }
     let Some(payload) = payload(facts, tokens, volume)? else {
         return Err(Problem::Words(
-            "this node has no such kind of volume: it knows emptyDir, configMap, secret, downwardAPI, projected, hostPath, csi and claims"
+            "this node has no such kind of volume: it knows emptyDir, configMap, secret, downwardAPI, projected, hostPath, nfs, csi and claims"
                 .to_owned(),
         ));
     };
@@ -509,6 +510,10 @@ pub fn mounts(
             container_path: PathBuf::from(&mount.mount_path),
             read_only: is_made(volume)
                 || claims::is_read_only(volume)
+                || volume
+                    .nfs
+                    .as_ref()
+                    .is_some_and(|it| it.read_only == Some(true))
                 || mount.read_only == Some(true)
                 || volume.image.is_some(),
         });

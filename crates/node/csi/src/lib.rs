@@ -3,6 +3,7 @@
 
 mod call;
 pub mod limits;
+pub mod local;
 pub mod notes;
 mod plugin;
 

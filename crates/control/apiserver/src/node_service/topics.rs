@@ -28,6 +28,7 @@ fn open(name: &str, node: &str) -> Option<Box<dyn Topic>> {
         pontoon_routes::TOPIC => Some(Box::new(super::sites::Sites::new(node))),
         pontoon_policy::TOPIC => Some(Box::new(super::policies::Policies::new(node))),
         pontoon_api::pool::NAME => Some(Box::<super::pools::Pools>::default()),
+        pontoon_csi::local::TOPIC => Some(Box::new(super::volumes::topic::Volumes::new(node))),
         _ => None,
     }
 }
@@ -40,6 +41,7 @@ impl Inner {
             "paths" => self.take_paths(node, &note.body).await,
             "clock" => self.compare_clocks(node, &note.body).await,
             pontoon_csi::notes::TOPIC => Box::pin(self.take_csi_note(node, &note.body)).await,
+            pontoon_csi::local::TOPIC => Box::pin(self.take_volume_note(node, &note.body)).await,
             other => Err(Status::unimplemented(format!(
                 "this server has no topic {other:?}"
             ))),

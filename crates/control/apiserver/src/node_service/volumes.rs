@@ -1,10 +1,15 @@
 //! Orders for the local volumes of a node, and what the node reports of them.
 
+mod forgotten;
+mod notes;
+pub(super) mod topic;
+
 use super::{Inner, core_target, down};
 use crate::error::VerbError;
 use k8s_openapi::api::core::v1::PersistentVolume;
 use pontoon_api::volume::{self, VOLUMES, local};
 use pontoon_objects::Start;
+use pontoon_objects::volumes::{has_parameter, owner};
 use pontoon_state::{Key, Object, View};
 use pontoon_wire::node::v1::volume_order::Wish;
 use pontoon_wire::node::v1::{self as wire, VolumeOrder, VolumeReport};
@@ -33,25 +38,20 @@ fn order(view: &View, node: &str, key: &Key) -> Option<(VolumeOrder, PersistentV
         .iter()
         .any(|name| &**name == local::FINALIZER);
     let wish = match local::confirmed(&volume) {
-        _ if has_data && local::is_doomed(&volume) => Wish::Delete,
+        // The phase lags behind a claim that has come back.
+        _ if has_data && local::is_doomed(&volume) && owner(view, &volume).is_none() => {
+            Wish::Delete
+        }
         _ if object.meta.deleting || !local::is_behind(&volume) => return None,
         None if local::awaits_data(&volume) => return None,
         None => Wish::Make,
         Some(_) => Wish::Grow,
     };
-    let attributes = volume
-        .spec
-        .as_ref()?
-        .csi
-        .as_ref()?
-        .volume_attributes
-        .as_ref();
-    let enforce = attributes.and_then(|attributes| attributes.get(local::ENFORCE_SIZE));
     let order = VolumeOrder {
         name: key.name.to_string(),
         wish: wish.into(),
         bytes: volume::capacity(&volume).units().unsigned_abs(),
-        enforce_size: enforce.is_none_or(|value| value != "false"),
+        enforce_size: has_parameter(&volume, local::ENFORCE_SIZE),
     };
     Some((order, volume))
 }

@@ -53,7 +53,7 @@ impl Driver {
 }
 
 /// Mounts below the path, and what vanishes meanwhile, are not counted.
-fn below(path: &Path) -> Files {
+pub(crate) fn below(path: &Path) -> Files {
     let device = path.metadata().map_or(0, |root| root.dev());
     let mut files = Files {
         device,

@@ -1,4 +1,5 @@
-//! Makes room on a disk that fills: first what ended pods left goes, then images, then pods.
+//! Makes room on a disk that fills: first what ended pods left goes, then images, then the
+//! kept data of deleted claims, then pods.
 
 use super::{await_rest, evict, rest};
 use crate::limits::{BALLAST_BYTES, BALLAST_WAIT, EVICTION_WAIT, IMAGE_IDLE_PERIODS};
@@ -57,6 +58,7 @@ impl Disks {
                 drop(tokio::time::timeout(EVICTION_WAIT, trash.emptied()).await);
                 self.reclaim().await;
             }
+            self.pods.context().give_up_kept(0).await;
             let shortages = self.shortages();
             if shortages.is_empty() {
                 self.take_ballast();

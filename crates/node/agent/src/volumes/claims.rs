@@ -124,12 +124,12 @@ fn attach_one(
     let (found, volume) = bound(facts.pod, facts.references, source, claim).map_err(refused)?;
     let name = volume.metadata.name.as_deref().unwrap_or("");
     let spec = volume.spec.clone().unwrap_or_default();
-    if spec
+    let has_driver = spec
         .csi
         .as_ref()
-        .is_some_and(|it| it.driver != local::DRIVER)
-    {
-        // `csi` has mounted and linked it.
+        .is_some_and(|it| it.driver != local::DRIVER);
+    if has_driver || (spec.nfs.is_some() && spec.volume_mode.as_deref() != Some("Block")) {
+        // `csi` or `nfs` has mounted and linked it.
         return Ok(());
     }
     let link = directory.join(&source.name);
@@ -147,7 +147,7 @@ fn attach_one(
         (.., Some(source)) => PathBuf::from(&source.path),
         _ => {
             return Err(refused(
-                "has a kind of volume that this node does not support: it knows csi, local and hostPath",
+                "has a kind of volume that this node does not support: it knows csi, nfs, local and hostPath",
             ));
         }
     };

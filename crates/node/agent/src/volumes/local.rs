@@ -3,25 +3,34 @@
 //! `NAME/data` is a plain volume. A volume whose size is enforced has a file system in
 //! `NAME/image`, which is mounted at `NAME/mount` while pods use it. They get `NAME/mount/data`,
 //! because databases refuse a directory with `lost+found` in it. On btrfs with quotas, `NAME/data`
-//! is a subvolume instead.
+//! is a subvolume instead. `NAME/claim.json` says whose the volume is.
 //!
 //! Invariants:
-//! - a volume appears whole, by a rename, and is never formatted again;
+//! - a volume appears whole, by a rename, and is never formatted again; it goes by a rename too;
+//! - an image appears and grows only with all its space reserved;
 //! - only [`LocalVolumes::make`] makes one: a pod never gets an empty directory for lost data;
 //! - only [`LocalVolumes::delete`] deletes one, and not while a pod links to it.
 
+mod device;
 mod image;
 pub(crate) mod loan;
+pub(crate) mod look;
+pub(crate) mod names;
+mod repair;
+pub(crate) mod room;
 mod subvolume;
 
 use super::claims::links;
 use image::Image;
+use pontoon_lifecycle::eviction::Thresholds;
+use room::Room;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Output};
+use std::sync::Arc;
 use subvolume::Subvolume;
 
 /// The volumes of one agent. Every method blocks.
@@ -29,6 +38,7 @@ use subvolume::Subvolume;
 pub(crate) struct LocalVolumes {
     volumes: PathBuf,
     pods: PathBuf,
+    pub(crate) room: Arc<Room>,
 }
 
 /// The directory of one volume, locked for as long as this lives.
@@ -38,13 +48,20 @@ pub(super) struct Home {
 }
 
 impl LocalVolumes {
+    #[cfg(test)]
     pub(crate) fn new(agent_directory: &Path) -> Self {
+        Self::leaving(agent_directory, Thresholds::default())
+    }
+
+    /// Volumes leave so much of the disk free that it does not come near these thresholds.
+    pub(crate) fn leaving(agent_directory: &Path, thresholds: Thresholds) -> Self {
         let directory = agent_directory
             .canonicalize()
             .unwrap_or_else(|_| agent_directory.to_owned());
         Self {
             volumes: directory.join("volumes"),
             pods: directory.join("pods"),
+            room: Arc::new(Room::new(directory.join("volumes"), thresholds)),
         }
     }
 
@@ -104,7 +121,10 @@ impl LocalVolumes {
             Some(bytes) if Subvolume(&home).is_possible() => {
                 Subvolume(&home).make(bytes).map(|()| None)?
             }
-            Some(bytes) => Image(&home).make(bytes)?,
+            Some(bytes) => match Image(&home).make(bytes, &self.room) {
+                Ok(refusal) => refusal,
+                Err(error) => return home.remove().and(Err(error)),
+            },
             None => None,
         };
         fs::create_dir_all(home.data())?;
@@ -140,7 +160,11 @@ impl LocalVolumes {
         if !Image(&home).exists() {
             return Ok(());
         }
-        Image(&home).grow(bytes, self.is_used(&home.path)?)
+        Image(&home).grow(
+            bytes,
+            self.is_used(&home.path)? || home.is_lent(),
+            &self.room,
+        )
     }
 
     /// The directory that pods get.
@@ -164,7 +188,13 @@ impl LocalVolumes {
                 "a backup or a move still reads the volume",
             ));
         }
-        home.remove()
+        // What an interrupted deletion leaves must not be taken for a forgotten volume.
+        home.rename(self.draft(name))?.remove()
+    }
+
+    /// Whether anything of a volume is on the disk.
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.volumes.join(name).exists() || self.draft(name).exists()
     }
 
     /// Unmounts the volumes that no pod uses. One that stays mounted does no harm.
@@ -208,9 +238,16 @@ impl Home {
     /// Mounts the volume if it needs that, and gives the directory for pods.
     pub(super) fn attach(&self) -> io::Result<PathBuf> {
         if Image(self).exists() {
-            Image(self).mount()?;
+            Image(self).mount_checked()?;
         }
         Ok(self.data())
+    }
+
+    fn rename(mut self, path: PathBuf) -> io::Result<Self> {
+        Image(&self).unmount()?;
+        fs::rename(&self.path, &path)?;
+        self.path = path;
+        Ok(self)
     }
 
     fn remove(self) -> io::Result<()> {
@@ -221,23 +258,34 @@ impl Home {
 
     /// Runs a program in the volume's directory. It is never killed, and it holds the volume's lock
     /// as its input, so that an agent that starts meanwhile waits for it.
-    fn run(&self, program: &str, arguments: &[&str]) -> io::Result<String> {
-        let output = Command::new(program)
+    fn output(&self, program: &str, arguments: &[&str]) -> io::Result<Output> {
+        Command::new(program)
             .args(arguments)
             .current_dir(&self.path)
             .env("LC_ALL", "C")
             .stdin(self.lock.try_clone()?)
             .output()
-            .map_err(|error| io::Error::other(format!("{program} cannot be run: {error}")))?;
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().replace('\n', "; ");
+            .map_err(|error| io::Error::other(format!("{program} cannot be run: {error}")))
+    }
+
+    /// What a program prints, if it succeeds.
+    fn run(&self, program: &str, arguments: &[&str]) -> io::Result<String> {
+        let output = self.output(program, arguments)?;
         if !output.status.success() {
             return Err(io::Error::other(format!(
                 "{program} failed: {}",
-                text(&output.stderr)
+                one_line(&output.stderr)
             )));
         }
-        Ok(text(&output.stdout))
+        Ok(one_line(&output.stdout))
     }
+}
+
+/// What a program has printed, for a message.
+pub(super) fn one_line(printed: &[u8]) -> String {
+    let text = String::from_utf8_lossy(printed);
+    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
+    lines.collect::<Vec<_>>().join("; ")
 }
 
 fn remove(draft: &Path) -> io::Result<()> {
@@ -246,6 +294,9 @@ fn remove(draft: &Path) -> io::Result<()> {
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod disk_tests;
 
 #[cfg(test)]
 mod tests {

@@ -1,6 +1,11 @@
-//! An ext4 file system in a sparse file, handled with the node's e2fsprogs and util-linux.
+//! An ext4 file system in a file, handled with the node's e2fsprogs and util-linux.
+//!
+//! The file has all its blocks. ext4 takes a write that the disk below has no room for, and loses
+//! it later.
 
 use super::Home;
+use super::device::{self, Device};
+use super::room::{self, Room};
 use crate::limits::VOLUME_IMAGE_MIN_BYTES;
 use rustix::mount::{UnmountFlags, unmount};
 use std::fs::{self, File};
@@ -8,14 +13,14 @@ use std::io;
 use std::os::unix::fs::MetadataExt;
 use std::path::PathBuf;
 
-const FILE: &str = "image";
+pub(super) const FILE: &str = "image";
 const MOUNT_POINT: &str = "mount";
 
 /// The image of a volume, which may have none.
 pub(super) struct Image<'a>(pub(super) &'a Home);
 
 impl Image<'_> {
-    fn file(&self) -> PathBuf {
+    pub(super) fn file(&self) -> PathBuf {
         self.0.path.join(FILE)
     }
 
@@ -28,16 +33,27 @@ impl Image<'_> {
     }
 
     /// Makes the image and mounts it. If this node cannot, there is no image, and the text says why.
-    pub(super) fn make(&self, bytes: u64) -> io::Result<Option<String>> {
-        File::create_new(self.file())?.set_len(bytes.max(VOLUME_IMAGE_MIN_BYTES))?;
-        // The layout for small file systems would not suit a volume that has grown.
+    pub(super) fn make(&self, bytes: u64, room: &Room) -> io::Result<Option<String>> {
+        let (file, bytes) = (
+            File::create_new(self.file())?,
+            bytes.max(VOLUME_IMAGE_MIN_BYTES),
+        );
+        room::write_in_place(&file);
+        file.set_len(bytes)?;
+        // The layout for small file systems would not suit a volume that has grown. mkfs makes
+        // holes where it wants zeros, so the space is reserved afterwards.
         let formatted = self
             .0
             .run("mkfs.ext4", &["-q", "-F", "-m", "0", "-T", "default", FILE]);
-        let Err(error) = formatted.and_then(|_| self.mount()) else {
-            return Ok(None);
+        let error = match formatted.and_then(|_| self.mount()) {
+            Err(error) => error,
+            Ok(()) => match room.reserve(&file, bytes) {
+                Err(error) if error.kind() == io::ErrorKind::Unsupported => error,
+                reserved => return reserved.map(|()| None),
+            },
         };
         let disk = rustix::fs::statvfs(&self.0.path)?;
+        drop(file);
         self.unmount()?;
         fs::remove_file(self.file())?;
         let why = error.to_string();
@@ -64,7 +80,7 @@ impl Image<'_> {
     pub(super) fn mount(&self) -> io::Result<()> {
         if !self.is_mounted() {
             fs::create_dir_all(self.mount_point())?;
-            let options = "--options=loop,discard,nodev";
+            let options = &format!("--options=loop,nodev,{}", device::OPTIONS);
             self.0.run(
                 "mount",
                 &[
@@ -76,6 +92,11 @@ impl Image<'_> {
                     MOUNT_POINT,
                 ],
             )?;
+            if let Some(device) = Device::under(&self.mount_point()) {
+                device.keep_blocks();
+                // The volume has a cache of its own. Not every disk takes direct I/O.
+                let _ = self.0.run("losetup", &["--direct-io=on", &device.path()]);
+            }
         }
         Ok(())
     }
@@ -93,34 +114,49 @@ impl Image<'_> {
 
     /// The kernel grows a mounted file system under its journal, so that comes first. It needs
     /// `CAP_SYS_RESOURCE`, which an agent in a container may lack.
-    pub(super) fn grow(&self, bytes: u64, is_used: bool) -> io::Result<()> {
+    pub(super) fn grow(&self, bytes: u64, is_used: bool, room: &Room) -> io::Result<()> {
         let file = File::options().write(true).open(self.file())?;
-        if file.metadata()?.len() < bytes {
-            file.set_len(bytes)?;
-            file.sync_all()?;
+        let bytes = bytes.max(file.metadata()?.len());
+        match room.reserve(&file, bytes) {
+            // It never had a reservation, and its claim says so.
+            Err(error) if error.kind() == io::ErrorKind::Unsupported => file.set_len(bytes)?,
+            reserved => reserved?,
         }
-        self.mount()?;
-        let device = self.device()?;
+        file.sync_all()?;
+        let grown = self.resize(is_used);
+        // Both ways to resize make a few holes. The next look tries again, and reports a failure.
+        if room::can_reserve(&file).is_ok() {
+            let _ = room::allocate(&file, file.metadata()?.len());
+        }
+        grown
+    }
+
+    fn resize(&self, is_used: bool) -> io::Result<()> {
+        self.mount_checked()?;
+        let device = self.device()?.ok_or(io::ErrorKind::NotFound)?.path();
         self.0.run("losetup", &["--set-capacity", &device])?;
         let grown = self.0.run("resize2fs", &[&device]);
         if !is_used {
             self.unmount()?;
         }
         let Err(error) = grown else { return Ok(()) };
-        if !self.device()?.is_empty() {
+        if self.device()?.is_some() {
             return Err(io::Error::other(format!(
                 "it will grow when no pod uses it; {error}"
             )));
         }
-        self.0.run("e2fsck", &["-f", "-p", FILE])?;
+        self.check(true)?;
         self.0.run("resize2fs", &[FILE]).map(drop)
     }
 
-    /// The loop device that has the image, or nothing.
-    fn device(&self) -> io::Result<String> {
-        self.0.run(
-            "losetup",
-            &["--noheadings", "--output=NAME", "--associated", FILE],
-        )
+    /// The loop device that has the image.
+    pub(super) fn device(&self) -> io::Result<Option<Device>> {
+        if self.is_mounted()
+            && let Some(device) = Device::under(&self.mount_point())
+        {
+            return Ok(Some(device));
+        }
+        let arguments = ["--noheadings", "--output=NAME", "--associated", FILE];
+        Ok(Device::at(&self.0.run("losetup", &arguments)?))
     }
 }

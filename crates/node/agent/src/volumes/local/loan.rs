@@ -21,12 +21,10 @@ impl LocalVolumes {
     /// Mounts a volume if it needs that, and keeps it.
     pub(crate) fn borrow(&self, name: &str) -> io::Result<Loan> {
         let home = self.open(name)?;
+        let data = home.attach()?;
         let lock = File::create(home.path.join(FILE))?;
         flock(&lock, FlockOperation::LockShared)?;
-        Ok(Loan {
-            data: home.attach()?,
-            _lock: lock,
-        })
+        Ok(Loan { data, _lock: lock })
     }
 }
 

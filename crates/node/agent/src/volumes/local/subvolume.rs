@@ -8,7 +8,7 @@ use std::os::unix::fs::MetadataExt;
 
 const NAME: &str = "data";
 /// From `linux/magic.h`.
-const BTRFS_MAGIC: u32 = 0x9123_683e;
+pub(super) const BTRFS_MAGIC: u32 = 0x9123_683e;
 /// The inode of the root of every subvolume.
 const ROOT_INODE: u64 = 256;
 

@@ -1,0 +1,57 @@
+//! Volumes that can fail after they were prepared: a container starts only on those that work.
+
+use super::{Current, Driver};
+use crate::volumes::{self, VolumeError, claims, nfs};
+use k8s_openapi::api::core::v1::Container;
+use pontoon_api::volume::{self, local};
+
+impl Driver {
+    /// The local volumes that a container mounts.
+    pub(crate) fn local_volumes_of(&self, container: &str) -> Vec<String> {
+        let Current { pod, references } = self.snapshot();
+        let Some(container) = Self::container_spec(&pod, container) else {
+            return Vec::new();
+        };
+        let names = volumes::mounted(&pod, &container).filter_map(|(_, source)| {
+            let claim = volume::claim_name(&pod, source)?;
+            let (_, volume) = claims::bound(&pod, &references, source, &claim).ok()?;
+            let name = volume.metadata.name.clone();
+            name.filter(|_| local::is_local(volume))
+        });
+        names.collect()
+    }
+
+    pub(super) async fn mount_nfs(&self, current: &Current) -> Result<(), VolumeError> {
+        for share in nfs::shares(current) {
+            let mounted = share.mount(&self.volumes_directory()).await;
+            mounted.map_err(|error| VolumeError {
+                volume: share.volume.to_owned(),
+                message: error.to_string(),
+            })?;
+        }
+        Ok(())
+    }
+
+    /// Waits for the repair of a local volume, and asks NFS servers whether they answer.
+    pub(super) async fn check_volumes(
+        &self,
+        current: &Current,
+        container: &Container,
+    ) -> Result<(), String> {
+        if !self.view.runtime.uses_files() {
+            return Ok(());
+        }
+        for name in self.local_volumes_of(&container.name) {
+            let copy = name.clone();
+            let mounted = self.context.with_volumes(move |it| it.mount(&copy)).await;
+            mounted.map_err(|error| format!("volume {name}: {error}"))?;
+        }
+        for share in nfs::shares(current) {
+            if volumes::mounted(&current.pod, container).any(|(_, it)| it.name == share.volume) {
+                let answered = share.ask(&self.volumes_directory(), &self.nfs_turn).await;
+                answered.map_err(|error| format!("volume {}: {error}", share.volume))?;
+            }
+        }
+        Ok(())
+    }
+}

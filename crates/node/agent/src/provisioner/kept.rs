@@ -1,0 +1,84 @@
+//! Gives up the kept data of deleted claims when the disk needs its room.
+//!
+//! The node only asks. A server deletes the PersistentVolume if no claim has taken it back, and
+//! the order for that deletes the data.
+
+use super::keeper::listed;
+use crate::context::Context;
+use crate::limits::{VOLUME_GONE_POLL, VOLUME_NOTE_WAIT};
+use crate::volumes::local::room::shown;
+use pontoon_csi::local::{Note, TOPIC};
+
+impl Context {
+    /// Makes room for a reservation of `wanted` bytes, or with none for the node itself.
+    pub(crate) async fn give_up_kept(&self, wanted: u64) {
+        let volumes = &self.provisioner.volumes;
+        let lack = volumes.room.lack(wanted);
+        if lack == 0 {
+            return;
+        }
+        let listed = listed(&self.topics.follow(TOPIC).borrow());
+        let kept = listed.into_iter();
+        let kept: Vec<_> = kept
+            .filter_map(|(name, entry)| Some((entry.kept_since?, name)))
+            .collect();
+        let chosen = self.with_volumes(move |it| Ok(choose(kept, lack, |name| it.taken_by(name))));
+        let (names, is_enough) = chosen.await.unwrap_or_default();
+        let why = match wanted {
+            0 => "its disk is almost full".to_owned(),
+            _ if is_enough => format!("a volume must reserve {}", shown(wanted)),
+            _ => return,
+        };
+        let mut going = Vec::new();
+        for name in names {
+            let note = Note::GiveUp {
+                name: name.clone(),
+                why: why.clone(),
+            };
+            match self.tell_of_volumes(&note).await {
+                Ok(true) => going.push(name),
+                Ok(false) => {}
+                Err(error) => return tracing::debug!(%error, "kept volumes stay without a server"),
+            }
+        }
+        let gone = async {
+            while going.iter().any(|name| volumes.has(name)) {
+                tokio::time::sleep(VOLUME_GONE_POLL).await;
+            }
+        };
+        // The caller measures the disk again in either case.
+        drop(tokio::time::timeout(VOLUME_NOTE_WAIT, gone).await);
+    }
+}
+
+/// The oldest volumes that free `lack` bytes, and whether they do.
+fn choose(
+    mut kept: Vec<(i64, String)>,
+    mut lack: u64,
+    size: impl Fn(&str) -> u64,
+) -> (Vec<String>, bool) {
+    kept.sort();
+    let mut names = Vec::new();
+    for (_, name) in kept {
+        if lack > 0 {
+            lack = lack.saturating_sub(size(&name));
+            names.push(name);
+        }
+    }
+    (names, lack == 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_oldest_go_first_and_no_more_than_are_needed() {
+        let kept = || vec![(3, "a".to_owned()), (1, "c".into()), (2, "b".into())];
+        assert_eq!(
+            choose(kept(), 11, |_| 10),
+            (vec!["c".into(), "b".into()], true)
+        );
+        assert!(!choose(kept(), 31, |_| 10).1);
+    }
+}

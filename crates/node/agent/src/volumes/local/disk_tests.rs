@@ -1,0 +1,187 @@
+//! Images on small disks of their own. These tests need root, loop devices and e2fsprogs.
+
+#![allow(clippy::unwrap_used)]
+
+use super::look::Listed;
+use super::room::allocated;
+use super::*;
+use pontoon_csi::local::{DAMAGED, Entry, Note, UNRESERVED};
+use std::io::Write as _;
+
+const MIB: u64 = 1 << 20;
+
+/// An agent's directory on a disk of its own.
+struct Node {
+    volumes: LocalVolumes,
+    directory: tempfile::TempDir,
+}
+
+impl Node {
+    fn on(file_system: &str, mebibytes: u64) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let agent = directory.path().join("agent");
+        fs::create_dir(&agent).unwrap();
+        let volumes = LocalVolumes::new(&agent);
+        let node = Self { volumes, directory };
+        node.sh(&format!(
+            "cd ..; truncate -s {mebibytes}M disk; mkfs.{file_system} -q disk; mount -o loop disk agent"
+        ));
+        node
+    }
+
+    fn sh(&self, script: &str) -> String {
+        let mut shell = Command::new("sh");
+        let shell = shell.current_dir(self.directory.path().join("agent"));
+        let output = shell.args(["-ec", script]).output().unwrap();
+        assert!(output.status.success(), "{script}: {output:?}");
+        one_line(&output.stdout)
+    }
+
+    fn fill(&self) {
+        self.sh("for round in 1 2; do cat /dev/zero >>junk || sync -f .; done 2>/dev/null");
+    }
+
+    fn make(&self, name: &str, mebibytes: u64) -> PathBuf {
+        let refusal = self.volumes.make(name, Some(mebibytes * MIB)).unwrap();
+        assert_eq!(refusal, None);
+        self.volumes.open(name).unwrap().attach().unwrap()
+    }
+
+    fn holes(&self, name: &str) -> u64 {
+        let image = self.volumes.volumes.join(name).join("image");
+        let image = fs::metadata(image).unwrap();
+        image.len().saturating_sub(allocated(&image))
+    }
+
+    /// A look at the volume `a`. The child of another test may hold its lock for a moment.
+    fn look(&self) -> look::Seen {
+        let listed = Listed::from([("a".to_owned(), Entry::default())]);
+        let mut looks = std::iter::repeat_with(|| self.volumes.look(&listed).unwrap());
+        looks.find(|seen| seen.faults.contains_key("a")).unwrap()
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        crate::volumes::memory::release(self.directory.path()).unwrap();
+    }
+}
+
+#[test]
+fn a_volume_keeps_its_writes_on_a_full_disk_also_after_a_trim_and_growth() {
+    for file_system in ["ext4", "btrfs"] {
+        let node = Node::on(file_system, 256);
+        node.make("a", 32);
+        node.volumes.grow("a", 64 * MIB).unwrap();
+        let data = node.volumes.open("a").unwrap().attach().unwrap();
+        node.sh("fstrim volumes/a/mount 2>/dev/null || true");
+        assert_eq!(node.holes("a"), 0, "{file_system}");
+        node.fill();
+        let rows = vec![7; 40 << 20];
+        let mut file = File::create(data.join("rows")).unwrap();
+        file.write_all(&rows).unwrap();
+        file.sync_all().expect(file_system);
+        drop(file);
+        Image(&node.volumes.open("a").unwrap()).unmount().unwrap();
+        node.volumes.mount("a").unwrap();
+        assert!(
+            fs::read(data.join("rows")).unwrap() == rows,
+            "{file_system}"
+        );
+    }
+}
+
+#[test]
+fn what_does_not_fit_is_refused_with_figures_and_takes_nothing() {
+    let node = Node::on("ext4", 64);
+    let refusal = node.volumes.make("a", Some(1 << 30)).unwrap_err();
+    let refusal = refusal.to_string();
+    assert!(refusal.contains("Mi is free"), "{refusal}");
+    assert!(refusal.contains("pontoon-directory"), "{refusal}");
+    assert!(!node.volumes.has("a"));
+    node.make("a", 16);
+    assert!(node.volumes.grow("a", 1 << 30).is_err());
+    assert_eq!(
+        node.sh("stat -c %s volumes/a/image"),
+        (16 * MIB).to_string()
+    );
+}
+
+#[test]
+fn a_sparse_image_gets_its_space_and_says_so_until_then() {
+    let node = Node::on("ext4", 128);
+    node.sh(
+        "mkdir -p volumes/a/mount; cd volumes/a; truncate -s 64M image; mkfs.ext4 -q image
+        mount -o loop,discard image mount",
+    );
+    node.sh("fallocate -l 70M junk");
+    assert!(node.look().faults["a"][UNRESERVED].contains("must be reserved"));
+    node.sh("rm junk; sync -f .");
+    while node.holes("a") > 0 {
+        assert!(node.look().faults["a"].is_empty());
+    }
+    assert!(
+        !node
+            .sh("findmnt -no OPTIONS volumes/a/mount")
+            .contains("discard")
+    );
+}
+
+#[test]
+fn a_file_system_with_errors_is_checked_and_takes_writes_again() {
+    let node = Node::on("ext4", 64);
+    let data = node.make("a", 16);
+    node.sh("echo 1 >volumes/a/mount/data/row; sync -f volumes/a/mount
+        device=$(findmnt -no SOURCE volumes/a/mount); echo test >/sys/fs/ext4/${device#/dev/}/trigger_fs_error");
+    assert!(fs::write(data.join("more"), "").is_err());
+    assert_eq!(node.look().damaged, ["a"]);
+    node.volumes.mount("a").unwrap();
+    fs::write(data.join("more"), "").unwrap();
+    assert_eq!(fs::read_to_string(data.join("row")).unwrap(), "1\n");
+    let seen = node.look();
+    assert!(
+        seen.damaged.is_empty() && seen.repaired == ["a"],
+        "{seen:?}"
+    );
+}
+
+#[test]
+fn errors_without_a_safe_repair_keep_a_volume_unmounted_until_a_person_has_mended_them() {
+    let node = Node::on("ext4", 64);
+    node.volumes.make("a", Some(16 * MIB)).unwrap();
+    node.sh(
+        "for step in 'clri <2>' 'ssv state 2'; do debugfs -w -R \"$step\" volumes/a/image; done",
+    );
+    let refusal = node.volumes.mount("a").unwrap_err().to_string();
+    assert!(refusal.contains("e2fsck -f /"), "{refusal}");
+    assert_eq!(node.look().faults["a"][DAMAGED], refusal);
+    node.sh("e2fsck -fy volumes/a/image || [ $? = 1 ]");
+    node.volumes.mount("a").unwrap();
+    assert!(node.look().faults["a"].is_empty());
+}
+
+#[test]
+fn only_a_whole_volume_that_nobody_dismissed_is_forgotten_and_it_has_its_names() {
+    let directory = tempfile::tempdir().unwrap();
+    let volumes = LocalVolumes::new(directory.path());
+    let mut entry = Entry::default();
+    (entry.names.namespace, entry.names.claim) = ("shop".into(), "orders".into());
+    for name in ["a", "b"] {
+        volumes.make(name, None).unwrap();
+        volumes.open(name).unwrap().set_names(&entry.names).unwrap();
+    }
+    volumes.dismiss("b").unwrap();
+    let while_filled = |_: &Path| {
+        let seen = volumes.look(&Listed::new())?;
+        assert!(seen.drafts == ["c"] && !seen.unlisted.contains(&"c".to_owned()));
+        assert!(volumes.remove_draft("c").is_err());
+        Ok(())
+    };
+    volumes.make_from("c", None, while_filled).unwrap();
+    assert!(volumes.forgotten("b").is_none() && volumes.forgotten(".c").is_none());
+    let mut tries = std::iter::repeat_with(|| volumes.forgotten("a")).take(100_000);
+    let found = tries.find_map(|found| found).unwrap();
+    assert!(matches!(&found.note, Note::Found { names, .. } if names.claim == "orders"));
+    volumes.rename(found).unwrap();
+    assert!(volumes.has("found-a") && !volumes.has("a"));
+}

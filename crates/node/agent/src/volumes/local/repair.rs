@@ -1,0 +1,91 @@
+//! Checks the file system of an image before it is mounted.
+//!
+//! Only repairs that e2fsck calls safe are made. Others can drop files, so a person decides.
+
+use super::image::{FILE, Image};
+use super::one_line;
+use crate::limits::{VOLUME_DETACH_WAIT, VOLUME_GONE_POLL};
+use std::fs;
+use std::io;
+
+/// Beside the image until a whole check has passed. It has the words of a check that has not.
+const DAMAGED: &str = "damaged";
+/// Beside the image after a repair, until an event has told of it.
+const REPAIRED: &str = "repaired";
+
+impl Image<'_> {
+    /// Mounts the image. A mount with errors is taken down first, which needs that no container
+    /// has it.
+    pub(super) fn mount_checked(&self) -> io::Result<()> {
+        let mut is_damaged = self.0.path.join(DAMAGED).exists();
+        match self.device()? {
+            // Containers may have it, so it must not be checked.
+            Some(device) if !device.is_damaged() => return self.mount(),
+            Some(_) => {
+                is_damaged = true;
+                self.take_down()?;
+            }
+            None => {}
+        }
+        self.check(is_damaged)?;
+        self.mount()
+    }
+
+    fn take_down(&self) -> io::Result<()> {
+        let busy = |who: &str| {
+            io::Error::other(format!(
+                "its file system has errors, and is checked when {who} has let it go"
+            ))
+        };
+        if self.0.is_lent() {
+            return Err(busy("a backup or a move"));
+        }
+        // The disk that failed may not have taken the file system's own mark, or may not take this.
+        let _ = fs::write(self.0.path.join(DAMAGED), "");
+        self.unmount().map_err(|_| busy("a program of the node"))?;
+        for _ in 0..VOLUME_DETACH_WAIT.as_millis() / VOLUME_GONE_POLL.as_millis() {
+            if self.device()?.is_none() {
+                return Ok(());
+            }
+            std::thread::sleep(VOLUME_GONE_POLL);
+        }
+        Err(busy("the last container"))
+    }
+
+    /// Runs e2fsck on an image that no device has. Unless `is_forced`, it reads more than the
+    /// journal only if the file system is marked as having errors.
+    pub(super) fn check(&self, is_forced: bool) -> io::Result<()> {
+        let flags = if is_forced { "-fp" } else { "-p" };
+        let output = self.0.output("e2fsck", &[flags, FILE])?;
+        let said = one_line(&[output.stdout, output.stderr].concat());
+        let damaged = self.0.path.join(DAMAGED);
+        // 1 and 2 say that errors were corrected (e2fsck(8)).
+        let Some(code @ 0..=3) = output.status.code() else {
+            let message = format!(
+                "its file system has errors that no safe repair mends ({}). Next: copy {image} on the node, then run `e2fsck -f {image}`",
+                said.chars().take(400).collect::<String>(),
+                image = self.file().display(),
+            );
+            let _ = fs::write(damaged, &message);
+            return Err(io::Error::other(message));
+        };
+        let was_damaged = fs::remove_file(damaged).is_ok() || said.contains("with errors");
+        if was_damaged || code > 0 {
+            tracing::warn!(image = %self.file().display(), said, "a file system with errors was checked");
+            let _ = fs::write(self.0.path.join(REPAIRED), "");
+        }
+        Ok(())
+    }
+
+    /// Why the last check has failed.
+    pub(super) fn failed_check(&self) -> Option<String> {
+        let words = fs::read_to_string(self.0.path.join(DAMAGED)).ok();
+        words.filter(|words| !words.is_empty())
+    }
+
+    /// Whether it was repaired since the last call.
+    pub(super) fn take_repaired(&self) -> bool {
+        let mark = self.0.path.join(REPAIRED);
+        mark.exists() && fs::remove_file(mark).is_ok()
+    }
+}

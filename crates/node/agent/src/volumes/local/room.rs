@@ -1,0 +1,177 @@
+//! Reserves the space of images on the node's disk, and leaves the rest of the node its share.
+
+use crate::limits::VOLUME_RESERVE_STEP_BYTES;
+use crate::machine;
+use parking_lot::Mutex;
+use pontoon_api::quantity::Quantity;
+use pontoon_lifecycle::eviction::{Signal, Thresholds};
+use rustix::fs::{FallocateFlags, IFlags, fallocate, fstatfs, ioctl_getflags, ioctl_setflags};
+use rustix::io::Errno;
+use std::fs::{File, Metadata};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+use tokio::sync::mpsc;
+
+/// The magic numbers of ZFS and bcachefs. They write every change to new blocks.
+const ALWAYS_COPYING: [u32; 2] = [0x2fc1_2fc1, 0xca45_1a4e];
+
+/// The disk with the volumes.
+#[derive(Debug)]
+pub(crate) struct Room {
+    directory: PathBuf,
+    thresholds: Thresholds,
+    /// Held from a look at the free space until it is taken.
+    turn: Mutex<()>,
+    /// Who gives up kept volumes for a reservation that does not fit.
+    pub(crate) helper: OnceLock<mpsc::Sender<Want>>,
+}
+
+/// A reservation that waits for room.
+#[derive(Debug)]
+pub(crate) struct Want {
+    pub(crate) bytes: u64,
+    /// It goes on when this is dropped.
+    _waiting: std::sync::mpsc::SyncSender<()>,
+}
+
+impl Room {
+    pub(super) fn new(directory: PathBuf, thresholds: Thresholds) -> Self {
+        Self {
+            directory,
+            thresholds,
+            turn: Mutex::new(()),
+            helper: OnceLock::new(),
+        }
+    }
+
+    /// The directory of the volumes, or its parent before the first volume.
+    pub(super) fn place(&self) -> &Path {
+        let there = self.directory.ancestors().find(|it| it.exists());
+        there.unwrap_or(&self.directory)
+    }
+
+    /// The free bytes, and how many of them volumes leave: below that, the node removes images.
+    pub(super) fn levels(&self) -> (u64, u64) {
+        let disk = machine::file_system(self.place()).bytes;
+        let [signal, _] = Signal::NODE_FS;
+        let level = self.thresholds.level(signal, disk.capacity, disk.available);
+        let left = level.threshold.saturating_add(level.threshold / 2);
+        (disk.available, left)
+    }
+
+    /// The bytes that the disk lacks for a reservation of so many.
+    pub(crate) fn lack(&self, bytes: u64) -> u64 {
+        let (free, left) = self.levels();
+        left.saturating_add(bytes).saturating_sub(free)
+    }
+
+    /// Has kept volumes given up if that is needed, and tells whether so many bytes fit then.
+    pub(super) fn make(&self, bytes: u64) -> io::Result<()> {
+        if self.lack(bytes) > 0
+            && let Some(helper) = self.helper.get()
+        {
+            let (_waiting, done) = std::sync::mpsc::sync_channel(0);
+            if helper.try_send(Want { bytes, _waiting }).is_ok() {
+                let _ = done.recv();
+            }
+        }
+        if self.lack(bytes) == 0 {
+            return Ok(());
+        }
+        let (free, left) = self.levels();
+        let message = format!(
+            "No space left on the node's disk: {} must be reserved, {} is free, and the node keeps {} of that for itself",
+            shown(bytes),
+            shown(free),
+            shown(left)
+        );
+        Err(io::Error::new(ErrorKind::StorageFull, message))
+    }
+
+    /// Makes a file this long and gives it all its blocks. After a failure it has its old length.
+    ///
+    /// # Errors
+    /// `StorageFull` with figures, and `Unsupported` if this file can have no reservation.
+    pub(super) fn reserve(&self, file: &File, bytes: u64) -> io::Result<()> {
+        can_reserve(file)?;
+        let before = file.metadata()?;
+        let missing = bytes.saturating_sub(allocated(&before));
+        if missing == 0 {
+            return file.set_len(bytes);
+        }
+        let _turn = self.turn.lock();
+        // A few holes were the image's own a moment ago, so it takes them from any free space.
+        if missing > (bytes / 16).min(VOLUME_RESERVE_STEP_BYTES) {
+            self.make(missing).map_err(|error| {
+                let message = format!(
+                    "{error}. Free space there, ask for less, or use the class pontoon-directory, which reserves nothing"
+                );
+                io::Error::new(error.kind(), message)
+            })?;
+        }
+        let reserved = allocate(file, bytes);
+        if reserved.is_err() {
+            file.set_len(before.len())?;
+        }
+        reserved
+    }
+}
+
+/// Gives a file all its blocks, whatever that leaves of the disk.
+pub(super) fn allocate(file: &File, bytes: u64) -> io::Result<()> {
+    let mut offset = 0;
+    while offset < bytes {
+        let step = VOLUME_RESERVE_STEP_BYTES.min(bytes - offset);
+        match fallocate(file, FallocateFlags::empty(), offset, step) {
+            Ok(()) => offset += step,
+            Err(Errno::INTR) => {}
+            Err(Errno::OPNOTSUPP) => return Err(unsupported()),
+            Err(error) => return Err(error.into()),
+        }
+    }
+    file.sync_all()?;
+    // Some file systems accept the call and reserve nothing.
+    if allocated(&file.metadata()?) < bytes {
+        return Err(unsupported());
+    }
+    Ok(())
+}
+
+/// The bytes of the disk that a file has. The kernel counts them in blocks of 512 (stat(2)).
+pub(super) fn allocated(file: &Metadata) -> u64 {
+    file.blocks() * 512
+}
+
+/// Turns copy-on-write off for an empty file. Only btrfs has the flag.
+pub(super) fn write_in_place(file: &File) {
+    if let Ok(flags) = ioctl_getflags(file) {
+        let _ = ioctl_setflags(file, flags | IFlags::NOCOW);
+    }
+}
+
+pub(super) fn always_copies(file: &File) -> io::Result<bool> {
+    Ok(ALWAYS_COPYING.contains(&(fstatfs(file)?.f_type as u32)))
+}
+
+/// With copy-on-write, a write needs free space also where the file has its blocks.
+pub(super) fn can_reserve(file: &File) -> io::Result<()> {
+    let copies = if fstatfs(file)?.f_type as u32 == super::subvolume::BTRFS_MAGIC {
+        !ioctl_getflags(file)?.contains(IFlags::NOCOW)
+    } else {
+        always_copies(file)?
+    };
+    if copies { Err(unsupported()) } else { Ok(()) }
+}
+
+fn unsupported() -> io::Error {
+    let message = "the node's file system cannot reserve space for this image";
+    io::Error::new(ErrorKind::Unsupported, message)
+}
+
+/// Bytes as a quantity, to the nearest MiB.
+pub(crate) fn shown(bytes: u64) -> Quantity {
+    let rounded = bytes.saturating_add(1 << 19) >> 20 << 20;
+    Quantity::from_bytes(i64::try_from(rounded).unwrap_or(i64::MAX))
+}

@@ -1,0 +1,74 @@
+#!/usr/bin/env bash
+# NFS volumes against Linux's own server. `make test-nfs` runs it in a guest that has one.
+set -euo pipefail
+
+here="$(cd "$(dirname "$0")" && pwd)"
+source "$here/steps.sh"
+data="$(mktemp -d)"
+share="$data/share"
+nfs='server: 127.0.0.1, path: /'
+export KUBECONFIG="$data/server/admin.kubeconfig"
+trap '[ $? -eq 0 ] || { timeout 20 "$pontoon" get pods,events; tail -n 20 "$data"/*.log; }' EXIT
+
+# The guest's kernel has no nftables for IP. So the node has no network for pods, and they use its own.
+placement='nodeName: node-1
+  hostNetwork: true
+  tolerations: [{operator: Exists}]'
+on() { "${@:2}"; }
+ip link set lo up
+ip link add switch up type dummy
+ip address add 192.168.77.100/24 dev switch
+ip route add default dev switch
+"$pontoon" server --data-dir "$data/server" --listen 192.168.77.100:6443 >"$data/server.log" 2>&1 &
+await "the server starts" grep -q ' serves https://' "$data/server.log"
+start_agent 1
+await "the node joins" "$pontoon" get node/node-1
+
+mount --mkdir -t tmpfs share "$share"
+echo old >"$share/old"
+mkdir -p /var/lib/nfs/v4recovery
+touch /var/lib/nfs/etab
+modprobe nfsd
+mount -t nfsd nfsd /proc/fs/nfsd
+exportfs -o rw,fsid=0,no_root_squash,no_subtree_check "127.0.0.1:$share"
+rpc.mountd --no-nfs-version 3
+rpc.nfsd --no-nfs-version 3 --grace-time 10 --lease-time 10
+
+say "A share in a pod, and a part of it"
+pod inline 1 "nfs: {$nfs}" 'volumeMounts: [{name: v, mountPath: /data}, {name: v, mountPath: /part, subPath: part}]'
+ready inline
+run exec inline -- sh -c 'cat /data/old >/data/new; echo part >/part/file'
+prints $'old\npart' cat "$share/new" "$share/part/file"
+prints 0 stat -c %g "$share/old"
+
+say "A read-only share as a PersistentVolume, with options"
+"$pontoon" apply -f - <<END
+apiVersion: v1
+kind: PersistentVolume
+metadata: {name: share}
+spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], mountOptions: [vers=4.1, noatime], nfs: {$nfs, readOnly: true}}
+END
+claim share '""'
+pod reader 1 "$(of share)"
+ready reader
+prints old "$pontoon" exec reader -- cat /data/new
+says 'Read-only file system' exec reader -- touch /data/refused
+says ' /data nfs4 ro,.*noatime,vers=4.1' exec reader -- cat /proc/mounts
+
+say "While the server hangs, a pod says so, others start, and pods with the share go"
+iptables-legacy --append INPUT --protocol tcp --dport 2049 --jump DROP
+pod waiting 1 "nfs: {$nfs}"
+told waiting 'has not answered\|timed out'
+restart_agent 1
+pod plain 1 'emptyDir: {}'
+ready plain
+run delete pod inline reader waiting --timeout=120s
+prints 1 sh -c 'ls "$0" | wc -l' "$data/node-1/agent/pods"
+
+say "The share has all its files"
+iptables-legacy --flush INPUT
+prints $'old\nold\npart' cat "$share/old" "$share/new" "$share/part/file"
+pod again 1 "nfs: {$nfs}"
+ready again
+run delete pod again
+prints $'old\nold\npart' cat "$share/old" "$share/new" "$share/part/file"
