@@ -2,13 +2,21 @@
 
 use crate::{
     collection::Key,
-    fields,
-    look::{CLAIMS, Look, NODES},
+    events, fields,
+    limits::REPAIR_TOLD_SECONDS,
+    look::{CLAIMS, Look, NODES, PODS},
     node::{self, Harm},
-    story::{Story, command, is_deleted, said, verb},
+    story::{Story, command, holds, is_deleted, said, verb},
 };
 use pontoon_api::{quantity::Quantity, volume::local};
 use serde_json::Value;
+
+/// The conditions that a node gives a claim, each with what it means.
+const DAMAGED: (&str, &str) = ("FileSystemError", "has errors in its file system.");
+const UNRESERVED: (&str, &str) = (
+    "SpaceNotReserved",
+    "has no space reserved on its node's disk.",
+);
 
 pub(crate) fn story(look: &Look<'_>, claim: &Value) -> Story {
     let volume = fields::text(claim, "/spec/volumeName");
@@ -16,7 +24,10 @@ pub(crate) fn story(look: &Look<'_>, claim: &Value) -> Story {
         "Bound" => {
             let size = fields::text(claim, "/status/capacity/storage");
             let story = Story::well(format!("is bound to volume {volume} of {size}."));
-            place(look, growth(story, claim), claim)
+            let story = [DAMAGED, UNRESERVED]
+                .into_iter()
+                .fold(story, |story, fault| with_fault(story, claim, fault));
+            place(look, growth(story, claim), claim).because(repair(look, claim))
         }
         "Lost" => Story::ill(format!("has lost its volume {volume}."))
             .next("pontoon get persistentvolumes"),
@@ -55,11 +66,86 @@ pub(crate) fn pending(look: &Look<'_>, claim: &Value) -> Story {
             let provisioner = fields::text(found, "/provisioner");
             waits(format!("waits for {provisioner} to make its volume."))
         }
+        Some(Some(_)) if let Some(refusal) = too_large(look, claim) => {
+            Story::ill("waits: no node has the disk space for it.")
+                .because(format!("The scheduler says: {refusal}"))
+                .because("A claim cannot shrink or change its class: delete it, and create it again.")
+        }
         Some(Some(_)) => {
             Story::unknown("has no volume yet: it gets one when a pod that uses it is placed.")
         }
         None => Story::unknown("has no volume yet.").because(latest.unwrap_or_default().1),
     }
+}
+
+/// What the scheduler says of a pod with this claim, if that is about disk space.
+fn too_large<'a>(look: &Look<'a>, claim: &Value) -> Option<&'a str> {
+    let namespace = fields::namespace(claim);
+    let pods = look.all(PODS, namespace, "status.phase=Pending")?;
+    pods.by(&Key::Within(namespace.into())).find_map(|pod| {
+        let refusal = said(fields::condition(pod, "PodScheduled")?);
+        let is_about = refusal.contains("did not have enough free storage")
+            && claim_names(pod).any(|name| name == fields::name(claim));
+        is_about.then_some(refusal)
+    })
+}
+
+fn with_fault(story: Story, claim: &Value, (kind, headline): (&str, &str)) -> Story {
+    let Some(condition) = holds(claim, kind) else {
+        return story;
+    };
+    let said = said(condition);
+    let (message, next) = said.split_once("Next: ").unwrap_or((said, ""));
+    story
+        .but(headline)
+        .because(format!("{kind}: {message}"))
+        .next(next)
+}
+
+/// The recent repair of a claim's volume, or nothing.
+fn repair(look: &Look<'_>, claim: &Value) -> String {
+    let mut all = look.events(claim).into_iter();
+    let repaired = all.find(|event| event["reason"] == "VolumeRepaired");
+    repaired
+        .filter(|event| look.is_recent(events::last_seen(event), REPAIR_TOLD_SECONDS))
+        .map(|event| events::told(event, look.now))
+        .unwrap_or_default()
+}
+
+/// Adds to the story of a pod on a node what is wrong with its volumes.
+pub(crate) fn under(look: &Look<'_>, mut story: Story, pod: &Value) -> Story {
+    for name in claim_names(pod) {
+        let Some(Some(claim)) = look.get(CLAIMS, fields::namespace(pod), &name) else {
+            continue;
+        };
+        for fault in [DAMAGED, UNRESERVED] {
+            let own = with_fault(Story::well(""), claim, fault);
+            if own.is_ill() {
+                story = story
+                    .because(format!("Claim {name} {}", own.in_short()))
+                    .next(verb("why", claim));
+            }
+        }
+        // Without a reservation it works, as long as the disk has room.
+        if holds(claim, DAMAGED.0).is_some() {
+            story = story
+                .but(format!("cannot write to its claim {name}."))
+                .caused_by(claim);
+        }
+        story = story.because(repair(look, claim));
+    }
+    story
+}
+
+fn claim_names(pod: &Value) -> impl Iterator<Item = String> {
+    let volumes = fields::list(pod, "/spec/volumes").iter();
+    volumes.filter_map(move |volume| {
+        let own = || format!("{}-{}", fields::name(pod), fields::text(volume, "/name"));
+        let named = volume["persistentVolumeClaim"]["claimName"].as_str();
+        named
+            .map(str::to_owned)
+            .or_else(|| volume["ephemeral"].is_object().then(own))
+    })
 }
 
 fn growth(mut story: Story, claim: &Value) -> Story {
@@ -77,6 +163,9 @@ fn growth(mut story: Story, claim: &Value) -> Story {
     let conditions = fields::list(claim, "/status/conditions").iter();
     for condition in conditions.filter(|it| it["status"] == "True") {
         let kind = fields::text(condition, "/type");
+        if kind == DAMAGED.0 || kind == UNRESERVED.0 {
+            continue;
+        }
         if kind.ends_with("Error") {
             story = story.but(format!("is bound, but has {kind}."));
         }
@@ -130,31 +219,22 @@ fn place(look: &Look<'_>, story: Story, claim: &Value) -> Story {
 
 /// The first claim that keeps a pod from starting, as the pod's story.
 pub(crate) fn in_the_way(look: &Look<'_>, pod: &Value) -> Option<Story> {
-    fields::list(pod, "/spec/volumes")
-        .iter()
-        .find_map(|volume| {
-            let name = match volume["persistentVolumeClaim"]["claimName"].as_str() {
-                Some(name) => name.to_owned(),
-                None if volume["ephemeral"].is_object() => {
-                    format!("{}-{}", fields::name(pod), fields::text(volume, "/name"))
-                }
-                None => return None,
-            };
-            let Some(claim) = look.get(CLAIMS, fields::namespace(pod), &name)? else {
-                let story = Story::ill(format!("waits: its claim {name} does not exist."));
-                return Some(story.next(command(pod, "get persistentvolumeclaims")));
-            };
-            let own = match fields::text(claim, "/status/phase") {
-                _ if is_deleted(claim) => Story::ill("is being deleted."),
-                // A claim that has not grown yet can be used.
-                "Bound" => place(look, Story::well(""), claim),
-                _ => story(look, claim),
-            };
-            own.is_ill().then(|| {
-                Story::ill(format!("waits for its claim {name}."))
-                    .because(format!("Claim {name} {}", own.in_short()))
-                    .next(verb("why", claim))
-                    .caused_by(claim)
-            })
+    claim_names(pod).find_map(|name| {
+        let Some(claim) = look.get(CLAIMS, fields::namespace(pod), &name)? else {
+            let story = Story::ill(format!("waits: its claim {name} does not exist."));
+            return Some(story.next(command(pod, "get persistentvolumeclaims")));
+        };
+        let own = match fields::text(claim, "/status/phase") {
+            _ if is_deleted(claim) => Story::ill("is being deleted."),
+            // A claim that has not grown yet can be used.
+            "Bound" => place(look, Story::well(""), claim),
+            _ => story(look, claim),
+        };
+        own.is_ill().then(|| {
+            Story::ill(format!("waits for its claim {name}."))
+                .because(format!("Claim {name} {}", own.in_short()))
+                .next(verb("why", claim))
+                .caused_by(claim)
         })
+    })
 }

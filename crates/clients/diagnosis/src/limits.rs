@@ -29,3 +29,6 @@ pub(crate) const EVENT_DELAY_SECONDS: i64 = 10;
 
 /// A node repeats a lasting problem every ten minutes. An older warning is of the past.
 pub(crate) const NODE_WARNING_SECONDS: i64 = 630;
+
+/// How long a finding names the repair of a volume: as long as its event is kept.
+pub(crate) const REPAIR_TOLD_SECONDS: i64 = 3_600;

@@ -19,6 +19,9 @@ use serde_json::Value;
 /// Why a pod is as it is.
 pub(crate) fn story(look: &Look<'_>, pod: &Value) -> Story {
     let mut story = state(look, pod);
+    if !has_ended(pod) && pod["spec"]["nodeName"].is_string() {
+        story = claim::under(look, story, pod);
+    }
     if story.is_ill() {
         story = last_words(look, story, pod);
     } else if is_ready(pod) {
