@@ -9,10 +9,10 @@ use std::net::UdpSocket;
 use std::process::{Command, Stdio};
 
 /// A range by name and one by number, which together have the usual size.
-const RANGES: &str = "somebody:100000:65536\nnobody:700000:500\n65534:800000:65036\n";
+pub(crate) const RANGES: &str = "somebody:100000:65536\nnobody:700000:500\n65534:800000:65036\n";
 
 /// Gives the user files in place of those of /etc, and a /dev/net that has `tun` or is empty.
-fn equip(cluster: &mut Cluster, ranges: &str, tun: bool) {
+pub(crate) fn equip(cluster: &mut Cluster, ranges: &str, tun: bool) {
     let mut script = "mount -t tmpfs tmpfs /dev/net\n".to_owned();
     if tun {
         script.push_str("mknod -m 666 /dev/net/tun c 10 200\n");

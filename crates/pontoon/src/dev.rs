@@ -135,7 +135,7 @@ async fn cluster(
     let (mut control, node, dial) = match started {
         Ok(started) => started,
         // Pods of an earlier run may still be there: they stay.
-        Err(error) => return (Err(error), Network::abandon(&*plane).await),
+        Err(error) => return (Err(error), Network::abandon(&*plane, &data_dir).await),
     };
     let ended = tokio::select! {
         ended = run_until_asked(config, &mut control, &node, &requests, keep_pods, began) => ended,

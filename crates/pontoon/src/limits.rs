@@ -84,8 +84,9 @@ pub(crate) const NODE_GRACE_SECONDS: std::ops::RangeInclusive<u64> = 20..=3_600;
 /// How often an agent checks that the machine still has its address. A look is four system calls.
 pub(crate) const ADDRESS_LOOK_PERIOD: Duration = Duration::from_millis(250);
 
-/// How often a name server that got no port tries again. A try is a few system calls.
-pub(crate) const DNS_RETRY_PERIOD: Duration = Duration::from_secs(2);
+/// How often the name server is checked, and one that got no port tries again. Either is a few
+/// system calls.
+pub(crate) const DNS_CHECK_PERIOD: Duration = Duration::from_secs(1);
 
 /// How often a node without a network for pods tries to make one. A try may run `nft`.
 pub(crate) const NETWORK_RETRY_PERIOD: Duration = Duration::from_secs(3);

@@ -49,6 +49,8 @@ const CONTAINER_LOG: &str = "__container-log";
 const HOLD: &str = "__hold";
 /// The hidden subcommand that serves Ingresses and Gateways.
 const GATEWAY: &str = "__gateway";
+/// The hidden subcommand that answers for the names of services.
+const DNS: &str = "__dns";
 
 fn main() -> ExitCode {
     let mut arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
@@ -61,6 +63,7 @@ fn main() -> ExitCode {
         Some(CONTAINER_LOG) => pontoon_containerd::log_main(arguments.split_off(1)),
         Some(HOLD) => pontoon_network::rootless::holder_main(),
         Some(GATEWAY) => pontoon_gateway::process_main(&pontoon_identity::unverified::client()),
+        Some(DNS) => pontoon_dns::process::process_main(),
         _ => command::run(),
     }
 }

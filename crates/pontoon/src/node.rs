@@ -2,7 +2,7 @@
 
 mod name_server;
 
-use self::name_server::{Listener, NameServer};
+use self::name_server::{Listener, NameServer, Repairs};
 use crate::config::{Config, ipv4_network};
 use crate::limits::{END_TIMEOUT, NETWORK_RETRY_PERIOD};
 use crate::runtimes::{self, Engine, Home};
@@ -13,11 +13,10 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use pontoon_agent::services::Listening;
 use pontoon_agent::{Agent, Dial, Memory, Names, Reserve};
 use pontoon_api::NodeName;
-use pontoon_dns::forward::Forwarder;
-use pontoon_dns::handler::Dns;
 use pontoon_dns::node::NodeResolver;
+use pontoon_dns::process::Feed;
 use pontoon_dns::resolv::ResolvConf;
-use pontoon_dns::zone::{Origin, Zone};
+use pontoon_dns::zone::Origin;
 use pontoon_network::dataplane::{Dataplane, DataplaneError};
 use pontoon_network::host::HostDataplane;
 use pontoon_network::linux::{self, LinuxDataplane};
@@ -208,9 +207,12 @@ impl Network {
     }
 
     /// Takes the network down if no pod is in it, for a node that could not start. Whether it did.
-    pub(crate) async fn abandon(plane: &dyn Dataplane) -> bool {
+    pub(crate) async fn abandon(plane: &dyn Dataplane, data_dir: &Path) -> bool {
         if !plane.attached().is_empty() {
             return false;
+        }
+        if let Err(error) = name_server::home(data_dir).stop(None) {
+            tracing::warn!(%error, "the name server cannot be ended");
         }
         let gone = plane.teardown().await;
         if let Err(error) = &gone {
@@ -226,17 +228,10 @@ impl Network {
         own.then(|| (self.plane.node_address(), port).into())
     }
 
-    /// The way to names of the outside world.
-    fn forwarder(&self, machine: &Arc<NodeResolver>) -> Forwarder {
-        match &self.place {
-            NetworkHome::Inside(_) => {
-                let resolver = self.resolver_inside();
-                Forwarder::new(resolver.map(|ip| (ip, 53).into()).into_iter().collect())
-            }
-            NetworkHome::Machine | NetworkHome::Shared(_) | NetworkHome::Unavailable(_) => {
-                Forwarder::following(machine.clone())
-            }
-        }
+    /// Who is asked for names of the outside world. `None` stands for the machine's name servers.
+    fn upstreams(&self) -> Option<Vec<SocketAddr>> {
+        let resolver = self.resolver_inside().map(|ip| (ip, 53).into());
+        matches!(self.place, NetworkHome::Inside(_)).then(|| Vec::from_iter(resolver))
     }
 
     /// The one resolver that is reached from namespaces of our own. It asks the machine's.
@@ -284,7 +279,8 @@ pub(crate) struct Node {
 /// The zone, told of services by the agent, and the machine's own resolver configuration.
 #[derive(Debug)]
 struct ClusterNames {
-    dns: Arc<Dns>,
+    dns: Arc<Feed>,
+    repairs: Repairs,
     restored: Arc<tokio::sync::Notify>,
     listening: Listening,
     machine: Arc<NodeResolver>,
@@ -295,6 +291,14 @@ struct ClusterNames {
 impl Names for ClusterNames {
     fn restored(&self) {
         self.restored.notify_one();
+    }
+
+    fn synced(&self) {
+        self.dns.complete();
+    }
+
+    fn repairs(&self) -> Vec<String> {
+        Vec::from_iter(std::mem::take(&mut *self.repairs.lock()))
     }
 
     fn listening(&self) -> Option<Listening> {
@@ -310,11 +314,11 @@ impl Names for ClusterNames {
     }
 
     fn pod_joined(&self, ip: IpAddr, searches: &[String]) {
-        self.dns.set_client(ip, searches);
+        self.dns.set_client(ip, Some(searches));
     }
 
     fn pod_left(&self, ip: IpAddr) {
-        self.dns.remove_client(ip);
+        self.dns.set_client(ip, None);
     }
 
     fn node_resolv_conf(&self) -> Option<Arc<ResolvConf>> {
@@ -339,7 +343,7 @@ impl Node {
         dial: Arc<dyn Dial>,
         world: &World,
     ) -> anyhow::Result<Self> {
-        let zone = Zone::new(&Origin {
+        let origin = Origin {
             domain: ground.cluster_domain.clone(),
             server: network.plane.dns_address(),
             networks: [
@@ -348,13 +352,13 @@ impl Node {
             ]
             .map(|network| (network.network(), network.prefix_len()))
             .into(),
-        })?;
+        };
         let machine = Arc::new(NodeResolver::of_machine(network.plane.dns_address()));
-        let dns = Arc::new(Dns::new(zone, network.forwarder(&machine)));
         let mut words = network.plane.describe().gives;
         words.extend(network.plane.describe().lacks);
         let restored = Arc::new(tokio::sync::Notify::new());
-        let listener = Listener::prepare(dns.clone(), network.plane.clone()).await;
+        let plane = network.plane.clone();
+        let listener = Listener::prepare(data_dir, origin, network.upstreams(), plane).await?;
         let home = Home {
             data_dir,
             instance: &network.instance,
@@ -373,7 +377,8 @@ impl Node {
             runtimes,
             dataplane: network.plane.clone(),
             names: Arc::new(ClusterNames {
-                dns,
+                dns: listener.feed.clone(),
+                repairs: listener.repairs.clone(),
                 listening: listener.outcome(),
                 restored: restored.clone(),
                 machine,
@@ -434,16 +439,20 @@ impl Node {
         let _ = self.synced().wait_for(|synced| *synced).await;
     }
 
-    /// Ends the node and nothing else: its pods and their network go on.
+    /// Ends the node and nothing else: its pods, their network and their name server go on.
     pub(crate) async fn leave(self) {
+        let has_pods = self.agent.has_pods();
         self.agent.leave().await;
-        self.dns.shutdown().await;
+        match has_pods {
+            true => self.dns.leave().await,
+            false => self.dns.stop().await,
+        }
     }
 
     /// Ends the node with its pods and their network. Once `hurry` is true, pods have no more time.
     pub(crate) async fn clear(self, hurry: &watch::Receiver<bool>) -> anyhow::Result<()> {
         self.agent.clear(END_TIMEOUT, hurry).await;
-        self.dns.shutdown().await;
+        self.dns.stop().await;
         let cleared = self.network.plane.teardown().await;
         cleared.context("the node's network cannot be taken down whole")
     }

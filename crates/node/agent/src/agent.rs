@@ -193,6 +193,12 @@ impl Agent {
         self.synced.clone()
     }
 
+    /// Whether a pod of this node is known, whatever its state.
+    #[must_use]
+    pub fn has_pods(&self) -> bool {
+        !self.pods.views().is_empty()
+    }
+
     /// What the node has too little of, in words; while it has, no pods are placed on it.
     pub async fn shortages(&self) -> Vec<&'static str> {
         crate::node::shortages(&self.context).await

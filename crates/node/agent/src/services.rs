@@ -40,6 +40,15 @@ pub trait Names: Send + Sync + fmt::Debug + 'static {
     /// The services that the last agent knew have been given. It is called once.
     fn restored(&self) {}
 
+    /// A server has named every service that exists.
+    fn synced(&self) {}
+
+    /// What went wrong with it and was repaired since the last call, a sentence each. It is
+    /// called whenever [`Names::listening`] announces a value.
+    fn repairs(&self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// What the node reports of it. With `None`, nothing.
     fn listening(&self) -> Option<Listening> {
         None
@@ -208,6 +217,7 @@ impl Services {
             self.remove(&key.namespace, &key.name, revision);
             ledger.remove_service(&key.namespace, &key.name);
         }
+        self.names.synced();
         let mut state = self.state.lock();
         state.replace = true;
         self.changed(state, revision);

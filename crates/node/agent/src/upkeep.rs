@@ -112,6 +112,9 @@ async fn follow_name_server(context: Arc<Context>, mut listening: Listening) {
             Ok(()) => well("Listening", "the node's name server listens"),
             Err(message) => wrong("CannotListen", message),
         });
+        for message in context.names.repairs() {
+            context.reporter.node_warning("Repaired", message);
+        }
         if let Some(seen) = seen {
             context.observe("DNSUnavailable", seen);
         }

@@ -4,9 +4,10 @@ use std::net::IpAddr;
 
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
+use serde::{Deserialize, Serialize};
 
 /// How a service is reached by name.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Address {
     /// It has addresses of its own.
     Cluster(Vec<IpAddr>),
@@ -17,7 +18,7 @@ pub enum Address {
 }
 
 /// A named port.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Port {
     /// The name; ports without one have no SRV record.
     pub name: String,
@@ -28,7 +29,7 @@ pub struct Port {
 }
 
 /// A ready endpoint of a headless service.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Endpoint {
     /// Its addresses.
     pub addresses: Vec<IpAddr>,
@@ -39,7 +40,7 @@ pub struct Endpoint {
 }
 
 /// One service.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// The namespace.
     pub namespace: String,

@@ -138,6 +138,11 @@ impl Forwarder {
         !self.upstreams.load().is_empty()
     }
 
+    /// Whether no question is with an upstream server.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.permits.available_permits() == FORWARDS_COUNT
+    }
+
     /// Answers a question, from memory if it is there.
     ///
     /// # Errors

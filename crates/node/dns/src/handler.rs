@@ -146,6 +146,17 @@ impl Dns {
             .iter()
             .map(|entry| (entry.namespace.as_str(), entry.name.as_str()))
             .collect();
+        self.retain(&wanted);
+        // One at a time: queries are answered in between.
+        for entry in entries {
+            if let Err(error) = self.upsert(entry) {
+                tracing::warn!(namespace = entry.namespace, name = entry.name, %error, "a service has no names");
+            }
+        }
+    }
+
+    /// Removes all services but these, each given by namespace and name.
+    pub(crate) fn retain(&self, wanted: &HashSet<(&str, &str)>) {
         let unwanted = |key: &(&str, &str)| !wanted.contains(key);
         let gone: Vec<(String, String)> = {
             let zone = self.zone.read();
@@ -157,12 +168,11 @@ impl Dns {
         for (namespace, name) in gone {
             self.remove(&namespace, &name);
         }
-        // One at a time: queries are answered in between.
-        for entry in entries {
-            if let Err(error) = self.upsert(entry) {
-                tracing::warn!(namespace = entry.namespace, name = entry.name, %error, "a service has no names");
-            }
-        }
+    }
+
+    /// Forgets all pods but these.
+    pub(crate) fn retain_clients(&self, wanted: &HashSet<IpAddr>) {
+        self.clients.write().retain(|ip, _| wanted.contains(ip));
     }
 
     /// Makes a pod known, so that its search list is walked for it. `searches` is what its resolv.conf says; a list whose first domain is not

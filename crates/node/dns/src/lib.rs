@@ -2,7 +2,8 @@
 //!
 //! What it is: a [`zone::Zone`] (pure: services in, records out, by the Kubernetes DNS
 //! specification), a server that answers from it and forwards the rest ([`server::DnsServer`]), and
-//! the texts of a pod's `/etc/resolv.conf` and `/etc/hosts` ([`resolv`]).
+//! the texts of a pod's `/etc/resolv.conf` and `/etc/hosts` ([`resolv`]). On a node the server is a
+//! [`process`] that outlives the agent.
 //!
 //! What it is not: it watches no objects and stores none; whoever has them calls
 //! [`handler::Dns::upsert`]. Of files it reads the node's resolver configuration alone ([`node`]).
@@ -21,6 +22,7 @@ pub mod limits;
 pub mod metrics;
 pub mod node;
 pub mod probe;
+pub mod process;
 pub mod resolv;
 pub mod server;
 pub mod zone;

@@ -57,3 +57,25 @@ pub const ALIAS_DEPTH_COUNT: usize = 8;
 /// The files of the node's resolver configuration are looked at once in this time at most, and only
 /// when there are questions. A change of the network is then noticed within a second.
 pub const RESOLVER_LOOK_PERIOD: Duration = Duration::from_secs(1);
+
+/// Connections that wait to be accepted: tokio's default.
+pub(crate) const BACKLOG_COUNT: i32 = 1_024;
+
+/// The pause before a socket that has failed is read again.
+pub(crate) const SOCKET_RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+/// A process that answers its agent no sooner is replaced. It is asked every second, so that is
+/// within five. A needless replacement loses no socket.
+pub(crate) const PROCESS_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// After a process could not be started, so many checks pass before the next try.
+pub(crate) const START_RETRY_CHECKS_COUNT: u32 = 10;
+
+/// How often a process that was replaced looks for a moment in which it forwards no question.
+pub(crate) const DRAIN_PERIOD: Duration = Duration::from_millis(5);
+
+/// How long it looks. It answers meanwhile, from a zone that learns of no change.
+pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Times of upstream servers that are kept until the agent fetches them: a second of a busy node.
+pub(crate) const TALLY_TIMES_COUNT: usize = 4_096;

@@ -1,5 +1,11 @@
 //! What the name server measures.
 
+use crate::limits::TALLY_TIMES_COUNT;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 /// Answers, by where they came from (`zone`, `upstream`, `search`, `refused`).
@@ -19,14 +25,56 @@ pub fn describe() {
     );
 }
 
+/// What a name server's own process has counted, on its way to the agent's metrics.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Tally {
+    answers: BTreeMap<Cow<'static, str>, u64>,
+    failures: BTreeMap<Cow<'static, str>, u64>,
+    upstream_seconds: Vec<f64>,
+}
+
+/// Exists only in such a process.
+static TALLY: OnceLock<Mutex<Tally>> = OnceLock::new();
+
+impl Tally {
+    /// The counts since the last call. After the first call, this process counts only here.
+    pub(crate) fn take() -> Self {
+        std::mem::take(&mut *TALLY.get_or_init(Mutex::default).lock())
+    }
+
+    pub(crate) fn record(self) {
+        for (from, count) in self.answers {
+            metrics::counter!(ANSWERS_TOTAL, "from" => from).increment(count);
+        }
+        for (cause, count) in self.failures {
+            metrics::counter!(UPSTREAM_FAILURES_TOTAL, "cause" => cause).increment(count);
+        }
+        for seconds in self.upstream_seconds {
+            metrics::histogram!(UPSTREAM_SECONDS).record(seconds);
+        }
+    }
+}
+
 pub(crate) fn answered(from: &'static str) {
-    metrics::counter!(ANSWERS_TOTAL, "from" => from).increment(1);
+    match TALLY.get() {
+        Some(tally) => *tally.lock().answers.entry(from.into()).or_default() += 1,
+        None => metrics::counter!(ANSWERS_TOTAL, "from" => from).increment(1),
+    }
 }
 
 pub(crate) fn upstream(took: Duration) {
-    metrics::histogram!(UPSTREAM_SECONDS).record(took.as_secs_f64());
+    let Some(tally) = TALLY.get() else {
+        return metrics::histogram!(UPSTREAM_SECONDS).record(took.as_secs_f64());
+    };
+    let times = &mut tally.lock().upstream_seconds;
+    if times.len() < TALLY_TIMES_COUNT {
+        times.push(took.as_secs_f64());
+    }
 }
 
 pub(crate) fn upstream_failed(cause: &'static str) {
-    metrics::counter!(UPSTREAM_FAILURES_TOTAL, "cause" => cause).increment(1);
+    match TALLY.get() {
+        Some(tally) => *tally.lock().failures.entry(cause.into()).or_default() += 1,
+        None => metrics::counter!(UPSTREAM_FAILURES_TOTAL, "cause" => cause).increment(1),
+    }
 }

@@ -67,7 +67,7 @@ pub struct EntryError {
 }
 
 /// Where the zone is.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
 pub struct Origin {
     /// The cluster's domain: `cluster.local`.
     pub domain: String,

@@ -75,12 +75,8 @@ pub(crate) const LOG_FILE_BYTES: u64 = 32 * 1024 * 1024;
 /// Lines gather for this long, so that a request wakes no thread.
 pub(crate) const LOG_PAUSE: Duration = Duration::from_millis(20);
 
-/// One message between agent and gateway: 50,000 certificates.
-pub(crate) const MESSAGE_BYTES: usize = 512 * 1024 * 1024;
-/// For the gateway's answer to the agent.
-pub(crate) const CONTROL_TIMEOUT: Duration = Duration::from_secs(30);
-/// How often a gateway without an agent checks whether it is still wanted.
-pub(crate) const ORPHAN_PERIOD_MILLIS: u16 = 500;
+/// How often a gateway that drains looks for its last connection.
+pub(crate) const DRAIN_PERIOD: Duration = Duration::from_millis(500);
 /// How long a replaced gateway keeps its last connections.
 pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(3600);
 /// How long a closed connection drops what its client still sends. It is nginx's default.

@@ -63,7 +63,10 @@ impl Ports {
 
     /// Opens these ports and closes the others. Returns why some are not open.
     pub(crate) fn set(&mut self, wanted: &BTreeSet<u16>, shared: &Arc<Shared>) -> Vec<String> {
-        self.open.retain(|port, _| wanted.contains(port));
+        // Another program can close a listener, as `ss -K` does.
+        let listens = |socket: &Socket| socket.is_listener().unwrap_or(true);
+        self.open
+            .retain(|port, _| wanted.contains(port) && self.sockets.get(port).is_some_and(listens));
         self.sockets.retain(|port, socket| {
             wanted.contains(port) || {
                 stop_listening(socket);

@@ -1,27 +1,39 @@
-//! Where the node's name server listens.
+//! Where the node's name server listens, and the task that keeps it running.
 //!
 //! Pods ask port 53 of its address. A name server of the machine may want that port on all addresses,
 //! before or after us, and the kernel gives it to only one. So ours listens at another port where
 //! the data plane can lead queries there.
 
-use crate::limits::DNS_RETRY_PERIOD;
-use pontoon_dns::handler::Dns;
-use pontoon_dns::server::DnsServer;
+use crate::DNS;
+use crate::limits::DNS_CHECK_PERIOD;
+use parking_lot::Mutex;
+use pontoon_detached::Home;
+use pontoon_dns::process::{Feed, Supervisor};
+use pontoon_dns::zone::Origin;
 use pontoon_network::dataplane::Dataplane;
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
+use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
+use tokio::time::MissedTickBehavior;
 
 /// Above the ranges of node ports and of the kernel's own choices. It is the same for every agent, so
 /// the rules of the last one stay right.
 const SIDE_PORT: u16 = 61_053;
 
-/// A name server that does not listen yet.
+/// Repairs that the agent has not reported yet.
+pub(super) type Repairs = Arc<Mutex<BTreeSet<String>>>;
+
+/// The name server before this agent has taken charge of it.
 pub(super) struct Listener {
-    dns: Arc<Dns>,
+    pub(super) feed: Arc<Feed>,
+    pub(super) repairs: Repairs,
+    supervisor: Arc<Mutex<Supervisor>>,
     plane: Arc<dyn Dataplane>,
-    /// Whether queries are led to a port other than 53.
-    is_led: bool,
+    /// The port other than 53 to which queries are led.
+    led_to: Option<u16>,
     outcome: watch::Sender<Option<Result<(), String>>>,
 }
 
@@ -29,21 +41,39 @@ pub(super) struct Listener {
 pub(super) struct NameServer {
     end: oneshot::Sender<()>,
     task: JoinHandle<()>,
+    supervisor: Arc<Mutex<Supervisor>>,
+}
+
+pub(super) fn home(data_dir: &Path) -> Home {
+    Home::new(data_dir.join("dns"), DNS)
 }
 
 impl Listener {
     /// To be called before the agent writes its first rules, so that they all lead to the port.
-    pub(super) async fn prepare(dns: Arc<Dns>, plane: Arc<dyn Dataplane>) -> Self {
-        let led = plane.lead_dns_to(SIDE_PORT).await;
+    pub(super) async fn prepare(
+        data_dir: &Path,
+        origin: Origin,
+        upstreams: Option<Vec<SocketAddr>>,
+        plane: Arc<dyn Dataplane>,
+    ) -> anyhow::Result<Self> {
+        let (home, feed) = (home(data_dir), Arc::<Feed>::default());
+        let source = Arc::clone(&feed);
+        let find = move || Supervisor::new(home, origin, upstreams, source);
+        let supervisor = tokio::task::spawn_blocking(find).await??;
+        let mut inherited = supervisor.inherited_ports().into_iter();
+        let port = inherited.find(|port| *port != 53).unwrap_or(SIDE_PORT);
+        let led = plane.lead_dns_to(port).await;
         if let Err(error) = &led {
             tracing::debug!(%error, "the name server needs port 53 itself");
         }
-        Self {
-            dns,
+        Ok(Self {
+            feed,
+            repairs: Repairs::default(),
+            supervisor: Arc::new(Mutex::new(supervisor)),
             plane,
-            is_led: led.is_ok(),
+            led_to: led.ok().map(|()| port),
             outcome: watch::Sender::new(None),
-        }
+        })
     }
 
     pub(super) fn outcome(&self) -> pontoon_agent::services::Listening {
@@ -51,59 +81,80 @@ impl Listener {
     }
 
     /// Returns after the first try, with the reason if that failed. It is tried until it works.
-    pub(super) async fn start(self) -> (NameServer, Option<String>) {
-        let mut server = self.listen().await;
-        let failure = server.as_ref().err().cloned();
+    pub(super) async fn start(mut self) -> (NameServer, Option<String>) {
+        let mut port = self.listen().await;
         // A node without a network cannot change the rules that an earlier agent left for its pods.
         let faults = self.plane.faults().unwrap_or_default();
-        let spare = match faults.unavailable {
-            Some(_) if !self.is_led => self.bind(SIDE_PORT).await.ok(),
-            _ => None,
-        };
+        if faults.unavailable.is_some() && self.led_to.is_none() {
+            let inherited = self.supervisor.lock().inherited_ports();
+            for spare in inherited.into_iter().chain([SIDE_PORT]) {
+                let _ = self.bind(spare);
+            }
+        }
+        let failure = self.keep(&port, Supervisor::update).await.err();
+        let supervisor = Arc::clone(&self.supervisor);
         let (end, mut ended) = oneshot::channel();
         let task = tokio::spawn(async move {
+            let mut checks = tokio::time::interval(DNS_CHECK_PERIOD);
+            checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
             loop {
-                tokio::select! {
-                    _ = &mut ended => break,
-                    () = tokio::time::sleep(DNS_RETRY_PERIOD), if server.is_err() => {}
-                }
-                server = self.listen().await;
-            }
-            for server in server.into_iter().chain(spare) {
-                server.shutdown().await;
+                let step: Step = tokio::select! {
+                    biased;
+                    _ = &mut ended => return,
+                    _ = checks.tick() => {
+                        if port.is_err() {
+                            port = self.listen().await;
+                        }
+                        Supervisor::check
+                    }
+                    () = self.feed.changed() => Supervisor::update,
+                };
+                let _ = self.keep(&port, step).await;
             }
         });
-        (NameServer { end, task }, failure)
-    }
-
-    async fn listen(&self) -> Result<DnsServer, String> {
-        let server = match self.bind_aside().await {
-            Some(server) => Ok(server),
-            None if self.is_led => Err("Names of services are not answered: the node's name server gets no port, or no rule that leads there.".to_owned()),
-            None => self.bind(53).await,
+        let server = NameServer {
+            end,
+            task,
+            supervisor,
         };
-        let outcome = Some(server.as_ref().map(drop).map_err(String::clone));
-        self.outcome
-            .send_if_modified(|known| std::mem::replace(known, outcome.clone()) != outcome);
-        server
+        (server, failure)
     }
 
-    async fn bind_aside(&self) -> Option<DnsServer> {
-        if !self.is_led {
-            return None;
+    /// Takes one step, and tells the agent what has come of it.
+    async fn keep(&self, port: &Result<(), String>, step: Step) -> Result<(), String> {
+        let kept = call(&self.supervisor, step).await;
+        let kept = kept.map_err(|error| format!("Names of services are not answered: {error}."));
+        if let Ok(Some(repair)) = &kept {
+            tracing::warn!("{repair}");
+            self.repairs.lock().insert(repair.clone());
         }
-        if let Ok(server) = self.bind(SIDE_PORT).await {
-            return Some(server);
-        }
-        let server = self.bind(0).await.ok()?;
-        let led = self.plane.lead_dns_to(server.local_addr().port()).await;
-        led.ok().map(|()| server)
+        let is_news = matches!(kept, Ok(Some(_)));
+        let outcome = port.clone().and(kept.map(drop));
+        self.outcome.send_if_modified(|known| {
+            known.replace(outcome.clone()).as_ref() != Some(&outcome) || is_news
+        });
+        outcome
     }
 
-    async fn bind(&self, port: u16) -> Result<DnsServer, String> {
-        let address = (self.plane.dns_address(), port).into();
-        let started = DnsServer::start(Arc::clone(&self.dns), address).await;
-        started.map_err(|error| {
+    async fn listen(&mut self) -> Result<(), String> {
+        let Some(port) = self.led_to else {
+            return self.bind(53).map(drop);
+        };
+        let bound = self.bind(port).or_else(|_| self.bind(0));
+        if let Ok(bound) = bound {
+            // Another try takes this port again, and no further one.
+            self.led_to = Some(bound);
+            if (bound == port && self.outcome.borrow().is_none())
+                || self.plane.lead_dns_to(bound).await.is_ok()
+            {
+                return Ok(());
+            }
+        }
+        Err("Names of services are not answered: the node's name server gets no port, or no rule that leads there.".to_owned())
+    }
+
+    fn bind(&self, port: u16) -> Result<u16, String> {
+        self.supervisor.lock().listen(port).map_err(|error| {
             let error = anyhow::Error::from(error);
             let cause = error.root_cause().downcast_ref::<std::io::Error>();
             let next = match cause.map(std::io::Error::kind) {
@@ -117,10 +168,30 @@ impl Listener {
     }
 }
 
+/// What is done with the supervisor. It may give a repair.
+type Step = fn(&mut Supervisor) -> std::io::Result<Option<String>>;
+
+async fn call(supervisor: &Arc<Mutex<Supervisor>>, step: Step) -> std::io::Result<Option<String>> {
+    let supervisor = Arc::clone(supervisor);
+    tokio::task::spawn_blocking(move || step(&mut supervisor.lock())).await?
+}
+
 impl NameServer {
-    /// Stops taking queries and waits until the sockets are closed.
-    pub(super) async fn shutdown(self) {
+    /// Lets it go on without an agent, with all that this one knew.
+    pub(super) async fn leave(self) {
+        self.end_with(Supervisor::update).await;
+    }
+
+    /// Ends it, and waits until its sockets are closed.
+    pub(super) async fn stop(self) {
+        self.end_with(|it| it.stop().map(|()| None)).await;
+    }
+
+    async fn end_with(self, last: Step) {
         drop(self.end);
         let _ = self.task.await;
+        if let Err(error) = call(&self.supervisor, last).await {
+            tracing::warn!(%error, "the name server does not follow the end of its agent");
+        }
     }
 }

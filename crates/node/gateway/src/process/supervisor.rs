@@ -1,29 +1,17 @@
 //! The agent's end: it starts, finds, replaces and ends the gateway's process.
 
-use super::control::{Channel, Order, Report, Start};
-use super::{CONTROL, NEXT, RUN};
-use crate::limits::CONTROL_TIMEOUT;
+use super::control::{Order, Report, Start};
 use crate::metrics::{self, Tally};
 use crate::ports::{Sockets, address_of, stop_listening, unbound};
 use crate::{Change, Settings};
-use std::fs::{self, DirBuilder, File};
+use pontoon_detached::{Channel, Home};
 use std::io::{self, ErrorKind};
-use std::net::Shutdown;
-use std::os::fd::{AsRawFd as _, OwnedFd};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
-use std::os::unix::net::{UnixListener, UnixStream};
-use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
-
-/// This program, even if its file was replaced.
-const PROGRAM: &str = "/proc/self/exe";
 
 /// Controls the gateway of one directory. Its methods block. Dropping it leaves the gateway running.
 #[derive(Debug)]
 pub struct Supervisor {
-    directory: PathBuf,
-    subcommand: &'static str,
+    home: Home,
     settings: Settings,
     /// Sockets of the network namespace that this process has left.
     outside: Sockets,
@@ -35,8 +23,7 @@ impl Supervisor {
     #[must_use]
     pub fn new(directory: PathBuf, subcommand: &'static str, settings: Settings) -> Self {
         Self {
-            directory,
-            subcommand,
+            home: Home::new(directory, subcommand),
             settings,
             outside: Sockets::new(),
             channel: None,
@@ -58,7 +45,7 @@ impl Supervisor {
     /// Whether a gateway runs.
     #[must_use]
     pub fn finds_gateway(&self) -> bool {
-        self.connect(CONTROL).is_ok()
+        matches!(self.home.find(), Ok(Some(_)))
     }
 
     /// As [`crate::Gateway::apply`]. The first change, and the first after an error, must be whole.
@@ -71,8 +58,8 @@ impl Supervisor {
             return self.ask(&Order::Apply(change));
         }
         metrics::describe();
-        let identity = self.identity()?;
-        let mut before = self.find()?;
+        let identity = Home::identity(&self.settings)?;
+        let mut before = self.home.find()?;
         let mut sockets = Sockets::new();
         if let Some(channel) = &mut before {
             let found: String;
@@ -84,7 +71,7 @@ impl Supervisor {
         }
         let mut channel = self.start(identity, sockets)?;
         let (report, _): (Report, _) = channel.ask(&Order::Apply(change))?;
-        fs::rename(self.directory.join(NEXT), self.directory.join(CONTROL))?;
+        self.home.promote()?;
         self.channel = Some(channel);
         // The predecessor finds out now that it is replaced.
         drop(before);
@@ -112,7 +99,7 @@ impl Supervisor {
         }));
         // A gateway that was killed has left them listening.
         self.outside.values().for_each(stop_listening);
-        let removed = unless_missing(fs::remove_file(self.directory.join(CONTROL)));
+        let removed = self.home.dismiss();
         if self.channel.take().is_some() {
             Tally::default().record();
         }
@@ -124,13 +111,7 @@ impl Supervisor {
     /// # Errors
     /// Its files cannot be removed, or it does not end.
     pub fn stop(&mut self) -> io::Result<()> {
-        let channel = self.channel.take().or_else(|| self.connect(CONTROL).ok());
-        unless_missing(fs::remove_dir_all(self.directory.join(RUN)))?;
-        if let Some(Channel(mut stream)) = channel {
-            stream.shutdown(Shutdown::Write)?;
-            io::copy(&mut stream, &mut io::sink())?;
-        }
-        Ok(())
+        self.home.stop(self.channel.take())
     }
 
     fn ask(&mut self, order: &Order) -> io::Result<Vec<String>> {
@@ -143,41 +124,6 @@ impl Supervisor {
         Ok(report.problems)
     }
 
-    /// All that a running gateway cannot change.
-    fn identity(&self) -> io::Result<String> {
-        let program = fs::metadata(PROGRAM)?;
-        let network = fs::metadata("/proc/self/ns/net")?.ino();
-        let file = (program.dev(), program.ino());
-        Ok(serde_json::to_string(&(file, network, &self.settings))?)
-    }
-
-    fn find(&self) -> io::Result<Option<Channel>> {
-        match self.connect(CONTROL) {
-            Err(error)
-                if matches!(
-                    error.kind(),
-                    ErrorKind::NotFound | ErrorKind::ConnectionRefused
-                ) =>
-            {
-                Ok(None)
-            }
-            found => found.map(Some),
-        }
-    }
-
-    fn connect(&self, name: &str) -> io::Result<Channel> {
-        let stream = self.at(name, UnixStream::connect)?;
-        stream.set_read_timeout(Some(CONTROL_TIMEOUT))?;
-        stream.set_write_timeout(Some(CONTROL_TIMEOUT))?;
-        Ok(Channel(stream))
-    }
-
-    /// The path of a socket has at most 107 bytes, and the directory's may be longer.
-    fn at<T>(&self, name: &str, open: fn(String) -> io::Result<T>) -> io::Result<T> {
-        let directory = File::open(&self.directory)?;
-        open(format!("/proc/self/fd/{}/{name}", directory.as_raw_fd()))
-    }
-
     fn start(&self, identity: String, mut sockets: Sockets) -> io::Result<Channel> {
         sockets.retain(|port, socket| {
             address_of(socket).is_some_and(|bound| match self.settings.ports.get(port) {
@@ -188,34 +134,7 @@ impl Supervisor {
         for (port, socket) in &self.outside {
             sockets.entry(*port).or_insert(socket.try_clone()?);
         }
-        DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(self.directory.join(RUN))?;
-        unless_missing(fs::remove_file(self.directory.join(NEXT)))?;
-        let listener = self.at(NEXT, UnixListener::bind)?;
-        let mut channel = self.connect(NEXT)?;
-        let errors = File::options()
-            .create(true)
-            .append(true)
-            .open(self.directory.join("error.log"))?;
-        let mut child = Command::new(PROGRAM)
-            .arg0("pontoon")
-            .arg(self.subcommand)
-            // For people who read the list of processes.
-            .arg(&self.directory)
-            .current_dir(&self.directory)
-            // The agent's environment can hold a join token.
-            .env_clear()
-            .envs(
-                std::env::vars_os()
-                    .filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"PONTOON_")),
-            )
-            .stdin(OwnedFd::from(listener))
-            .stdout(Stdio::null())
-            .stderr(errors)
-            .spawn()?;
-        std::thread::Builder::new().spawn(move || child.wait())?;
+        let mut channel = self.home.start()?;
         channel.send(
             &Start {
                 identity,
@@ -224,12 +143,5 @@ impl Supervisor {
             &sockets,
         )?;
         Ok(channel)
-    }
-}
-
-fn unless_missing(removed: io::Result<()>) -> io::Result<()> {
-    match removed {
-        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
-        other => other,
     }
 }

@@ -150,3 +150,17 @@ async fn a_taken_port_is_explained_and_a_port_is_open_only_while_it_has_a_site()
         has(&hear(&mut stream, "request\n").await, "404 Not");
     }
 }
+
+#[tokio::test]
+async fn a_listener_that_another_program_has_closed_is_opened_again() {
+    let pod = echo("a").await;
+    let gateway = serving(vec![rule("/", vec![])], &[pod.address]);
+    gateway.with_ports(|ports| {
+        ports
+            .sockets
+            .values()
+            .for_each(crate::ports::stop_listening)
+    });
+    assert_eq!(gateway.apply(Change::default()), [""; 0]);
+    has(&gateway.get("/").await, "<a>");
+}

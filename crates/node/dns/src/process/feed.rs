@@ -1,0 +1,186 @@
+//! The agent's copy of the names, and what of it the server has not been told yet.
+
+use crate::entry::Entry;
+use crate::handler::Dns;
+use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use tokio::sync::Notify;
+
+/// A service's namespace and name.
+type Key = (String, String);
+
+/// Takes changes without blocking. A [`super::Supervisor`] passes them on.
+#[derive(Debug, Default)]
+pub struct Feed {
+    state: Mutex<State>,
+    changed: Notify,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    services: Tracked<Key, Entry>,
+    /// The search domains of each pod.
+    clients: Tracked<IpAddr, Vec<String>>,
+    /// Until then, a server that runs already may know more.
+    is_complete: bool,
+    is_all_due: bool,
+}
+
+/// A map that knows which of its keys have changed.
+#[derive(Debug)]
+struct Tracked<K, V> {
+    values: BTreeMap<K, V>,
+    dirty: BTreeSet<K>,
+}
+
+/// What a server is told. `None` removes.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct Change {
+    services: Vec<(Key, Option<Entry>)>,
+    clients: Vec<(IpAddr, Option<Vec<String>>)>,
+    /// Whether all that it does not name is gone.
+    is_all: bool,
+}
+
+impl Feed {
+    /// As [`Dns::observe`].
+    pub fn observe(&self, service: &Service, slices: &[EndpointSlice]) {
+        let metadata = &service.metadata;
+        if let Some(key) = metadata.namespace.clone().zip(metadata.name.clone()) {
+            let entry = Entry::of(service, slices);
+            self.change(|state| state.services.set(key, entry));
+        }
+    }
+
+    /// As [`Dns::remove`].
+    pub fn remove(&self, namespace: &str, name: &str) {
+        self.change(|state| state.services.set((namespace.into(), name.into()), None));
+    }
+
+    /// As [`Dns::set_client`], and with `None` as [`Dns::remove_client`].
+    pub fn set_client(&self, ip: IpAddr, searches: Option<&[String]>) {
+        self.change(|state| state.clients.set(ip, searches.map(Vec::from)));
+    }
+
+    /// Says that every service that exists has been named.
+    pub fn complete(&self) {
+        self.change(|state| {
+            state.is_all_due |= !std::mem::replace(&mut state.is_complete, true);
+            state.is_all_due
+        });
+    }
+
+    /// Returns when there may be something to pass on.
+    pub async fn changed(&self) {
+        self.changed.notified().await;
+    }
+
+    fn change(&self, edit: impl FnOnce(&mut State) -> bool) {
+        if edit(&mut self.state.lock()) {
+            self.changed.notify_one();
+        }
+    }
+
+    /// What has changed since the last call, or with `all` everything.
+    pub(super) fn take(&self, all: bool) -> Change {
+        let mut state = self.state.lock();
+        let all = std::mem::take(&mut state.is_all_due) || all;
+        Change {
+            services: state.services.take(all),
+            clients: state.clients.take(all),
+            is_all: all && state.is_complete,
+        }
+    }
+}
+
+impl<K, V> Default for Tracked<K, V> {
+    fn default() -> Self {
+        Self {
+            values: BTreeMap::new(),
+            dirty: BTreeSet::new(),
+        }
+    }
+}
+
+impl<K: Ord + Clone, V: PartialEq + Clone> Tracked<K, V> {
+    /// Returns whether that is news. A removal always is: the server may have known the key earlier.
+    fn set(&mut self, key: K, value: Option<V>) -> bool {
+        match value {
+            Some(value) if self.values.get(&key) == Some(&value) => return false,
+            Some(value) => self.values.insert(key.clone(), value),
+            None => self.values.remove(&key),
+        };
+        self.dirty.insert(key);
+        true
+    }
+
+    fn take(&mut self, all: bool) -> Vec<(K, Option<V>)> {
+        let mut keys = std::mem::take(&mut self.dirty);
+        if all {
+            keys.extend(self.values.keys().cloned());
+        }
+        let entry = |key| {
+            let value = self.values.get(&key).cloned();
+            (key, value)
+        };
+        keys.into_iter().map(entry).collect()
+    }
+}
+
+impl Change {
+    pub(super) fn apply(self, dns: &Dns) {
+        if self.is_all {
+            let keys = self.services.iter().map(|(key, _)| (&*key.0, &*key.1));
+            dns.retain(&keys.collect());
+            dns.retain_clients(&self.clients.iter().map(|(ip, _)| *ip).collect());
+        }
+        for ((namespace, name), entry) in self.services {
+            match entry.map(|entry| dns.upsert(&entry)) {
+                Some(Ok(())) => {}
+                Some(Err(error)) => eprintln!("service {namespace}/{name} has no names: {error}"),
+                None => dns.remove(&namespace, &name),
+            }
+        }
+        for (ip, searches) in self.clients {
+            dns.set_client(ip, &searches.unwrap_or_default());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use serde_json::json;
+
+    fn observe(feed: &Feed, name: &str, address: &str) {
+        let metadata = json!({"namespace": "shop", "name": name});
+        let service = json!({"metadata": metadata, "spec": {"clusterIP": address}});
+        feed.observe(&serde_json::from_value(service).unwrap(), &[]);
+    }
+
+    #[test]
+    fn only_news_is_passed_on_and_unnamed_services_go_only_when_all_were_named() {
+        let feed = Feed::default();
+        let taken = |all| {
+            let change = feed.take(all);
+            let names = change.services.into_iter().map(|((_, name), _)| name);
+            (names.collect::<String>(), change.is_all)
+        };
+        observe(&feed, "a", "10.96.0.2");
+        observe(&feed, "b", "10.96.0.3");
+        assert_eq!(taken(true), ("ab".into(), false));
+        observe(&feed, "a", "10.96.0.2");
+        observe(&feed, "b", "10.96.0.4");
+        feed.remove("shop", "c");
+        assert_eq!(taken(false), ("bc".into(), false));
+        feed.complete();
+        assert_eq!(taken(false), ("ab".into(), true));
+        feed.complete();
+        assert_eq!(taken(false), (String::new(), false));
+    }
+}
