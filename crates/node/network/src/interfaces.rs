@@ -171,7 +171,7 @@ impl Interfaces {
 }
 
 /// Whether it is named as the link of a pod or the tunnel of a node, of any cluster.
-fn is_ours(link: &str) -> bool {
+pub(crate) fn is_ours(link: &str) -> bool {
     [("p", 14), ("vx", 6)].into_iter().any(|(prefix, count)| {
         let digits = link.strip_prefix(prefix).unwrap_or_default();
         digits.len() == count && digits.bytes().all(|digit| digit.is_ascii_hexdigit())

@@ -27,6 +27,7 @@ pub(crate) mod netlink;
 mod nfnetlink;
 mod openings;
 pub(crate) mod plumbing;
+mod predecessor;
 mod prober;
 mod programs;
 mod remote;
@@ -119,6 +120,8 @@ pub struct LinuxDataplane {
     opened: Mutex<BTreeMap<Firewall, Opened>>,
     /// The pods whose network was complete and is still wanted. Only theirs is repaired.
     built: Arc<Mutex<BTreeSet<String>>>,
+    /// The links of pods that must limit what they send.
+    shaped: Mutex<BTreeSet<String>>,
     keeper: tokio::sync::Mutex<Keeper>,
     faults: Mutex<Option<Faults>>,
 }
@@ -142,12 +145,12 @@ impl LinuxDataplane {
     pub async fn start(config: Config) -> Result<Self, DataplaneError> {
         let names = Names::new(&config.instance, &config.state_dir)?;
         check(&config)?;
-        let nft = Nft::find()?;
+        // Without `nft` a node still runs pods with `hostNetwork`.
+        let nft = Nft::find()
+            .or_else(|missing| predecessor::refuse(&config, &names, false).and(Err(missing)))?;
         let listen = |error| failed("listen for changes of the machine's network", error);
         let journal = Arc::new(Mutex::new(Journal::open(names.clone()).map_err(listen)?));
         let keeper = Keeper::new(Notices::open().map_err(listen)?);
-        std::fs::create_dir_all(names.netns_dir())
-            .map_err(|error| failed("make the state directory", error))?;
         let ledger = Ledger::open(config.state_dir.join(LEDGER), config.pods)?;
         let node = Arc::new(Mutex::new(
             Netlink::open().map_err(|error| failed("open the routing socket", error))?,
@@ -197,6 +200,7 @@ impl LinuxDataplane {
             mtu,
             opened: Mutex::default(),
             built: Arc::default(),
+            shaped: Mutex::default(),
             keeper: keeper.into(),
             faults: Mutex::default(),
         };
@@ -206,6 +210,8 @@ impl LinuxDataplane {
 
     async fn take_over(&self, host_ports: Wanted) -> Result<(), DataplaneError> {
         self.meet_others().await?;
+        std::fs::create_dir_all(self.names.netns_dir())
+            .map_err(|error| failed("make the state directory", error))?;
         self.prepare_node()?;
         self.turn_forwarding_on()?;
         self.sweep()?;
@@ -222,7 +228,7 @@ impl LinuxDataplane {
         let built = ledger.iter().map(|(uid, _)| uid).filter(is_there);
         self.built.lock().extend(built.map(str::to_owned));
         metrics::pods_count(ledger.iter().count());
-        Ok(())
+        self.find_shaped()
     }
 
     /// Refuses to serve what another data plane on this machine serves. Both would answer for the
@@ -230,7 +236,9 @@ impl LinuxDataplane {
     /// only our own earlier table has are given up.
     async fn meet_others(&self) -> Result<(), DataplaneError> {
         let own = self.names.table();
-        for table in self.nft.tables().await? {
+        let tables = self.nft.tables().await?;
+        let has_table = tables.contains(&own);
+        for table in tables {
             if !table.starts_with(TABLE_PREFIX) {
                 continue;
             }
@@ -247,7 +255,7 @@ impl LinuxDataplane {
                 }
             }
         }
-        Ok(())
+        predecessor::refuse(&self.config, &self.names, has_table)
     }
 
     /// Takes away the node's addresses in a pod range that it had before. Another node may have it.
@@ -504,6 +512,7 @@ impl LinuxDataplane {
             return Ok(());
         };
         self.built.lock().remove(uid);
+        self.shaped.lock().remove(&self.names.link(uid));
         if host_ports(&self.names, uid, &lease).is_some() {
             self.change_rules(Wanted::from([(Owner::Pod(uid.to_owned()), None)]))
                 .await?;
@@ -635,6 +644,7 @@ impl Dataplane for LinuxDataplane {
             given: Some(namespace),
             ..self.plan_of(uid, ip)
         };
+        self.shaped.lock().remove(&plan.link);
         self.build(uid, plan, turn).await.0
     }
 
@@ -644,7 +654,10 @@ impl Dataplane for LinuxDataplane {
         let (netns, link, mtu) = (self.names.netns(uid), self.names.link(uid), self.mtu);
         tokio::task::spawn_blocking(move || plumbing::limit(&netns, &link, mtu, bandwidth))
             .await
-            .map_err(|error| failed("limit a pod's link", error.into()))?
+            .map_err(|error| failed("limit a pod's link", error.into()))??;
+        let link = bandwidth.ingress.map(|_| self.names.link(uid));
+        self.shaped.lock().extend(link);
+        Ok(())
     }
 
     fn enforces_policies(&self) -> bool {

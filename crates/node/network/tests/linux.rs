@@ -7,6 +7,8 @@
 
 #[path = "linux/bandwidth.rs"]
 mod bandwidth;
+#[path = "linux/foreign.rs"]
+mod foreign;
 #[path = "linux/isolation.rs"]
 mod isolation;
 #[path = "linux/nodes.rs"]

@@ -5,6 +5,7 @@
 //! announced, so a quiet one costs a few system calls and one more for each pod. A full round lists
 //! regardless, for the changes that the kernel does not announce.
 
+mod detours;
 mod links;
 
 use super::LinuxDataplane;
@@ -51,6 +52,7 @@ enum Area {
     Pods,
     Routes,
     Tracking,
+    Detours,
     Firewall(Firewall),
 }
 
@@ -72,6 +74,7 @@ impl Area {
             Self::Survey => "The machine's network",
             Self::Pods => "The link of a pod",
             Self::Routes => "The way to other nodes' pods",
+            Self::Detours => "The way to pods",
             Self::Tracking => "Connection tracking",
             Self::Firewall(_) => "A firewall",
         }

@@ -80,6 +80,8 @@ pub(crate) struct Link {
     pub(crate) mac: Vec<u8>,
     /// The number of the namespace in which the other end of a pair is.
     pub(crate) peer_namespace: Option<i32>,
+    /// Whether a token bucket limits what it sends.
+    pub(crate) is_shaped: bool,
 }
 
 /// The table of the node's own addresses (`RT_TABLE_LOCAL`).
@@ -265,10 +267,11 @@ fn link_of(message: &LinkMessage) -> Link {
             LinkAttribute::Mtu(mtu) => Some(*mtu),
             _ => None,
         });
-    let (mut mac, mut peer_namespace) = (Vec::new(), None);
+    let (mut mac, mut peer_namespace, mut is_shaped) = (Vec::new(), None, false);
     for attribute in &message.attributes {
         match attribute {
             LinkAttribute::Address(address) => mac.clone_from(address),
+            LinkAttribute::Qdisc(kind) => is_shaped = kind == "tbf",
             LinkAttribute::LinkNetNsId(id) => peer_namespace = Some(*id),
             _ => {}
         }
@@ -276,6 +279,7 @@ fn link_of(message: &LinkMessage) -> Link {
     Link {
         mac,
         peer_namespace,
+        is_shaped,
         index: message.header.index,
         name: name.unwrap_or_default(),
         up: message

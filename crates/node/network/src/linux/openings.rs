@@ -25,6 +25,7 @@ use super::programs::Nft;
 use crate::dataplane::DataplaneError;
 use ipnet::Ipv4Net;
 
+mod drops;
 mod firewalld;
 mod legacy;
 
@@ -80,6 +81,8 @@ struct Gate {
     asks_docker_user: bool,
     /// Its rules that have a comment: what deletes each, and the comment.
     commented: Vec<(String, String)>,
+    /// All its rules as `nft` lists them. Empty for legacy iptables.
+    rules: Vec<Value>,
 }
 
 /// What pods need opened.
@@ -156,6 +159,11 @@ impl Openings {
                 true => Ok(()),
                 false => nft.run(&script).await,
             };
+            // Where rules of ours were just put first, none is ahead of them.
+            let was_shut = targets.contains(chain) && !script.is_empty();
+            if !was_shut && opened.failure.is_none() {
+                opened.failure = self.drop_ahead(gate);
+            }
             match result {
                 _ if !targets.contains(chain) => {}
                 Ok(()) => {
@@ -184,6 +192,24 @@ impl Openings {
             }
         }
         Ok(())
+    }
+
+    /// A rule that drops packets between pods before one of ours accepts them. It stays, because
+    /// somebody may have put it there on purpose.
+    fn drop_ahead(&self, gate: &Gate) -> Option<String> {
+        let own = format!("{} ", self.instance);
+        let is_ours = |rule: &Value| {
+            rule["comment"]
+                .as_str()
+                .is_some_and(|it| it.starts_with(&own))
+        };
+        let ahead = gate.rules.iter().take_while(|rule| !is_ours(rule));
+        let rule = drops::first(ahead, self.pods).filter(|_| gate.hook == Hook::Forward)?;
+        let (chain, handle) = (&gate.chain, &rule["handle"]);
+        Some(format!(
+            "The rule with handle {handle} in the chain {chain} of a firewall drops packets between pods. \
+             Next: run `nft -a list chain {chain}` on the node"
+        ))
     }
 
     async fn open_legacy(&self, opened: &mut Opened) -> Result<(), DataplaneError> {
@@ -338,6 +364,7 @@ fn gate(chain: String, hook: Hook, drops: bool, items: &[Value]) -> Gate {
     Gate {
         asks_docker_user: rules().any(asks),
         commented: rules().filter_map(commented).collect(),
+        rules: rules().cloned().collect(),
         drops: drops || rules().any(refuses_all),
         hook,
         chain,
@@ -349,12 +376,11 @@ fn gate(chain: String, hook: Hook, drops: bool, items: &[Value]) -> Gate {
 fn refuses_all(rule: &Value) -> bool {
     let steps = rule.get("expr").and_then(Value::as_array);
     let steps = steps.map(Vec::as_slice).unwrap_or_default();
-    let refuses = |step: &Value| {
-        let by_iptables = step.pointer("/xt/name").and_then(Value::as_str) == Some("REJECT");
-        step.get("drop").is_some() || step.get("reject").is_some() || by_iptables
-    };
     let counts = |step: &Value| step.get("counter").is_some() || step.get("log").is_some();
-    steps.iter().any(refuses) && steps.iter().all(|step| refuses(step) || counts(step))
+    steps.iter().any(drops::refuses)
+        && steps
+            .iter()
+            .all(|step| drops::refuses(step) || counts(step))
 }
 
 /// Where rules of ours belong.
@@ -389,6 +415,7 @@ mod tests {
             chain: chain.into(),
             hook: Hook::Forward,
             drops: true,
+            rules: Vec::new(),
             asks_docker_user,
             commented: commented
                 .iter()
@@ -496,7 +523,8 @@ mod tests {
             json!({"rule": {"handle": 3, "expr": [{"counter": null}, {"jump": {"target": "DOCKER-USER"}}]}}),
             json!({"rule": {"handle": 4, "comment": "c", "expr": []}}),
         ];
-        let gate = gate(DOCKER_FORWARD.into(), Hook::Forward, true, &items);
+        let mut gate = gate(DOCKER_FORWARD.into(), Hook::Forward, true, &items);
+        assert_eq!(std::mem::take(&mut gate.rules).len(), 2);
         assert_eq!(gate, drops(DOCKER_FORWARD, true, &[(4, "c")]));
     }
 

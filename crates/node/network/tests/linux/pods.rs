@@ -371,3 +371,29 @@ fn two_data_planes_on_one_machine_serve_no_address_both() {
         third.teardown().await.unwrap();
     });
 }
+
+#[test]
+fn a_node_does_not_start_beside_the_pods_of_another_directory_whose_rules_are_gone() {
+    isolated(test_name!(), |dir| async move {
+        let next = || Config {
+            instance: "next".to_owned(),
+            ..config(&dir.join("next"))
+        };
+        let refusal = async || {
+            output_of("nft", &["flush", "ruleset"]);
+            LinuxDataplane::start(next()).await.unwrap_err().to_string()
+        };
+        let first = start(&dir.join("first")).await;
+        for _ in 0..2 {
+            assert!(refusal().await.contains("its route of 10.96.0.0/16"));
+        }
+        attach(&first, "a").await;
+        std::fs::create_dir_all(dir.join("next/netns")).unwrap();
+        assert!(refusal().await.contains("of a pod in 10.244.0.0/24"));
+        drop(first);
+        // An emptied directory keeps its instance, and that removes its own pods.
+        let emptied = start(&dir.join("emptied")).await;
+        emptied.teardown().await.unwrap();
+        LinuxDataplane::start(next()).await.unwrap();
+    });
+}

@@ -32,6 +32,8 @@ enum Damage {
     Unrouted,
     /// Its link does not carry the loopback addresses of its host ports.
     Unbound,
+    /// Its link has lost its limit of bandwidth.
+    Unshaped,
 }
 
 struct Damaged {
@@ -52,6 +54,7 @@ impl Damage {
             Self::Unmounted => ("network namespace", "was unmounted. It is mounted again"),
             Self::Unlinked => ("link", "was removed. It is made again"),
             Self::Unrouted | Self::Unbound => ("link or route", "was changed. It is set again"),
+            Self::Unshaped => ("limit of bandwidth", "was removed. It is set again"),
         };
         let each = if pods.len() == 1 {
             "pod"
@@ -64,16 +67,23 @@ impl Damage {
 
 impl LinuxDataplane {
     pub(super) async fn keep_links(&self, keeper: &mut Keeper, depth: Depth) {
-        let is_failing = AREAS.iter().any(|area| keeper.failed_rounds(*area) > 0);
+        let mut areas = AREAS.into_iter().chain([Area::Detours]);
+        let is_failing = areas.any(|area| keeper.failed_rounds(area) > 0);
         let has_repaired = std::mem::take(&mut keeper.has_repaired);
         let is_due = keeper.notices.take() || is_failing || has_repaired || depth == Depth::Full;
         let is_refused = self.remotes.lock().refusal().is_some();
         if !is_due && !is_refused && !self.has_unannounced_damage() {
             return;
         }
-        match self.is_whole() {
-            Ok(true) => AREAS.iter().for_each(|it| keeper.note(*it, Ok(Vec::new()))),
-            Ok(false) => {
+        match self.whole() {
+            Ok(Some(survey)) => {
+                AREAS.iter().for_each(|it| keeper.note(*it, Ok(Vec::new())));
+                match self.detour(&survey) {
+                    Ok(Some(message)) => keeper.fail(Area::Detours, message),
+                    looked => keeper.note(Area::Detours, looked.map(|_| Vec::new())),
+                }
+            }
+            Ok(None) => {
                 keeper.has_repaired = true;
                 let result = self.repair_links(keeper).await;
                 keeper.note(Area::Survey, result.map(|()| Vec::new()));
@@ -90,13 +100,23 @@ impl LinuxDataplane {
         })
     }
 
-    fn is_whole(&self) -> Result<bool, DataplaneError> {
+    /// The machine's network, if nothing of ours is missing in it.
+    fn whole(&self) -> Result<Option<Survey>, DataplaneError> {
         let remotes = self.remotes.lock();
         let survey = survey()?;
-        Ok(self.has_addresses(&survey)
+        let is_whole = self.has_addresses(&survey)
             && !(self.uplink_forwarding(&survey)).map_or(Ok(false), |it| it.is_low())?
             && remotes.is_whole(&survey)?
-            && self.damaged(&survey).is_empty())
+            && self.damaged(&survey).is_empty();
+        Ok(is_whole.then_some(survey))
+    }
+
+    /// Takes the limits of bandwidth that an earlier process has set as wanted.
+    pub(in crate::linux) fn find_shaped(&self) -> Result<(), DataplaneError> {
+        let links = survey()?.links.into_values();
+        let own = links.filter(|it| it.is_shaped && it.name.starts_with(self.names.link_prefix()));
+        self.shaped.lock().extend(own.map(|link| link.name));
+        Ok(())
     }
 
     /// Looks again while no pod is worked on: the first look may have seen work in progress.
@@ -169,6 +189,11 @@ impl LinuxDataplane {
                 (Some(_), false) => Damage::Unmounted,
                 (Some(link), true) if !is_routed(link, lease, survey) => Damage::Unrouted,
                 (Some(_), true) if self.is_unbound(uid, lease) => Damage::Unbound,
+                (Some(link), true)
+                    if !link.is_shaped && self.shaped.lock().contains(&link.name) =>
+                {
+                    Damage::Unshaped
+                }
                 (Some(_), true) => return None,
             };
             Some(Damaged {
@@ -205,9 +230,13 @@ impl LinuxDataplane {
                     self.built.lock().remove(uid);
                     &mut keeper.untold.lost
                 }
-                Damage::Unlinked | Damage::Unbound => &mut keeper.untold.relinked,
+                Damage::Unlinked | Damage::Unbound | Damage::Unshaped => {
+                    &mut keeper.untold.relinked
+                }
                 Damage::Unmounted | Damage::Unrouted => continue,
             };
+            // The agent sets the limit again.
+            self.shaped.lock().remove(&self.names.link(uid));
             let uid = PodUid::new(uid);
             if !list.contains(&uid) {
                 list.push(uid);

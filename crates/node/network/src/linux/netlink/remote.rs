@@ -46,10 +46,26 @@ pub(crate) struct NodeRoute {
 impl Netlink {
     /// The way that a packet to `address` takes; an error when there is none.
     pub(crate) fn way_to(&mut self, address: Ipv4Addr) -> io::Result<Way> {
+        self.look_up(lookup(address))
+    }
+
+    /// The same for a packet that comes from `source` through the interface `index`.
+    pub(crate) fn way_from(
+        &mut self,
+        (source, index): (Ipv4Addr, u32),
+        address: Ipv4Addr,
+    ) -> io::Result<Way> {
+        let mut route = lookup(address);
+        route.header.source_prefix_length = 32;
+        route.attributes.extend([
+            RouteAttribute::Source(RouteAddress::Inet(source)),
+            RouteAttribute::Iif(index),
+        ]);
+        self.look_up(route)
+    }
+
+    fn look_up(&mut self, route: RouteMessage) -> io::Result<Way> {
         self.sequence += 1;
-        let route = RouteMessageBuilder::<Ipv4Addr>::new()
-            .destination_prefix(address, 32)
-            .build();
         let mut bytes = Vec::new();
         let message = RouteNetlinkMessage::GetRoute(route);
         append(&mut bytes, message, NLM_F_REQUEST, self.sequence);
@@ -94,6 +110,11 @@ impl Netlink {
             })
             .collect())
     }
+}
+
+fn lookup(address: Ipv4Addr) -> RouteMessage {
+    let route = RouteMessageBuilder::<Ipv4Addr>::new();
+    route.destination_prefix(address, 32).build()
 }
 
 /// The address that a VXLAN interface sends from, if an attribute of a link says so.

@@ -28,6 +28,8 @@ pub(crate) struct Survey {
     pub(crate) addresses: BTreeSet<(u32, IpAddr)>,
     /// Routes of the main table.
     pub(crate) routes: BTreeSet<(u32, Ipv4Net)>,
+    /// Where the routes of other programs' tables lead.
+    pub(crate) elsewhere: BTreeSet<Ipv4Net>,
     /// Networks whose addresses are the node's own.
     pub(crate) local: BTreeSet<Ipv4Net>,
     /// Permanent neighbours.
@@ -61,7 +63,8 @@ impl Survey {
                 match route.header.table {
                     LOCAL_TABLE if way.local => survey.local.insert(to),
                     RouteHeader::RT_TABLE_MAIN => survey.routes.insert((way.index, to)),
-                    _ => continue,
+                    LOCAL_TABLE => continue,
+                    _ => survey.elsewhere.insert(to),
                 };
             }
         }
@@ -89,7 +92,9 @@ impl Notices {
             libc::RTNLGRP_NEIGH,
             libc::RTNLGRP_IPV4_IFADDR,
             libc::RTNLGRP_IPV4_ROUTE,
+            libc::RTNLGRP_IPV4_RULE,
             libc::RTNLGRP_IPV4_NETCONF,
+            libc::RTNLGRP_TC,
         ] {
             socket.add_membership(group)?;
         }

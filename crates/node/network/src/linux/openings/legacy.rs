@@ -90,6 +90,7 @@ fn gates(listing: &str) -> Vec<Gate> {
         Some(Gate {
             chain: full.to_owned(),
             hook,
+            rules: Vec::new(),
             drops: policy.starts_with("DROP") || rules().any(refuses_all),
             asks_docker_user: rules().any(|rule| rule.ends_with("-j DOCKER-USER")),
             commented: rules()
