@@ -15,7 +15,7 @@ use crate::gateways::GatewayController;
 use crate::job::JobController;
 use crate::load_balancers::LoadBalancers;
 use crate::namespaces::NamespaceController;
-use crate::node_health::{NodeHealthController, SuspicionController};
+use crate::node_health::{NodeHealthController, SilenceController, SuspicionController};
 use crate::owners::GarbageCollector;
 use crate::pods::PodCleanup;
 use crate::policy_status::PolicyStatus;
@@ -43,6 +43,7 @@ pub fn of_cluster(root_certificate: String) -> Vec<Box<dyn Controller>> {
     let mut controllers = all();
     controllers.push(Box::new(LocalApiServices));
     controllers.push(Box::new(SuspicionController));
+    controllers.push(Box::new(SilenceController));
     controllers.push(Box::new(RootCaPublisher::new(root_certificate)));
     controllers
 }

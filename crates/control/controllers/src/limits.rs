@@ -85,6 +85,20 @@ pub const SUSPICION_POLL: Duration = Duration::from_millis(200);
 /// The same for a node that has long been silent without a suspicion, and during a mass loss.
 pub const SUSPICION_REVIEW: Duration = Duration::from_secs(1);
 
+/// Silence after which an agent with witnesses is called silent. It has missed ten signs of life,
+/// and a restart takes less.
+pub const AGENT_SILENCE: Duration = Duration::from_secs(5);
+
+/// The same for the only node of a cluster, which gives a sign of life every four seconds.
+pub const AGENT_SILENCE_ALONE: Duration = Duration::from_secs(10);
+
+/// The same for an agent that this leader has never heard. One whose server has died needs up to 15
+/// seconds to find another.
+pub const AGENT_SILENCE_NEW_LEADER: Duration = Duration::from_secs(20);
+
+/// Nodes that are called silent at a time. More tell a person nothing new.
+pub const SILENT_AGENTS_COUNT: usize = 10;
+
 /// By how much a witness may have lost a node before the servers did. A machine that shuts down
 /// loses its links one after the other; a longer lead means that probes are filtered.
 pub const WITNESS_LEAD: Duration = Duration::from_secs(10);

@@ -8,8 +8,10 @@
 //! further pods only, until most are back.
 //!
 //! [`SuspicionController`] acts much sooner, but does only what can be taken back.
+//! [`SilenceController`] only tells.
 
 mod eviction;
+mod silence;
 mod survey;
 pub(crate) mod suspicion;
 mod taints;
@@ -25,11 +27,12 @@ use k8s_openapi::api::core::v1::{Node, NodeCondition};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::Part;
 use pontoon_state::{Change, Key, Object, View};
-use serde_json::json;
+use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
 pub(crate) use eviction::stays_on_lost_node;
+pub use silence::SilenceController;
 pub use survey::Survey;
 pub use timing::Timing;
 pub use witnesses::{Reach, SuspicionController};
@@ -87,9 +90,7 @@ impl Controller for NodeHealthController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(RESOURCE, None)
-            .map(|object| object.key.clone())
-            .collect()
+        keys_of_nodes(view)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -128,6 +129,37 @@ impl Controller for NodeHealthController {
             .insert(0, taints::write(object, &changed.taints)?);
         Ok(plan)
     }
+}
+
+fn keys_of_nodes(view: &View) -> Vec<Key> {
+    let nodes = view.list(RESOURCE, None);
+    nodes.map(|node| node.key.clone()).collect()
+}
+
+fn wake_node(change: &Change, wake: &mut dyn FnMut(Key)) {
+    let key = &change.object().key;
+    if &*key.resource == RESOURCE {
+        wake(key.clone());
+    }
+}
+
+/// Sets or removes the condition of a type.
+fn write_condition(
+    node: &Arc<Object>,
+    kind: &str,
+    condition: Option<Value>,
+) -> Result<Intent, PlanError> {
+    let mut object = node.value()?;
+    let stored = object["status"]["conditions"].as_array();
+    let others = stored.into_iter().flatten().filter(|it| it["type"] != kind);
+    // Scripts take the last condition for Ready.
+    let all: Vec<_> = condition.into_iter().chain(others.cloned()).collect();
+    object["status"]["conditions"] = all.into();
+    Ok(Intent::Update {
+        base: node.clone(),
+        object,
+        part: Part::Status,
+    })
 }
 
 /// How long a node has been silent under this leadership.

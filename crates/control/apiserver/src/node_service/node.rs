@@ -177,7 +177,17 @@ fn refresh(node: &mut Value, sent: &Value) {
 /// Ready stays in the last place if the agent sends it there, because scripts look for it there.
 fn merge_node_conditions(node: &mut Value, sent: &[Value]) {
     let stored = &mut node["status"]["conditions"];
-    merge_conditions(stored, sent);
+    // An agent that connects does not know since when a condition holds.
+    let mut sent = sent.to_vec();
+    for condition in sent.iter_mut().filter(|it| it.is_object()) {
+        let is_same =
+            |it: &&Value| it["type"] == condition["type"] && it["status"] == condition["status"];
+        let same = stored.as_array().into_iter().flatten().find(is_same);
+        if let Some(since) = same.and_then(|it| it.get("lastTransitionTime")) {
+            condition["lastTransitionTime"] = since.clone();
+        }
+    }
+    merge_conditions(stored, &sent);
     if let Some(list) = stored.as_array_mut()
         && sent.last().is_some_and(|last| last["type"] == "Ready")
     {

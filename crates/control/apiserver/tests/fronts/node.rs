@@ -451,6 +451,35 @@ async fn conditions_change_by_heartbeat_and_events_count_up() {
 }
 
 #[tokio::test]
+async fn the_time_of_a_transition_changes_only_with_the_status() {
+    let (server, front) = cluster().await;
+    let created = front
+        .create(&pods(), "", "", &pod("p", "n1"), false)
+        .await
+        .unwrap();
+    for (status, sent, kept) in [("False", 1, 1), ("False", 2, 1), ("True", 3, 3)] {
+        let time = |day| format!("2026-01-0{day}T00:00:00Z");
+        let mut agent = Agent::start(&server, "n1").await;
+        agent.synced().await;
+        let conditions =
+            json!([{"type": "DiskPressure", "status": status, "lastTransitionTime": time(sent)}]);
+        let conditions = conditions.to_string().into();
+        agent
+            .send(Up::Heartbeat(wire::Heartbeat { conditions }))
+            .await;
+        agent
+            .report(&created, json!({"phase": "Running"}), false)
+            .await;
+        agent.acked().await;
+        let nodes = Collection::core("nodes", "");
+        let stored = front.get(&nodes, "n1", "").await.unwrap();
+        let mut conditions = stored["status"]["conditions"].as_array().unwrap().iter();
+        let pressure = conditions.find(|it| it["type"] == "DiskPressure").unwrap();
+        assert_eq!(pressure["lastTransitionTime"], time(kept));
+    }
+}
+
+#[tokio::test]
 async fn a_newer_session_ends_the_older() {
     let (server, _) = cluster().await;
     let mut older = Agent::start(&server, "n1").await;

@@ -6,6 +6,7 @@ use crate::controller::Context;
 use k8s_openapi::api::core::v1::Node;
 use pontoon_state::{Object, View};
 use std::cell::OnceCell;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// As few as this may always be given up (Kubernetes' `ComputeZoneState`).
@@ -19,6 +20,7 @@ const DISRUPTION_PERCENT: usize = 55;
 pub struct Survey {
     disrupted: OnceCell<bool>,
     mass_loss: OnceCell<bool>,
+    silent_agents: OnceCell<Vec<Arc<str>>>,
 }
 
 impl Survey {
@@ -31,7 +33,13 @@ impl Survey {
             .get_or_init(|| most_are_unwell(view, context, |_| patience))
     }
 
-    /// The same in the seconds of a suspicion, for the nodes that can be suspected.
+    /// See [`super::silence::due`].
+    pub(super) fn silent_agents(&self, view: &View, context: &Context<'_>) -> &[Arc<str>] {
+        self.silent_agents
+            .get_or_init(|| silence::due(view, context))
+    }
+
+    /// [`Survey::is_disrupted`] in the seconds of a suspicion, for the nodes that can be suspected.
     pub(crate) fn is_mass_loss(&self, view: &View, context: &Context<'_>) -> bool {
         let timing = context.liveness.timing();
         let patience = |node: &Object| match timing.suspect {

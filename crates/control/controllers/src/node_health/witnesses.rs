@@ -5,14 +5,13 @@
 //! each plan says when the answer can be another.
 
 use super::suspicion::{FLAPPING, SUSPECTED, Suspicion, left};
-use super::{RESOURCE, silence};
-use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
+use super::{keys_of_nodes, silence, wake_node, write_condition};
+use crate::controller::{Context, Controller, EventType, Plan, PlanError};
 use crate::glance::mentions;
 use crate::limits::{
     FLAP_WINDOW, RETURN_WAIT, RETURN_WAIT_FLAPPING, SUSPICION_POLL, SUSPICION_REVIEW, WITNESS_LEAD,
 };
 use jiff::Timestamp;
-use pontoon_api::Part;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::json;
 use std::sync::Arc;
@@ -40,15 +39,11 @@ impl Controller for SuspicionController {
     }
 
     fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
-        let key = &change.object().key;
-        if &*key.resource == RESOURCE {
-            wake(key.clone());
-        }
+        wake_node(change, wake);
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let nodes = view.list(RESOURCE, None);
-        nodes.map(|node| node.key.clone()).collect()
+        keys_of_nodes(view)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -193,18 +188,8 @@ impl Case<'_> {
         if let Some(since) = suspicion.answers_since {
             condition["lastHeartbeatTime"] = time(since).into();
         }
-        let mut object = self.node.value()?;
-        let stored = object["status"]["conditions"].as_array();
-        let others = stored.into_iter().flatten().cloned();
-        // Scripts take the last condition for Ready.
-        let all = std::iter::once(condition).chain(others.filter(|it| it["type"] != SUSPECTED));
-        let all: Vec<_> = all.collect();
-        object["status"]["conditions"] = all.into();
-        self.plan.writes.push(Intent::Update {
-            base: self.node.clone(),
-            object,
-            part: Part::Status,
-        });
+        let write = write_condition(self.node, SUSPECTED, Some(condition))?;
+        self.plan.writes.push(write);
         Ok(())
     }
 }

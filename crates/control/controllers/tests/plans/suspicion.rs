@@ -2,7 +2,9 @@
 
 use crate::world::{World, ago, ask, looks_again, object, owner, workload, written};
 use pontoon_controllers::endpoints::{EndpointSliceController, EndpointsController};
-use pontoon_controllers::node_health::{NodeHealthController, Reach, SuspicionController};
+use pontoon_controllers::node_health::{
+    NodeHealthController, Reach, SilenceController, SuspicionController,
+};
 use pontoon_controllers::replica_set::ReplicaSetController;
 use pontoon_controllers::{Controller, deployment::DeploymentController};
 use serde_json::{Value, json};
@@ -143,6 +145,81 @@ fn a_suspected_node_gets_no_new_pods_and_loses_none() {
     assert_eq!(taints.len(), 1);
     assert_eq!(taints[0]["key"], "node.kubernetes.io/unreachable");
     assert_eq!(taints[0]["effect"], "NoSchedule");
+}
+
+/// The types of the conditions that a node is left with, if they are written.
+fn after_silence(world: &World, name: &str) -> Option<String> {
+    let plan = world.plan(&SilenceController, &format!("nodes//{name}"));
+    let conditions = || {
+        written(&plan, 0)["status"]["conditions"]
+            .as_array()
+            .unwrap()
+    };
+    let types = || conditions().iter().map(|it| it["type"].as_str().unwrap());
+    (!plan.writes.is_empty()).then(|| Vec::from_iter(types()).join(" "))
+}
+
+fn with_silent_agent(name: &str) -> Value {
+    let mut node = node(name);
+    let conditions = node["status"]["conditions"].as_array_mut().unwrap();
+    conditions.insert(0, json!({"type": "AgentSilent", "status": "True"}));
+    node
+}
+
+#[test]
+fn an_agent_is_called_silent_until_it_is_heard_or_its_node_is_unknown() {
+    let (marked, clear) = ("AgentSilent PodsUnreachable Ready", "PodsUnreachable Ready");
+    let with = |mut node: Value, at: usize, field: &str, value: &str| {
+        node["status"]["conditions"][at][field] = value.into();
+        node
+    };
+    let alone = || with(node("a"), 0, "reason", "NoOtherNodes");
+    let unknown = with(with_silent_agent("a"), 2, "status", "Unknown");
+    for (case, node, silent, expected) in [
+        ("it restarts", node("a"), 4, None),
+        ("it is gone", node("a"), 5, Some(marked)),
+        ("it sends seldom", alone(), 9, None),
+        ("it is alone and gone", alone(), 10, Some(marked)),
+        (
+            "it is a kubelet",
+            with(node("a"), 0, "type", "Other"),
+            40,
+            None,
+        ),
+        ("it is suspected", a("True", "NotReached", 3), 5, None),
+        (
+            "it is unknown",
+            with(node("a"), 1, "status", "Unknown"),
+            60,
+            None,
+        ),
+        ("it stays away", with_silent_agent("a"), 30, None),
+        ("it is back", with_silent_agent("a"), 0, Some(clear)),
+        ("it has become unknown", unknown, 50, Some(clear)),
+    ] {
+        let world = cluster(node, []).silent("a", silent);
+        assert_eq!(after_silence(&world, "a").as_deref(), expected, "{case}");
+    }
+}
+
+#[test]
+fn a_new_leader_waits_for_agents_to_find_it() {
+    let led = |node, seconds| cluster(node, []).never_heard("a").led_for(seconds);
+    assert_eq!(after_silence(&led(node("a"), 19), "a"), None);
+    assert!(after_silence(&led(node("a"), 20), "a").is_some());
+    assert_eq!(after_silence(&led(with_silent_agent("a"), 1), "a"), None);
+}
+
+#[test]
+fn a_mass_loss_calls_only_ten_agents_silent() {
+    let names: Vec<String> = (0..100).map(|number| format!("n{number}")).collect();
+    let nodes = names.iter().enumerate().map(|(at, name)| match at {
+        97.. => with_silent_agent(name),
+        _ => node(name),
+    });
+    let world = (names.iter()).fold(World::of(nodes), |world, name| world.silent(name, 9));
+    let writes = names.iter().filter_map(|name| after_silence(&world, name));
+    assert_eq!(writes.count(), 7);
 }
 
 fn pod(name: &str, node: &str, spec: &Value) -> Value {

@@ -33,6 +33,7 @@ pub struct World {
     silent: BTreeMap<String, Option<i64>>,
     testimony: BTreeMap<String, Vec<(String, Reach)>>,
     gone: BTreeMap<String, i64>,
+    leading_since: Timestamp,
 }
 
 impl Liveness for World {
@@ -42,7 +43,7 @@ impl Liveness for World {
     }
 
     fn leading_since(&self) -> Timestamp {
-        Timestamp::UNIX_EPOCH
+        self.leading_since
     }
 
     fn testimony(&self, node: &str) -> Vec<(String, Reach)> {
@@ -106,6 +107,12 @@ impl World {
     /// With a node that was last heard of so many seconds ago.
     pub fn silent(mut self, node: &str, seconds: i64) -> Self {
         self.silent.insert(node.to_owned(), Some(seconds));
+        self
+    }
+
+    /// The leader began so many seconds ago.
+    pub fn led_for(mut self, seconds: i64) -> Self {
+        self.leading_since = now() - SignedDuration::from_secs(seconds);
         self
     }
 

@@ -1,0 +1,119 @@
+//! The condition `AgentSilent`: it tells people that what the cluster shows of a node may be out of
+//! date, long before the node is Unknown. No controller acts on it.
+//!
+//! It is true or absent, and only a few nodes have it at a time. So a mass loss costs a few writes.
+
+use super::suspicion::Suspicion;
+use super::witnesses::is_watched;
+use super::{RESOURCE, keys_of_nodes, ready, silence, wake_node, write_condition};
+use crate::controller::{Context, Controller, Plan, PlanError};
+use crate::glance::mentions;
+use crate::limits::{
+    AGENT_SILENCE, AGENT_SILENCE_ALONE, AGENT_SILENCE_NEW_LEADER, SILENT_AGENTS_COUNT,
+    SUSPICION_POLL,
+};
+use k8s_openapi::api::core::v1::Node;
+use pontoon_state::{Change, Key, Object, View};
+use serde_json::json;
+use std::sync::Arc;
+use std::time::Duration;
+
+const AGENT_SILENT: &str = "AgentSilent";
+
+/// See the module.
+#[derive(Debug, Clone, Copy)]
+pub struct SilenceController;
+
+impl Controller for SilenceController {
+    fn name(&self) -> &'static str {
+        "node-silence-controller"
+    }
+
+    fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
+        wake_node(change, wake);
+    }
+
+    fn keys(&self, view: &View) -> Vec<Key> {
+        keys_of_nodes(view)
+    }
+
+    fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
+        let mut plan = Plan::default();
+        let Some(node) = view.get(key) else {
+            return Ok(plan);
+        };
+        let Some(left) = time_left(node, context) else {
+            return Ok(plan);
+        };
+        if is_marked(node) {
+            // A new leader has heard nobody yet, and changes nothing.
+            let is_back = !left.is_zero() && context.liveness.last_heard(&key.name).is_some();
+            if is_back || is_unknown(node) {
+                plan.writes.push(write_condition(node, AGENT_SILENT, None)?);
+            } else {
+                plan.look_again(SUSPICION_POLL);
+            }
+        } else if !left.is_zero() {
+            plan.look_again(left);
+        } else if context
+            .survey
+            .silent_agents(view, context)
+            .contains(&key.name)
+        {
+            let message = format!(
+                "The agent of node {0} sends nothing to the servers: it has stopped, or does not \
+                 reach them. Its pods may run on, but no change of them is seen or made. \
+                 Next: run `systemctl status pontoon-agent` on {0}",
+                key.name
+            );
+            let condition = json!({
+                "type": AGENT_SILENT, "status": "True", "reason": "NoHeartbeat", "message": message,
+                "lastTransitionTime": context.now.strftime("%Y-%m-%dT%H:%M:%SZ").to_string(),
+            });
+            plan.writes
+                .push(write_condition(node, AGENT_SILENT, Some(condition))?);
+        } else if !is_told_otherwise(node) {
+            plan.look_again(AGENT_SILENCE);
+        }
+        Ok(plan)
+    }
+}
+
+/// The nodes that get the condition next.
+pub(super) fn due(view: &View, context: &Context<'_>) -> Vec<Arc<str>> {
+    let nodes = || view.list(RESOURCE, None);
+    let marked = nodes().filter(|node| is_marked(node)).count();
+    let is_due = |node: &Object| {
+        time_left(node, context) == Some(Duration::ZERO)
+            && !is_marked(node)
+            && !is_told_otherwise(node)
+    };
+    let due = nodes().filter(|node| is_due(node));
+    let due = due.take(SILENT_AGENTS_COUNT.saturating_sub(marked));
+    due.map(|node| node.key.name.clone()).collect()
+}
+
+/// How much longer a node may be silent. `None` for one whose signs of life may be far apart.
+fn time_left(node: &Object, context: &Context<'_>) -> Option<Duration> {
+    let name = &node.key.name;
+    let patience = match context.liveness.last_heard(name) {
+        _ if !mentions(node, "\"PodsUnreachable\"") && !is_marked(node) => return None,
+        None => AGENT_SILENCE_NEW_LEADER,
+        Some(_) if is_watched(node) => AGENT_SILENCE,
+        Some(_) => AGENT_SILENCE_ALONE,
+    };
+    Some(patience.saturating_sub(silence(name, context)))
+}
+
+fn is_marked(node: &Object) -> bool {
+    mentions(node, "\"type\":\"AgentSilent\"")
+}
+
+fn is_unknown(node: &Object) -> bool {
+    let is_unknown = |node: Node| ready(&node).is_some_and(|ready| ready.status == "Unknown");
+    mentions(node, "\"Unknown\"") && node.decode().is_ok_and(is_unknown)
+}
+
+fn is_told_otherwise(node: &Object) -> bool {
+    is_unknown(node) || Suspicion::of(node).is_some_and(|suspicion| suspicion.holds)
+}
