@@ -324,6 +324,15 @@ async fn a_shim_is_small() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_death_of_the_zygote_ends_no_container_and_prevents_none() {
+    containers_start_after_the_zygote_got(nix::sys::signal::SIGKILL, "(zombie)").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_stopped_zygote_is_replaced() {
+    containers_start_after_the_zygote_got(nix::sys::signal::SIGSTOP, "(stopped)").await;
+}
+
+async fn containers_start_after_the_zygote_got(signal: nix::sys::signal::Signal, then: &str) {
     let case = case().await;
     let first = case.run(&Program::Forever).await;
     let state = case.subject.state_dir().to_str().unwrap();
@@ -337,10 +346,10 @@ async fn the_death_of_the_zygote_ends_no_container_and_prevents_none() {
     assert!(!zygotes.is_empty());
     for pid in zygotes {
         // A fork has its name too, and may just have ended.
-        let _ = nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), nix::sys::signal::SIGKILL);
+        let _ = nix::sys::signal::kill(nix::unistd::Pid::from_raw(pid), signal);
         let has_ended = || {
             let status = fs::read_to_string(format!("/proc/{pid}/status"));
-            status.map_or(true, |status| status.contains("(zombie)"))
+            status.map_or(true, |it| it.contains(then) || it.contains("(zombie)"))
         };
         let ended = async {
             while !has_ended() {
