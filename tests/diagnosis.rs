@@ -87,3 +87,22 @@ spec:
     assert!(told.contains("timed out waiting for"), "{told}");
     let _ = apply("mended", "60s").ok();
 }
+
+#[test]
+fn a_wait_does_not_succeed_for_a_pod_without_a_probe_that_crashes_at_once() {
+    let cluster = Cluster::start();
+    cluster.wait_for_node();
+    let apply = |name: &str, script: &str, timeout: &str| {
+        let manifest = format!(
+            "{{apiVersion: apps/v1, kind: Deployment, metadata: {{name: {name}}}, spec: {{
+              selector: {{matchLabels: {{app: {name}}}}}, template: {{metadata: {{labels: {{app: {name}}}}},
+              spec: {{terminationGracePeriodSeconds: 0,
+                containers: [{{name: main, image: host, command: [sh, -c, '{script}']}}]}}}}}}}}"
+        );
+        let words = ["apply", "-f", "-", "--wait", "--timeout", timeout];
+        cluster.call(pontoon_tests::binary(), words, &manifest)
+    };
+    let _ = apply("steady", "sleep 1000", "60s").ok();
+    let told = apply("brief", "sleep 0.2; exit 1", "3s").failed();
+    assert!(told.contains("timed out waiting for"), "{told}");
+}

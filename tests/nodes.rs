@@ -300,6 +300,10 @@ fn a_dead_machine_loses_its_traffic_and_one_without_an_agent_keeps_it() {
         both.then_some(()).ok_or(pods)
     });
     condition("two", "Suspected", "status", "");
+    condition("two", "AgentSilent", "status", "True");
+    let told = servers.pontoon(1, ["why"]).ok();
+    assert!(told.contains("Node two has a silent agent"), "{told}");
+    assert!(!told.contains("Node one is ready, but"), "{told}");
 
     servers.namespace().run("ip", "link set port3 up");
     served_by("one three two");

@@ -32,3 +32,13 @@ pub(crate) const NODE_WARNING_SECONDS: i64 = 630;
 
 /// How long a finding names the repair of a volume: as long as its event is kept.
 pub(crate) const REPAIR_TOLD_SECONDS: i64 = 3_600;
+
+/// After its time is up, an object needs a moment to go: a kill, a report and its finalizers.
+pub(crate) const DELETION_SECONDS: i64 = 5;
+
+/// How long a container without a probe must run before a wait believes in it. A wrong command or a
+/// missing setting ends most programs sooner.
+pub(crate) const TRIAL_SECONDS: i64 = 1;
+
+/// After a restart it must outlast its last run, but for no longer than this.
+pub(crate) const TRIAL_MAX_SECONDS: i64 = 10;

@@ -58,6 +58,45 @@ pub fn faults(node: &Value) -> Vec<Fault<'_>> {
     faults
 }
 
+/// [`faults`] without those that only tell of other nodes which are down. `find` gives a node by its
+/// name.
+pub fn own_faults<'a, 'b>(
+    node: &'a Value,
+    find: impl Fn(&str) -> Option<&'b Value>,
+) -> Vec<Fault<'a>> {
+    let mut faults = faults(node);
+    faults.retain(|fault| {
+        let mut peers = unreached(fault).peekable();
+        peers.peek().is_none() || !peers.all(|name| find(name).is_some_and(is_down))
+    });
+    faults
+}
+
+/// The other nodes that a fault names as out of reach.
+fn unreached<'a>(fault: &Fault<'a>) -> impl Iterator<Item = &'a str> + use<'a> {
+    let listed = fault
+        .message
+        .split_once(" does not reach the pod network of ");
+    let listed = listed.and_then(|(_, rest)| rest.split_once(". "));
+    listed.into_iter().flat_map(|(names, _)| names.split(", "))
+}
+
+/// [`own_faults`] among the cluster's nodes.
+pub(crate) fn blamed<'a>(look: &Look<'_>, node: &'a Value) -> Vec<Fault<'a>> {
+    own_faults(node, |name| look.get(NODES, "", name).flatten())
+}
+
+/// Whether what a node and its pods said last may no longer be true.
+fn is_down(node: &Value) -> bool {
+    faults(node).iter().any(|fault| fault.harm == Harm::Down)
+}
+
+/// The same for the node of a pod.
+pub(crate) fn is_down_under(look: &Look<'_>, pod: &Value) -> bool {
+    let node = look.get(NODES, "", fields::text(pod, "/spec/nodeName"));
+    node.is_some_and(|node| node.is_none_or(is_down))
+}
+
 /// What a node reports no test of the way to, such as `services`.
 pub fn untested(node: &Value) -> Vec<&'static str> {
     let absent = PATHS
@@ -72,7 +111,7 @@ fn fault(condition: &Value) -> Option<Fault<'_>> {
         return None;
     }
     let harm = match kind {
-        "Ready" | "Suspected" => Harm::Down,
+        "Ready" | "Suspected" | "AgentSilent" => Harm::Down,
         _ if MACHINE.contains(&kind) || PATHS.iter().any(|path| path.0 == kind) => Harm::Network,
         _ if rootless::is_restriction(kind) => Harm::Restriction,
         _ => Harm::Strain,
@@ -92,6 +131,7 @@ pub(crate) fn is_cut_off(node: &Value) -> bool {
     let is_silent = fields::condition(node, "Ready").is_some_and(|it| it["status"] == "Unknown");
     !is_silent
         && holds(node, "Suspected").is_none()
+        && holds(node, "AgentSilent").is_none()
         && faults(node).iter().any(|it| it.harm == Harm::Network)
 }
 
@@ -100,6 +140,7 @@ pub(crate) fn story(look: &Look<'_>, node: &Value) -> Story {
         None => Story::ill("has not reported its state yet."),
         Some(ready) if ready["status"] == "Unknown" => Story::ill("does not answer."),
         Some(_) if holds(node, "Suspected").is_some() => Story::ill("seems to be down."),
+        Some(_) if holds(node, "AgentSilent").is_some() => Story::ill("has a silent agent."),
         Some(ready) if ready["status"] != "True" => Story::ill("is not ready."),
         Some(ready) => Story::well(format!(
             "has been ready for {}.",
@@ -113,7 +154,16 @@ pub(crate) fn story(look: &Look<'_>, node: &Value) -> Story {
             format!("it reports no test of the way to {}", untested.join(", ")),
         );
     }
-    let faults = faults(node);
+    let (all, faults) = (faults(node), blamed(look, node));
+    for peer in all
+        .iter()
+        .filter(|it| !faults.contains(it))
+        .flat_map(unreached)
+    {
+        story = story.because(format!(
+            "It does not reach the pods of node {peer}, which has a fault of its own."
+        ));
+    }
     for fault in &faults {
         if fault.harm != Harm::Restriction {
             story = story.but(format!("is ready, but has {}.", fault.condition));
@@ -168,9 +218,12 @@ pub(crate) fn under(look: &Look<'_>, mut story: Story, pod: &Value) -> Story {
         }
         None => return story,
     };
-    for fault in faults(node) {
+    for fault in blamed(look, node) {
         let explains = fault.harm == Harm::Down || !story.is_ill();
         story = match fault.harm {
+            Harm::Down if fault.condition == "AgentSilent" => story.but(format!(
+                "was last reported as ready, but the agent of its node {name} is silent."
+            )),
             Harm::Down => story.but(format!(
                 "was last reported as ready, but its node {name} may be down."
             )),
@@ -196,6 +249,7 @@ pub(crate) fn told(node: &Value, fault: &Fault<'_>) -> String {
     match fault.condition {
         "Ready" => format!("{name} is not ready: {}", fault.message),
         "Suspected" => format!("{name} seems to be down: {}", fault.message),
+        "AgentSilent" => format!("{name} has a silent agent: {}", fault.message),
         kind => format!("{name} has {kind}: {}", fault.message),
     }
 }

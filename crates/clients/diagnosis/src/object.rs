@@ -2,7 +2,7 @@
 
 use crate::{
     Finding, Health, Subject, batch, claim, events, fields,
-    limits::NAMED_COUNT,
+    limits::{DELETION_SECONDS, NAMED_COUNT},
     look::{Look, Pass},
     node, pod, routing, service,
     story::{Story, WELL, counted, holds, is_deleted, said},
@@ -84,6 +84,7 @@ fn ending(look: &Look<'_>, object: &Value) -> Story {
             "is being deleted, and has {} left.",
             since(Some(now), until)
         )),
+        _ if look.is_recent(asked, DELETION_SECONDS) => Story::unknown("is being deleted."),
         _ => Story::ill(format!(
             "is being deleted. It should have been gone {} ago.",
             since(asked, now)

@@ -1,10 +1,11 @@
 //! Pods.
 
 mod crash;
+mod mount;
 mod placement;
 mod ready;
 
-pub(crate) use crash::{crashed, last_words};
+pub(crate) use crash::{crashed, last_end, last_words};
 pub(crate) use ready::ports;
 
 use crate::{
@@ -18,32 +19,50 @@ use serde_json::Value;
 
 /// Why a pod is as it is.
 pub(crate) fn story(look: &Look<'_>, pod: &Value) -> Story {
-    let mut story = state(look, pod);
+    let mut own = own_state(look, pod);
     if !has_ended(pod) && pod["spec"]["nodeName"].is_string() {
-        story = claim::under(look, story, pod);
+        own = claim::under(look, own, pod);
     }
-    if story.is_ill() {
-        story = last_words(look, story, pod);
-    } else if is_ready(pod) {
-        story = ports(look, story, pod);
-    }
+    let story = match own.is_ill() {
+        true => last_words(look, with_node(look, own, pod), pod),
+        false if serves(look, pod) => with_node(look, ports(look, own, pod), pod),
+        false => with_node(look, own, pod),
+    };
     rootless::restrictions(look, placement::placed(story, pod), pod)
 }
 
 /// As much of [`story`] as needs no answer from its node.
 pub(crate) fn state(look: &Look<'_>, pod: &Value) -> Story {
+    with_node(look, own_state(look, pod), pod)
+}
+
+/// Whether it is ready on a node that is up, and has no fault apart from those of that node.
+pub(crate) fn serves(look: &Look<'_>, pod: &Value) -> bool {
+    is_ready(pod) && !own_state(look, pod).is_ill() && !node::is_down_under(look, pod)
+}
+
+fn with_node(look: &Look<'_>, story: Story, pod: &Value) -> Story {
+    if has_ended(pod) || fields::text(pod, "/spec/nodeName").is_empty() {
+        return story;
+    }
+    node::under(look, story, pod)
+}
+
+fn own_state(look: &Look<'_>, pod: &Value) -> Story {
     let on = fields::text(pod, "/spec/nodeName");
-    let story = match fields::text(pod, "/status/phase") {
-        "Succeeded" => return Story::well("is done: every container ended without an error."),
-        "Failed" => return failed(pod, look.now),
-        _ if on.is_empty() => return placement::unplaced(look, pod),
+    match fields::text(pod, "/status/phase") {
+        "Succeeded" => Story::well("is done: every container ended without an error."),
+        "Failed" => failed(pod, look.now),
+        _ if on.is_empty() => placement::unplaced(look, pod),
+        _ if let Some(story) = mount::failed(look, pod) => {
+            claim::in_the_way(look, pod).unwrap_or(story)
+        }
         phase => match troubled(look, pod).or_else(|| pulling(pod, on)) {
             Some(story) => story,
             None if phase == "Running" && !is_being_made(pod) => running(look, pod),
             None => claim::in_the_way(look, pod).unwrap_or_else(|| starting(pod, on)),
         },
-    };
-    node::under(look, story, pod)
+    }
 }
 
 pub(crate) fn is_ready(pod: &Value) -> bool {
@@ -153,9 +172,10 @@ fn failed(pod: &Value, now: Timestamp) -> Story {
             && fields::integer(ended, "/exitCode").unwrap_or(0) != 0
         {
             let container = fields::text(status, "/name");
-            story = story
-                .because(format!("Container {container}: {}", crash::end(ended, now)))
-                .next(logs(pod, container));
+            story = story.because(format!("Container {container}: {}", crash::end(ended, now)));
+            if !crash::is_lost(ended) {
+                story = story.next(logs(pod, container));
+            }
         }
     }
     story

@@ -14,6 +14,7 @@ use crate::{
     workload,
 };
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// The finding for a service behind a route. What it could not check counts for the route too.
 pub(crate) fn finding(look: &Look<'_>, service: &Value) -> Finding {
@@ -58,19 +59,29 @@ pub(crate) fn story(look: &Look<'_>, service: &Value) -> Story {
     };
     let mut pods = pods.unwrap_or_default();
     pods.retain(|it| pod::is_ready(it) && !is_deleted(it));
+    let serving: Vec<&Value> = pods
+        .iter()
+        .copied()
+        .filter(|it| pod::serves(look, it))
+        .collect();
+    story = targets::listened(look, story, service, &serving);
+    story = address(targets::unnamed(story, service, &pods), service);
+    // What is wrong so far stays wrong when all else is mended.
+    let own_cause = story.is_ill().then(|| story.cause.clone());
     let ill = workload::ill(look, &pods);
-    if ill.is_empty() {
-        story = targets::listened(look, story, service, &pods);
-    } else {
+    if !ill.is_empty() {
         let story_of_pods = story.but(format!("has {behind}, but a pod behind it has a fault."));
         story = workload::name(look, story_of_pods, &ill);
     }
-    story = clients(look, targets::unnamed(story, service, &pods), &behind);
+    story = local_only(look, clients(look, story, &behind), service, &ready);
+    if let Some(cause) = own_cause {
+        story.cause = cause;
+    }
     if !waiting.is_empty() {
         let more = counted(waiting.len(), "more is", "more are");
         story = story.because(format!("{more} not ready yet."));
     }
-    address(story, service)
+    story
 }
 
 /// A service without a ready endpoint.
@@ -96,7 +107,10 @@ fn deserted(look: &Look<'_>, service: &Value, pods: Option<Vec<&Value>>) -> Stor
             .next(command(service, "get pods --show-labels"));
     }
     let story = workload::name(look, story, &workload::ill(look, &pods));
-    let story = targets::unnamed(story, service, &pods);
+    let mut story = targets::unnamed(story, service, &pods);
+    if targets::unnamed(Story::well(""), service, &pods).is_ill() {
+        story.cause = None;
+    }
     match pods.iter().filter(|it| pod::is_ready(it)).count() {
         ready @ 1.. if story.because.is_empty() => story.because(format!(
             "{} ready: endpoints follow within moments.",
@@ -111,7 +125,12 @@ fn clients(look: &Look<'_>, mut story: Story, behind: &str) -> Story {
     let Some(nodes) = look.all(NODES, "", "") else {
         return story;
     };
-    for one in nodes.by(&Key::CutOff).take(NAMED_COUNT) {
+    let cut_off = nodes.by(&Key::CutOff).filter_map(|one| {
+        let mut faults = node::blamed(look, one);
+        faults.retain(|it| it.harm == Harm::Network);
+        (!faults.is_empty()).then_some((one, faults))
+    });
+    for (one, faults) in cut_off.take(NAMED_COUNT) {
         if !story.is_ill() {
             story = story.caused_by(one);
         }
@@ -119,10 +138,7 @@ fn clients(look: &Look<'_>, mut story: Story, behind: &str) -> Story {
         story = story.but(format!(
             "has {behind}, but pods on node {name} may not reach it."
         ));
-        for fault in node::faults(one)
-            .iter()
-            .filter(|it| it.harm == Harm::Network)
-        {
+        for fault in &faults {
             if !story.because.iter().any(|it| it.contains(fault.message)) {
                 story = story.because(format!("Node {}", node::told(one, fault)));
             }
@@ -130,6 +146,33 @@ fn clients(look: &Look<'_>, mut story: Story, behind: &str) -> Story {
         story = story.next(verb("why", one));
     }
     story
+}
+
+/// The nodes on which a service that keeps traffic on its node leads nowhere. That may be wanted.
+fn local_only(look: &Look<'_>, story: Story, service: &Value, ready: &[&Value]) -> Story {
+    if service["spec"]["internalTrafficPolicy"] != "Local" {
+        return story;
+    }
+    let Some(nodes) = look.all(NODES, "", "") else {
+        return story;
+    };
+    let served: BTreeSet<&str> = ready
+        .iter()
+        .map(|it| fields::text(it, "/nodeName"))
+        .collect();
+    let names = nodes.items.iter().map(fields::name);
+    let names: Vec<&str> = names.filter(|name| !served.contains(name)).collect();
+    let place = match names[..] {
+        [] => return story,
+        [only] => format!("node {only}"),
+        [first, ..] => format!(
+            "{first} and {}",
+            counted(names.len() - 1, "more node", "more nodes")
+        ),
+    };
+    story.because(format!(
+        "Its internalTrafficPolicy is Local, so pods on {place} do not reach it: no ready endpoint is there."
+    ))
 }
 
 /// A LoadBalancer that has no address.

@@ -108,6 +108,17 @@ impl Snapshot {
         pass.finish(progress)
     }
 
+    /// What is still to be seen of an object whose [`Snapshot::progress`] is done.
+    pub fn trial(
+        &self,
+        present: &Value,
+        now: Timestamp,
+    ) -> Result<Option<wait::Trial>, Vec<Query>> {
+        let pass = Pass::new(self, now, None);
+        let trial = wait::trial::of(&Look::new(&pass), present);
+        pass.finish(trial)
+    }
+
     /// The ConfigMap or Secret whose change will roll a workload's pods, and has not begun to.
     pub fn pending_config(
         &self,

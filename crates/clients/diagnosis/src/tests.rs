@@ -146,6 +146,11 @@ impl Cluster {
         }
     }
 
+    fn resolve_again<T>(&mut self, judge: impl Fn(&Snapshot) -> Result<T, Vec<Query>>) -> T {
+        self.asked.clear();
+        self.resolve(judge)
+    }
+
     fn tell(&mut self) -> String {
         let (object, mut applied) = (self.object.clone(), self.case["applied"].clone());
         if object.is_null() {
@@ -158,7 +163,10 @@ impl Cluster {
         }
         fill(&mut applied, &object);
         match self.resolve(|known| known.progress(&applied, &object, now())) {
-            Progress::Done => "done".to_owned(),
+            Progress::Done => match self.resolve_again(|known| known.trial(&object, now())) {
+                Some(trial) => format!("on trial for {:?}: {}", trial.wait, trial.summary),
+                None => "done".to_owned(),
+            },
             Progress::Waiting(what) => format!("waiting: {what}"),
             Progress::Failed(why) => format!("failed: {why}"),
         }
@@ -222,6 +230,25 @@ fn a_survey_asks_no_more_of_many_replicas_than_of_two() {
         cluster.asked
     };
     assert_eq!(asked(500), asked(2));
+}
+
+#[test]
+fn a_trial_is_passed_only_by_the_runs_that_it_began_with() {
+    let trial = |restarts: u32, state: Value| {
+        let status = json!({"name": "web", "restartCount": restarts, "state": state});
+        let pod = json!({"kind": "Pod", "spec": {"containers": [{"name": "web"}]}, "status": {"containerStatuses": [status]}});
+        Snapshot::default().trial(&pod, now()).unwrap().unwrap()
+    };
+    let running = |restarts| {
+        trial(
+            restarts,
+            json!({"running": {"startedAt": now().to_string()}}),
+        )
+    };
+    let stopped = trial(0, json!({"terminated": {"exitCode": 1}}));
+    assert!(running(0).has_passed(&running(0)));
+    assert!(!running(1).has_passed(&running(0)));
+    assert!(!stopped.has_passed(&running(0)) && !stopped.has_passed(&stopped));
 }
 
 fn odd() -> impl Strategy<Value = Value> {

@@ -1,5 +1,9 @@
 //! Whether a change does its work, and what it waits for until then.
 
+pub(crate) mod trial;
+
+pub use trial::Trial;
+
 use crate::{
     Snapshot, claim, fields,
     finding::Printable,

@@ -147,10 +147,13 @@ fn ready_pods(look: &Look<'_>, story: Story, pods: Option<Vec<&Value>>) -> Story
     let mut pods = pods.unwrap_or_default();
     pods.retain(|it| pod::is_ready(it) && !is_deleted(it));
     let mut ill = ill(look, &pods);
-    if let Some(first) = pods.first().filter(|_| ill.is_empty()) {
+    if let Some(first) = pods.iter().find(|it| pod::serves(look, it)) {
         // Its pods have one template, so one stands for all.
         let sockets = pod::ports(look, Story::well(""), first);
-        ill.extend(sockets.is_ill().then_some((*first, sockets)));
+        if sockets.is_ill() {
+            ill.retain(|(other, _)| !std::ptr::eq(*other, *first));
+            ill.insert(0, (*first, sockets));
+        }
     }
     if ill.is_empty() {
         return story;
@@ -165,7 +168,10 @@ fn ready_pods(look: &Look<'_>, story: Story, pods: Option<Vec<&Value>>) -> Story
 pub(crate) fn ill<'a>(look: &Look<'_>, pods: &[&'a Value]) -> Vec<(&'a Value, Story)> {
     let present = pods.iter().filter(|it| !is_deleted(it));
     let stories = present.map(|it| (*it, pod::state(look, it)));
-    stories.filter(|(_, story)| story.is_ill()).collect()
+    let mut ill: Vec<_> = stories.filter(|(_, story)| story.is_ill()).collect();
+    // A pod's own fault stays when its node is mended, so it comes first.
+    ill.sort_by_key(|(_, story)| story.cause.as_ref().is_some_and(|it| it.kind == NODES.1));
+    ill
 }
 
 /// Names the first few ill pods. The very first is taken as the cause.

@@ -13,7 +13,7 @@ use pontoon_api::kinds::duration::since;
 use serde_json::Value;
 
 /// How a container last ended.
-fn last_end(status: &Value) -> Option<&Value> {
+pub(crate) fn last_end(status: &Value) -> Option<&Value> {
     let ends = ["/state/terminated", "/lastState/terminated"];
     ends.into_iter().find_map(|end| status.pointer(end))
 }
@@ -25,6 +25,11 @@ fn has_failed(ended: &Value) -> bool {
 /// What never began has said nothing.
 fn has_begun(ended: &Value) -> bool {
     !["StartError", "ContainerCannotRun"].contains(&fields::text(ended, "/reason"))
+}
+
+/// Whether the node has found nothing of a container, and so has no log of it.
+pub(super) fn is_lost(ended: &Value) -> bool {
+    ended["reason"] == "ContainerStatusUnknown"
 }
 
 /// The status of a container that has stopped and will be started again.
@@ -58,6 +63,9 @@ pub(super) fn story(look: &Look<'_>, mut story: Story, pod: &Value, status: &Val
             let story = story.because(format!("Its limit of memory is {limit}."));
             return remedy(look, story, pod, "limit");
         }
+    }
+    if is_lost(ended) {
+        return story;
     }
     if !has_begun(ended) {
         return remedy(look, story, pod, "command, user or volumes");
@@ -125,7 +133,7 @@ pub(crate) fn last_words(look: &Look<'_>, mut story: Story, pod: &Value) -> Stor
     };
     let container = fields::text(status, "/name");
     let previous = status["state"]["running"].is_object();
-    let begun = last_end(status).filter(|ended| has_begun(ended));
+    let begun = last_end(status).filter(|ended| has_begun(ended) && !is_lost(ended));
     let Some(log) = begun.and_then(|_| look.log(pod, container, previous)) else {
         return story;
     };

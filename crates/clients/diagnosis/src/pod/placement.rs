@@ -92,21 +92,19 @@ fn wants(pod: &Value) -> Vec<String> {
     wants
 }
 
-/// Why it sits where it does.
+/// Where it is. A pod does not tell whether the scheduler or its author chose the node.
 pub(super) fn placed(story: Story, pod: &Value) -> Story {
     let on = fields::text(pod, "/spec/nodeName");
     if on.is_empty() {
         return story;
     }
     let wanted = wants(pod);
-    let chosen = if fields::condition(pod, "PodScheduled").is_some() {
-        format!("It is on node {on}, which the scheduler chose")
-    } else {
-        format!("It is on node {on}")
-    };
     if wanted.is_empty() {
-        story.because(format!("{chosen}."))
+        story.because(format!("It is on node {on}."))
     } else {
-        story.because(format!("{chosen}; it asks for {}.", wanted.join(", ")))
+        story.because(format!(
+            "It is on node {on}; it asks for {}.",
+            wanted.join(", ")
+        ))
     }
 }

@@ -57,7 +57,7 @@ pub(super) fn listened(
         for (index, port) in ports.iter().enumerate() {
             story = match (target(port, pod), sockets) {
                 (Some(number), Some(sockets)) => {
-                    compare(story, (service, index, number), pod, sockets)
+                    compare(look, story, (service, index, number), pod, sockets)
                 }
                 (Some(number), None) => undeclared(story, number, pod),
                 (None, _) => story,
@@ -68,6 +68,7 @@ pub(super) fn listened(
 }
 
 fn compare(
+    look: &Look<'_>,
     story: Story,
     (service, index, number): (&Value, usize, u64),
     pod: &Value,
@@ -79,15 +80,21 @@ fn compare(
         "Pod {name} listens on {}.",
         listeners::told(sockets, protocol)
     );
+    // A pod that declares no such port has no fault of its own, but may have one of its node.
+    let blame_pod = |story: Story| {
+        let story = story.next(verb("why", pod));
+        match crate::pod::ports(look, Story::well(""), pod).is_ill() {
+            true => story.caused_by(pod),
+            false => story,
+        }
+    };
     match listeners::reach(sockets, protocol, number) {
         Reach::Open | Reach::Unknown => story,
-        Reach::Inside(address) => story
+        Reach::Inside(address) => blame_pod(story)
             .but(format!(
                 "leads to port {number}, on which pod {name} listens only at {address}."
             ))
-            .because(BIND_ALL)
-            .next(verb("why", pod))
-            .caused_by(pod),
+            .because(BIND_ALL),
         Reach::Closed => {
             let story = story
                 .but(format!(
@@ -101,7 +108,7 @@ fn compare(
                 .filter(|it| ports.iter().all(|port| target(port, pod) != Some(*it)))
                 .collect();
             match Vec::from_iter(spare)[..] {
-                [] => story.next(verb("why", pod)).caused_by(pod),
+                [] => blame_pod(story),
                 // A socket of UDP may be a client's.
                 [only] if protocol == "TCP" => {
                     let path = format!("/spec/ports/{index}/targetPort");

@@ -12,7 +12,10 @@ use crate::{
 use pontoon_client::Selection;
 use pontoon_diagnosis::{rollout::config_sources, wait};
 use std::{cell::RefCell, collections::BTreeSet, fmt, ops::ControlFlow, time::Duration};
-use tokio::{sync::Notify, time::Instant};
+use tokio::{
+    sync::Notify,
+    time::{Instant, sleep, timeout_at},
+};
 
 /// Waits for each in turn; all share one time limit.
 pub async fn wait(
@@ -80,21 +83,12 @@ async fn one(
     };
     let (awaited, waits) = (RefCell::new(Awaited::default()), Notify::new());
     let draw = || progress.set(format!("{shown}: {}", awaited.borrow()));
-    let left = end.saturating_duration_since(Instant::now());
-    let ready = watching::until_async(session, &watched, Some(left), async |present| {
-        let gone = || CliError::usage(format!("{shown} was deleted before it was ready"));
-        let (present, now) = (present.ok_or_else(gone)?, session.now());
-        let judged = diagnosis::resolve(session, |it| it.progress(&applied.value, present, now));
-        match judged.await? {
-            wait::Progress::Done => return Ok(ControlFlow::Break(())),
-            wait::Progress::Failed(why) => return Err(CliError::usage(format!("{shown}: {why}"))),
-            wait::Progress::Waiting(what) => awaited.borrow_mut().state = what,
-            _ => {}
-        }
+    let tell = |state: String| {
+        awaited.borrow_mut().state = state;
         draw();
         waits.notify_one();
-        Ok(ControlFlow::Continue(()))
-    });
+    };
+    let ready = Box::pin(proven(session, (&watched, &shown), applied, end, &tell));
     let mut faults = Faults::default();
     // Its pods are watched only if it waits.
     let follow = async {
@@ -112,12 +106,54 @@ async fn one(
         ready = ready => ready?,
         never = Box::pin(follow) => never,
     };
-    if ready.is_none() {
+    if !ready {
         let message = format!("timed out waiting for {shown}: {}", awaited.borrow());
         return Err(diagnosis::timed_out(session, applied, message).await);
     }
     progress.pause(|| console.line(&format!("{shown} ready")))?;
     Ok(())
+}
+
+/// Whether a change does its work before `end`, and its containers keep running.
+async fn proven(
+    session: &Session,
+    (watched, shown): (&Watched, &str),
+    applied: &Found,
+    end: Instant,
+    tell: &impl Fn(String),
+) -> Result<bool, CliError> {
+    let mut earlier: Option<wait::Trial> = None;
+    loop {
+        let left = end.saturating_duration_since(Instant::now());
+        let done = watching::until_async(session, watched, Some(left), async |present| {
+            let gone = || CliError::usage(format!("{shown} was deleted before it was ready"));
+            let (present, now) = (present.ok_or_else(gone)?, session.now());
+            let judged =
+                diagnosis::resolve(session, |it| it.progress(&applied.value, present, now));
+            match judged.await? {
+                wait::Progress::Done => {
+                    let trial = diagnosis::resolve(session, |it| it.trial(present, now));
+                    return Ok(ControlFlow::Break(trial.await?));
+                }
+                wait::Progress::Failed(why) => {
+                    return Err(CliError::usage(format!("{shown}: {why}")));
+                }
+                wait::Progress::Waiting(what) => tell(what),
+                _ => {}
+            }
+            Ok(ControlFlow::Continue(()))
+        });
+        let trial = match done.await? {
+            None => return Ok(false),
+            Some(Some(trial)) if !earlier.as_ref().is_some_and(|it| trial.has_passed(it)) => trial,
+            Some(_) => return Ok(true),
+        };
+        tell(trial.summary.clone());
+        if timeout_at(end, sleep(trial.wait)).await.is_err() {
+            return Ok(false);
+        }
+        earlier = Some(trial);
+    }
 }
 
 /// What an object waits for.

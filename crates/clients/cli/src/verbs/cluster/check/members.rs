@@ -63,7 +63,7 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
         findings.warning("nodes", "The cluster has no node, so no pod can run.");
     }
     for node in &nodes {
-        check_node(&node.value, &mut findings);
+        check_node(&node.value, &nodes, &mut findings);
     }
     findings.otherwise("nodes", format!("{0} of {0} are ready.", nodes.len()));
     check_paths(&nodes, &mut findings);
@@ -90,7 +90,7 @@ fn check_paths(nodes: &[Found], findings: &mut Findings) {
     }
 }
 
-fn check_node(node: &Value, findings: &mut Findings) {
+fn check_node(node: &Value, all: &[Found], findings: &mut Findings) {
     let name = fields::name(node);
     if fields::condition(node, "Ready").is_none() {
         findings.warning(
@@ -98,10 +98,16 @@ fn check_node(node: &Value, findings: &mut Findings) {
             format!("Node {name} has not reported its state yet."),
         );
     }
-    for fault in node::faults(node) {
+    let find = |name: &str| {
+        all.iter()
+            .map(|it| &it.value)
+            .find(|it| fields::name(it) == name)
+    };
+    for fault in node::own_faults(node, find) {
         let message = fault.message.trim_end_matches('.');
         let mut words = match fault.condition {
             "Ready" => format!("Node {name} is not ready: {message}."),
+            "AgentSilent" => format!("{message}."),
             "ClockSkew" => format!("Node {name}: {message}."),
             kind => format!("Node {name} has {kind}: {message}."),
         };
