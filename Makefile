@@ -95,9 +95,10 @@ chaos: packages ## Injects faults into five real servers for ten minutes, as roo
 	$(TARGET)/release/chaos $(or $(CHAOS),--servers 5 --seconds 600) --out $(TARGET)/chaos
 
 .PHONY: chaos-nodes
-chaos-nodes: packages ## Breaks the machines of three real nodes for ten minutes, as root. CHAOS="--seed 1 --faults power,cut" changes the run
+chaos-nodes: packages ## Breaks the machines of three real nodes for ten minutes, then their disks, as root. CHAOS="--seed 1 --faults power,cut" changes the run
 	$(CARGO) build --release $(CHAOTIC)
 	$(TARGET)/release/chaos-nodes --out $(TARGET)/chaos $(CHAOS)
+	$(TARGET)/release/chaos-nodes --out $(TARGET)/chaos $(CHAOS) disks
 
 .PHONY: power-cuts
 power-cuts: packages ## Cuts the power of three real servers as often as possible for ten minutes, as root

@@ -17,6 +17,7 @@ packages=(
   nghttp2-client                    # h2load, for tests
   prometheus                        # reads the metrics of nodes, for tests
   faketime                          # wrong clocks, for tests
+  xfsprogs                          # xfs_io, which cuts a disk in chaos-nodes
   e2fsprogs mount btrfs-progs       # volumes with a size, for tests
   docker-registry apache2-utils     # a registry with logins, for tests
   skopeo umoci busybox-static       # images, for tests

@@ -15,6 +15,7 @@
 //!   where there must be one, and never fewer than promised.
 //! * [`holding`]: a thing, such as an index of a Job or a volume, has one holder at a time.
 //! * [`outage`]: soon after a fault of a machine, requests succeed or `pontoon why` names it.
+//! * [`durability`]: a volume keeps the writes that it acknowledged.
 //! * [`edn`] writes histories in the format of Jepsen.
 //!
 //! Invariants:
@@ -24,6 +25,7 @@
 pub mod append;
 pub mod availability;
 pub mod brief;
+pub mod durability;
 pub mod edn;
 pub mod holding;
 pub mod ledger;

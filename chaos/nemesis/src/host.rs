@@ -95,6 +95,18 @@ impl Host {
         run(inside(&self.namespace).args(words))
     }
 
+    /// Runs a program among its mounts, and returns the output.
+    ///
+    /// # Errors
+    /// When it is off, or the program fails.
+    pub fn enter(&self, words: &[&str]) -> Result<String> {
+        let init = self.processes().first().map(u32::to_string);
+        let init = init.with_context(|| format!("{} is off", self.name))?;
+        run(Command::new("nsenter")
+            .args(["--mount", "--target", &init, "--"])
+            .args(words))
+    }
+
     /// Switches it on. After [`Host::set_clock`], the program gets libfaketime.
     ///
     /// # Errors

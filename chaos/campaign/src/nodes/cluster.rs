@@ -74,8 +74,8 @@ impl Cluster {
         })
     }
 
-    /// Starts everything, and waits until it works.
-    pub(crate) fn start(&mut self) -> Result<()> {
+    /// Starts the server and the nodes, and waits until they are ready.
+    pub(crate) fn join(&mut self) -> Result<()> {
         let data = self.hosts[SERVER].file("data").display().to_string();
         let listen = format!("{}:6443", address(SERVER));
         let words = ["server", "--data-dir", &data, "--listen", &listen].map(str::to_owned);
@@ -90,10 +90,21 @@ impl Cluster {
             let wait = ["wait", "--for=condition=Ready", &format!("node/n{node}")];
             self.eventually("the nodes are ready", |it| it.pontoon(&wait))?;
         }
-        let [journal, file] = ["journal", "all.json"].map(|it| self.ground.directory().join(it));
-        let manifest = manifest(&std::env::current_exe()?, &journal);
+        Ok(())
+    }
+
+    pub(crate) fn apply(&self, manifest: &serde_json::Value) -> Result<()> {
+        let file = self.ground.directory().join("all.json");
         fs::write(&file, manifest.to_string())?;
-        self.pontoon(&["apply", "-f", &file.to_string_lossy()])?;
+        self.pontoon(&["apply", "-f", &file.to_string_lossy()])
+            .map(drop)
+    }
+
+    /// Starts everything, and waits until it works.
+    pub(crate) fn start(&mut self) -> Result<()> {
+        self.join()?;
+        let journal = self.ground.directory().join("journal");
+        self.apply(&manifest(&std::env::current_exe()?, &journal))?;
         let journal = Arc::new(journal::Writer::open(&journal)?);
         let addresses = Arc::downgrade(&self.addresses);
         std::thread::spawn(move || {
@@ -125,7 +136,15 @@ impl Cluster {
         ] {
             words.push(format!("--{flag}={}", host.file(file).display()));
         }
-        host.boot(&self.program, &words)
+        let disk = host.file(crate::disks::DISK);
+        if !disk.exists() {
+            return host.boot(&self.program, &words);
+        }
+        // Only the machine has the mount, so a power cut ends it.
+        let script = r#"mount -o loop "$0" "$1"; shift; exec "$@""#;
+        let paths = [&disk, &host.file("data"), &self.program].map(|it| it.display().to_string());
+        let shell = ["-ec", script].map(str::to_owned);
+        host.boot("sh".as_ref(), &[&shell[..], &paths, &words].concat())
     }
 
     /// Gives a node another address. The client outside learns it at once.
@@ -212,7 +231,7 @@ impl Cluster {
         Ok(())
     }
 
-    fn eventually<T>(
+    pub(crate) fn eventually<T>(
         &mut self,
         what: &str,
         mut look: impl FnMut(&mut Self) -> Result<T>,

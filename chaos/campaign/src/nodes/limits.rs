@@ -38,3 +38,19 @@ pub(crate) const CLOCK_STEPS: [i64; 6] = [-86_400, -3_600, -60, 60, 3_600, 86_40
 
 /// Busy threads for each core of an overloaded machine.
 pub(crate) const OVERLOAD_THREADS: usize = 8;
+
+/// A node's own disk. It has room for a volume beside what the agent keeps free.
+pub(crate) const DISK_BYTES: u64 = 384 << 20;
+
+/// How long a disk stays full: all files of a volume are replaced meanwhile.
+pub(crate) const FULL_DISK: Duration = Duration::from_secs(8);
+
+/// Of one write to a volume.
+pub(crate) const WRITE_BYTES: usize = 128 << 10;
+
+/// Between two writes to a volume.
+pub(crate) const WRITE_PERIOD: Duration = Duration::from_millis(40);
+
+/// Later writes before one is read back. The kernel writes none of them back by itself so soon, so
+/// a cut finds some to drop.
+pub(crate) const KEPT_WRITES: u64 = 100;

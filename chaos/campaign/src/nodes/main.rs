@@ -8,6 +8,7 @@
 
 mod bench;
 mod cluster;
+mod disks;
 mod faults;
 mod journal;
 mod limits;
@@ -18,9 +19,10 @@ use anyhow::{Context as _, Result, ensure};
 use clap::Parser;
 use cluster::Cluster;
 use journal::{between, now};
+use pontoon_history::Verdict;
 use pontoon_history::outage::{History, Kind};
 use rand::{SeedableRng as _, rngs::SmallRng, seq::SliceRandom as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
@@ -63,6 +65,10 @@ enum Instead {
         #[arg(long, default_value_t = 300)]
         overload_seconds: u64,
     },
+    /// Fills and cuts the disks under volumes, and checks the writes that were acknowledged.
+    Disks,
+    #[command(hide = true)]
+    WriteVolume { volume: PathBuf, journal: PathBuf },
     #[command(subcommand, hide = true)]
     Pod(programs::Program),
 }
@@ -81,6 +87,10 @@ fn main() -> ExitCode {
     let mut arguments = Arguments::parse();
     let passed = match arguments.instead.take() {
         None => campaign(&arguments),
+        Some(Instead::Disks) => break_disks(&arguments),
+        Some(Instead::WriteVolume { volume, journal }) => {
+            disks::writer::run(&volume, &journal).map(|()| true)
+        }
         Some(Instead::Pod(program)) => program.run().map(|()| true),
         Some(Instead::Bench {
             cuts,
@@ -146,11 +156,32 @@ fn campaign(arguments: &Arguments) -> Result<bool> {
         history.diagnoses.len(),
         history.processes.len()
     );
+    Ok(conclude(&verdict, &failures, &folder))
+}
+
+fn break_disks(arguments: &Arguments) -> Result<bool> {
+    let (seconds, seed) = (
+        arguments.seconds,
+        arguments.seed.unwrap_or_else(rand::random),
+    );
+    println!("--seconds {seconds} --seed {seed} disks");
+    let (mut cluster, mut volumes) = (machines(arguments)?, disks::Volumes::default());
+    let ended = volumes.inject(&mut cluster, seed, Duration::from_secs(seconds));
+    cluster.diagnose();
+    let folder = arguments.out.join(format!("disks-seed-{seed}"));
+    let mut failures = cluster.keep(&folder)?;
+    failures.extend(ended.err().map(|error| format!("{error:#}")));
+    let verdict = volumes.check(&cluster, &folder)?;
+    println!("{verdict}");
+    Ok(conclude(&verdict, &failures, &folder))
+}
+
+fn conclude(verdict: &Verdict, failures: &[String], folder: &Path) -> bool {
     failures.iter().for_each(|it| println!("FAILED: {it}"));
     let passed = verdict.is_valid() && failures.is_empty();
     let word = if passed { "passed" } else { "failed" };
     println!("{word}: {}", folder.display());
-    Ok(passed)
+    passed
 }
 
 /// Each round has every kind once, in an order of its own.
