@@ -31,6 +31,7 @@ mod kubectl;
 mod layers;
 mod limits;
 mod metrics;
+mod moves;
 mod name_server;
 mod network;
 mod network_policies;

@@ -16,6 +16,7 @@ pub mod rules;
 pub mod runtimes;
 pub mod services;
 pub mod start;
+pub mod volume_move;
 pub mod watch;
 pub mod workloads;
 pub mod writes;
@@ -33,6 +34,7 @@ pub enum Figures {
     Failover,
     Moves,
     DeadNode,
+    VolumeMove,
     Start,
     Writes,
     Rules,
@@ -61,6 +63,7 @@ pub const ALL: &[(&str, Figures)] = &[
     ("etcd-3", Figures::Etcd(3)),
     ("etcd-failover", Figures::Failover),
     ("moves", Figures::Moves),
+    ("drain", Figures::VolumeMove),
     ("start", Figures::Start),
     ("footprint", Figures::Footprint),
     ("writes", Figures::Writes),

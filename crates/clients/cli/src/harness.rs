@@ -167,6 +167,10 @@ impl Harness {
         let session = Session::over(self.client.clone(), "default", &line.globals, &SURROUNDINGS);
         let verb = match line.verb {
             Verb::User(verb) => verb,
+            Verb::Drain(args) => {
+                let done = Box::pin(args.run(&session, &mut console)).await;
+                return finish(done, &mut console);
+            }
             Verb::Rebalance(args) => {
                 let done = Box::pin(args.run(&session, &mut console)).await;
                 return finish(done, &mut console);

@@ -55,7 +55,11 @@ use crate::{
 #[derive(Debug, clap::Subcommand)]
 #[non_exhaustive]
 #[allow(clippy::large_enum_variant, reason = "a process has one")]
+#[command(mut_subcommand("drain", drain::Drain::with_flag))]
 pub enum Verb {
+    /// `drain` with all its flags. It comes first, because the closed list has the verb too.
+    #[command(flatten)]
+    Drain(drain::Drain),
     /// One of the closed list.
     #[command(flatten)]
     User(UserCommand),
@@ -159,6 +163,9 @@ pub(crate) async fn dispatch(
 ) -> Result<u8, CliError> {
     let verb = match verb {
         Verb::User(verb) => verb,
+        Verb::Drain(args) => {
+            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+        }
         Verb::Rebalance(args) => {
             return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
         }

@@ -20,6 +20,7 @@ mod failover;
 pub mod http_proxy;
 pub mod images;
 pub mod limits;
+mod moves;
 pub mod streams;
 pub mod target;
 pub mod transport;

@@ -1,5 +1,7 @@
 //! PersistentVolumeClaims: whether they have their volume, and whether a pod can get at it.
 
+mod moving;
+
 use crate::{
     collection::Key,
     events, fields,
@@ -27,6 +29,7 @@ pub(crate) fn story(look: &Look<'_>, claim: &Value) -> Story {
             let story = [DAMAGED, UNRESERVED]
                 .into_iter()
                 .fold(story, |story, fault| with_fault(story, claim, fault));
+            let story = moving::story(story, claim);
             place(look, growth(story, claim), claim).because(repair(look, claim))
         }
         "Lost" => Story::ill(format!("has lost its volume {volume}."))
@@ -227,7 +230,7 @@ pub(crate) fn in_the_way(look: &Look<'_>, pod: &Value) -> Option<Story> {
         let own = match fields::text(claim, "/status/phase") {
             _ if is_deleted(claim) => Story::ill("is being deleted."),
             // A claim that has not grown yet can be used.
-            "Bound" => place(look, Story::well(""), claim),
+            "Bound" => place(look, moving::story(Story::well(""), claim), claim),
             _ => story(look, claim),
         };
         own.is_ill().then(|| {

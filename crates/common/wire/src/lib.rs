@@ -43,3 +43,9 @@ pub const TUNNEL_ENDS: &str = "pontoon-tunnel-ends";
 
 /// In a tunnel to a node, kubelet's port leads to the pages of the agent, in plain HTTP.
 pub const AGENT_PORT: u32 = 10_250;
+
+/// In the place of a pod's uid, it opens the tunnel of a move: see `node/v1/moves.proto`.
+pub const MOVE_TUNNEL: &str = "/move";
+
+/// How the name of a volume begins that a move makes.
+pub const MOVED_VOLUME_PREFIX: &str = "pvc-moved-";

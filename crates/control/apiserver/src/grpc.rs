@@ -10,6 +10,7 @@ mod exchange;
 mod images;
 mod join;
 mod listeners;
+mod moves;
 mod objects;
 mod pods;
 
@@ -25,6 +26,7 @@ use pontoon_wire::pontoon::v1::join_server::JoinServer;
 use pontoon_wire::pontoon::v1::objects_server::ObjectsServer;
 use pontoon_wire::pontoon::v1::pods_server::PodsServer;
 use pontoon_wire::pontoon::v1::replacement_server::ReplacementServer;
+use pontoon_wire::pontoon::v1::volume_moves_server::VolumeMovesServer;
 use std::sync::Arc;
 use tonic::service::Routes;
 use tower::{Service as _, ServiceExt as _};
@@ -119,6 +121,7 @@ fn routes(server: &Arc<ApiServer>) -> Routes {
         ImageTransfersServer::new(images::ImagesFront::new(server.clone()))
             .max_decoding_message_size(MAX_MESSAGE_BYTES),
     )
+    .add_service(VolumeMovesServer::new(moves::MovesFront(server.clone())))
     .add_service(JoinServer::new(join::JoinFront::new(server.clone())))
     .add_service(
         NodesServer::new(server.nodes.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES),

@@ -242,6 +242,35 @@ pub(crate) const LISTENERS_BYTES: usize = 2 << 20;
 /// How long the agent has to answer an opened tunnel.
 pub const TUNNEL_OPEN: Duration = Duration::from_secs(10);
 
+/// Moves that copy at once. They share the leader's network and the disks of their nodes.
+pub(crate) const MOVES_AT_ONCE: usize = 4;
+
+/// How often the leader looks for moves and writes their progress, and how long a client waits for
+/// news of one.
+pub(crate) const MOVE_POLL: Duration = Duration::from_secs(1);
+
+/// Passes of a move while its pods run. A volume that changes faster than it is copied gains nothing
+/// from more.
+pub(crate) const MOVE_PASSES: usize = 3;
+
+/// After a pass that sent less, the pods stop. A link of 1 Gbit/s carries it in 0.1 s.
+pub(crate) const MOVE_REST_BYTES: u64 = 12 << 20;
+
+/// Attempts of a move that may break off under one leader. Each copies everything again.
+pub(crate) const MOVE_ATTEMPTS: u32 = 4;
+
+/// The pause before a move asks a node or a disruption budget again. Its pods may be stopped.
+pub(crate) const MOVE_RETRY: Duration = Duration::from_secs(2);
+
+/// How long a move waits for a node without a session: enough for a reboot.
+pub(crate) const MOVE_UNREACHABLE: Duration = Duration::from_secs(300);
+
+/// A node of a move is lost after this silence. It reports every second.
+pub(crate) const MOVE_SILENCE: Duration = Duration::from_secs(30);
+
+/// A move that reads nothing for so long says so. It is twice a pod's usual grace period.
+pub(crate) const MOVE_STALL: Duration = Duration::from_secs(60);
+
 /// Messages that wait for one agent's session: a slower agent waits on its stream, not here.
 pub const SESSION_MESSAGES: usize = 256;
 

@@ -16,6 +16,7 @@ mod csi;
 mod events;
 mod feed;
 mod liveness;
+mod moves;
 mod node;
 mod others;
 mod paths;

@@ -151,6 +151,7 @@ async fn accept(
     let graceful = GracefulShutdown::new();
     let places = Arc::new(Semaphore::new(CONNECTIONS));
     tokio::spawn(crate::bootstrap::maintain(server.clone()));
+    tokio::spawn(server.nodes.clone().drive_moves());
     tokio::spawn(sessions::keep(server.clone()));
     tokio::spawn(rest::extensions::keep(server.clone()));
     loop {

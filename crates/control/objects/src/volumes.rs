@@ -2,9 +2,10 @@
 //! kept after their claim, and which take room on a node's disk.
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
-use pontoon_api::volume::{CLAIMS, local};
-use pontoon_state::{Key, View};
+use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
+use pontoon_api::quantity::Quantity;
+use pontoon_api::volume::{CLAIMS, VOLUMES, capacity, local};
+use pontoon_state::{Key, Object, View};
 
 /// The `status.reason` of a volume whose claim was deleted, while its data is kept.
 pub const KEPT: &str = "Kept";
@@ -44,4 +45,24 @@ pub fn kept_since(view: &View, volume: &PersistentVolume) -> Option<Timestamp> {
         && owner(view, volume).is_none();
     let since = status.last_phase_transition_time.as_ref()?;
     is_kept.then_some(since.0)
+}
+
+/// The bytes that the volumes of a node may reserve in all. `None` if it reserves nothing.
+#[must_use]
+pub fn space_of(node: &Object) -> Option<i64> {
+    let capacity = node.decode::<Node>().ok()?.status?.capacity?;
+    Some(capacity.get(SPACE)?.0.parse::<Quantity>().ok()?.units())
+}
+
+/// What the stored volumes leave of [`space_of`] a node. Kept data does not count.
+#[must_use]
+pub fn left_on(view: &View, node: &str) -> Option<i64> {
+    let space = space_of(view.get(&Key::new("nodes", "", node))?)?;
+    let volumes = view.labelled(VOLUMES, None, local::NODE, node);
+    let sizes = volumes
+        .filter_map(|volume| volume.decode::<PersistentVolume>().ok())
+        .filter(|it| local::is_local(it) && has_parameter(it, local::ENFORCE_SIZE))
+        .filter(|it| kept_since(view, it).is_none())
+        .map(|it| capacity(&it).units());
+    Some(sizes.fold(space, i64::saturating_sub))
 }

@@ -164,6 +164,7 @@ impl Agent {
         crate::upkeep::start(&context, &pods, &mut tasks);
         housekeeping::start(&pods, &mut tasks);
         crate::devices::start(&context, &mut tasks);
+        tasks.spawn_blocking(context.provisioner.volumes.unfinished_copies());
         tasks.spawn(crate::overlap::watch(Arc::clone(&context)));
         let (sender, synced) = watch::channel(false);
         crate::gateway::start(&context, synced.clone(), &mut tasks);

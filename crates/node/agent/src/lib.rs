@@ -39,6 +39,7 @@ pub mod limits;
 mod logs;
 mod machine;
 pub mod metrics;
+mod moves;
 pub mod node;
 mod nodes;
 mod observed;

@@ -101,6 +101,23 @@ pub const TUNNEL_FRAMES_COUNT: usize = 16;
 /// How long a tunnel that is over waits for its other side to have read everything.
 pub const TUNNEL_END_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// What a move hashes and sends as one. Its index takes 160 MB for a terabyte, and the queue of a
+/// tunnel 4 MB. Both nodes must agree on it.
+pub(crate) const MOVE_BLOCK_BYTES: usize = 256 << 10;
+
+/// Levels of directories in a volume that moves. Each takes a descriptor and a part of the stack.
+pub(crate) const MOVE_DEPTH_COUNT: usize = 256;
+
+/// A file whose ctime is younger than this is read again in the next pass of a move. A write sets
+/// the ctime when it begins, and may still be on its way.
+pub(crate) const MOVE_SETTLE_SECONDS: i64 = 10;
+
+/// How often an end of a move reports. The server takes a longer silence for a lost node.
+pub(crate) const MOVE_REPORT_PERIOD: Duration = Duration::from_secs(1);
+
+/// How often a move looks whether the volume's pods have gone. It adds to their stop.
+pub(crate) const MOVE_SEAL_PAUSE: Duration = Duration::from_millis(20);
+
 /// How long a port-forward may take to connect.
 pub const FORWARD_CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 

@@ -21,12 +21,12 @@ use crate::session::{Connection, Dial};
 use crate::view::PodView;
 use bytes::Bytes;
 use pontoon_runtime::{ExecInput, ExecOutput, ExecSession, ExecSpec, TerminalSize, progress};
-use pontoon_wire::TUNNEL_ENDS;
 use pontoon_wire::node::v1::nodes_client::NodesClient;
 use pontoon_wire::node::v1::{
     ExecTunnel, ForwardTunnel, ImagesTunnel, LogsTunnel, OpenTunnel, TunnelFrame, open_tunnel,
     tunnel_frame::Frame,
 };
+use pontoon_wire::{MOVE_TUNNEL, TUNNEL_ENDS};
 use prost::Message as _;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -152,6 +152,10 @@ impl Tunnels {
             Some(open_tunnel::Request::Exec(exec)) => &exec.pod_uid,
             Some(open_tunnel::Request::Forward(forward)) if forward.pod_uid.is_empty() => {
                 return node::serve(&self.pods, forward.port, tunnel).await;
+            }
+            Some(open_tunnel::Request::Forward(forward)) if forward.pod_uid == MOVE_TUNNEL => {
+                let Tunnel { up, down } = tunnel;
+                return Ok(crate::moves::serve(self.pods.context(), up, down).await);
             }
             Some(open_tunnel::Request::Forward(forward)) => &forward.pod_uid,
             Some(open_tunnel::Request::Images(images)) => {

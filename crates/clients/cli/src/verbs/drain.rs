@@ -1,5 +1,9 @@
 //! `drain`: closes a node to new pods and has those on it go elsewhere.
 
+mod volumes;
+
+pub use volumes::Drain;
+
 use super::{
     cordon::{self, CordonArgs},
     written::DryRun,
@@ -54,28 +58,53 @@ pub struct DrainArgs {
     pub timeout: Duration,
 }
 
+impl Drain {
+    pub(crate) async fn run(
+        self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<u8, CliError> {
+        let args = &self.args;
+        let dry_run = args.nodes.dry_run.dry_run;
+        let end = (args.timeout > Duration::ZERO).then(|| Instant::now() + args.timeout);
+        // All at first, so that no pod moves to a node that is drained next.
+        let mut names = Vec::new();
+        for node in args.nodes.find(session).await? {
+            names.push(fields::name(&node.value).to_owned());
+            cordon::set(session, console, node, true, dry_run).await?;
+        }
+        for name in &names {
+            let mut pods = args.pods(session, name).await?;
+            if self.move_volumes {
+                let moves = args.start_moves(session, console, (name, &names), &pods);
+                let moves = moves.await?;
+                if dry_run == DryRun::None && !moves.is_empty() {
+                    volumes::follow(session, console, name, moves, end).await?;
+                    pods = args.pods(session, name).await?;
+                }
+            } else {
+                volumes::warn(session, console, name, &pods).await;
+            }
+            if dry_run == DryRun::None {
+                args.evict(session, console, &pods, end).await?;
+            }
+            console.line(&format!("node/{name} drained{}", dry_run.suffix()))?;
+        }
+        Ok(exit::OK)
+    }
+}
+
 impl DrainArgs {
     pub(crate) async fn run(
         self,
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let dry_run = self.nodes.dry_run.dry_run;
-        let end = (self.timeout > Duration::ZERO).then(|| Instant::now() + self.timeout);
-        // All at first, so that no pod moves to a node that is drained next.
-        let mut names = Vec::new();
-        for node in self.nodes.find(session).await? {
-            names.push(fields::name(&node.value).to_owned());
-            cordon::set(session, console, node, true, dry_run).await?;
-        }
-        for name in names {
-            let pods = self.pods(session, &name).await?;
-            if dry_run == DryRun::None {
-                self.evict(session, console, &pods, end).await?;
-            }
-            console.line(&format!("node/{name} drained{}", dry_run.suffix()))?;
-        }
-        Ok(exit::OK)
+        let drain = Drain {
+            args: self,
+            move_volumes: false,
+        };
+        Box::pin(drain.run(session, console)).await
     }
 
     /// The pods that have to go; an error when some must not without being asked for.

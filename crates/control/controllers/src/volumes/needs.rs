@@ -41,6 +41,9 @@ impl Wanted {
             if claim.base.meta.deleting {
                 return Err(unusable(&name, "is being deleted"));
             }
+            if is_handed_over(&claim) {
+                return Err(unusable(&name, "is moving to another node"));
+            }
             if source.ephemeral.is_some() && !volume::is_made_for(&claim.object, pod) {
                 return Err(unusable(&name, "was not made for this pod"));
             }
@@ -148,6 +151,14 @@ impl Wanted {
         }
         Ok(writes)
     }
+}
+
+/// Whether a move has stopped the claim's pods for its last pass.
+fn is_handed_over(claim: &Claim) -> bool {
+    let conditions = claim.object.status.iter().flat_map(|it| &it.conditions);
+    conditions
+        .flatten()
+        .any(|it| it.type_ == "Moving" && it.reason.as_deref() == Some("Stopped"))
 }
 
 fn unusable(claim: &str, why: &str) -> PlanError {

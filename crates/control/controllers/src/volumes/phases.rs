@@ -63,7 +63,8 @@ impl Controller for VolumeController {
             _ if is_provisioned(&volume) || policy(&volume) == Some("Retain") => "Released",
             _ => "Failed",
         };
-        let is_claimed = claim.is_some_and(|claim| !claim.meta.deleting);
+        // A claim that has moved to another volume has left this one.
+        let is_claimed = phase != "Released" && claim.is_some_and(|claim| !claim.meta.deleting);
         if set_status(&mut volume, phase, is_claimed, context.now) {
             return volume.write(Part::Status);
         }

@@ -9,13 +9,12 @@
 
 use super::classes::DIRECTORY_CLASS;
 use super::needs::{Stage, Wanted};
-use super::{Claim, Volume, provision, slots};
-use k8s_openapi::api::core::v1::Node;
+use super::{Claim, provision, slots};
 use pontoon_api::quantity::Quantity;
 use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
-use pontoon_objects::volumes::{SPACE, has_parameter, kept_since};
+use pontoon_objects::volumes::{left_on, space_of};
 use pontoon_scheduler::volumes::Need;
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_state::{Change, Key, View};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The disks of the nodes during one round.
@@ -163,20 +162,4 @@ fn reserves(view: &View, claim: &Claim) -> bool {
         let enforces = parameters.get(local::ENFORCE_SIZE);
         class.provisioner == local::DRIVER && enforces.is_none_or(|value| value != "false")
     })
-}
-
-fn space_of(node: &Object) -> Option<i64> {
-    let capacity = node.decode::<Node>().ok()?.status?.capacity?;
-    Some(capacity.get(SPACE)?.0.parse::<Quantity>().ok()?.units())
-}
-
-fn left_on(view: &View, node: &str) -> Option<i64> {
-    let space = space_of(view.get(&Key::new("nodes", "", node))?)?;
-    let volumes = view.labelled(VOLUMES, None, local::NODE, node);
-    let sizes = volumes
-        .filter_map(|volume| Some(Volume::of(volume).ok()?.object))
-        .filter(|it| local::is_local(it) && has_parameter(it, local::ENFORCE_SIZE))
-        .filter(|it| kept_since(view, it).is_none())
-        .map(|it| volume::capacity(&it).units());
-    Some(space.saturating_sub(sum(sizes)))
 }

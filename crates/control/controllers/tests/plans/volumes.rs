@@ -247,6 +247,31 @@ fn pods_follow_their_volume_and_only_one_of_a_round_gets_an_exclusive_claim() {
 }
 
 #[test]
+fn the_volume_that_a_claim_has_moved_from_is_deleted_after_a_day() {
+    let [mut claim, mut volume] = bound("Delete");
+    claim["spec"]["volumeName"] = json!("copy");
+    volume["status"] =
+        json!({"phase": "Released", "reason": "Kept", "lastPhaseTransitionTime": ago(90_000)});
+    let writes = World::of([claim, volume]).writes(&VolumeController, "persistentvolumes//v");
+    assert_eq!(writes, ["delete persistentvolumes/v"]);
+}
+
+#[test]
+fn a_pod_waits_during_the_last_pass_of_a_move() {
+    for (stage, said) in [("Copying", "b"), ("Stopped", "is moving to another node")] {
+        let [mut claim, volume] = bound("Delete");
+        claim["status"]["conditions"] =
+            json!([{"type": "Moving", "status": "True", "reason": stage}]);
+        let world = with_nodes([claim, volume, pod("one", &["data"])]);
+        let found = round(&mut Scheduling::new(&world.view, 1), &world).remove(0);
+        assert!(
+            found == said || found.contains(&format!("\" {said}")),
+            "{found}"
+        );
+    }
+}
+
+#[test]
 fn a_pod_with_two_open_claims_reserves_two_volumes_of_one_node_before_it_is_bound() {
     let class = json!({
         "apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "disk"},

@@ -144,7 +144,9 @@ impl Session {
     /// A volume that leaves the list within a session was deleted, and is not forgotten.
     async fn follow(&mut self, context: &Context, listed: &Arc<Listed>) {
         let before = std::mem::replace(&mut self.listed, Arc::clone(listed));
-        for name in before.keys().filter(|name| !listed.contains_key(*name)) {
+        // The copy of an abandoned move leaves it unconfirmed, and nobody has chosen to keep that.
+        let made = before.iter().filter(|(_, entry)| entry.is_made);
+        for (name, _) in made.filter(|(name, _)| !listed.contains_key(*name)) {
             let copy = name.clone();
             if let Err(error) = context.with_volumes(move |it| it.dismiss(&copy)).await {
                 tracing::warn!(volume = name, %error, "a deleted volume will appear again");

@@ -141,6 +141,9 @@ fn attach_one(
         .then(|| own.open(name))
         .transpose()
         .map_err(disk(name))?;
+    if let Some(home) = &home {
+        home.admit(found).map_err(disk(name))?;
+    }
     let path = match (&home, &spec.host_path, &spec.local) {
         (Some(home), ..) => home.attach().map_err(disk(name))?,
         (_, Some(source), _) => host_path(source).map(|()| PathBuf::from(&source.path))?,

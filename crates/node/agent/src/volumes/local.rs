@@ -18,6 +18,7 @@ pub(crate) mod look;
 pub(crate) mod names;
 mod repair;
 pub(crate) mod room;
+mod seal;
 mod subvolume;
 
 use super::claims::links;

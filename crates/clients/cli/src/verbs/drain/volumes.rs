@@ -1,0 +1,232 @@
+//! `drain --move-volumes`, and the warning of a drain without it. The servers carry the moves out, so
+//! they go on when this command ends.
+
+use super::DrainArgs;
+use crate::{
+    console::Console,
+    error::CliError,
+    fields,
+    limits::EVICTION_PAUSE,
+    output::sheet::align,
+    progress::Progress,
+    session::{Found, Session},
+    verbs::written::{self, DryRun},
+};
+use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches};
+use indicatif::HumanBytes;
+use pontoon_api::volume::{VOLUMES, local};
+use pontoon_client::Selection;
+use pontoon_client::messages::{StartMovesRequest, VolumeMove, volume_move::Stage};
+use tokio::time::Instant;
+
+const VERB: &str = "drain";
+const FLAG: &str = "move-volumes";
+/// The characters of a progress bar.
+const BAR: u64 = 20;
+
+/// `drain` with the flag that [`DrainArgs`] lacks: programs may build that whole.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Drain {
+    /// All other arguments.
+    pub args: DrainArgs,
+    /// Whether the node's local volumes move too.
+    pub move_volumes: bool,
+}
+
+impl Drain {
+    /// Adds the flag to the verb.
+    pub(crate) fn with_flag(verb: Command) -> Command {
+        let help =
+            "Take local volumes to other nodes: copied while their pods run, then a short stop";
+        let flag = Arg::new(FLAG).long(FLAG).action(ArgAction::SetTrue);
+        verb.arg(flag.help(help))
+    }
+}
+
+/// It takes the verb over from the list that declares it.
+impl clap::Subcommand for Drain {
+    fn augment_subcommands(command: Command) -> Command {
+        command
+    }
+
+    fn augment_subcommands_for_update(command: Command) -> Command {
+        command
+    }
+
+    fn has_subcommand(name: &str) -> bool {
+        name == VERB
+    }
+}
+
+impl FromArgMatches for Drain {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let missing = || clap::Error::new(clap::error::ErrorKind::MissingSubcommand);
+        let own = matches.subcommand_matches(VERB).ok_or_else(missing)?;
+        Ok(Self {
+            args: DrainArgs::from_arg_matches(own)?,
+            move_volumes: own.get_flag(FLAG),
+        })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
+
+/// Warns of pods that a local volume ties to the node.
+pub(super) async fn warn(session: &Session, console: &mut Console, node: &str, pods: &[Found]) {
+    let claims = |pod: &Found| -> Vec<String> {
+        let volumes = fields::list(&pod.value, "/spec/volumes").iter();
+        let names = volumes.filter_map(|it| it["persistentVolumeClaim"]["claimName"].as_str());
+        names.map(str::to_owned).collect()
+    };
+    if pods.iter().all(|pod| claims(pod).is_empty()) {
+        return;
+    }
+    let selection = Selection {
+        labels: format!("{}={node}", local::NODE),
+        ..Selection::default()
+    };
+    let volumes = match session
+        .list(&session.builtin(VOLUMES), "", &selection)
+        .await
+    {
+        Ok((volumes, _)) => volumes,
+        Err(error) => {
+            let text = format!("pods may have local volumes, and then cannot move: {error}");
+            return written::warn(console, &[text]);
+        }
+    };
+    for pod in pods {
+        let (namespace, name) = (fields::namespace(&pod.value), fields::name(&pod.value));
+        let is_here = |claim: &&String| {
+            volumes.iter().any(|volume| {
+                let named = &volume.value["spec"]["claimRef"];
+                named["namespace"] == namespace
+                    && named["name"] == **claim
+                    && volume.value["status"]["phase"] == "Bound"
+            })
+        };
+        if let Some(claim) = claims(pod).iter().find(is_here) {
+            let text = format!(
+                "pod {namespace}/{name} cannot run elsewhere: its claim {claim} is on node {node} \
+                 (--{FLAG} takes it along)"
+            );
+            written::warn(console, &[text]);
+        }
+    }
+}
+
+impl DrainArgs {
+    /// Begins the moves from a node, or only chooses them, and shows them.
+    pub(super) async fn start_moves(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        (node, drained): (&str, &[String]),
+        pods: &[Found],
+    ) -> Result<Vec<VolumeMove>, CliError> {
+        let uid = |pod: &Found| fields::text(&pod.value, "/metadata/uid").to_owned();
+        let order = StartMovesRequest {
+            node: node.to_owned(),
+            pods: pods.iter().map(uid).collect(),
+            unused: self.pod_selector.is_none(),
+            grace_seconds: (self.grace_period >= 0).then_some(self.grace_period),
+            dry_run: self.nodes.dry_run.dry_run != DryRun::None,
+            avoid: drained.to_vec(),
+        };
+        let moves = session.client.start_moves(order).await.map_err(|error| {
+            let why = match error.reason() {
+                Some("MethodNotAllowed") => "the server is too old to move volumes".to_owned(),
+                Some("BadRequest") => error.to_string(),
+                _ => return error.into(),
+            };
+            CliError::hinted(
+                format!("unable to drain node {node:?}: no pod was evicted:\n  {why}"),
+                format!("`pontoon uncordon {node}` undoes the cordon"),
+            )
+        })?;
+        let mut table = "NAMESPACE\tCLAIMS\tSIZE\tPODS\tFROM\tTO\n".to_owned();
+        for it in &moves {
+            let (claims, size) = (it.claims.join(","), HumanBytes(it.capacity_bytes));
+            let pods = Some(it.pods.join(",")).filter(|pods| !pods.is_empty());
+            let pods = pods.as_deref().unwrap_or("<none>");
+            let (namespace, from, to) = (&it.namespace, &it.from, &it.to);
+            table += &format!("{namespace}\t{claims}\t{size}\t{pods}\t{from}\t{to}\n");
+        }
+        if !moves.is_empty() {
+            console.print(&align(&table, 0, 3))?;
+        }
+        Ok(moves)
+    }
+}
+
+fn subject(it: &VolumeMove) -> String {
+    format!("{}/{}", it.namespace, it.claims.join(","))
+}
+
+/// The state of all moves in one line.
+fn bar(moves: &[VolumeMove]) -> String {
+    let done: u64 = moves.iter().map(|it| it.done_bytes).sum();
+    let total: u64 = moves.iter().map(|it| it.total_bytes).sum();
+    let filled = done.saturating_mul(BAR).checked_div(total).unwrap_or(0);
+    let bar: String = (0..BAR)
+        .map(|at| if at < filled { '#' } else { '-' })
+        .collect();
+    let names: Vec<String> = moves.iter().map(subject).collect();
+    let (done, total) = (HumanBytes(done), HumanBytes(total));
+    format!("[{bar}] {done} of {total}: {}", names.join(" "))
+}
+
+/// Waits until all moves are over, and fails if one did.
+pub(super) async fn follow(
+    session: &Session,
+    console: &mut Console,
+    node: &str,
+    mut moves: Vec<VolumeMove>,
+    end: Option<Instant>,
+) -> Result<(), CliError> {
+    let (progress, mut failures) = (Progress::new(console.terminal(), String::new()), Vec::new());
+    while !moves.is_empty() {
+        progress.set(bar(&moves));
+        if end.is_some_and(|end| Instant::now() >= end) {
+            return Err(CliError::hinted(
+                format!("timed out: the move of {} goes on", subject(&moves[0])),
+                format!("the same command follows it, and `pontoon uncordon {node}` abandons it"),
+            ));
+        }
+        let news = moves.iter().map(|known| session.client.await_move(known));
+        let news = futures::future::join_all(news).await;
+        for (known, new) in std::mem::take(&mut moves).into_iter().zip(news) {
+            let name = subject(&known);
+            let new = match new {
+                Err(error) if error.is_transient() => {
+                    tokio::time::sleep(EVICTION_PAUSE).await;
+                    known.clone()
+                }
+                new => new?,
+            };
+            if new.stage() == Stage::Failed {
+                failures.push(format!("{name} did not move: {}", new.problem));
+            } else if new.stage() == Stage::Done {
+                progress.pause(|| console.line(&format!("{name} moved to node {}", new.to)))?;
+            } else {
+                if !new.problem.is_empty() && new.problem != known.problem {
+                    progress.pause(|| console.note(&format!("{name} waits: {}", new.problem)));
+                } else if new.stage != known.stage {
+                    progress.pause(|| console.note(&format!("{name}: stopping for the rest")));
+                }
+                moves.push(new);
+            }
+        }
+    }
+    if failures.is_empty() {
+        return Ok(());
+    }
+    Err(CliError::hinted(
+        failures.join("\n  "),
+        format!("the data is still on node {node}; `pontoon uncordon {node}` lets pods use it"),
+    ))
+}

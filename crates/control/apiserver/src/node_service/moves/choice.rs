@@ -1,0 +1,354 @@
+//! Which claims move together, and to which node. It is pure.
+
+use super::{Move, Part, Stage, claim_names, claimants, volume_key};
+use k8s_openapi::api::core::v1::{
+    NodeSelectorRequirement, NodeSelectorTerm, PersistentVolume, PersistentVolumeClaim, Pod,
+};
+use k8s_openapi::api::storage::v1::StorageClass;
+use pontoon_api::volume::{self, CLAIMS, CLASSES, VOLUMES, local};
+use pontoon_objects::Catalogue;
+use pontoon_objects::json::items;
+use pontoon_objects::volumes::{has_parameter, left_on};
+use pontoon_scheduler::volumes::{Need, Needs, Offer, Reach};
+use pontoon_scheduler::{Cluster, Decision, Queue, schedule};
+use pontoon_state::{Key, Object, View};
+use pontoon_wire::pontoon::v1::StartMovesRequest;
+use serde::de::DeserializeOwned;
+use std::collections::{BTreeMap, BTreeSet};
+
+type Names = BTreeSet<String>;
+
+/// The new moves of an order. The error names each that cannot be made.
+pub(super) fn choose(
+    view: &View,
+    order: &StartMovesRequest,
+    running: &[Move],
+) -> Result<Vec<Move>, String> {
+    let mut cluster = cluster(view);
+    for moving in running {
+        // Its pods count at its destination. It checks their fit itself.
+        let _ = place(view, &mut cluster, moving, vec![is_node(&moving.to)]);
+    }
+    let (mut moves, mut refusals) = (Vec::new(), Vec::new());
+    for mut moving in groups(view, order, running) {
+        let chosen = is_wanted(view, order, &moving).and_then(|is_wanted| {
+            let needs = || needs(view, order, &moving, &moves);
+            let node = is_wanted.then(|| place(view, &mut cluster, &moving, needs()));
+            node.transpose()
+        });
+        match chosen {
+            Ok(None) => {}
+            Ok(Some(node)) => {
+                moving.to = node;
+                moves.push(moving);
+            }
+            Err(why) => {
+                let claims: Vec<&str> = moving.parts.iter().map(|it| &*it.claim).collect();
+                let (namespace, claims) = (&moving.namespace, claims.join(", "));
+                refusals.push(format!("{namespace}/{claims} cannot move: {why}"));
+            }
+        }
+    }
+    if refusals.is_empty() {
+        Ok(moves)
+    } else {
+        Err(refusals.join("\n  "))
+    }
+}
+
+/// Whether the destination still takes the pods.
+pub(super) fn check(view: &View, moving: &Move) -> Result<(), String> {
+    let placed = place(view, &mut cluster(view), moving, vec![is_node(&moving.to)]);
+    placed.map(drop)
+}
+
+/// The claims of the node that do not move yet, in groups without a destination.
+fn groups(view: &View, order: &StartMovesRequest, running: &[Move]) -> Vec<Move> {
+    let moving: BTreeSet<&str> = running
+        .iter()
+        .flat_map(|it| it.parts.iter().map(|part| &*part.source))
+        .collect();
+    let mut namespaces: BTreeMap<String, BTreeMap<String, Part>> = BTreeMap::new();
+    let volumes = view.labelled(VOLUMES, None, local::NODE, &order.node);
+    let volumes = volumes.filter(|volume| !moving.contains(&*volume.key.name));
+    for (namespace, part) in volumes.filter_map(|volume| part(view, volume)) {
+        let parts = namespaces.entry(namespace).or_default();
+        parts.insert(part.claim.clone(), part);
+    }
+    let mut moves = Vec::new();
+    for (namespace, mut parts) in namespaces {
+        for group in together(view, &namespace, parts.keys().cloned().collect()) {
+            moves.push(Move {
+                namespace: namespace.clone(),
+                from: order.node.clone(),
+                to: String::new(),
+                parts: group.iter().filter_map(|it| parts.remove(it)).collect(),
+                stage: Stage::Copying,
+                grace_seconds: order.grace_seconds,
+                problem: String::new(),
+                done_bytes: 0,
+                total_bytes: 0,
+            });
+        }
+    }
+    moves
+}
+
+/// The claim of a volume, if that is bound and outlives its pods.
+fn part(view: &View, object: &Object) -> Option<(String, Part)> {
+    let volume: PersistentVolume = object.decode().ok().filter(local::is_local)?;
+    let named = volume.spec.as_ref()?.claim_ref.clone()?;
+    let (namespace, name, uid) = (named.namespace?, named.name?, named.uid?);
+    let claim = view.get(&Key::new(CLAIMS, &namespace, &name))?;
+    let is_ephemeral = claim.controller().is_some_and(|it| &*it.kind == "Pod");
+    let is_bound = volume::bound_volume(&claim.decode().ok()?) == Some(&*object.key.name);
+    let stays = !claim.meta.deleting && !object.meta.deleting && *claim.meta.uid == *uid;
+    let part = Part {
+        claim: name,
+        claim_uid: uid,
+        source: object.key.name.to_string(),
+        capacity_bytes: volume::capacity(&volume).units().unsigned_abs(),
+        copy: String::new(),
+    };
+    (is_bound && stays && !is_ephemeral).then_some((namespace, part))
+}
+
+/// Claims that a pod or a CronJob names together must stay on one node. Those that nothing names
+/// stay together too, because their workload is not known.
+fn together(view: &View, namespace: &str, mut claims: Names) -> Vec<Names> {
+    let of_pods = claimants(view, namespace).map(|(_, pod)| claim_names(&pod));
+    let jobs = view.list("cronjobs.batch", Some(namespace));
+    let of_jobs = jobs.filter_map(|job| job.value().ok()).map(|job| {
+        let volumes = items(&job["spec"]["jobTemplate"]["spec"]["template"]["spec"]["volumes"]);
+        let names = volumes.filter_map(|it| it["persistentVolumeClaim"]["claimName"].as_str());
+        names.map(str::to_owned).collect()
+    });
+    let mut groups: Vec<Names> = Vec::new();
+    for named in of_pods.chain(of_jobs) {
+        let mut group = &named & &claims;
+        for other in groups.extract_if(.., |other| !other.is_disjoint(&named)) {
+            group.extend(other);
+        }
+        groups.extend((!group.is_empty()).then_some(group));
+    }
+    claims.retain(|claim| groups.iter().all(|group| !group.contains(claim)));
+    groups.extend((!claims.is_empty()).then_some(claims));
+    groups
+}
+
+/// Whether the order asks for a move. It must allow the eviction of all its pods, or of none.
+fn is_wanted(view: &View, order: &StartMovesRequest, moving: &Move) -> Result<bool, String> {
+    let users = moving.users(view);
+    let placed = users.iter().map(|(pod, _)| *pod);
+    let (named, others): (Vec<_>, Vec<_>) = placed
+        .filter(|pod| pod.meta.node.is_some())
+        .partition(|pod| order.pods.iter().any(|uid| **uid == *pod.meta.uid));
+    match (named.first(), others.first()) {
+        (None, Some(_)) if !order.unused => Ok(false),
+        (_, Some(other)) => Err(format!(
+            "pod {} uses it and is not to be evicted",
+            other.key.name
+        )),
+        (None, None) => Ok(order.unused),
+        (Some(_), None) => match named.iter().find(|pod| is_pinned(view, pod)) {
+            Some(pod) => Err(format!(
+                "the template of pod {} has a nodeName",
+                pod.key.name
+            )),
+            None => Ok(true),
+        },
+    }
+}
+
+fn is_pinned(view: &View, pod: &Object) -> bool {
+    let owner = pod.controller().and_then(|owner| {
+        let kind = Catalogue::of(view).by_kind(&owner.api_version, &owner.kind)?;
+        let key = Key::new(&kind.storage(), &pod.key.namespace, &owner.name);
+        view.get(&key)?.value().ok()
+    });
+    owner.is_some_and(|owner| owner["spec"]["template"]["spec"]["nodeName"].is_string())
+}
+
+fn among(key: &str, values: Vec<String>) -> NodeSelectorRequirement {
+    NodeSelectorRequirement {
+        key: key.to_owned(),
+        operator: "In".to_owned(),
+        values: Some(values),
+    }
+}
+
+/// The term that only this node matches.
+pub(super) fn only(node: &str) -> NodeSelectorTerm {
+    NodeSelectorTerm {
+        match_expressions: None,
+        match_fields: Some(vec![among("metadata.name", vec![node.to_owned()])]),
+    }
+}
+
+fn need(terms: &[NodeSelectorTerm], refusal: &str) -> Need {
+    let offer = Offer {
+        free_volume: None,
+        reach: Reach::of(terms),
+    };
+    Need {
+        offers: vec![offer],
+        refusal: refusal.to_owned(),
+    }
+}
+
+fn is_node(node: &str) -> Need {
+    need(&[only(node)], "node(s) are not the destination")
+}
+
+fn nodes_that(view: &View, fits: impl Fn(&Object) -> bool, refusal: &str) -> Need {
+    let nodes = view.list("nodes", None).filter(|node| fits(node));
+    let terms: Vec<_> = nodes.map(|node| only(&node.key.name)).collect();
+    need(&terms, refusal)
+}
+
+/// What the volumes ask of a node. `earlier` are the moves that the same order has chosen.
+fn needs(view: &View, order: &StartMovesRequest, moving: &Move, earlier: &[Move]) -> Vec<Need> {
+    let stays = |node: &Object| {
+        let mut drained = order.avoid.iter().chain([&order.node]);
+        drained.all(|name| **name != *node.key.name)
+    };
+    let keeps = |node: &Object| {
+        let label = node.meta.labels.get(local::NODE_KEEPS);
+        label.is_some_and(|value| &**value == "true")
+    };
+    let wanted = reserved(view, moving);
+    let has_room = |node: &Object| {
+        let name = &*node.key.name;
+        let coming = earlier.iter().filter(|it| it.to == name);
+        let coming = coming.map(|it| reserved(view, it));
+        let needed = coming.fold(wanted, i64::saturating_add);
+        wanted == 0 || left_on(view, name).is_none_or(|left| needed <= left)
+    };
+    let mut needs = vec![
+        nodes_that(view, stays, "node(s) are drained"),
+        nodes_that(view, keeps, "node(s) keep no local volumes"),
+        nodes_that(view, has_room, "node(s) did not have enough free storage"),
+    ];
+    for part in &moving.parts {
+        let class = get::<PersistentVolume>(view, &volume_key(&part.source))
+            .and_then(|it| get(view, &Key::new(CLASSES, "", volume::class_of_volume(&it))));
+        let Some(allowed) = class.and_then(|it: StorageClass| it.allowed_topologies) else {
+            continue;
+        };
+        let terms = allowed.into_iter().map(|term| {
+            let labels = term.match_label_expressions.into_iter().flatten();
+            NodeSelectorTerm {
+                match_expressions: Some(labels.map(|it| among(&it.key, it.values)).collect()),
+                match_fields: None,
+            }
+        });
+        let refusal = "node(s) are outside the allowedTopologies of the class";
+        needs.push(need(&terms.collect::<Vec<_>>(), refusal));
+    }
+    needs
+}
+
+/// The bytes that the copies of a move reserve.
+fn reserved(view: &View, moving: &Move) -> i64 {
+    let sources = moving.parts.iter();
+    sources
+        .filter_map(|part| get::<PersistentVolume>(view, &volume_key(&part.source)))
+        .filter(|source| has_parameter(source, local::ENFORCE_SIZE))
+        .map(|source| volume::capacity(&source).units())
+        .fold(0, i64::saturating_add)
+}
+
+fn get<T: DeserializeOwned>(view: &View, key: &Key) -> Option<T> {
+    view.get(key)?.decode().ok()
+}
+
+/// What the volumes of a pod that do not move ask of its node.
+fn other_needs(view: &View, moving: &Move, pod: &Pod) -> Vec<Need> {
+    let others = claim_names(pod).into_iter();
+    let others = others.filter(|name| moving.parts.iter().all(|part| part.claim != *name));
+    let needs = others.filter_map(|name| {
+        let claim: PersistentVolumeClaim = get(view, &Key::new(CLAIMS, &moving.namespace, &name))?;
+        let volume: PersistentVolume = get(view, &volume_key(&claim.spec?.volume_name?))?;
+        let terms = volume.spec?.node_affinity?.required?.node_selector_terms;
+        Some(need(&terms, &format!("node(s) do not reach claim {name}")))
+    });
+    needs.collect()
+}
+
+fn cluster(view: &View) -> Cluster {
+    fn all<T: DeserializeOwned>(view: &View, resource: &str, mut take: impl FnMut(&T)) {
+        let all = view.list(resource, None).filter_map(|it| it.decode().ok());
+        all.for_each(|it| take(&it));
+    }
+    let mut cluster = Cluster::new(0);
+    all(view, "namespaces", |it| _ = cluster.set_namespace(it));
+    all(view, "runtimeclasses.node.k8s.io", |it| {
+        _ = cluster.set_runtime_class(it);
+    });
+    all(view, "nodes", |it| _ = cluster.set_node(it));
+    all(view, "services", |it| _ = cluster.set_service(it));
+    all(view, "pods", |it| _ = cluster.set_pod(it));
+    cluster
+}
+
+/// The pods that will want the destination, as the scheduler will see them. Without any, a pod that
+/// asks for nothing finds a node that is open.
+fn successors(view: &View, moving: &Move) -> Vec<Pod> {
+    let mut pods: Vec<Pod> = moving.users(view).into_iter().map(|it| it.1).collect();
+    pods.retain(|pod| {
+        let phase = pod.status.as_ref().and_then(|it| it.phase.as_deref());
+        !matches!(phase, Some("Succeeded" | "Failed")) && pod.metadata.deletion_timestamp.is_none()
+    });
+    if pods.is_empty() {
+        let mut pod = Pod::default();
+        pod.metadata.namespace = Some(moving.namespace.clone());
+        pod.metadata.name = Some(moving.name().to_owned());
+        pod.metadata.uid = Some(moving.name().to_owned());
+        pods.push(pod);
+    }
+    for pod in &mut pods {
+        let spec = pod.spec.get_or_insert_default();
+        (spec.node_name, spec.scheduler_name) = (None, None);
+        (spec.scheduling_gates, pod.status) = (None, None);
+    }
+    pods
+}
+
+/// Finds one node for all pods of a move, and counts them there.
+fn place(
+    view: &View,
+    cluster: &mut Cluster,
+    moving: &Move,
+    needs: Vec<Need>,
+) -> Result<String, String> {
+    let pods = successors(view, moving);
+    let (mut tried, mut refusal) = (Names::new(), None);
+    'nodes: loop {
+        for pod in &pods {
+            let name = pod.metadata.name.as_deref().unwrap_or_default();
+            cluster.remove_pod(&format!("{}/{name}", moving.namespace));
+        }
+        let mut chosen: Option<String> = None;
+        for pod in &pods {
+            let here = match &chosen {
+                Some(node) => is_node(node),
+                None => nodes_that(view, |it| !tried.contains(&*it.key.name), "were tried"),
+            };
+            let all = [needs.clone(), other_needs(view, moving, pod), vec![here]];
+            let mut queue = Queue::new();
+            queue.set_pod_with(pod, Needs(all.concat()));
+            match schedule(cluster, &queue.take(1)).pop() {
+                Some(Decision::Bind { node, .. }) => chosen = Some(node.as_str().to_owned()),
+                Some(Decision::Unschedulable { pod, why, .. }) => {
+                    let why = refusal.take().unwrap_or(format!("{pod}: {why}"));
+                    let Some(node) = chosen else { return Err(why) };
+                    refusal = Some(why);
+                    tried.insert(node);
+                    continue 'nodes;
+                }
+                _ => return Err("the scheduler does not take its pods".to_owned()),
+            }
+        }
+        return chosen.ok_or_else(|| "it has no pods".to_owned());
+    }
+}

@@ -1,0 +1,265 @@
+//! The two ends of a volume's move. A server joins them: see `node/v1/moves.proto`.
+//!
+//! An end lives as long as its tunnel, and keeps nothing for the next one.
+//!
+//! Invariants:
+//! - the last pass reads a sealed volume, which no pod has;
+//! - a copy appears only after its own files gave the digest of the source's;
+//! - neither a pod's files nor a stream lead outside the volume.
+
+mod files;
+mod receive;
+mod scan;
+#[cfg(test)]
+mod tests;
+
+use crate::context::Context;
+use crate::limits::{MOVE_BLOCK_BYTES, MOVE_REPORT_PERIOD, MOVE_SEAL_PAUSE, TUNNEL_FRAMES_COUNT};
+use crate::volumes::local::LocalVolumes;
+use bytes::Bytes;
+use pontoon_wire::node::v1::file_change::Change;
+use pontoon_wire::node::v1::move_order::Order;
+use pontoon_wire::node::v1::tunnel_frame::Frame;
+use pontoon_wire::node::v1::{
+    EndOfPass, FileChange, FileChanges, MoveOrder, MoveReport, ReceiveVolume, TunnelFrame,
+};
+use pontoon_world::World;
+use prost::Message as _;
+use scan::Index;
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use tokio::sync::mpsc;
+use tonic::Streaming;
+
+/// What the thread that handles the files shares with its tunnel.
+#[derive(Debug, Default)]
+struct Progress {
+    read_bytes: AtomicU64,
+    is_cancelled: AtomicBool,
+}
+
+impl Progress {
+    /// Counts bytes that were read. It fails when the tunnel is gone.
+    fn add(&self, bytes: usize) -> io::Result<()> {
+        self.read_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+        if self.is_cancelled.load(Ordering::Relaxed) {
+            return Err(broke_off());
+        }
+        Ok(())
+    }
+
+    fn report(&self, report: MoveReport) -> TunnelFrame {
+        let report = MoveReport {
+            read_bytes: self.read_bytes.load(Ordering::Relaxed),
+            ..report
+        };
+        TunnelFrame {
+            frame: Some(Frame::Stderr(report.encode_to_vec().into())),
+        }
+    }
+}
+
+struct CancelOnDrop(Arc<Progress>);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        self.0.is_cancelled.store(true, Ordering::Relaxed);
+    }
+}
+
+/// One end of a move. Every method blocks.
+struct End {
+    volumes: LocalVolumes,
+    world: World,
+    input: mpsc::Receiver<Bytes>,
+    output: mpsc::Sender<TunnelFrame>,
+    progress: Arc<Progress>,
+}
+
+fn broke_off() -> io::Error {
+    io::Error::new(io::ErrorKind::UnexpectedEof, "the move broke off")
+}
+
+/// Serves the tunnel of a move, and gives the frame that ends it.
+pub(crate) async fn serve(
+    context: &Context,
+    up: &mpsc::Sender<TunnelFrame>,
+    down: &mut Streaming<TunnelFrame>,
+) -> Frame {
+    let progress = CancelOnDrop(Arc::default());
+    let (sender, input) = mpsc::channel(TUNNEL_FRAMES_COUNT);
+    let end = End {
+        volumes: context.provisioner.volumes.clone(),
+        world: context.world.clone(),
+        input,
+        output: up.clone(),
+        progress: Arc::clone(&progress.0),
+    };
+    let directory = context.directory.clone();
+    let work = tokio::task::spawn_blocking(move || end.run(&directory));
+    let inward = async {
+        while let Ok(Some(frame)) = down.message().await {
+            if let Some(Frame::Stdin(bytes)) = frame.frame {
+                // A thread that has ended says why.
+                let _ = sender.send(bytes).await;
+            }
+        }
+    };
+    let reports = async {
+        let report = || progress.0.report(MoveReport::default());
+        while up.send(report()).await.is_ok() {
+            tokio::time::sleep(MOVE_REPORT_PERIOD).await;
+        }
+    };
+    let done = tokio::select! {
+        done = work => done.unwrap_or_else(|panicked| Err(panicked.into())),
+        () = inward => Err(broke_off()),
+        () = reports => Err(broke_off()),
+    };
+    done.map_or_else(
+        |error| Frame::Error(error.to_string()),
+        |()| Frame::ExitCode(0),
+    )
+}
+
+impl End {
+    fn run(mut self, agent_directory: &Path) -> io::Result<()> {
+        match self.order()? {
+            Order::Send(name) => self.send(&name),
+            Order::Receive(order) => self.receive(&order, agent_directory),
+            _ => Err(io::Error::other("the first order must name a volume")),
+        }
+    }
+
+    fn next(&mut self) -> io::Result<Bytes> {
+        self.input.blocking_recv().ok_or_else(broke_off)
+    }
+
+    fn order(&mut self) -> io::Result<Order> {
+        let order = MoveOrder::decode(self.next()?)?.order;
+        order.ok_or_else(|| io::Error::other("this agent does not know the order"))
+    }
+
+    fn say(&self, frame: TunnelFrame) -> io::Result<()> {
+        self.output.blocking_send(frame).map_err(|_| broke_off())
+    }
+
+    fn done(&self, report: MoveReport) -> io::Result<()> {
+        self.say(self.progress.report(MoveReport {
+            done: true,
+            ..report
+        }))
+    }
+
+    fn send(&mut self, name: &str) -> io::Result<()> {
+        let loan = self.volumes.borrow(name)?;
+        self.done(MoveReport {
+            used_bytes: files::used_bytes(&loan.data)?,
+            ..MoveReport::default()
+        })?;
+        let mut index = Index::default();
+        loop {
+            let is_last = match self.order()? {
+                Order::Pass(_) => false,
+                Order::LastPass(revision) => {
+                    while !self.volumes.seal(name, revision)? {
+                        self.progress.add(0)?;
+                        std::thread::sleep(MOVE_SEAL_PAUSE);
+                    }
+                    true
+                }
+                _ => return Err(io::Error::other("a move has one volume")),
+            };
+            self.pass(&mut index, &loan.data, is_last)?;
+            if is_last {
+                return Ok(());
+            }
+        }
+    }
+
+    fn pass(&self, index: &mut Index, root: &Path, is_last: bool) -> io::Result<()> {
+        let (mut changes, mut bytes) = (Vec::new(), 0);
+        let mut send = |change: Change| {
+            bytes += change.encoded_len();
+            let is_end = matches!(change, Change::End(_));
+            changes.push(FileChange {
+                change: Some(change),
+            });
+            if bytes < MOVE_BLOCK_BYTES && !is_end {
+                return Ok(());
+            }
+            bytes = 0;
+            let changes = std::mem::take(&mut changes);
+            let frame = Frame::Stdout(FileChanges { changes }.encode_to_vec().into());
+            self.say(TunnelFrame { frame: Some(frame) })
+        };
+        let settled = if is_last {
+            None
+        } else {
+            scan::settle(root, self.world.now())?
+        };
+        index.update(root, settled, &self.progress, &mut send)?;
+        let digest = if is_last {
+            index.digest()
+        } else {
+            Bytes::new()
+        };
+        send(Change::End(EndOfPass { digest }))
+    }
+
+    fn receive(&mut self, order: &ReceiveVolume, agent_directory: &Path) -> io::Result<()> {
+        let (volumes, limit) = (
+            self.volumes.clone(),
+            order.enforce_size.then_some(order.bytes),
+        );
+        let mut is_filled = false;
+        let not_enforced = volumes.make_from(&order.name, limit, |root| {
+            check_room(root, agent_directory, order.used_bytes)?;
+            self.fill(root)?;
+            is_filled = true;
+            Ok(())
+        })?;
+        if !is_filled {
+            return Err(io::Error::other("the volume exists already"));
+        }
+        self.done(MoveReport {
+            directory: volumes.directory(&order.name)?.display().to_string(),
+            not_enforced: not_enforced.unwrap_or_default(),
+            ..MoveReport::default()
+        })
+    }
+
+    /// Applies passes until the last one is verified.
+    fn fill(&mut self, root: &Path) -> io::Result<()> {
+        let mut copy = receive::Receiver::new(root)?;
+        loop {
+            for FileChange { change } in FileChanges::decode(self.next()?)?.changes {
+                match change.ok_or_else(|| io::Error::other("a change is not known"))? {
+                    Change::End(end) if end.digest.is_empty() => {
+                        // Both would lengthen the stop if they waited for the last pass.
+                        copy.read_back(&self.progress)?;
+                        rustix::fs::syncfs(std::fs::File::open(root)?)?;
+                        self.done(MoveReport::default())?;
+                    }
+                    Change::End(end) => return copy.verify(&end.digest, &self.progress),
+                    change => copy.apply(change)?,
+                }
+            }
+        }
+    }
+}
+
+/// A plain directory has no room of its own, and must not fill the node's disk.
+fn check_room(root: &Path, agent_directory: &Path, bytes: u64) -> io::Result<()> {
+    let disk = rustix::fs::statvfs(root)?;
+    let free = disk.f_bavail.saturating_mul(disk.f_frsize);
+    if free < bytes && root.metadata()?.dev() == agent_directory.metadata()?.dev() {
+        return Err(io::Error::other(format!(
+            "No space left on the node's disk: the files take {bytes} bytes, and {free} are free"
+        )));
+    }
+    Ok(())
+}

@@ -1,0 +1,198 @@
+//! Applies changes to a copy, and reads the copy back. The changes are not trusted. Nobody else
+//! writes to the copy.
+
+use super::Progress;
+use super::files::{self, Handle, component};
+use super::scan::{BLOCK, Index, ZEROS, identity};
+use crate::limits::{MOVE_BLOCK_BYTES, MOVE_DEPTH_COUNT};
+use bytes::Bytes;
+use pontoon_wire::node::v1::file_change::Change;
+use pontoon_wire::node::v1::{FileAttributes, FileTime, LinkFile, MakeFile};
+use rustix::fs::{
+    AtFlags, CWD, FallocateFlags, FileType, Mode, OFlags, Timespec, Timestamps, XattrFlags,
+};
+use rustix::io::Errno;
+use std::ffi::OsStr;
+use std::fs::File;
+use std::io;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::path::{Path, PathBuf};
+
+/// The smallest hole that file systems have.
+const PAGE: usize = 4096;
+
+pub(super) struct Receiver {
+    path: PathBuf,
+    root: Handle,
+    /// From the root's child down to the current file.
+    entered: Vec<(Bytes, Handle)>,
+    /// The current file, once it is written to.
+    writer: Option<File>,
+    index: Index,
+}
+
+impl Receiver {
+    pub(super) fn new(root: &Path) -> io::Result<Self> {
+        Ok(Self {
+            path: root.to_owned(),
+            root: Handle::root(root)?,
+            entered: Vec::new(),
+            writer: None,
+            index: Index::default(),
+        })
+    }
+
+    pub(super) fn apply(&mut self, change: Change) -> io::Result<()> {
+        let applied = match change {
+            Change::Enter(name) => self.enter(name),
+            Change::Leave(attributes) => self.leave(&attributes),
+            Change::Remove(name) => self.remove(&name),
+            Change::Make(file) => self.make(&file),
+            Change::Link(link) => self.link(&link),
+            Change::Write(block) => self.write(block.offset, &block.data),
+            Change::Clear(offset) => self.writer().and_then(|file| clear(file, offset, BLOCK)),
+            Change::End(_) => Ok(()),
+        };
+        applied.map_err(|error| files::at(self.entered.iter().map(|(name, _)| name), &error))
+    }
+
+    /// Hashes the files that were changed since the last call.
+    pub(super) fn read_back(&mut self, progress: &Progress) -> io::Result<()> {
+        self.index
+            .update(&self.path, Some(i64::MAX), progress, &mut |_| Ok(()))
+    }
+
+    pub(super) fn verify(mut self, digest: &Bytes, progress: &Progress) -> io::Result<()> {
+        self.read_back(progress)?;
+        if self.index.digest() != *digest {
+            return Err(io::Error::other(
+                "the copy differs from the source; check the node's disk and file system",
+            ));
+        }
+        Ok(())
+    }
+
+    fn current(&self) -> &Handle {
+        self.entered.last().map_or(&self.root, |(_, file)| file)
+    }
+
+    fn writer(&mut self) -> io::Result<&File> {
+        let file = match self.writer.take() {
+            Some(file) => file,
+            None => self.current().open(OFlags::WRONLY)?,
+        };
+        Ok(self.writer.insert(file))
+    }
+
+    fn enter(&mut self, name: Bytes) -> io::Result<()> {
+        if self.entered.len() >= MOVE_DEPTH_COUNT {
+            return Err(io::Error::other("the directories are nested too deeply"));
+        }
+        let file = self.current().child(&name)?;
+        self.index.written.insert(identity(&file.metadata));
+        self.entered.push((name, file));
+        Ok(())
+    }
+
+    fn remove(&self, name: &[u8]) -> io::Result<()> {
+        let name = OsStr::from_bytes(component(name)?);
+        pontoon_runtime::tree::remove(&self.current().path().join(name))
+    }
+
+    fn make(&mut self, file: &MakeFile) -> io::Result<()> {
+        let (directory, name) = (&self.current().fd, component(&file.name)?);
+        match FileType::from_raw_mode(file.mode) {
+            FileType::Directory => rustix::fs::mkdirat(directory, name, Mode::RWXU),
+            FileType::Symlink => rustix::fs::symlinkat(&file.target[..], directory, name),
+            FileType::Unknown => Err(Errno::INVAL),
+            kind => rustix::fs::mknodat(directory, name, kind, Mode::RUSR | Mode::WUSR, 0),
+        }?;
+        let made = self.current().child(name)?;
+        self.index.written.insert(identity(&made.metadata));
+        Ok(())
+    }
+
+    fn link(&self, link: &LinkFile) -> io::Result<()> {
+        let (first, steps) = link.path.split_last().ok_or(Errno::INVAL)?;
+        let mut directory = Handle::root(&self.path)?;
+        for name in steps {
+            directory = directory.child(name)?;
+        }
+        let (first, name) = (component(first)?, component(&link.name)?);
+        let here = &self.current().fd;
+        rustix::fs::linkat(&directory.fd, first, here, name, AtFlags::empty())?;
+        Ok(())
+    }
+
+    /// Pages of zeros become holes.
+    fn write(&mut self, offset: u64, data: &[u8]) -> io::Result<()> {
+        if data.len() > MOVE_BLOCK_BYTES || i64::try_from(offset).is_err() {
+            return Err(Errno::INVAL.into());
+        }
+        let file = self.writer()?;
+        let is_zero = |page: &[u8]| page == &ZEROS[..page.len()];
+        let (mut offset, mut rest) = (offset, data);
+        while let Some(first) = rest.chunks(PAGE).next().map(is_zero) {
+            let alike = rest.chunks(PAGE).take_while(|page| is_zero(page) == first);
+            let (run, after) = rest.split_at(alike.map(<[u8]>::len).sum());
+            if first {
+                clear(file, offset, run.len() as u64)?;
+            } else {
+                file.write_all_at(run, offset)?;
+            }
+            (offset, rest) = (offset + run.len() as u64, after);
+        }
+        Ok(())
+    }
+
+    /// A write or a new owner takes capabilities and the set-id bits away, so those come later.
+    fn leave(&mut self, wanted: &FileAttributes) -> io::Result<()> {
+        let found = self.current().fd.metadata()?;
+        if found.is_file() && found.len() != wanted.size {
+            self.writer()?.set_len(wanted.size)?;
+        }
+        self.writer = None;
+        let (file, path) = (self.current(), self.current().path());
+        if (found.uid(), found.gid()) != (wanted.owner, wanted.group) {
+            std::os::unix::fs::chown(&path, Some(wanted.owner), Some(wanted.group))?;
+        }
+        for name in file.extended_names()? {
+            if wanted.extended.iter().all(|it| it.name != name) {
+                rustix::fs::removexattr(&path, &name[..])?;
+            }
+        }
+        for it in &wanted.extended {
+            rustix::fs::setxattr(&path, &it.name[..], &it.value, XattrFlags::empty())?;
+        }
+        if !found.is_symlink() {
+            rustix::fs::chmod(&path, Mode::from_raw_mode(wanted.mode))?;
+        }
+        let time = |time: Option<FileTime>| Timespec {
+            tv_sec: time.unwrap_or_default().seconds,
+            tv_nsec: time.unwrap_or_default().nanos.into(),
+        };
+        let times = Timestamps {
+            last_access: time(wanted.accessed),
+            last_modification: time(wanted.modified),
+        };
+        rustix::fs::utimensat(CWD, &path, &times, AtFlags::empty())?;
+        self.entered.pop();
+        Ok(())
+    }
+}
+
+/// Fills at most a block with zeros. The file does not grow.
+fn clear(file: &File, offset: u64, length: u64) -> io::Result<()> {
+    let length = length.min(file.metadata()?.len().saturating_sub(offset));
+    if length == 0 {
+        return Ok(());
+    }
+    let punch = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+    match rustix::fs::fallocate(file, punch, offset, length) {
+        Err(Errno::NOTSUP) => {
+            file.write_all_at(&ZEROS[..usize::try_from(length).unwrap_or(0)], offset)
+        }
+        punched => Ok(punched?),
+    }
+}

@@ -1,0 +1,314 @@
+//! Compares a tree of files with an index of it, and gives the changes that bring a copy up to date.
+//!
+//! The index has the hashes of the very bytes that went into changes. So it describes the copy
+//! exactly, whatever pods wrote during a scan. A later scan skips a file only if its inode and its
+//! ctime prove that nobody has written to it. No program can set a ctime.
+
+use super::Progress;
+use super::files::{self, Handle};
+use crate::limits::{MOVE_BLOCK_BYTES, MOVE_DEPTH_COUNT, MOVE_SETTLE_SECONDS};
+use bytes::Bytes;
+use jiff::Timestamp;
+use pontoon_wire::node::v1::file_change::Change;
+use pontoon_wire::node::v1::{FileAttributes, LinkFile, MakeFile, WriteBlock};
+use prost::Message as _;
+use rustix::fs::{FileType, OFlags, SeekFrom};
+use rustix::io::Errno;
+use sha2::{Digest as _, Sha256};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::fs::{File, Metadata};
+use std::io;
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
+use std::path::Path;
+
+pub(super) const BLOCK: u64 = MOVE_BLOCK_BYTES as u64;
+pub(super) static ZEROS: [u8; MOVE_BLOCK_BYTES] = [0; MOVE_BLOCK_BYTES];
+
+/// The magic numbers of ext4, XFS and btrfs. They renew the ctime at the first write through a
+/// mapping after a sync. tmpfs, for one, does not.
+const RENEW_CTIME: [i128; 3] = [0xEF53, 0x5846_5342, 0x9123_683E];
+
+/// A device and an inode.
+pub(super) type Identity = (u64, u64);
+
+pub(super) fn identity(metadata: &Metadata) -> Identity {
+    (metadata.dev(), metadata.ino())
+}
+
+/// What a copy has.
+#[derive(Debug, Default)]
+pub(super) struct Index {
+    root: Entry,
+    /// Files that the next scan must read, whatever their ctime.
+    pub(super) written: HashSet<Identity>,
+}
+
+#[derive(Debug, Default)]
+struct Entry {
+    /// Without the time of access, which reading changes. A further name of a file has none.
+    attributes: FileAttributes,
+    /// Of a symbolic link.
+    target: Bytes,
+    /// Of a further name: the path of the first one.
+    first: Vec<Bytes>,
+    /// The hashes by offset, in order. Blocks of zeros are left out.
+    blocks: Vec<(u64, [u8; 32])>,
+    children: BTreeMap<Bytes, Entry>,
+    /// The file and its ctime, if any later write is certain to change that.
+    stamp: Option<(Identity, i64, i64)>,
+}
+
+/// Gives the second before which a ctime proves something in the scan that follows.
+///
+/// A write to a page that is dirty in a mapping leaves the ctime alone, so all pages are cleaned.
+pub(super) fn settle(root: &Path, now: Timestamp) -> io::Result<Option<i64>> {
+    let root = File::open(root)?;
+    if !RENEW_CTIME.contains(&i128::from(rustix::fs::fstatfs(&root)?.f_type)) {
+        return Ok(None);
+    }
+    rustix::fs::syncfs(&root)?;
+    Ok(Some(now.as_second() - MOVE_SETTLE_SECONDS))
+}
+
+impl Index {
+    /// Reads what has changed. After an error the index is of no use.
+    pub(super) fn update(
+        &mut self,
+        root: &Path,
+        settled: Option<i64>,
+        progress: &Progress,
+        send: &mut dyn FnMut(Change) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut scan = Scan {
+            settled,
+            written: std::mem::take(&mut self.written),
+            progress,
+            send,
+            path: Vec::new(),
+            entered: 0,
+            firsts: HashMap::new(),
+            buffer: vec![0; MOVE_BLOCK_BYTES],
+        };
+        let root = Handle::root(root)?;
+        let attributes = root.attributes()?;
+        let read = scan.directory(&root, &mut self.root);
+        read.map_err(|error| files::at(scan.path.iter(), &error))?;
+        self.root.attributes = comparable(&attributes);
+        scan.emit(Change::Leave(attributes))
+    }
+
+    pub(super) fn digest(&self) -> Bytes {
+        let mut hasher = Sha256::new();
+        self.root.hash(&mut hasher);
+        hasher.finalize().to_vec().into()
+    }
+}
+
+impl Entry {
+    fn hash(&self, hasher: &mut Sha256) {
+        let counts = [self.first.len(), self.blocks.len(), self.children.len()];
+        for count in counts {
+            hasher.update((count as u64).to_le_bytes());
+        }
+        hasher.update(self.attributes.encode_length_delimited_to_vec());
+        let texts = self.first.iter().chain(self.children.keys());
+        for text in texts.chain([&self.target]) {
+            hasher.update(text);
+            hasher.update([0]);
+        }
+        for (offset, hash) in &self.blocks {
+            hasher.update(offset.to_le_bytes());
+            hasher.update(hash);
+        }
+        self.children.values().for_each(|child| child.hash(hasher));
+    }
+}
+
+fn comparable(attributes: &FileAttributes) -> FileAttributes {
+    FileAttributes {
+        accessed: None,
+        ..attributes.clone()
+    }
+}
+
+struct Scan<'a> {
+    settled: Option<i64>,
+    written: HashSet<Identity>,
+    progress: &'a Progress,
+    send: &'a mut dyn FnMut(Change) -> io::Result<()>,
+    /// The current file. After an error it is the file that failed.
+    path: Vec<Bytes>,
+    /// How many names of the path the receiver has entered. It enters only where something changes.
+    entered: usize,
+    /// Files with several names: the first name, and whether this scan has made it in the copy.
+    firsts: HashMap<Identity, (Vec<Bytes>, bool)>,
+    buffer: Vec<u8>,
+}
+
+impl Scan<'_> {
+    fn emit(&mut self, change: Change) -> io::Result<()> {
+        for name in &self.path[self.entered..] {
+            (self.send)(Change::Enter(name.clone()))?;
+        }
+        self.entered = self.path.len();
+        (self.send)(change)
+    }
+
+    fn directory(&mut self, directory: &Handle, entry: &mut Entry) -> io::Result<()> {
+        if self.path.len() >= MOVE_DEPTH_COUNT {
+            return Err(io::Error::other(format!(
+                "a move takes at most {MOVE_DEPTH_COUNT} levels of directories"
+            )));
+        }
+        let names = directory.names()?;
+        let mut known = std::mem::take(&mut entry.children);
+        // Removals come first, because they make room.
+        for gone in known.keys() {
+            if names.binary_search(gone).is_err() {
+                self.emit(Change::Remove(gone.clone()))?;
+            }
+        }
+        for name in names {
+            self.progress.add(0)?;
+            let known = known.remove(&name);
+            match directory.child(&name) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                    self.emit(Change::Remove(name))?;
+                }
+                file => {
+                    let child = self.child(&name, &file?, known)?;
+                    entry.children.insert(name, child);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn child(&mut self, name: &Bytes, file: &Handle, known: Option<Entry>) -> io::Result<Entry> {
+        let found = &file.metadata;
+        let has_names = found.nlink() > 1 && !found.is_dir();
+        if has_names && let Some((first, is_new)) = self.firsts.get(&identity(found)).cloned() {
+            if is_new || known.is_none_or(|known| known.first != first) {
+                let (name, path) = (name.clone(), first.clone());
+                self.emit(Change::Remove(name.clone()))?;
+                self.emit(Change::Link(LinkFile { name, path }))?;
+            }
+            return Ok(Entry {
+                first,
+                ..Entry::default()
+            });
+        }
+        let (mut entry, is_new) = self.make(name, file, known)?;
+        self.path.push(name.clone());
+        if has_names {
+            self.firsts
+                .insert(identity(found), (self.path.clone(), is_new));
+        }
+        let stamp = Some((identity(found), found.ctime(), found.ctime_nsec()));
+        if entry.stamp != stamp || self.written.contains(&identity(found)) {
+            self.refresh(file, &mut entry)?;
+            let is_settled = self.settled.is_some_and(|second| found.ctime() < second);
+            entry.stamp = stamp.filter(|_| is_settled && !found.is_dir());
+        }
+        self.path.pop();
+        Ok(entry)
+    }
+
+    /// Makes the file in the copy, unless that has one which can be changed into it.
+    fn make(
+        &mut self,
+        name: &Bytes,
+        file: &Handle,
+        known: Option<Entry>,
+    ) -> io::Result<(Entry, bool)> {
+        let mode = file.metadata.mode();
+        let target = match FileType::from_raw_mode(mode) {
+            FileType::Symlink => rustix::fs::readlinkat(&file.fd, "", Vec::new())?.into_bytes(),
+            // The device 0:0 leads nowhere: it is a whiteout of overlayfs.
+            FileType::CharacterDevice | FileType::BlockDevice if file.metadata.rdev() != 0 => {
+                self.path.push(name.clone());
+                return Err(io::Error::other("a device cannot move to another node"));
+            }
+            _ => Vec::new(),
+        };
+        if let Some(known) = known {
+            let kind = FileType::from_raw_mode(known.attributes.mode);
+            if kind == FileType::from_raw_mode(mode) && known.target == target {
+                return Ok((known, false));
+            }
+            self.emit(Change::Remove(name.clone()))?;
+        }
+        let entry = Entry {
+            target: target.into(),
+            ..Entry::default()
+        };
+        let (name, target) = (name.clone(), entry.target.clone());
+        self.emit(Change::Make(MakeFile { name, mode, target }))?;
+        Ok((entry, true))
+    }
+
+    /// Brings the current file up to date.
+    fn refresh(&mut self, file: &Handle, entry: &mut Entry) -> io::Result<()> {
+        let attributes = file.attributes()?;
+        if file.metadata.is_dir() {
+            self.directory(file, entry)?;
+        } else if file.metadata.is_file() {
+            entry.blocks = self.blocks(file, &entry.blocks)?;
+        }
+        let before = std::mem::replace(&mut entry.attributes, comparable(&attributes));
+        if self.entered == self.path.len() || before != entry.attributes {
+            self.emit(Change::Leave(attributes))?;
+            self.entered -= 1;
+        }
+        Ok(())
+    }
+
+    fn blocks(
+        &mut self,
+        file: &Handle,
+        known: &[(u64, [u8; 32])],
+    ) -> io::Result<Vec<(u64, [u8; 32])>> {
+        let (size, file) = (file.metadata.len(), file.open(OFlags::RDONLY)?);
+        let (mut blocks, mut next) = (Vec::new(), 0);
+        while next < size {
+            let offset = match rustix::fs::seek(&file, SeekFrom::Data(next)) {
+                Err(Errno::NXIO) => break,
+                data => data? / BLOCK * BLOCK,
+            };
+            next = offset + BLOCK;
+            let length = usize::try_from(size.saturating_sub(offset).min(BLOCK)).unwrap_or(0);
+            let data = &mut self.buffer[..length];
+            read_block(&file, offset, data)?;
+            self.progress.add(length)?;
+            if *data == ZEROS[..length] {
+                continue;
+            }
+            let block = (offset, Sha256::digest(&*data).into());
+            blocks.push(block);
+            if known.binary_search(&block).is_err() {
+                let data = Bytes::copy_from_slice(data);
+                self.emit(Change::Write(WriteBlock { offset, data }))?;
+            }
+        }
+        for (offset, _) in known.iter().filter(|(offset, _)| *offset < size) {
+            if blocks.binary_search_by_key(offset, |it| it.0).is_err() {
+                self.emit(Change::Clear(*offset))?;
+            }
+        }
+        blocks.shrink_to_fit();
+        Ok(blocks)
+    }
+}
+
+/// A file that has shrunk meanwhile reads as zeros.
+fn read_block(file: &File, offset: u64, data: &mut [u8]) -> io::Result<()> {
+    let mut done = 0;
+    while done < data.len() {
+        match file.read_at(&mut data[done..], offset + done as u64)? {
+            0 => break,
+            count => done += count,
+        }
+    }
+    data[done..].fill(0);
+    Ok(())
+}

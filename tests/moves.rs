@@ -1,0 +1,195 @@
+//! `drain --move-volumes`: pods take their volumes to another node, with every acknowledged write.
+
+use pontoon_tests::{Lan, Postgres, eventually};
+use std::fs;
+use std::path::Path;
+
+fn run(lan: &Lan, words: &str) -> String {
+    let via = lan.servers.running()[0];
+    lan.servers.pontoon(via, words.split(' ')).ok()
+}
+
+fn until(lan: &Lan, words: &str, wanted: &str) {
+    eventually(&format!("`{words}` says {wanted:?}"), || {
+        let said = lan
+            .servers
+            .pontoon(lan.servers.running()[0], words.split(' '));
+        let said = said.stdout + &said.stderr;
+        said.contains(wanted).then_some(()).ok_or(said)
+    });
+}
+
+/// Each node has its session with the server on its own machine.
+fn join(lan: &mut Lan, number: u8) {
+    lan.join_agent(number, &format!("https://192.168.78.{number}:6443"));
+    run(
+        lan,
+        &format!("wait --for=condition=Ready node/n{number} --timeout=60s"),
+    );
+}
+
+#[test]
+fn postgres_moves_under_writes_with_every_acknowledged_row() {
+    let mut lan = Lan::of_servers("192.168.78.200");
+    join(&mut lan, 1);
+    let db = Postgres::start(&lan.servers, 1, "shop");
+    let alone = lan
+        .servers
+        .pontoon(1, ["drain", "n1", "--move-volumes", "--dry-run"]);
+    assert!(alone.failed().contains("shop/data-db-0 cannot move"));
+    join(&mut lan, 2);
+    Postgres::load_image(&lan.servers, 1);
+    let claim = |field: &str| {
+        run(
+            &lan,
+            &format!("get pvc data-db-0 -n shop -o jsonpath={{.{field}}}"),
+        )
+    };
+    let (uid, source) = (claim("metadata.uid"), claim("spec.volumeName"));
+    let writer = db.writer(&lan.servers, 1);
+    writer.await_more(50);
+
+    let plain = lan.servers.pontoon(1, ["drain", "n1", "--dry-run"]);
+    assert!(
+        plain.stderr.contains("--move-volumes takes it along"),
+        "{plain:?}"
+    );
+    let preview = run(&lan, "drain n1 --move-volumes --dry-run");
+    let row = "shop data-db-0 256.00 MiB db-0 n1 n2";
+    let words: Vec<&str> = preview.split_whitespace().collect();
+    assert!(words.join(" ").contains(row), "{preview}");
+    assert_eq!(claim("status.conditions"), "");
+    let said = run(&lan, "drain n1 --move-volumes --timeout=120s");
+    assert!(said.contains("shop/data-db-0 moved to node n2"), "{said}");
+    writer.await_more(50);
+
+    println!("the longest pause: {:?}", writer.longest_pause());
+    assert_eq!(db.missing(&lan.servers, 1, &writer.stop()), [0; 0]);
+    assert_eq!(
+        run(&lan, "get pod db-0 -n shop -o jsonpath={.spec.nodeName}"),
+        "n2"
+    );
+    assert_eq!(claim("metadata.uid"), uid);
+    let state = format!("get pv {source} -o jsonpath={{.status.phase}},{{.status.reason}}");
+    until(&lan, &state, "Released,Kept");
+    until(&lan, "why pvc/data-db-0 -n shop", "Its data is on node n2");
+}
+
+/// It counts the lines of its volume, so a lost write or a second writer repeats a number. It does
+/// not end while the file `hold` is there.
+const COUNTER: &str = r#"
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: counter}
+spec:
+  selector: {matchLabels: {app: counter}}
+  template:
+    metadata: {labels: {app: counter}}
+    spec:
+      terminationGracePeriodSeconds: 600
+      containers:
+      - name: main
+        image: host
+        volumeMounts: [{name: data, mountPath: /data}]
+        command:
+        - sh
+        - -c
+        - |
+          trap 'stop=1' TERM
+          touch /data/log
+          while [ -z "$stop" ] || [ -e HERE/hold ]; do
+            read n </data/log; echo $((n + 1)) 1<>/data/log; echo $((n + 1)) >>HERE/acknowledged; sleep 0.05
+          done
+  volumeClaimTemplates:
+  - metadata: {name: data}
+    spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 32Mi}}}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: counter}
+spec: {minAvailable: 1, selector: {matchLabels: {app: counter}}}
+"#;
+
+const STAGE: &str = "get pvc data-counter-0 -o jsonpath={.status.conditions[0].reason}";
+const WHY: &str = "why pvc/data-counter-0";
+
+/// Waits for further numbers, and checks that each came once.
+fn counts_on(here: &Path) {
+    let numbers = || fs::read_to_string(here.join("acknowledged")).unwrap_or_default();
+    let before = numbers().lines().count();
+    let numbers = eventually("the pod counts", || {
+        let numbers = numbers();
+        let has_more = numbers.lines().count() > before + 2;
+        has_more.then_some(numbers).ok_or_else(String::new)
+    });
+    for (wanted, number) in (1..).zip(numbers.lines()) {
+        assert_eq!(number.parse(), Ok(wanted));
+    }
+}
+
+/// The names in a node's directory of volumes, drafts too.
+fn volumes(lan: &Lan, node: usize) -> Vec<String> {
+    let all = fs::read_dir(lan.agents[node].data_dir().join("agent/volumes"));
+    let all = all.into_iter().flatten().flatten();
+    all.map(|it| it.file_name().into_string().unwrap())
+        .collect()
+}
+
+/// Begins a move, and leaves it to the servers.
+fn begin(lan: &Lan) {
+    let words = ["drain", "n1", "--move-volumes", "--timeout=1ms"];
+    let said = lan
+        .servers
+        .pontoon(lan.servers.running()[0], words)
+        .failed();
+    assert!(said.contains("goes on"), "{said}");
+}
+
+#[test]
+fn a_move_outlives_cuts_at_each_stage_and_one_that_is_abandoned_leaves_the_source_in_use() {
+    let mut lan = Lan::of_servers("192.168.78.200");
+    join(&mut lan, 1);
+    let here = lan.servers.directory().to_owned();
+    lan.apply(&COUNTER.replace("HERE", here.to_str().unwrap()));
+    counts_on(&here);
+    join(&mut lan, 2);
+
+    // The destination is killed with half a copy, while the budget keeps the pod.
+    begin(&lan);
+    until(&lan, WHY, "The disruption budget counter needs 1");
+    lan.agents[1].kill();
+    let cut = volumes(&lan, 1);
+    assert_eq!(cut.len(), 1);
+    run(&lan, "delete pdb counter");
+    let source = run(
+        &lan,
+        "get pvc data-counter-0 -o jsonpath={.spec.volumeName}",
+    );
+    until(&lan, WHY, "n2 is not connected");
+    run(&lan, "uncordon n1");
+    counts_on(&here);
+    lan.run_agent(2);
+    eventually("the half copy is gone", || {
+        let left = volumes(&lan, 1);
+        left.is_empty().then_some(()).ok_or(format!("{left:?}"))
+    });
+    until(&lan, WHY, "is bound to volume");
+
+    // The source's agent and the leader are killed while the pod ends.
+    fs::write(here.join("hold"), "").unwrap();
+    begin(&lan);
+    until(&lan, STAGE, "Stopped");
+    lan.agents[0].kill();
+    let leader = eventually("a server leads", || {
+        lan.servers.leader(1).ok_or_else(String::new)
+    });
+    lan.servers.kill(leader);
+    counts_on(&here);
+    lan.run_agent(1);
+    fs::remove_file(here.join("hold")).unwrap();
+    until(&lan, "get pod counter-0 -o jsonpath={.spec.nodeName}", "n2");
+    counts_on(&here);
+    let seal = lan.agents[0].data_dir().join("agent/volumes").join(source);
+    assert!(seal.join("seal").is_symlink());
+    assert_eq!(volumes(&lan, 1).len(), 1);
+}
