@@ -13,6 +13,7 @@ mod transact;
 use crate::change::ChangeSet;
 use crate::command::Command;
 use crate::digest::Digest;
+use crate::journal::Ledger;
 use crate::kv::{Batch, Family, Kv, KvError};
 use crate::outcome::Outcome;
 use crate::requests::Requests;
@@ -60,12 +61,14 @@ pub struct Applied {
 pub struct Machine<K> {
     kv: Arc<K>,
     view: View,
+    ledger: Ledger,
 }
 
 /// A batch being applied.
 struct Stage<'a, K> {
     kv: &'a K,
     view: View,
+    ledger: &'a mut Ledger,
     batch: Batch,
     changes: Vec<Arc<ChangeSet>>,
     digests: Vec<(Revision, Digest)>,
@@ -79,7 +82,8 @@ impl<K: Kv> Machine<K> {
     pub fn open(kv: Arc<K>) -> Result<Self, KvError> {
         compact::remove_remains(kv.as_ref())?;
         let view = load::view(kv.as_ref())?;
-        Ok(Self { kv, view })
+        let ledger = Ledger::load(kv.as_ref())?;
+        Ok(Self { kv, view, ledger })
     }
 
     /// A machine that continues from `view` over an empty store. Nothing that it applies reaches
@@ -88,7 +92,8 @@ impl<K: Kv> Machine<K> {
     pub fn fork(view: &View, kv: Arc<K>) -> Self {
         let mut view = view.clone();
         view.recall(Requests::default());
-        Self { kv, view }
+        let ledger = Ledger::default();
+        Self { kv, view, ledger }
     }
 
     /// The current view.
@@ -129,6 +134,7 @@ impl<K: Kv> Machine<K> {
         let mut stage = Stage {
             kv: self.kv.as_ref(),
             view: self.view.clone(),
+            ledger: &mut self.ledger,
             batch: Batch::default(),
             changes: Vec::new(),
             digests: Vec::new(),
@@ -144,6 +150,7 @@ impl<K: Kv> Machine<K> {
                 Some(Command::Begin(revision)) => Some(stage.begin(*revision)),
             });
         }
+        stage.ledger.save(&mut stage.batch);
         if stage.view.revision != self.view.revision {
             let revision = stage.view.revision.0.to_be_bytes().to_vec();
             stage

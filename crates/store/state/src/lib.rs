@@ -23,6 +23,7 @@ pub mod encoding;
 pub mod epoch;
 pub mod feed;
 pub mod invariant;
+pub mod journal;
 pub mod key;
 pub mod keys;
 pub mod kv;

@@ -49,3 +49,25 @@ pub const RESTORE_BYTES: usize = 1 << 20;
 /// The last revision at which a restored history may begin. Some clients read revisions as doubles,
 /// which are exact up to 2^53. 2^40 revisions are left for writes.
 pub const LAST_EPOCH: Revision = Revision((1 << 53) - (1 << 40));
+
+/// Bytes of the journal on disk. It holds about 15,000 changes of a Deployment, or 500,000
+/// creations. Every snapshot for a new server carries it.
+pub const JOURNAL_BYTES: u64 = 128 << 20;
+
+/// Bytes of old objects in one entry of the journal. `apply` copies them in one step, and other
+/// writes wait for that.
+pub const JOURNAL_ENTRY_BYTES: usize = 32 << 20;
+
+/// Bytes after which a segment of the journal takes no more entries. It is read and dropped as a
+/// whole, which takes about a millisecond.
+pub const JOURNAL_SEGMENT_BYTES: u64 = 256 << 10;
+
+/// The time after which a segment takes no more entries. An entry expires at most this much late.
+pub const JOURNAL_SEGMENT_MILLISECONDS: u64 = 3_600_000;
+
+/// What a segment counts beside its values. So there are at most 16,384, which a start reads and
+/// which take 4 MB of memory.
+pub const JOURNAL_SEGMENT_CHARGE_BYTES: u64 = 8 << 10;
+
+/// What a value of the journal counts beside its length: its key, its seal and the engine's part.
+pub const JOURNAL_VALUE_CHARGE_BYTES: u64 = 96;

@@ -5,7 +5,6 @@ mod wal;
 use crate::damage;
 use crate::error::StorageError;
 use crate::limits::{STATE_CACHE_BYTES, STATE_WRITE_BUFFER_BYTES};
-use crate::seal;
 use pontoon_state::Family;
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamilyDescriptor, DB, DBCompressionType, DBRecoveryMode,
@@ -46,7 +45,7 @@ fn blocks(cache_bytes: usize) -> BlockBasedOptions {
 
 /// What is sealed cannot be compressed any more.
 const fn compression(family: Family) -> DBCompressionType {
-    if seal::sealed(family) {
+    if matches!(family, Family::Versions) {
         DBCompressionType::None
     } else {
         DBCompressionType::Lz4

@@ -15,7 +15,7 @@ use crate::seal::{self, Seal};
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use pontoon_state::kv::{Batch, Pair};
-use pontoon_state::{Family, Kv, KvError};
+use pontoon_state::{Family, Kv, KvError, journal};
 use rocksdb::{ColumnFamily, DB, Direction, FlushOptions, IteratorMode, ReadOptions, WriteBatch};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -164,7 +164,12 @@ impl StateStore {
     /// # Errors
     /// [`StorageError`].
     pub fn reseal(&self, from: &[u8]) -> Result<Resealed, StorageError> {
-        let family = Family::Versions;
+        // The journal comes behind the versions, as its keys do.
+        let family = if journal::holds(Family::Meta, from) {
+            Family::Meta
+        } else {
+            Family::Versions
+        };
         let newest = self.seal.newest();
         let _writing = self.writing.lock();
         let generation = self.generation()?;
@@ -185,6 +190,9 @@ impl StateStore {
                 done.values += 1;
             }
         }
+        if family == Family::Versions {
+            done.next.get_or_insert(vec![journal::PREFIX]);
+        }
         generation.db.write_opt(writes, &database::unlogged())?;
         ::metrics::counter!(metrics::RESEALED).increment(done.values as u64);
         Ok(done)
@@ -200,10 +208,12 @@ impl StateStore {
         let mut options = rocksdb::CompactOptions::default();
         options.set_exclusive_manual_compaction(false);
         options.set_bottommost_level_compaction(rocksdb::BottommostLevelCompaction::Force);
-        let handle = generation.family(Family::Versions);
-        generation
-            .db
-            .compact_range_cf_opt(handle, None::<&[u8]>, None::<&[u8]>, &options);
+        for family in [Family::Versions, Family::Meta] {
+            let handle = generation.family(family);
+            generation
+                .db
+                .compact_range_cf_opt(handle, None::<&[u8]>, None::<&[u8]>, &options);
+        }
         Ok(())
     }
 
@@ -244,7 +254,7 @@ impl StateStore {
         let mut pairs = Vec::new();
         for pair in iterator.take(limit) {
             let (key, value) = pair?;
-            let value = if seal::sealed(family) {
+            let value = if seal::sealed(family, &key) {
                 self.open_value(family, &key, &value)?.into()
             } else {
                 Bytes::from(value)
@@ -378,7 +388,7 @@ impl Kv for StateStore {
             Ok(found?)
         })?;
         match found {
-            Some(value) if seal::sealed(family) => {
+            Some(value) if seal::sealed(family, key) => {
                 Ok(Some(self.open_value(family, key, &value)?.into()))
             }
             found => Ok(found.map(|value| Bytes::copy_from_slice(&value))),
@@ -406,7 +416,7 @@ impl Kv for StateStore {
         for (family, key, value) in batch.operations {
             let handle = generation.family(family);
             match value {
-                Some(value) if seal::sealed(family) => {
+                Some(value) if seal::sealed(family, &key) => {
                     writes.put_cf(handle, &key, self.seal_value(family, &key, &value));
                 }
                 Some(value) => writes.put_cf(handle, key, value),

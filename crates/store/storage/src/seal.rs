@@ -8,7 +8,7 @@
 
 use crate::error::StorageError;
 use crate::log::Position;
-use pontoon_state::Family;
+use pontoon_state::{Family, journal};
 use std::fmt::Debug;
 
 /// Something sealed cannot be opened.
@@ -58,9 +58,9 @@ pub(crate) fn value(family: Family, key: &[u8]) -> Vec<u8> {
     [b"state ", family.name().as_bytes(), b" ", key].concat()
 }
 
-/// Whether values of a family are sealed: those of the others hold nothing that an object holds.
-pub(crate) const fn sealed(family: Family) -> bool {
-    matches!(family, Family::Versions)
+/// Whether a value is sealed: the others hold nothing that an object holds.
+pub(crate) fn sealed(family: Family, key: &[u8]) -> bool {
+    family == Family::Versions || journal::holds(family, key)
 }
 
 /// An error that names what could not be opened.

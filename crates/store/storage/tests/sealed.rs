@@ -204,6 +204,25 @@ fn values_are_sealed_anew_and_then_need_no_older_key() {
 }
 
 #[test]
+fn the_journal_is_sealed_and_sealed_anew() {
+    let root = tempfile::tempdir().unwrap();
+    let data = data_dir(root.path());
+    let seal = vault::vault();
+    let store = StateStore::open(&data, seal.clone()).unwrap();
+    let key = vec![pontoon_state::journal::PREFIX, b'b'];
+    let mut batch = Batch::default();
+    batch.put(Family::Meta, key.clone(), CANARY);
+    batch.put(Family::Meta, b"revision".to_vec(), &b"7"[..]);
+    store.write(batch).unwrap();
+    store.sync().unwrap();
+    assert!(!hold(root.path(), CANARY));
+    let rotated = seal.0.rotate(seal.0.newest()).unwrap();
+    assert_eq!(reseal(&store).0, 1);
+    assert!(seal.0.retire_before(rotated).unwrap());
+    assert_eq!(store.get(Family::Meta, &key).unwrap().unwrap(), CANARY);
+}
+
+#[test]
 fn what_is_removed_while_values_are_sealed_anew_stays_removed() {
     let root = tempfile::tempdir().unwrap();
     let data = data_dir(root.path());

@@ -3,6 +3,7 @@
 use super::meta_key;
 use crate::change::{Change, ChangeSet};
 use crate::digest::Digest;
+use crate::journal::Journal;
 use crate::key::Key;
 use crate::kv::{Family, Kv, KvError, Pair};
 use crate::object::{Meta, Object};
@@ -216,6 +217,11 @@ pub trait History: Send + Sync {
     /// # Errors
     /// [`PastError`].
     fn get_at(&self, key: &Key, revision: Revision) -> Result<Option<Arc<Object>>, PastError>;
+
+    /// The changes of people, which outlast compaction.
+    fn journal(&self) -> Journal {
+        Journal::default()
+    }
 }
 
 impl<K: Kv> Past<K> {
@@ -324,5 +330,9 @@ impl<K: Kv> History for Past<K> {
         let found = self.version_at(&key.encode(), revision)?;
         self.still_there(revision)?;
         Ok(found)
+    }
+
+    fn journal(&self) -> Journal {
+        Journal::new(self.kv.clone())
     }
 }

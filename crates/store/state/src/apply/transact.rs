@@ -4,6 +4,7 @@ use super::{Stage, load};
 use crate::change::{Change, ChangeSet};
 use crate::command::{Precondition, Transaction, Write};
 use crate::encoding::{Encoded, with_revision};
+use crate::journal::Note;
 use crate::key::Key;
 use crate::kv::{Family, Kv};
 use crate::level::{self, LARGE_TRANSACTIONS};
@@ -20,16 +21,21 @@ use std::sync::Arc;
 
 impl<K: Kv> Stage<'_, K> {
     pub(super) fn transact(&mut self, transaction: &Transaction, term: Term) -> Outcome {
-        match check(&self.view, transaction, term) {
+        match check(&self.view, transaction, term).and_then(|()| plan(&self.view, transaction)) {
             Err(refusal) => Outcome::Refused(refusal),
-            Ok(()) => match plan(&self.view, transaction) {
-                Err(refusal) => Outcome::Refused(refusal),
-                Ok(planned) => self.commit(planned, transaction),
-            },
+            Ok((planned, note)) => self.commit(planned, note, transaction),
         }
     }
 
-    fn commit(&mut self, planned: Vec<Planned>, transaction: &Transaction) -> Outcome {
+    fn commit(
+        &mut self,
+        planned: Vec<Planned>,
+        note: Option<Note>,
+        transaction: &Transaction,
+    ) -> Outcome {
+        if let Some(note) = note.as_ref().filter(|note| note.expire_before != 0) {
+            self.ledger.expire(&mut self.batch, note.expire_before);
+        }
         if planned
             .iter()
             .all(|planned| matches!(planned, Planned::Unchanged(_)))
@@ -47,6 +53,8 @@ impl<K: Kv> Stage<'_, K> {
         }
         let mut changes = Vec::new();
         let mut objects = Vec::with_capacity(planned.len());
+        // For each write, the index of its change.
+        let mut places = Vec::with_capacity(planned.len());
         for planned in planned {
             let change = match &planned {
                 Planned::Unchanged(_) => None,
@@ -65,11 +73,21 @@ impl<K: Kv> Stage<'_, K> {
                     })
                 }
             };
+            places.push(change.as_ref().map(|_| changes.len()));
             if let Some(change) = change {
                 self.record(revision, changes.len(), &change);
                 changes.push(change);
             }
             objects.push(planned.object());
+        }
+        if let Some(note) = note {
+            let noted = note.writes.iter();
+            let noted = noted.filter_map(|write| changes.get((*places.get(*write as usize)?)?));
+            let noted: Vec<&Change> = noted.collect();
+            if !noted.is_empty() {
+                self.ledger
+                    .record(&mut self.batch, &self.view, note, &noted);
+            }
         }
         self.digests.push((revision, self.view.digest()));
         self.changes.push(Arc::new(ChangeSet {
@@ -181,11 +199,14 @@ fn check_size(view: &View, transaction: &Transaction) -> Result<(), Refusal> {
     )))
 }
 
-fn plan(view: &View, transaction: &Transaction) -> Result<Vec<Planned>, Refusal> {
+fn plan(view: &View, transaction: &Transaction) -> Result<(Vec<Planned>, Option<Note>), Refusal> {
+    let note = Note::among(&transaction.writes)
+        .map_err(|error| Refusal::Malformed(format!("the note for the journal: {error}")))?;
+    let writes = &transaction.writes[..transaction.writes.len() - usize::from(note.is_some())];
     let mut touched = BTreeSet::new();
     let revision = view.revision.next();
     let mut planned = Vec::with_capacity(transaction.writes.len());
-    for write in &transaction.writes {
+    for write in writes {
         if !write.key().is_well_formed() {
             return Err(Refusal::Malformed(format!(
                 "{} cannot be a key",
@@ -193,7 +214,7 @@ fn plan(view: &View, transaction: &Transaction) -> Result<Vec<Planned>, Refusal>
             )));
         }
         // A set needs an allocation, and most transactions have one write.
-        if transaction.writes.len() > 1 && !touched.insert(write.key()) {
+        if writes.len() > 1 && !touched.insert(write.key()) {
             return Err(Refusal::Malformed(format!(
                 "{} is written twice",
                 write.key()
@@ -217,7 +238,8 @@ fn plan(view: &View, transaction: &Transaction) -> Result<Vec<Planned>, Refusal>
             },
         });
     }
-    Ok(planned)
+    planned.extend(note.as_ref().map(|_| Planned::Unchanged(None)));
+    Ok((planned, note))
 }
 
 fn plan_put(
