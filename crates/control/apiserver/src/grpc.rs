@@ -7,6 +7,7 @@ mod cluster;
 mod convert;
 pub(crate) mod door;
 mod exchange;
+mod history;
 mod images;
 mod join;
 mod listeners;
@@ -20,6 +21,7 @@ use http::{Request, Response};
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::node::v1::nodes_server::NodesServer;
 use pontoon_wire::pontoon::v1::cluster_server::ClusterServer;
+use pontoon_wire::pontoon::v1::history_server::HistoryServer;
 use pontoon_wire::pontoon::v1::image_transfers_server::ImageTransfersServer;
 use pontoon_wire::pontoon::v1::images_server::ImagesServer;
 use pontoon_wire::pontoon::v1::join_server::JoinServer;
@@ -122,6 +124,9 @@ fn routes(server: &Arc<ApiServer>) -> Routes {
             .max_decoding_message_size(MAX_MESSAGE_BYTES),
     )
     .add_service(VolumeMovesServer::new(moves::MovesFront(server.clone())))
+    .add_service(HistoryServer::new(history::HistoryFront::new(
+        server.clone(),
+    )))
     .add_service(JoinServer::new(join::JoinFront::new(server.clone())))
     .add_service(
         NodesServer::new(server.nodes.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES),

@@ -39,6 +39,7 @@ pub mod selection;
 pub mod serve;
 pub mod server;
 mod sessions;
+mod tool;
 pub mod verbs;
 
 pub use bootstrap::bootstrap;

@@ -6,6 +6,49 @@ pub use pontoon_objects::limits::{
     APPLY_STRETCH, GENERATE_ATTEMPTS, GENERATE_PREFIX_BYTES, STATUS_TRAILER_BYTES,
 };
 
+/// How long the history has a change: a mistake of Friday is found after a week's holiday.
+pub const HISTORY_MILLISECONDS: i64 = 7 * 24 * 3_600_000;
+
+/// How often the leader drops what is older. Until then, reads pass over it.
+pub const HISTORY_EXPIRY_PERIOD: Duration = Duration::from_secs(3600);
+
+/// Requests that read the journal at once. Each may take a processor for a second.
+pub const HISTORY_READERS: usize = 2;
+
+/// Changes in a listing that names no number: a screen.
+pub const HISTORY_CHANGES_USUAL: usize = 20;
+
+/// Most changes in a listing. With their objects, they fit into a message.
+pub const HISTORY_CHANGES: usize = 2_000;
+
+/// Objects that a listing names of each change.
+pub const HISTORY_OBJECTS_LISTED: usize = 10;
+
+/// Objects that are named of one change that is asked for. They fit into a message.
+pub const HISTORY_OBJECTS: usize = 30_000;
+
+/// Bytes of objects in an answer of the history: half a message.
+pub const HISTORY_ANSWER_BYTES: usize = 8 << 20;
+
+/// The least time between two notes of which revision is the present. A read at a time may miss
+/// what controllers wrote within this time before it.
+pub const HISTORY_MARK_PAUSE: Duration = Duration::from_millis(250);
+
+/// Such notes that are kept: more than an hour of constant writes, in 256 KiB.
+pub const HISTORY_MARKS: usize = 16_384;
+
+/// How far a client's clock may be ahead when it asks for the present.
+pub const HISTORY_SKEW_MILLISECONDS: i64 = 5_000;
+
+/// Bytes that are read of a user agent, a session and a command. Every entry has them.
+pub const TOOL_TEXT_BYTES: usize = 96;
+
+/// Times an undo is planned again because a controller wrote one of its objects meanwhile.
+pub const UNDO_ATTEMPTS: usize = 32;
+
+/// How long one call of an undo waits for objects to go: well within a client's deadline.
+pub const UNDO_WAIT: Duration = Duration::from_secs(3);
+
 /// Keys that verify tokens of service accounts: more than a year of monthly rotations.
 pub const TOKEN_KEYS: usize = 16;
 

@@ -14,6 +14,7 @@ use crate::limits::{
 use crate::metrics::{Open, handshake_refused, refused};
 use crate::server::ApiServer;
 use crate::sessions::{self, Connection};
+use crate::tool::Tool;
 use crate::{audit, grpc, respond, rest};
 use axum::body::Body;
 use futures::future::BoxFuture;
@@ -46,6 +47,8 @@ pub struct Service {
     from: Option<std::net::IpAddr>,
     /// The client's certificate, in that copy.
     shown: Option<Arc<CertificateSummary>>,
+    /// A random number of the connection, in that copy.
+    connection: Option<u64>,
 }
 
 impl Service {
@@ -58,6 +61,7 @@ impl Service {
             services,
             from: None,
             shown: None,
+            connection: None,
         }
     }
 
@@ -65,10 +69,15 @@ impl Service {
     /// one.
     pub async fn answer(&self, request: Request<Body>) -> Response<Body> {
         let span = span(&request);
+        let tool = Tool::of(&request, self.connection);
         match audit::Entry::open(&self.server, &request, self.from) {
-            None => self.answer_in_span(request).instrument(span).await,
+            None => {
+                tool.scope(self.answer_in_span(request))
+                    .instrument(span)
+                    .await
+            }
             Some(entry) => {
-                let answer = Box::pin(self.answer_in_span(request).instrument(span));
+                let answer = Box::pin(tool.scope(self.answer_in_span(request)).instrument(span));
                 entry.around(answer, audit::status).await
             }
         }
@@ -152,6 +161,7 @@ async fn accept(
     let places = Arc::new(Semaphore::new(CONNECTIONS));
     tokio::spawn(crate::bootstrap::maintain(server.clone()));
     tokio::spawn(server.nodes.clone().drive_moves());
+    tokio::spawn(crate::verbs::history::keep(server.clone()));
     tokio::spawn(sessions::keep(server.clone()));
     tokio::spawn(rest::extensions::keep(server.clone()));
     loop {
@@ -284,7 +294,7 @@ type Answering = std::pin::Pin<Box<dyn Future<Output = Result<Response<Body>, In
 fn connection<S>(
     builder: &Builder<TokioExecutor>,
     stream: S,
-    service: Service,
+    mut service: Service,
     identity: Option<Identity>,
 ) -> hyper_util::server::conn::auto::UpgradeableConnection<
     '_,
@@ -300,6 +310,7 @@ fn connection<S>(
 where
     S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
+    service.connection = Some(service.server.verbs.world.entropy().u64());
     let answer = move |request: Request<Incoming>| -> Answering {
         let (service, identity) = (service.clone(), identity.clone());
         let mut request = request.map(Body::new);

@@ -11,6 +11,7 @@ mod create;
 mod delete;
 mod delete_collection;
 mod get;
+pub(crate) mod history;
 mod kinds;
 mod list;
 pub(crate) mod manager;
@@ -31,6 +32,7 @@ use crate::limits::{FORECASTS, REVISION_WAIT};
 use crate::planner::Planner;
 use crate::request::{Caller, FieldValidation, Freshness, Target, Verb, user_of};
 use crate::services::ServiceAddresses;
+use crate::tool::Tool;
 use pontoon_api::Revision;
 use pontoon_api::validation::{FieldError, Path};
 use pontoon_objects::{NoWebhooks, Origin, Request, Webhooks, Writer};
@@ -68,6 +70,7 @@ pub struct Verbs {
     large_applies: Semaphore,
     pages: pages::Pages,
     costly: costly::Costly,
+    history: history::State,
 }
 
 impl std::fmt::Debug for Verbs {
@@ -104,6 +107,7 @@ impl Verbs {
             large_applies: Semaphore::new(1),
             pages: pages::Pages::default(),
             costly: costly::Costly::default(),
+            history: history::State::default(),
         }
     }
 
@@ -133,6 +137,7 @@ impl Verbs {
         if let Some(manager) = manager::current() {
             request.manager = manager;
         }
+        request.attribution = Tool::attribution(&request.user, request.now);
         request.dry_run = dry_run;
         request.tag = tag.filter(|_| !dry_run);
         request.trace = pontoon_telemetry::trace::current().unwrap_or_default();

@@ -18,14 +18,16 @@ mod last_applied;
 mod merge;
 mod parts;
 mod prune;
+mod revert;
 mod set;
 #[cfg(test)]
 mod tests;
 
 pub use apply::Mode;
-pub(crate) use entry::{Recorded, take};
+pub(crate) use entry::{Recorded, same_content, take};
 pub use last_applied::LAST_APPLIED;
 pub(crate) use last_applied::remembered;
+pub(crate) use revert::revert;
 
 use crate::json::timestamp;
 use crate::{Stop, Target};

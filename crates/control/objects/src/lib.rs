@@ -18,6 +18,7 @@ mod choices;
 pub mod disruption;
 mod error;
 pub mod fields;
+pub mod history;
 pub mod json;
 pub mod limits;
 pub mod pools;

@@ -92,3 +92,24 @@ pub const CONVERSION_BYTES: usize = 512 << 10;
 
 /// How long a conversion webhook may take: Kubernetes' limit.
 pub const CONVERSION_TIME: std::time::Duration = std::time::Duration::from_secs(30);
+
+/// The longest pause between two writes of one run of a tool: three times Helm's default timeout.
+/// It bounds the search for a run's beginning, and ends runs that a proxy's connection would join.
+pub const RUN_PAUSE_MILLISECONDS: i64 = 900_000;
+
+/// Bytes of the names of objects that go with a deletion: about 40,000 objects, and a quarter of a
+/// transaction.
+pub const NOTE_BYTES: usize = 2 << 20;
+
+/// Later changes of one object that an undo looks at. More are a conflict in any case.
+pub const LATER_CHANGES: usize = 64;
+
+/// The weight of the objects in one transaction of an undo. The rest of the transaction is left for
+/// keys, preconditions and what admission adds.
+pub const UNDO_BYTES: usize = 7 << 20;
+
+/// Objects in one transaction of an undo: as many as in an apply.
+pub const UNDO_OBJECTS: usize = 10_000;
+
+/// Owners of owners that an undo follows to order its objects. References may form a circle.
+pub const OWNER_LEVELS: usize = 16;

@@ -2,6 +2,7 @@
 
 use crate::admission::Review;
 use crate::choices::Choices;
+use crate::history::Attribution;
 use crate::services::ServiceAddresses;
 use crate::{Answer, Question, Stop, VerbError};
 use jiff::Timestamp;
@@ -67,6 +68,8 @@ pub struct Request {
     pub audit: Option<fn(String, String)>,
     /// All objects of an apply as they were sent. One of them may refer to another.
     pub brought: BTreeMap<Key, Arc<Value>>,
+    /// Set when the history is to have its writes.
+    pub attribution: Option<Attribution>,
     pub(crate) choices: Choices,
     pub(crate) answers: HashMap<Question, Answer>,
 }
@@ -111,6 +114,7 @@ impl Request {
             plugin: None,
             audit: None,
             brought: BTreeMap::new(),
+            attribution: None,
             choices: Choices::new(world.clone()),
             answers: HashMap::new(),
         }

@@ -333,23 +333,7 @@ impl Desk<'_> {
 
     /// Whether nobody has it, or only a service that is gone.
     fn is_free(&self, name: &str) -> bool {
-        self.view
-            .get(&claim_key(name))
-            .is_none_or(|claim| self.is_stale(claim))
-    }
-
-    fn is_stale(&self, claim: &Object) -> bool {
-        let Ok(value) = claim.value() else {
-            return true;
-        };
-        let owner = &value["service"];
-        let (namespace, name) = (
-            owner["namespace"].as_str().unwrap_or(""),
-            owner["name"].as_str().unwrap_or(""),
-        );
-        self.view
-            .get(&Key::new("services", namespace, name))
-            .is_none_or(|service| owner["uid"] != *service.meta.uid)
+        holder(self.view, name).is_none()
     }
 
     fn claim(
@@ -393,7 +377,29 @@ fn claim_key(name: &str) -> Key {
     Key::new(claim::RESOURCE, "", name)
 }
 
-fn is_claimed(transaction: &Transaction, name: &str) -> bool {
+/// The service that has an address or a port. A claim whose service is gone has no holder.
+pub(crate) fn holder(view: &View, claim: &str) -> Option<Key> {
+    let claim = view.get(&claim_key(claim))?.value().ok()?;
+    let owner = &claim["service"];
+    let key = Key::new(
+        "services",
+        owner["namespace"].as_str()?,
+        owner["name"].as_str()?,
+    );
+    (owner["uid"] == *view.get(&key)?.meta.uid).then_some(key)
+}
+
+/// The services that have what an old service had. None for another kind.
+pub(crate) fn holders(view: &View, old: &Object) -> impl Iterator<Item = Key> {
+    let service = (&*old.key.resource == "services").then(|| old.value().ok());
+    let claims = service.flatten().map(|service| claims_of(&service));
+    claims
+        .into_iter()
+        .flatten()
+        .filter_map(|name| holder(view, &name))
+}
+
+pub(crate) fn is_claimed(transaction: &Transaction, name: &str) -> bool {
     let key = claim_key(name);
     transaction.writes.iter().any(|write| *write.key() == key)
 }

@@ -7,10 +7,12 @@ mod create;
 mod managed;
 #[cfg(test)]
 mod races;
+mod restore;
 mod versions;
 
 use crate::fields::Recorded;
-use crate::json::{encoded_to_fit, meta_mut, set_condition};
+use crate::history::Recording;
+use crate::json::{encoded_to_fit, items, meta_mut, set_condition};
 use crate::quota::{self, Charges};
 use crate::services::ServiceAddresses;
 use crate::{Operation, Origin, Question, Request, Review, Target, VerbError};
@@ -74,6 +76,7 @@ pub struct Draft<'a> {
     /// The writes so far. Callers may add preconditions and records of the cluster.
     pub transaction: Transaction,
     charges: Charges,
+    recording: Recording,
     questions: Vec<Question>,
     steps: usize,
 }
@@ -118,6 +121,7 @@ impl<'a> Draft<'a> {
             request,
             transaction,
             charges: Charges::default(),
+            recording: Recording::default(),
             questions: Vec::new(),
             steps: 0,
         }
@@ -154,6 +158,8 @@ impl<'a> Draft<'a> {
             return Err(Stop::Ask(self.questions));
         }
         self.charges.write(&mut self.transaction)?;
+        self.recording
+            .write(self.view, self.request, &mut self.transaction);
         Ok(self.transaction)
     }
 
@@ -242,6 +248,12 @@ impl<'a> Draft<'a> {
             if !(seeded::makes(Bug::UpdateUnconditional) && self.request.origin == Origin::Client) {
                 self.require(current.object);
             }
+            let (change, write) = (
+                (&key, &current.value, &object),
+                self.transaction.writes.len(),
+            );
+            self.recording
+                .changed((self.view, self.request), target, change, write);
             self.transaction.writes.push(Write::Put(key.clone(), form));
             Effect::Changed
         } else {
@@ -280,7 +292,7 @@ impl<'a> Draft<'a> {
         review.validate(None)?;
         let stored = current.unconverted(target)?;
         let current = stored.as_ref().unwrap_or(current);
-        let old = &current.value;
+        let (old, write) = (&current.value, self.transaction.writes.len());
         let mut drafted =
             match deletion::decide(target.kind.built_in_name(), old, options, self.request.now) {
                 Deletion::Remove => {
@@ -300,6 +312,15 @@ impl<'a> Draft<'a> {
                     self.store(target, current, marked)?
                 }
             };
+        let mut finalizers = items(&drafted.object["metadata"]["finalizers"]);
+        let orphans =
+            drafted.effect == Effect::Changed && finalizers.any(|it| it == deletion::ORPHAN);
+        self.recording.deleted(
+            (self.view, self.request),
+            target,
+            (current.object, orphans),
+            write,
+        );
         drafted.warnings = review.into_warnings();
         Ok(drafted)
     }

@@ -16,6 +16,7 @@ use crate::error::VerbError;
 use crate::limits::{EXCHANGE_BYTES, EXCHANGE_CALLS};
 use crate::respond::STATUS_TRAILER;
 use crate::server::ApiServer;
+use crate::tool::Tool;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, Stream, StreamExt as _};
@@ -36,6 +37,7 @@ pub(super) fn serve(
 ) -> impl Stream<Item = Result<wire::Answers, Status>> + Send + 'static {
     let stopping = server.stopping.clone().cancelled_owned();
     let audited = audit::Stream::current();
+    let tool = Tool::current();
     async_stream::stream! {
         tokio::pin!(stopping);
         let mut running = FuturesUnordered::new();
@@ -55,7 +57,7 @@ pub(super) fn serve(
                             end = Some(Err(error.into()));
                         } else {
                             for call in message.calls {
-                                running.push(start(&server, &identity, audited.clone(), call));
+                                running.push(start(&server, (&identity, &tool), audited.clone(), call));
                             }
                         }
                     }
@@ -89,7 +91,7 @@ fn with_others(
 
 fn start(
     server: &Arc<ApiServer>,
-    identity: &Identity,
+    (identity, tool): (&Identity, &Tool),
     audited: Option<audit::Stream>,
     call: wire::Call,
 ) -> BoxFuture<'static, wire::Answer> {
@@ -149,7 +151,9 @@ fn start(
             .boxed(),
         None => said,
     };
-    said.instrument(span)
+    tool.clone()
+        .scope(said)
+        .instrument(span)
         .map(move |said| wire::Answer {
             number,
             said: Some(said.unwrap_or_else(|status| Said::Failure(failure(&status)))),

@@ -366,7 +366,11 @@ fn documents(objects: &[bytes::Bytes]) -> Result<Vec<Document>, VerbError> {
     objects.iter().map(|json| document(json)).collect()
 }
 
-fn selection(target: &Target, labels: &str, fields: &str) -> Result<Selection, VerbError> {
+pub(super) fn selection(
+    target: &Target,
+    labels: &str,
+    fields: &str,
+) -> Result<Selection, VerbError> {
     if target.name.is_empty() {
         return Selection::parse(&*target.kind, labels, fields);
     }
@@ -399,7 +403,7 @@ fn result(applied: Applied) -> wire::Applied {
     }
 }
 
-fn foretold(pod: PodForecast) -> wire::PlannedPod {
+pub(super) fn foretold(pod: PodForecast) -> wire::PlannedPod {
     use wire::planned_pod::Change;
     let (change, node, reason) = match pod.fate {
         Fate::Made(Ok(node)) => (Change::Made, node, String::new()),

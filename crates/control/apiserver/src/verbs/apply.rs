@@ -19,7 +19,7 @@ use pontoon_objects::fields::{LAST_APPLIED, Mode};
 use pontoon_objects::json::{self, OBJECT_TOO_LARGE};
 use pontoon_objects::write::Current;
 use pontoon_objects::{Draft, Drafted, Effect, Foreseen, Request, Start, Stop};
-use pontoon_state::{Change, Key, RequestTag, View};
+use pontoon_state::{Change, Key, RequestTag, Transaction, View};
 use serde_json::Value;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -175,21 +175,27 @@ impl Verbs {
         });
         let (transaction, applied) = drafted.await?;
         let revision = view.revision();
-        let forecast = if transaction.writes.is_empty() {
-            Forecast::nothing()
-        } else {
-            let planner = self.planner.clone();
-            let turn = self.forecasts.acquire().await;
-            let work =
-                tokio::task::spawn_blocking(move || planner.forecast(&view, transaction)).await;
-            drop(turn);
-            work.map_err(|_| VerbError::Internal("the forecast of pods failed".into()))?
-        };
+        let forecast = self.forecast(view, transaction).await?;
         Ok(Planned {
             applied: shown(self, applied).await?,
             revision,
             forecast,
         })
+    }
+
+    /// What would become of pods because of a transaction.
+    pub(super) async fn forecast(
+        &self,
+        view: Arc<View>,
+        transaction: Transaction,
+    ) -> Result<Forecast, VerbError> {
+        if transaction.writes.is_empty() {
+            return Ok(Forecast::nothing());
+        }
+        let planner = self.planner.clone();
+        let _turn = self.forecasts.acquire().await;
+        let work = tokio::task::spawn_blocking(move || planner.forecast(&view, transaction)).await;
+        work.map_err(|_| VerbError::Internal("the forecast of pods failed".into()))
     }
 
     fn apply_request(

@@ -4,6 +4,7 @@ use super::{Deleted, Verbs};
 use crate::error::VerbError;
 use crate::limits::DELETE_CONCURRENCY;
 use crate::request::{Caller, DeleteOptions, ListOptions, Target, Verb};
+use crate::tool::Tool;
 use futures::StreamExt as _;
 use futures::TryStreamExt as _;
 
@@ -45,10 +46,9 @@ impl Verbs {
                 }
             }
         });
-        let deleted: Vec<Option<Deleted>> = futures::stream::iter(deletions)
-            .buffered(DELETE_CONCURRENCY)
-            .try_collect()
-            .await?;
+        let all = futures::stream::iter(deletions).buffered(DELETE_CONCURRENCY);
+        let tool = Tool::current().in_one_run(&self.world);
+        let deleted: Vec<Option<Deleted>> = tool.scope(all.try_collect()).await?;
         Ok(deleted.into_iter().flatten().collect())
     }
 }

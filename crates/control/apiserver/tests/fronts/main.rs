@@ -6,6 +6,7 @@ mod accounts;
 mod exchange;
 mod golden;
 mod grpc_only;
+mod history;
 mod host_image;
 mod node;
 mod once;

@@ -6,7 +6,7 @@ use pontoon_state::{Key, View};
 use serde_json::Value;
 
 /// Where a token says which pod has it.
-const POD: &str = "authentication.kubernetes.io/pod-name";
+pub(crate) const POD: &str = "authentication.kubernetes.io/pod-name";
 const COORDINATION: &str = "coordination.k8s.io";
 
 pub(super) fn allows(view: &View, user: &User, request: &Request<'_>) -> bool {
@@ -24,7 +24,7 @@ pub(super) fn allows(view: &View, user: &User, request: &Request<'_>) -> bool {
     )
 }
 
-pub(super) fn node_of(user: &User) -> Option<&str> {
+pub(crate) fn node_of(user: &User) -> Option<&str> {
     let name = user.name.strip_prefix("system:node:")?;
     (!name.is_empty() && user.in_group("system:nodes")).then_some(name)
 }

@@ -123,6 +123,12 @@ impl Recorded {
         }
     }
 
+    /// Takes the entries out of an object, to store them as they are.
+    pub(crate) fn taken_from(object: &mut Value) -> Self {
+        let entries = take(object).as_ref().and_then(decode);
+        Self::new(entries.unwrap_or_default(), false)
+    }
+
     /// Puts the entries into the object, or those of `old` if the write changes nothing.
     pub(crate) fn attach(self, object: &mut Value, old: Option<&Value>) {
         take(object);
@@ -164,7 +170,7 @@ pub(super) fn decode(entries: &Value) -> Option<Vec<Entry>> {
 }
 
 /// Whether two objects are equal but for their entries.
-pub(super) fn same_content(a: &Value, b: &Value) -> bool {
+pub(crate) fn same_content(a: &Value, b: &Value) -> bool {
     fn but<'a>(
         value: &'a Value,
         left_out: &'a str,

@@ -82,6 +82,8 @@ impl Draft<'_> {
             .preconditions
             .push(Precondition::Absent(key.clone()));
         transaction.preconditions.extend(namespace);
+        self.recording
+            .created(request, &target, &key, transaction.writes.len());
         transaction.writes.push(Write::Put(key.clone(), form));
         Ok(Drafted {
             key,

@@ -94,7 +94,7 @@ impl Draft<'_> {
     }
 }
 
-fn defaulted(target: &Target, body: Value) -> Result<Value, VerbError> {
+pub(super) fn defaulted(target: &Target, body: Value) -> Result<Value, VerbError> {
     target
         .kind
         .defaulted(body)

@@ -1,0 +1,276 @@
+//! undo: the inverse of a change, written as the caller.
+//!
+//! The journal is read up to the view that the transaction is drafted on, and the transaction
+//! requires each of its objects as that view has it. So no later change goes unnoticed.
+
+use super::reader::{Reader, namespace_of};
+use super::{Verbs, change, named, not_found, object, unreadable};
+use crate::error::VerbError;
+use crate::limits::{HISTORY_ANSWER_BYTES, HISTORY_OBJECTS_LISTED, UNDO_ATTEMPTS, UNDO_WAIT};
+use crate::planner::Forecast;
+use crate::request::{Caller, Target, Verb};
+use pontoon_objects::history::{Conflicts, Deed, Outcome, Reversal, Step, Undo, latest};
+use pontoon_objects::{Catalogue, Request};
+use pontoon_state::{Key, Refusal, RequestTag, Transaction, View};
+use pontoon_wire::pontoon::v1 as wire;
+use sha2::{Digest as _, Sha256};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// An undo as it was planned on one view.
+struct Plan {
+    answer: wire::UndoResponse,
+    awaited: BTreeSet<Key>,
+    transaction: Transaction,
+    /// A conflict keeps it from being written.
+    is_refused: bool,
+}
+
+impl Verbs {
+    /// Plans the inverse of a change. Writes it unless it is a dry run, has a conflict, or must wait.
+    pub(crate) async fn undo(
+        self: &Arc<Self>,
+        caller: &Caller,
+        asked: &wire::UndoRequest,
+    ) -> Result<(wire::UndoResponse, Option<Forecast>), VerbError> {
+        let conflicts = conflicts(asked)?;
+        let tag = caller.tag_of("undo", []).filter(|_| !asked.dry_run);
+        let turn = self.history.turns.acquire().await;
+        let (view, sent) = (self.view_with_history().await?, asked.clone());
+        let mut undo = self
+            .read_history(caller, view, move |reader| find(reader, &sent))
+            .await?;
+        for _ in 0..UNDO_ATTEMPTS {
+            let view = self.view_with_history().await?;
+            if let Some(done) = tag.and_then(|tag| view.done(&tag.id)) {
+                // An earlier copy of the request did it. The next call finds what is left.
+                let answer = wire::UndoResponse {
+                    revision: done.revision.0,
+                    more: true,
+                    ..Default::default()
+                };
+                return Ok((answer, None));
+            }
+            let decide = move |reader: &Reader| {
+                undo.catch_up(&reader.journal, reader.view.revision())
+                    .map_err(unreadable)?;
+                let steps =
+                    undo.steps(&reader.view, conflicts, &|key, time| reader.sees(key, time));
+                Ok((undo, steps))
+            };
+            let steps;
+            (undo, steps) = self.read_history(caller, view.clone(), decide).await?;
+            let mut plan = self
+                .plan_undo(caller, &view, (&undo, &steps), (asked, tag))
+                .await?;
+            if plan.is_refused || !plan.awaited.is_empty() || plan.transaction.writes.is_empty() {
+                drop((turn, undo));
+                if asked.wait && !plan.is_refused {
+                    let _ =
+                        tokio::time::timeout(UNDO_WAIT, self.await_all(view, plan.awaited)).await;
+                }
+                return Ok((plan.answer, None));
+            }
+            if asked.dry_run {
+                let forecast = self.forecast(view, plan.transaction).await?;
+                return Ok((plan.answer, Some(forecast)));
+            }
+            drop(view);
+            match self.replica.propose(plan.transaction).await?.committed() {
+                Ok((revision, _)) => {
+                    plan.answer.revision = revision.0;
+                    return Ok((plan.answer, None));
+                }
+                Err(Refusal::Precondition { .. } | Refusal::Repeated(_)) => {}
+                Err(refusal) => return Err(VerbError::Unprocessable(refusal.to_string())),
+            }
+        }
+        Err(conflict("others changed the same objects too often"))
+    }
+
+    async fn plan_undo(
+        &self,
+        caller: &Caller,
+        view: &View,
+        (undo, steps): (&Undo, &[Step]),
+        (asked, tag): (&wire::UndoRequest, Option<RequestTag>),
+    ) -> Result<Plan, VerbError> {
+        let permit = |verb, target: &Target| self.authorize(caller, verb, target);
+        let mut reversal = Reversal::new(undo, view, steps, &permit)?;
+        let awaited: BTreeSet<Key> = steps.iter().filter_map(|it| it.awaits.clone()).collect();
+        let refuses = conflicts(asked)? == Conflicts::Refuse;
+        let is_refused = refuses && steps.iter().any(|step| step.conflict.is_some());
+        let (transaction, outcomes) = if awaited.is_empty() {
+            let mut request = self.undo_request(caller, undo, tag, asked.dry_run || is_refused);
+            request.brought = reversal.brought();
+            let writer = self.writer();
+            let drafted = writer.draft(&mut request, view, steps, |draft, step| {
+                self.costly
+                    .run(self.world.clock(), || reversal.draft(draft, step))
+            });
+            Box::pin(drafted).await?
+        } else {
+            let previews = steps.iter().map(|step| reversal.preview(view, step));
+            (Transaction::default(), previews.collect::<Result<_, _>>()?)
+        };
+        let is_refused = is_refused || (refuses && outcomes.iter().any(|it| it.refusal.is_some()));
+        let mut answer = answer(view, undo, steps.iter().zip(outcomes), asked.dry_run);
+        let catalogue = Catalogue::of(view);
+        let names = awaited
+            .iter()
+            .take(HISTORY_OBJECTS_LISTED)
+            .map(|key| object(&catalogue, key));
+        answer.awaited = names
+            .map(|it| format!("{}/{}", it.r#type, it.name))
+            .collect();
+        if !asked.digest.is_empty() && asked.digest != answer.digest {
+            return Err(conflict("the plan has changed since it was shown"));
+        }
+        Ok(Plan {
+            answer,
+            awaited,
+            transaction,
+            is_refused,
+        })
+    }
+
+    fn undo_request(
+        &self,
+        caller: &Caller,
+        undo: &Undo,
+        tag: Option<RequestTag>,
+        dry_run: bool,
+    ) -> Request {
+        let mut request = self.request(caller, Verb::Update, tag, dry_run);
+        request.attribution = request.attribution.map(|it| it.undoing(undo.run()));
+        request
+    }
+
+    /// Waits until the objects are gone. Of those that are not being deleted, any change is enough.
+    async fn await_all(&self, view: Arc<View>, keys: BTreeSet<Key>) {
+        let objects: Vec<_> = keys
+            .iter()
+            .filter_map(|key| view.get(key).cloned())
+            .collect();
+        let mut revision = view.revision();
+        drop(view);
+        for object in objects {
+            while let Some(view) = self.replica.reached(revision).await
+                && let Some(present) = view.get(&object.key)
+                && present.meta.uid == object.meta.uid
+                && (present.meta.deleting || present.revision == object.revision)
+            {
+                revision = view.revision().next();
+            }
+        }
+    }
+}
+
+fn conflicts(asked: &wire::UndoRequest) -> Result<Conflicts, VerbError> {
+    use wire::undo_request::Conflicts as Sent;
+    match Sent::try_from(asked.conflicts) {
+        Ok(Sent::Refuse) => Ok(Conflicts::Refuse),
+        Ok(Sent::Skip) => Ok(Conflicts::Skip),
+        Ok(Sent::Overwrite) => Ok(Conflicts::Overwrite),
+        Err(error) => Err(VerbError::BadRequest(format!("conflicts: {error}"))),
+    }
+}
+
+fn conflict(why: &str) -> VerbError {
+    VerbError::Status {
+        code: 409,
+        reason: "Conflict".into(),
+        message: format!("{why}, and nothing was written; try again"),
+        causes: Vec::new(),
+    }
+}
+
+/// The change that is asked for. The caller must be able to read all of it.
+fn find(reader: &Reader, asked: &wire::UndoRequest) -> Result<Undo, VerbError> {
+    let mut revision = asked.revision;
+    if revision == 0 {
+        let runs = latest(
+            &reader.journal,
+            reader.view.revision(),
+            1,
+            |author, item| {
+                (asked.namespace.is_empty() || asked.namespace == namespace_of(&item.key))
+                    && reader.sees(&item.key, author.time)
+            },
+        );
+        let run = runs.map_err(unreadable)?.pop();
+        let run =
+            run.ok_or_else(|| not_found("the history has no change that you may see".into()))?;
+        revision = run.revision().0;
+    }
+    let (run, is_whole) = named(reader, revision, |author, item| {
+        reader.sees(&item.key, author.time)
+    })?;
+    if !is_whole {
+        return Err(VerbError::Status {
+            code: 403,
+            reason: "Forbidden".into(),
+            message: format!(
+                "change {revision} has objects that you may not read, so you may not undo it"
+            ),
+            causes: Vec::new(),
+        });
+    }
+    Undo::read(&reader.journal, run).map_err(unreadable)
+}
+
+/// The plan as the caller reads it. Its digest covers all that the caller is told in words.
+fn answer<'s>(
+    view: &View,
+    undo: &Undo,
+    steps: impl Iterator<Item = (&'s Step, Outcome)>,
+    with_objects: bool,
+) -> wire::UndoResponse {
+    use wire::undo_step::Deed as Sent;
+    let (catalogue, mut digest, mut bytes) = (Catalogue::of(view), Sha256::new(), 0);
+    let mut answer = wire::UndoResponse {
+        change: Some(change(view, undo.run(), HISTORY_OBJECTS_LISTED)),
+        warnings: undo.warnings(),
+        ..Default::default()
+    };
+    let mut warnings = BTreeSet::new();
+    for (step, outcome) in steps {
+        let deed = match step.deed {
+            Deed::Create => Sent::Create,
+            Deed::Change if outcome.object.is_some() => Sent::Change,
+            Deed::Delete => Sent::Delete,
+            Deed::Replace => Sent::Replace,
+            _ => Sent::Keep,
+        };
+        let refusal = outcome
+            .refusal
+            .map(|why| format!("it cannot have its old values: {why}"));
+        let mut told = wire::UndoStep {
+            object: Some(object(&catalogue, &step.key)),
+            deed: deed.into(),
+            conflict: refusal
+                .or_else(|| step.conflict.clone())
+                .unwrap_or_default(),
+            notes: [step.notes.clone(), outcome.notes].concat(),
+            ..Default::default()
+        };
+        digest.update(prost::Message::encode_length_delimited_to_vec(&told));
+        if with_objects && deed != Sent::Keep && bytes < HISTORY_ANSWER_BYTES {
+            let present = view.get(&step.key).filter(|_| deed != Sent::Create);
+            told.present = present.map(|it| it.json.clone()).unwrap_or_default();
+            told.planned = outcome
+                .object
+                .map(|it| it.to_string().into())
+                .unwrap_or_default();
+            bytes += told.present.len() + told.planned.len();
+        }
+        warnings.extend(outcome.warnings);
+        answer.more |= deed == Sent::Replace || (deed != Sent::Keep && step.is_deferred);
+        answer.steps.push(told);
+    }
+    answer
+        .warnings
+        .extend(warnings.into_iter().take(HISTORY_OBJECTS_LISTED));
+    answer.digest = format!("{:x}", digest.finalize());
+    answer
+}

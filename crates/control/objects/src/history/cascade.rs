@@ -1,0 +1,107 @@
+//! The objects that controllers will delete because of a write, and would not make again.
+
+use super::NAMESPACES;
+use super::attribution::FLEETING;
+use crate::json::items;
+use pontoon_api::volume::CLAIMS;
+use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
+use pontoon_state::{Key, Meta, Object, View};
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// What controllers make from their owners, with nothing in them that the owner lacks.
+const DERIVED: [&str; 4] = [
+    "pods",
+    "replicasets.apps",
+    "controllerrevisions.apps",
+    "endpointslices.discovery.k8s.io",
+];
+
+/// Whether a controller makes the object again when its owner needs it. An operator's Secrets and
+/// claims are not among them: it would make new ones, with other passwords and no data.
+pub(super) fn is_derived(key: &Key, meta: &Meta) -> bool {
+    let Some(owner) = meta.owners.iter().find(|owner| owner.controller) else {
+        return false;
+    };
+    DERIVED.contains(&&*key.resource)
+        || matches!(
+            (&*owner.api_version, &*owner.kind),
+            ("v1", "Pod") | ("batch/v1", "CronJob")
+        )
+}
+
+fn is_worth_keeping(view: &View, object: &Object) -> bool {
+    let key = &object.key;
+    let follows_service = || {
+        let service = view.get(&Key::new("services", &key.namespace, &key.name));
+        let service = service.and_then(|service| service.value().ok());
+        service.is_some_and(|service| service["spec"]["selector"].is_object())
+    };
+    !object.meta.deleting
+        && !FLEETING.contains(&&*key.resource)
+        && !is_derived(key, &object.meta)
+        && (&*key.resource, &*key.name) != ("configmaps", "kube-root-ca.crt")
+        && (&*key.resource != "endpoints" || !follows_service())
+}
+
+/// The content of a namespace, the objects of a definition, and all that these or the object own.
+/// With `orphans`, what the object itself owns stays.
+pub(super) fn of_deletion(view: &View, deleted: &Object, orphans: bool) -> Vec<Arc<Object>> {
+    let name = &*deleted.key.name;
+    let content: Vec<&Arc<Object>> = match &*deleted.key.resource {
+        NAMESPACES => {
+            let resources = view.resources_in(name).into_iter();
+            resources
+                .flat_map(|it| view.list(&it, Some(name)))
+                .collect()
+        }
+        DEFINITIONS => view.list(name, None).collect(),
+        _ => Vec::new(),
+    };
+    let content = content.into_iter().filter(|it| is_worth_keeping(view, it));
+    let mut found: Vec<Arc<Object>> = content.cloned().collect();
+    let mut unasked: Vec<&str> = Vec::new();
+    let uids: Vec<Arc<str>> = found.iter().map(|it| it.meta.uid.clone()).collect();
+    unasked.extend(uids.iter().map(|uid| &**uid));
+    unasked.extend((!orphans).then_some(&*deleted.meta.uid));
+    let mut going: BTreeSet<&str> = unasked.iter().copied().collect();
+    while let Some(owner) = unasked.pop() {
+        for dependent in view.owned_by(owner) {
+            let mut owners = dependent.meta.owners.iter();
+            if owners.all(|owner| going.contains(&*owner.uid))
+                && is_worth_keeping(view, dependent)
+                && going.insert(&dependent.meta.uid)
+            {
+                unasked.push(&dependent.meta.uid);
+                found.push(dependent.clone());
+            }
+        }
+    }
+    found
+}
+
+/// The claims that a StatefulSet deletes because it shrinks.
+pub(super) fn of_change(view: &View, key: &Key, old: &Value, new: &Value) -> Vec<Arc<Object>> {
+    let policy = &new["spec"]["persistentVolumeClaimRetentionPolicy"];
+    if &*key.resource != "statefulsets.apps" || policy["whenScaled"] != "Delete" {
+        return Vec::new();
+    }
+    let [before, after] = [old, new].map(|set| {
+        let first = set["spec"]["ordinals"]["start"].as_i64().unwrap_or(0);
+        first..first + set["spec"]["replicas"].as_i64().unwrap_or(1)
+    });
+    let goes = |claim: &&Arc<Object>| {
+        items(&new["spec"]["volumeClaimTemplates"]).any(|template| {
+            let template = template["metadata"]["name"].as_str().unwrap_or("");
+            let ordinal = claim
+                .key
+                .name
+                .strip_prefix(&format!("{template}-{}-", key.name));
+            let ordinal = ordinal.and_then(|text| text.parse::<i64>().ok());
+            ordinal.is_some_and(|it| before.contains(&it) && !after.contains(&it))
+        })
+    };
+    let claims = view.list(CLAIMS, Some(&key.namespace));
+    claims.filter(goes).cloned().collect()
+}

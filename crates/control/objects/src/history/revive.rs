@@ -1,0 +1,211 @@
+//! A deleted object as the body that creates it again. It gets a new uid, so whatever was tied to
+//! the old one must be cut or tied anew.
+
+use super::NAMESPACES;
+use crate::json::{items, meta_text};
+use crate::{Catalogue, services};
+use k8s_openapi::api::core::v1::PersistentVolume;
+use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
+use pontoon_api::{Scope, claim};
+use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
+use pontoon_state::{Key, Object, Owner, Transaction, View};
+use serde_json::Value;
+use std::sync::Arc;
+
+const JOB_UID_LABELS: [&str; 2] = ["controller-uid", "batch.kubernetes.io/controller-uid"];
+
+/// Why an object is not created again, if it is not.
+pub(super) fn reason_to_stay_gone(object: &Object) -> Option<&'static str> {
+    match &*object.key.resource {
+        "nodes" => Some("a node comes back when its agent starts again"),
+        "pods" => {
+            let pod = object.value().ok()?;
+            let has_ended = matches!(pod["status"]["phase"].as_str()?, "Succeeded" | "Failed");
+            has_ended.then_some("it had ended, and would run again")
+        }
+        VOLUMES => local::is_local(&object.decode().ok()?)
+            .then_some("a local volume that was deleted does not come back: restore a backup"),
+        _ => None,
+    }
+}
+
+/// Whether an object holds too much to be deleted only to make room for an older one.
+pub(super) fn stays_as_it_is(key: &Key) -> bool {
+    [NAMESPACES, DEFINITIONS, CLAIMS, VOLUMES].contains(&&*key.resource)
+}
+
+/// The living object with the kind and name of an owner. `None` when the kind is not served.
+pub(super) fn named_owner<'v>(
+    view: &'v View,
+    dependent: &Key,
+    owner: &Owner,
+) -> Option<Option<&'v Arc<Object>>> {
+    let kind = Catalogue::of(view).by_reference(&owner.api_version, &owner.kind)?;
+    let namespace = match kind.descriptor().scope {
+        Scope::Cluster => "",
+        Scope::Namespaced => &dependent.namespace,
+    };
+    let found = view.get(&Key::new(&kind.storage(), namespace, &owner.name));
+    Some(found.filter(|found| !found.meta.deleting))
+}
+
+/// As [`named_owner`], for the very object that the reference means.
+pub(super) fn owner<'v>(
+    view: &'v View,
+    dependent: &Key,
+    owner: &Owner,
+) -> Option<Option<&'v Arc<Object>>> {
+    Some(named_owner(view, dependent, owner)?.filter(|found| found.meta.uid == owner.uid))
+}
+
+/// A body, with what the caller should know of it.
+pub(super) struct Revived {
+    pub body: Value,
+    /// The status that it must have from the start.
+    pub status: Option<Value>,
+    pub notes: Vec<String>,
+}
+
+/// `brings` tells whether the same undo creates an object.
+pub(super) fn revive(
+    view: &View,
+    transaction: &Transaction,
+    (key, mut body): (&Key, Value),
+    brings: impl Fn(&Key) -> bool,
+) -> Revived {
+    let (mut notes, mut kept) = (Vec::new(), None);
+    match &*key.resource {
+        "services" => service(view, transaction, &mut body, &mut notes),
+        CLAIMS => notes.extend(volume_claim(view, &mut body, brings)),
+        VOLUMES => remove(&mut body, "/spec/claimRef", &["resourceVersion"]),
+        "pods" => pod(&mut body),
+        "jobs.batch" => kept = job(&mut body, &mut notes),
+        "secrets" if body["type"] == "kubernetes.io/service-account-token" => {
+            let account = "kubernetes.io/service-account.uid";
+            remove(&mut body, "/metadata/annotations", &[account]);
+            remove(&mut body, "/data", &["token"]);
+            notes.push("it gets a new token".to_owned());
+        }
+        _ => {}
+    }
+    let of_the_server = ["uid", "resourceVersion", "generation", "creationTimestamp"];
+    remove(&mut body, "/metadata", &of_the_server);
+    if key.resource.as_ref() == DEFINITIONS {
+        remove(&mut body, "", &["status"]);
+    }
+    Revived {
+        body,
+        status: kept,
+        notes,
+    }
+}
+
+fn remove(object: &mut Value, pointer: &str, members: &[&str]) {
+    if let Some(Value::Object(parent)) = object.pointer_mut(pointer) {
+        parent.retain(|name, _| !members.contains(&name.as_str()));
+    }
+}
+
+/// A service asks for its old address and ports, unless others have them.
+fn service(view: &View, transaction: &Transaction, body: &mut Value, notes: &mut Vec<String>) {
+    let is_taken = |name: &str| {
+        services::holder(view, name).is_some() || services::is_claimed(transaction, name)
+    };
+    let spec = &mut body["spec"];
+    let address = spec["clusterIP"].as_str().unwrap_or("").to_owned();
+    if is_taken(&claim::address_claim(&address)) {
+        remove(spec, "", &["clusterIP", "clusterIPs"]);
+        notes.push(format!(
+            "another service has its address {address}, so it gets a new one"
+        ));
+    }
+    let mut give_up = |holder: &mut Value, member: &str| {
+        let port = holder[member]
+            .as_u64()
+            .and_then(|it| u16::try_from(it).ok());
+        if let Some(port) = port.filter(|port| is_taken(&claim::port_claim(*port))) {
+            remove(holder, "", &[member]);
+            notes.push(format!(
+                "another service has its node port {port}, so it gets a new one"
+            ));
+        }
+    };
+    give_up(spec, "healthCheckNodePort");
+    let ports = spec.get_mut("ports").and_then(Value::as_array_mut);
+    for port in ports.into_iter().flatten() {
+        give_up(port, "nodePort");
+    }
+}
+
+/// A claim names its old volume while that has the data, and binds to it anew.
+fn volume_claim(view: &View, body: &mut Value, brings: impl Fn(&Key) -> bool) -> Option<String> {
+    let bound = [
+        "pv.kubernetes.io/bind-completed",
+        "pv.kubernetes.io/bound-by-controller",
+    ];
+    let was_bound = !body["metadata"]["annotations"][bound[0]].is_null();
+    remove(body, "/metadata/annotations", &bound);
+    let name = body["spec"]["volumeName"].as_str()?.to_owned();
+    let key = Key::new(VOLUMES, "", &name);
+    let why = match view.get(&key) {
+        _ if !was_bound => return None,
+        None if brings(&key) => None,
+        None => Some("is deleted"),
+        Some(volume) => lost_for(volume, body),
+    };
+    let Some(why) = why else {
+        return Some(format!("its data comes back from volume {name}"));
+    };
+    remove(body, "/spec", &["volumeName"]);
+    remove(body, "/metadata/annotations", &[volume::SELECTED_NODE]);
+    Some(format!(
+        "ITS DATA IS GONE: volume {name} {why}. The claim gets an empty volume"
+    ))
+}
+
+/// Why a claim cannot have its volume again.
+fn lost_for(object: &Object, claim: &Value) -> Option<&'static str> {
+    let volume: PersistentVolume = object.decode().ok()?;
+    let spec = volume.spec.as_ref()?;
+    let is_for_another = spec.claim_ref.as_ref().is_some_and(|it| {
+        it.namespace.as_deref() != Some(meta_text(claim, "namespace"))
+            || it.name.as_deref() != Some(meta_text(claim, "name"))
+    });
+    // Provisioners of others delete a volume as soon as it is released.
+    let is_reclaimed = !local::is_local(&volume)
+        && spec.persistent_volume_reclaim_policy.as_deref() == Some("Delete")
+        && volume::annotation(&volume.metadata, volume::PROVISIONED_BY).is_some();
+    if object.meta.deleting || is_reclaimed {
+        return Some("is being deleted");
+    }
+    is_for_another.then_some("belongs to another claim")
+}
+
+/// A pod is placed anew, unless its author named the node.
+fn pod(body: &mut Value) {
+    let mut managers = items(&body["metadata"]["managedFields"]);
+    if managers.all(|entry| entry["fieldsV1"]["f:spec"]["f:nodeName"].is_null()) {
+        remove(body, "/spec", &["nodeName"]);
+    }
+    remove(body, "/spec", &["ephemeralContainers"]);
+}
+
+/// Gives the status of a Job that had finished: with it, the Job does not run again.
+fn job(body: &mut Value, notes: &mut Vec<String>) -> Option<Value> {
+    if body["spec"]["manualSelector"] != true {
+        for labels in [
+            "/metadata/labels",
+            "/spec/selector/matchLabels",
+            "/spec/template/metadata/labels",
+        ] {
+            remove(body, labels, &JOB_UID_LABELS);
+        }
+    }
+    let status = serde_json::from_value(body["status"].clone()).unwrap_or_default();
+    if pontoon_api::batch::finished(&status).is_some() {
+        notes.push("it had finished, and does not run again".to_owned());
+        return Some(body["status"].clone());
+    }
+    notes.push("it had not finished, and RUNS AGAIN from its start".to_owned());
+    None
+}

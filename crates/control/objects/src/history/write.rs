@@ -1,0 +1,369 @@
+//! The steps of an undo as writes of a [`Draft`].
+
+use super::revive::{named_owner, revive};
+use super::{Deed, Step, Undo};
+use crate::json::meta_text;
+use crate::{Catalogue, Draft, Effect, Foreseen, Stop, Target, VerbError, fields};
+use pontoon_api::deletion::{Options, Propagation};
+use pontoon_api::volume::{CLAIMS, VOLUMES, local};
+use pontoon_api::{Part, Verb};
+use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
+use pontoon_state::{Key, Object, Owner, Transaction, View};
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Refuses what the caller's roles do not allow.
+type Permit<'a> = &'a (dyn Fn(Verb, &Target) -> Result<(), VerbError> + Sync);
+
+/// Drafts the steps of one undo, in their order.
+pub struct Reversal<'a> {
+    undo: &'a Undo,
+    permit: Permit<'a>,
+    kinds: Foreseen,
+    brought: BTreeMap<Key, Arc<Value>>,
+    /// The new uids by the old ones. `None` while an object waits for a webhook.
+    uids: BTreeMap<Arc<str>, Option<String>>,
+}
+
+/// What a step comes to.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Outcome {
+    /// The object as it would be. `None` if it goes, or stays as it is.
+    pub object: Option<Value>,
+    /// Why the kind does not take the old values.
+    pub refusal: Option<String>,
+    /// What the caller should know.
+    pub notes: Vec<String>,
+    /// What admission says.
+    pub warnings: Vec<String>,
+}
+
+impl<'a> Reversal<'a> {
+    /// Checks the caller's rights for all steps, also for those of further transactions.
+    ///
+    /// # Errors
+    /// 403; 409 when the names of a definition are taken; 422 when a kind is no longer served.
+    pub fn new(
+        undo: &'a Undo,
+        view: &View,
+        steps: &[Step],
+        permit: Permit<'a>,
+    ) -> Result<Self, VerbError> {
+        let mut reversal = Self {
+            undo,
+            permit,
+            kinds: Foreseen::of(view),
+            brought: BTreeMap::new(),
+            uids: BTreeMap::new(),
+        };
+        for step in steps.iter().filter(|step| step.deed != Deed::Keep) {
+            let object = reversal.object(view, step)?.value()?;
+            let target = reversal.target(view, &step.key, &object)?;
+            let verbs: &[Verb] = match step.deed {
+                Deed::Create => &[Verb::Create],
+                Deed::Delete => &[Verb::Delete],
+                Deed::Replace => &[Verb::Delete, Verb::Create],
+                // The right to change depends on the fields, and is checked with them.
+                Deed::Change | Deed::Keep => &[],
+            };
+            for verb in verbs {
+                // As in any creation, a rule with names gives no right.
+                let name = if *verb == Verb::Create {
+                    ""
+                } else {
+                    &target.name
+                };
+                permit(
+                    *verb,
+                    &Target::new(target.kind.clone(), &target.namespace, name),
+                )?;
+            }
+            if step.deed == Deed::Create {
+                let empty = Transaction::default();
+                let body = revive(view, &empty, (&step.key, object), |_| false).body;
+                if &*step.key.resource == DEFINITIONS && view.get(&step.key).is_none() {
+                    reversal.kinds.bring(&target, &body)?;
+                }
+                if step.is_due() {
+                    reversal.brought.insert(step.key.clone(), Arc::new(body));
+                }
+            }
+        }
+        Ok(reversal)
+    }
+
+    /// The objects that the transaction creates, for [`Request::brought`](crate::Request::brought).
+    #[must_use]
+    pub fn brought(&self) -> BTreeMap<Key, Arc<Value>> {
+        self.brought.clone()
+    }
+
+    /// What a step would come to, as far as that is known before it is drafted.
+    ///
+    /// # Errors
+    /// 500 when an old object cannot be read.
+    pub fn preview(&self, view: &View, step: &Step) -> Result<Outcome, VerbError> {
+        let before = self.undo.subjects[&step.key].before.as_ref();
+        let Some(before) = before.filter(|_| step.deed != Deed::Keep) else {
+            return Ok(Outcome::default());
+        };
+        // Which addresses are free for a service is known only when its turn has come.
+        if step.deed == Deed::Change || &*step.key.resource == "services" {
+            return Ok(Outcome {
+                object: Some(before.value()?),
+                ..Outcome::default()
+            });
+        }
+        let brings = |key: &Key| self.brought.contains_key(key);
+        let empty = Transaction::default();
+        let revived = revive(view, &empty, (&step.key, before.value()?), brings);
+        Ok(Outcome {
+            object: Some(revived.body),
+            notes: revived.notes,
+            ..Outcome::default()
+        })
+    }
+
+    /// Drafts a step that is due, and previews any other.
+    ///
+    /// # Errors
+    /// What roles, admission and quotas say.
+    pub fn draft(&mut self, draft: &mut Draft<'_>, step: &Step) -> Result<Outcome, Stop> {
+        let view = draft.view;
+        if !step.is_due() {
+            return Ok(self.preview(view, step)?);
+        }
+        let object = self.object(view, step)?;
+        let value = object.value()?;
+        let target = self.target(view, &step.key, &value)?;
+        match step.deed {
+            Deed::Create => {
+                let uid = object.meta.uid.clone();
+                self.create(draft, &target, uid, value)
+            }
+            Deed::Change => self.change(draft, &target),
+            Deed::Delete | Deed::Replace | Deed::Keep => {
+                let options = Options {
+                    grace_seconds: None,
+                    propagation: Some(Propagation::Background),
+                };
+                let deleted = draft.delete(&target, &draft.current(&target)?, options, None)?;
+                Ok(Outcome {
+                    warnings: deleted.warnings,
+                    ..self.preview(view, step)?
+                })
+            }
+        }
+    }
+
+    fn create(
+        &mut self,
+        draft: &mut Draft<'_>,
+        target: &Target,
+        uid: Arc<str>,
+        old: Value,
+    ) -> Result<Outcome, Stop> {
+        let (view, key) = (draft.view, target.key());
+        let brings = |key: &Key| self.brought.contains_key(key);
+        let mut revived = revive(view, &draft.transaction, (&key, old), brings);
+        let are_tied = self.tie_owners(view, &key, &mut revived.body, &mut revived.notes);
+        self.uids.insert(uid.clone(), None);
+        if !are_tied {
+            return Ok(Outcome::default());
+        }
+        // The claim that comes next has another uid.
+        if &*key.resource == VOLUMES
+            && let Some(Value::Object(claim)) = revived.body.pointer_mut("/spec/claimRef")
+            && let [Some(namespace), Some(name)] =
+                ["namespace", "name"].map(|it| claim.get(it)?.as_str())
+            && self
+                .brought
+                .contains_key(&Key::new(CLAIMS, namespace, name))
+        {
+            claim.remove("uid");
+        }
+        let made = draft.create_again(target, revived.body, revived.status)?;
+        self.uids
+            .insert(uid, Some(meta_text(&made.object, "uid").to_owned()));
+        if &*key.resource == CLAIMS {
+            revived
+                .notes
+                .extend(self.hand_over_volume(draft, &made.object)?);
+        }
+        Ok(Outcome {
+            object: Some(made.object),
+            refusal: None,
+            notes: revived.notes,
+            warnings: made.warnings,
+        })
+    }
+
+    /// A released volume binds to no new claim by itself, except for a local one.
+    fn hand_over_volume(
+        &self,
+        draft: &mut Draft<'_>,
+        claim: &Value,
+    ) -> Result<Option<String>, Stop> {
+        let name = claim["spec"]["volumeName"].as_str().unwrap_or("");
+        let key = Key::new(VOLUMES, "", name);
+        let Some(object) = draft.view.get(&key) else {
+            return Ok(None);
+        };
+        let mut volume = object.value()?;
+        let reference = &volume["spec"]["claimRef"];
+        let is_its_own = ["namespace", "name"]
+            .iter()
+            .all(|it| reference[it] == claim["metadata"][it]);
+        if !is_its_own
+            || reference["uid"].is_null()
+            || self.undo.subjects.contains_key(&key)
+            || local::is_local(&object.decode()?)
+        {
+            return Ok(None);
+        }
+        let target = self.target(draft.view, &key, &volume)?;
+        if (self.permit)(Verb::Patch, &target).is_err() {
+            return Ok(Some(format!(
+                "it stays Pending until an administrator removes spec.claimRef.uid of volume {name}"
+            )));
+        }
+        volume["spec"]["claimRef"]["uid"] = claim["metadata"]["uid"].clone();
+        draft.update(&target, &draft.current(&target)?, volume, Part::Main)?;
+        Ok(None)
+    }
+
+    fn change(&self, draft: &mut Draft<'_>, target: &Target) -> Result<Outcome, Stop> {
+        let (key, current) = (target.key(), draft.current(target)?);
+        let (schema, mut body) = (target.kind.schema(), current.value.clone());
+        for (before, after) in self.undo.subjects[&key].edits.iter().rev() {
+            let [before, after] = [before, after].map(|json| {
+                let stored = serde_json::from_slice(json);
+                draft.presented(
+                    target,
+                    stored.map_err(|it| VerbError::Internal(it.to_string()))?,
+                )
+            });
+            body = fields::revert(&schema, &before?, &after?, &body);
+        }
+        let mut outcome = Outcome::default();
+        let is_owned_anew =
+            body["metadata"]["ownerReferences"] != current.value["metadata"]["ownerReferences"];
+        if is_owned_anew && !self.tie_owners(draft.view, &key, &mut body, &mut outcome.notes) {
+            return Ok(outcome);
+        }
+        let (target, part) = self.way_to_change(target, &current.value, &body)?;
+        match draft.change_back(&target, &current, body, part) {
+            Ok(changed) => {
+                outcome.object = (changed.effect != Effect::Unchanged).then_some(changed.object);
+                outcome.warnings = changed.warnings;
+            }
+            // The kind refuses before anything is added to the transaction.
+            Err(Stop::Refused(error @ VerbError::Invalid { .. })) => {
+                outcome.refusal = Some(error.to_string());
+            }
+            Err(stop) => return Err(stop),
+        }
+        Ok(outcome)
+    }
+
+    /// The subresource through which the caller may make a change.
+    fn way_to_change(
+        &self,
+        target: &Target,
+        old: &Value,
+        new: &Value,
+    ) -> Result<(Target, Part), VerbError> {
+        let permit = |target: Target, part| {
+            let permitted = (self.permit)(Verb::Patch, &target);
+            let permitted =
+                permitted.or_else(|no| (self.permit)(Verb::Update, &target).or(Err(no)));
+            permitted.map(|()| (target, part))
+        };
+        let resources = |pod: &Value| -> Vec<Value> {
+            let lists = ["initContainers", "containers"].map(|list| &pod["spec"][list]);
+            let containers = lists.into_iter().flat_map(crate::json::items);
+            containers.map(|it| it["resources"].clone()).collect()
+        };
+        if target.is("", "pods") && resources(old) != resources(new) {
+            return permit(target.clone().part("resize"), Part::Resize);
+        }
+        permit(target.clone(), Part::Main).or_else(|refusal| {
+            let (scaled, mut only_scaled) = (target.clone().part("scale"), old.clone());
+            let mut parts = target.descriptor().subresources.iter();
+            let is_scale = parts.any(|part| part.name == "scale")
+                && crate::scale::apply(&scaled, &mut only_scaled, &crate::scale::of(&scaled, new))
+                    .is_ok()
+                && fields::same_content(&only_scaled, new);
+            if is_scale {
+                permit(scaled, Part::Main)
+            } else {
+                Err(refusal)
+            }
+        })
+    }
+
+    /// Points owner references to the objects that have these names, or will. The garbage collector
+    /// would delete an object whose owners are gone. False while an owner waits for a webhook.
+    fn tie_owners(
+        &self,
+        view: &View,
+        key: &Key,
+        body: &mut Value,
+        notes: &mut Vec<String>,
+    ) -> bool {
+        let Some(Value::Array(references)) = body.pointer_mut("/metadata/ownerReferences") else {
+            return true;
+        };
+        let mut are_known = true;
+        references.retain_mut(|reference| {
+            let Ok(owner) = serde_json::from_value::<Owner>(reference.clone()) else {
+                return true;
+            };
+            match (self.uids.get(&owner.uid), named_owner(view, key, &owner)) {
+                (Some(Some(uid)), _) => reference["uid"] = uid.as_str().into(),
+                (Some(None), _) => are_known = false,
+                (None, Some(Some(living))) => reference["uid"] = (*living.meta.uid).into(),
+                (None, Some(None)) => {
+                    let (kind, name) = (&owner.kind, &owner.name);
+                    notes.push(format!(
+                        "its owner {kind} {name} is gone, so it loses that owner"
+                    ));
+                    return false;
+                }
+                (None, None) => {}
+            }
+            true
+        });
+        are_known
+    }
+
+    /// The object that a step is about: the old one if it is created, else the present one.
+    fn object<'o>(&self, view: &'o View, step: &Step) -> Result<&'o Object, VerbError>
+    where
+        'a: 'o,
+    {
+        let old = self.undo.subjects[&step.key].before.as_ref();
+        let present = view.get(&step.key).map(|it| &**it);
+        let found = if step.deed == Deed::Create {
+            old
+        } else {
+            present
+        };
+        found
+            .ok_or_else(|| VerbError::Internal(format!("{} was planned on another view", step.key)))
+    }
+
+    fn target(&self, view: &View, key: &Key, object: &Value) -> Result<Target, VerbError> {
+        let [version, kind] = ["apiVersion", "kind"].map(|it| object[it].as_str().unwrap_or(""));
+        let stored = Catalogue::of(view).by_storage(&key.resource, version);
+        let stored = stored.filter(|it| it.descriptor().api_version() == version);
+        let kind = self.kinds.by_kind(version, kind).or(stored).ok_or_else(|| {
+            VerbError::Unprocessable(format!(
+                "{key} cannot be written: the cluster does not serve {kind} in {version}. Bring its definition back first"
+            ))
+        })?;
+        Ok(Target::new(kind, &key.namespace, &key.name))
+    }
+}
