@@ -50,5 +50,6 @@ mod scenes;
 mod storage;
 mod streams;
 mod traces;
+mod undo;
 mod upgrades;
 mod workloads;

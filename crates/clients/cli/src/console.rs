@@ -1,7 +1,7 @@
 //! Where everything a person sees goes, and where what they type comes from.
 
 use std::io::{self, IsTerminal as _, Write};
-use tokio::io::{AsyncRead, AsyncReadExt as _};
+use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, BufReader};
 
 /// Input as a command reads it.
 pub type Input = Box<dyn AsyncRead + Send + Unpin>;
@@ -122,6 +122,19 @@ impl Console {
     pub fn note(&mut self, text: &str) {
         let text = text.trim_end_matches('\n');
         let _ = self.error_bytes(format!("{text}\n").as_bytes());
+    }
+
+    /// Asks a question that only "y" or "yes" agrees to. Without a terminal the answer is no.
+    pub(crate) async fn confirm(&mut self, question: &str) -> io::Result<bool> {
+        let Some(input) = self.input.take_if(|_| self.terminal.input) else {
+            return Ok(false);
+        };
+        self.error_bytes(format!("{question} [y/N] ").as_bytes())?;
+        let mut answer = Vec::new();
+        let mut line = BufReader::new(input.take(crate::limits::ANSWER_BYTES));
+        line.read_until(b'\n', &mut answer).await?;
+        answer.make_ascii_lowercase();
+        Ok(matches!(answer.trim_ascii(), b"y" | b"yes"))
     }
 
     /// Takes standard input; it can be read once.

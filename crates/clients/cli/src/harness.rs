@@ -171,6 +171,14 @@ impl Harness {
                 let done = Box::pin(args.run(&session, &mut console)).await;
                 return finish(done, &mut console);
             }
+            Verb::History(args) => {
+                let done = Box::pin(args.run(&session, &mut console)).await;
+                return finish(done, &mut console);
+            }
+            Verb::Undo(args) => {
+                let done = Box::pin(args.run(&session, &mut console)).await;
+                return finish(done, &mut console);
+            }
             Verb::Rebalance(args) => {
                 let done = Box::pin(args.run(&session, &mut console)).await;
                 return finish(done, &mut console);

@@ -14,6 +14,12 @@ pub const APPLY_BYTES: usize = 4 << 20;
 /// enough for a busy one.
 pub const READS: usize = 32;
 
+/// Objects that a row of `history` names: what fits beside the other columns.
+pub const HISTORY_OBJECTS_SHOWN: usize = 2;
+
+/// Of the answer to a question, in bytes: far more than "yes".
+pub const ANSWER_BYTES: u64 = 256;
+
 /// Most directories below one given to `-R`: a link that leads to itself must end.
 pub const DIRECTORY_DEPTH: usize = 32;
 

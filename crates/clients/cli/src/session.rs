@@ -9,6 +9,7 @@ use crate::{
 use jiff::Timestamp;
 use pontoon_client::{
     Client, ClientError, Selection, Transport,
+    history::agent_of_one_run,
     messages::{Object, WriteOptions},
 };
 use serde_json::Value;
@@ -49,7 +50,7 @@ impl Session {
     /// Of the cluster that flags and environment choose.
     pub fn open(globals: &Globals, surroundings: &Surroundings) -> Result<Self, CliError> {
         let kubeconfig = kubeconfig::read(globals, surroundings)?;
-        let agent = format!("pontoon/{}", surroundings.version);
+        let agent = agent_of_one_run(&format!("pontoon/{}", surroundings.version));
         let transport = Transport::from_kubeconfig(&kubeconfig, &agent)?;
         Ok(Self::over(
             Client::new(&transport),

@@ -20,6 +20,7 @@ pub mod exec;
 pub mod explain;
 pub mod expose;
 pub mod get;
+pub mod history;
 pub mod image;
 pub mod label;
 pub mod logs;
@@ -35,6 +36,7 @@ pub mod scale;
 pub mod set;
 pub mod taint;
 pub mod top;
+pub mod undo;
 pub mod version;
 pub mod wait;
 pub mod why;
@@ -65,6 +67,10 @@ pub enum Verb {
     User(UserCommand),
     /// Show or make the moves of pods that even out the load of nodes.
     Rebalance(rebalance::RebalanceArgs),
+    /// List what people and their tools changed in the last seven days.
+    History(history::HistoryArgs),
+    /// Show the inverse of a change as a plan, and apply it.
+    Undo(undo::UndoArgs),
 }
 
 /// The closed list of verbs within [`Verb`].
@@ -164,6 +170,12 @@ pub(crate) async fn dispatch(
     let verb = match verb {
         Verb::User(verb) => verb,
         Verb::Drain(args) => {
+            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+        }
+        Verb::History(args) => {
+            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+        }
+        Verb::Undo(args) => {
             return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
         }
         Verb::Rebalance(args) => {

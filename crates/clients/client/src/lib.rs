@@ -17,6 +17,7 @@ mod cluster;
 pub mod error;
 mod exchange;
 mod failover;
+pub mod history;
 pub mod http_proxy;
 pub mod images;
 pub mod limits;

@@ -146,6 +146,12 @@ impl Forwarder {
         }
     }
 
+    /// 128 random bits in hexadecimal.
+    pub(crate) fn fresh_id(&self) -> Option<HeaderValue> {
+        let entropy = self.world.entropy();
+        HeaderValue::try_from(format!("{:016x}{:016x}", entropy.u64(), entropy.u64())).ok()
+    }
+
     /// Answers a local client's request.
     pub(crate) async fn answer(self: Arc<Self>, request: Request<Incoming>) -> Response<Outgoing> {
         let uri = request.uri();
@@ -179,12 +185,11 @@ impl Forwarder {
             Err(error) => return status(400, "BadRequest", &error.to_string()),
         };
         let mut asked = repeated(parts, body);
-        if kind == Kind::Write && !asked.headers.contains_key(REQUEST_ID) {
-            let entropy = self.world.entropy();
-            let id = format!("{:016x}{:016x}", entropy.u64(), entropy.u64());
-            if let Ok(id) = HeaderValue::try_from(id) {
-                asked.headers.insert(REQUEST_ID, id);
-            }
+        if kind == Kind::Write
+            && !asked.headers.contains_key(REQUEST_ID)
+            && let Some(id) = self.fresh_id()
+        {
+            asked.headers.insert(REQUEST_ID, id);
         }
         match kind {
             Kind::Watch => {

@@ -68,7 +68,9 @@ async fn connection(
     let Ok(Ok(stream)) = timeout(HANDSHAKE, acceptor.accept(stream)).await else {
         return;
     };
-    let service = service_fn(move |request: Request<Incoming>| {
+    let session = forwarder.fresh_id();
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        name_run(request.headers_mut(), session.as_ref());
         let forwarder = forwarder.clone();
         async move { Ok::<_, Infallible>(forwarder.answer(request).await) }
     });
@@ -89,5 +91,15 @@ async fn connection(
     };
     if let Err(error) = ended {
         tracing::debug!(%error, "a connection ended with an error");
+    }
+}
+
+/// Servers know a run of Helm by its connection, and the proxy shares its own among all clients. So
+/// it names the run as kubectl does.
+fn name_run(headers: &mut http::HeaderMap, session: Option<&http::HeaderValue>) {
+    let agent = headers.get(http::header::USER_AGENT);
+    let is_helm = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"Helm/"));
+    if let Some(session) = session.filter(|_| is_helm) {
+        headers.entry("kubectl-session").or_insert(session.clone());
     }
 }

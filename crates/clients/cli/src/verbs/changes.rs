@@ -108,7 +108,10 @@ fn shown(object: &Value) -> Value {
 
 /// A Secret's values are told apart, as kubectl does, and never shown.
 fn mask(before: &mut Value, after: &mut Value) {
-    if fields::text(after, "/kind") != "Secret" {
+    if [&*before, &*after]
+        .iter()
+        .all(|it| fields::text(it, "/kind") != "Secret")
+    {
         return;
     }
     for field in ["data", "stringData"] {
@@ -156,6 +159,8 @@ mod tests {
         let secret = |value: &str| json!({"kind": "Secret", "data": {"password": value}});
         let difference = unified(&secret("aHVudGVyMg=="), &secret("b3RoZXI=")).unwrap();
         assert!(!difference.contains("aHVudGVyMg=="), "{difference}");
+        let deletion = unified(&secret("aHVudGVyMg=="), &Value::Null).unwrap();
+        assert!(!deletion.contains("aHVudGVyMg=="), "{deletion}");
         assert!(
             difference.contains("+  password: '*** (after)'")
                 || difference.contains("+  password: \"*** (after)\""),

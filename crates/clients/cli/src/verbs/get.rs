@@ -1,5 +1,6 @@
 //! `get`: objects as tables and documents, once or as they change.
 
+mod past;
 mod sort;
 mod watch;
 
@@ -17,7 +18,7 @@ use crate::{
     session::{Found, Session, Wanted, found},
     subjects::{self, SelectArgs},
 };
-use pontoon_client::Selection;
+use past::Source;
 
 /// Arguments of `get`.
 #[derive(Debug, clap::Args)]
@@ -72,8 +73,8 @@ pub struct GetArgs {
     /// Do not fail when an object does not exist.
     #[arg(long)]
     pub ignore_not_found: bool,
-    /// Show the objects as they were at this revision.
-    #[arg(long, value_name = "REVISION")]
+    /// Show the objects as they were at a revision, at a time (RFC 3339), or a duration ago (2h).
+    #[arg(long, value_name = "REVISION|TIME", value_parser = past::parse)]
     pub at: Option<u64>,
     /// Objects asked for at once (accepted for kubectl's sake; pages are read anyway).
     #[arg(long, hide = true)]
@@ -108,6 +109,10 @@ impl GetArgs {
     ) -> Result<u8, CliError> {
         if self.no_headers {
             self.output = self.output.map(Format::without_headings);
+        }
+        // `--at 2h ago` without quotes.
+        if self.at.is_some_and(past::is_duration) && self.resources.len() > 1 {
+            self.resources.retain(|word| word != "ago");
         }
         let wanted = self.wanted(session, console).await?;
         let single = matches!(&wanted, Shown::Objects(objects) if objects.len() == 1);
@@ -163,17 +168,19 @@ impl GetArgs {
         console: &mut Console,
         wanted: &Shown,
     ) -> Result<(Vec<Group>, bool), CliError> {
-        let selection = Selection {
-            at_revision: self.at.unwrap_or(0),
-            ..self.select.selection()
-        };
+        let source = Source::of(self.at, session, console).await?;
+        if matches!(source, Source::History(_)) && (self.watch || self.watch_only) {
+            return Err(CliError::usage("a watch cannot begin so long ago"));
+        }
         let mut groups: Vec<Group> = Vec::new();
         let mut failed = false;
         match wanted {
             Shown::Collections(kinds) => {
                 let namespace = self.select.namespace(session);
                 for kind in kinds {
-                    let (items, revision) = session.list(kind, namespace, &selection).await?;
+                    let (items, revision) = source
+                        .list(session, (kind, namespace), self.select.selection())
+                        .await?;
                     groups.push(Group {
                         resource: kind.clone(),
                         items,
@@ -195,7 +202,7 @@ impl GetArgs {
                 for named in objects {
                     let kind = &named.resource;
                     let target = kind.target(&named.namespace, &named.name);
-                    let object = match session.client.get(target, selection.at_revision).await {
+                    let object = match source.get(session, target).await {
                         Ok(object) => found(kind, &object)?,
                         Err(error) if error.is_not_found() && self.ignore_not_found => continue,
                         Err(error) if error.reason().is_some() && objects.len() > 1 => {

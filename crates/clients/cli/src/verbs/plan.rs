@@ -64,35 +64,36 @@ impl PlanArgs {
         console.line(&format!(
             "Plan: {created} to create, {changed} to change, {unchanged} unchanged."
         ))?;
-        self.tell_pods(session, console, &planned)?;
+        tell_pods(session, console, &planned, self.summary)?;
         Ok(if created + changed > 0 {
             exit::DIFFERENT
         } else {
             exit::OK
         })
     }
+}
 
-    fn tell_pods(
-        &self,
-        session: &Session,
-        console: &mut Console,
-        planned: &PlanResponse,
-    ) -> Result<(), CliError> {
-        let (table, summary) = pods::table(&planned.pods, &session.namespace);
-        if !table.is_empty() {
-            if !self.summary {
-                console.print(&table)?;
-            }
-            console.line(&summary)?;
+/// Prints what would become of pods; with `only_counts`, in one line.
+pub(super) fn tell_pods(
+    session: &Session,
+    console: &mut Console,
+    planned: &PlanResponse,
+    only_counts: bool,
+) -> Result<(), CliError> {
+    let (table, summary) = pods::table(&planned.pods, &session.namespace);
+    if !table.is_empty() {
+        if !only_counts {
+            console.print(&table)?;
         }
-        for warning in &planned.warnings {
-            console.note(&format!("warning: {warning}"));
-        }
-        if !planned.complete {
-            console.note("note: the forecast of pods is not complete. More pods may change.");
-        }
-        Ok(())
+        console.line(&summary)?;
     }
+    for warning in &planned.warnings {
+        console.note(&format!("warning: {warning}"));
+    }
+    if !planned.complete {
+        console.note("note: the forecast of pods is not complete. More pods may change.");
+    }
+    Ok(())
 }
 
 /// What the server would make of the manifests, and of pods because of them.
