@@ -27,7 +27,7 @@ await "the node joins" "$pontoon" get node/node-1
 mount --mkdir -t tmpfs share "$share"
 echo old >"$share/old"
 mkdir -p /var/lib/nfs/v4recovery
-touch /var/lib/nfs/etab
+touch /var/lib/nfs/etab /etc/exports
 modprobe nfsd
 mount -t nfsd nfsd /proc/fs/nfsd
 exportfs -o rw,fsid=0,no_root_squash,no_subtree_check "127.0.0.1:$share"
