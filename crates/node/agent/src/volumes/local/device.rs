@@ -52,7 +52,7 @@ impl Device {
 
     /// Gives a mount that an older agent has made the present options.
     pub(super) fn upgrade(&self, mount_point: &Path) {
-        if self.has_option(&["discard"])
+        if self.has_option(&["discard", "errors=continue"])
             && let Err(error) = mount_remount(mount_point, MountFlags::NODEV, OPTIONS)
         {
             tracing::debug!(device = self.0, %error, "a volume keeps its old options");
