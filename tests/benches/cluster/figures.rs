@@ -16,6 +16,7 @@ pub mod rules;
 pub mod runtimes;
 pub mod services;
 pub mod start;
+pub mod volume;
 pub mod volume_move;
 pub mod watch;
 pub mod workloads;
@@ -52,6 +53,7 @@ pub enum Figures {
     Node(&'static str),
     ContainerdAlone,
     Runtimes,
+    Volume,
     Footprint,
 }
 
@@ -82,6 +84,7 @@ pub const ALL: &[(&str, Figures)] = &[
     ("node-containerd", Figures::Node("containerd")),
     ("node-bare", Figures::ContainerdAlone),
     ("runtimes", Figures::Runtimes),
+    ("volume", Figures::Volume),
     ("dead-node", Figures::DeadNode),
 ];
 

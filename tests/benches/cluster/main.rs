@@ -93,6 +93,9 @@ fn run(
         Figures::Services => isolation::apart(async |network| {
             figures::services::measure(network, effort, report).await
         }),
+        Figures::Volume => {
+            isolation::apart(async |_| figures::volume::measure(effort, report).await)
+        }
         Figures::Link => figures::link::measure(effort, report),
         Figures::Pull => isolation::apart(async |_| figures::pull::measure(effort, report).await),
         Figures::Node(name) => {
