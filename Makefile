@@ -6,6 +6,8 @@ SHELL := /bin/bash
 CARGO ?= cargo
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 VENV := $(TARGET)/venv
+# An S3 server for tests: rclone 1.65 or later. RCLONE=PATH names one that is installed.
+RCLONE ?= $(TARGET)/s3/bin/rclone
 
 .PHONY: help
 help: ## Shows this list
@@ -31,6 +33,10 @@ test-guest: guest ## Runs the whole suites of the runtimes with control groups v
 .PHONY: test-nfs
 test-nfs: packages build ## Mounts NFS shares in pods, in a user-mode Linux: some minutes
 	PONTOON=$(TARGET)/debug/pontoon tests/guest/nfs.sh $(TARGET)/nfs
+
+.PHONY: test-s3
+test-s3: engines $(RCLONE) ## Runs the tests of backups against a real S3 server
+	PONTOON_RCLONE=$(abspath $(RCLONE)) $(CARGO) test --workspace --test s3
 
 .PHONY: quick
 quick: packages ## Runs the tests that need no cluster: about a minute after the build
@@ -143,6 +149,10 @@ guest: $(TARGET)/guest/initramfs
 
 $(TARGET)/guest/initramfs: tests/guest/build.sh tests/guest/init.sh | packages
 	tests/guest/build.sh $(TARGET)/guest
+
+$(TARGET)/s3/bin/rclone:
+	@command -v micromamba >/dev/null || { echo "Debian 12's rclone cannot serve S3: install micromamba, or set RCLONE to rclone 1.65 or later" >&2; exit 1; }
+	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/s3 --channel conda-forge rclone
 
 .PHONY: clients
 clients: $(VENV)/.ready

@@ -1,0 +1,175 @@
+//! Fills restored files. Blobs that lie together in a pack are read in one request.
+
+use super::attributes;
+use crate::Error;
+use crate::backend::hash;
+use crate::limits::{RESTORE_BATCH_BYTES, RESTORE_BATCH_FILES_COUNT, RESTORE_GAP_BYTES};
+use crate::session::{Indexed, Session};
+use parking_lot::Mutex;
+use rustic_core::Id;
+use rustic_core::repofile::{BlobType, Node};
+use rustix::fs::Advice;
+use std::fs::File;
+use std::io;
+use std::num::NonZeroU64;
+use std::ops::Range;
+use std::os::unix::fs::FileExt;
+use std::path::PathBuf;
+use std::sync::mpsc::{Receiver, SyncSender};
+use std::sync::{Arc, LazyLock};
+
+/// The unit of holes in the usual file systems.
+const BLOCK: usize = 4096;
+/// restic's chunker cuts a run of zeros into blobs of its smallest size.
+const ZEROS: usize = 512 << 10;
+static ZEROS_BLOB: LazyLock<Id> = LazyLock::new(|| hash(&vec![0; ZEROS]));
+
+/// A new file. Whoever holds it last sets its attributes.
+pub(super) struct Output {
+    pub(super) file: File,
+    pub(super) node: Node,
+    pub(super) path: PathBuf,
+}
+
+/// A blob, and where it goes.
+pub(super) struct Piece {
+    output: Arc<Output>,
+    at: u64,
+    blob: Id,
+    pack: Id,
+    range: Range<u64>,
+}
+
+/// Collects pieces, and hands them to the workers in runs from one pack each.
+pub(super) struct Batch<'a> {
+    session: &'a Session,
+    indexed: &'a Indexed,
+    workers: SyncSender<Vec<Piece>>,
+    pieces: Vec<Piece>,
+    files: usize,
+    bytes: u64,
+}
+
+impl<'a> Batch<'a> {
+    pub(super) fn new(
+        session: &'a Session,
+        indexed: &'a Indexed,
+        workers: SyncSender<Vec<Piece>>,
+    ) -> Self {
+        Self {
+            session,
+            indexed,
+            workers,
+            pieces: Vec::new(),
+            files: 0,
+            bytes: 0,
+        }
+    }
+
+    pub(super) fn add(&mut self, mut output: Output) -> Result<(), Error> {
+        let blobs = output.node.content.take().unwrap_or_default();
+        let (output, mut at) = (Arc::new(output), 0);
+        for blob in blobs {
+            if *blob == *ZEROS_BLOB {
+                self.session.backend.progress.add(ZEROS as u64);
+                at += ZEROS as u64;
+                continue;
+            }
+            let (entry, length) = self.session.call(|| {
+                let entry = self.indexed.get_index_entry(&blob)?;
+                Ok((entry, u64::from(entry.data_length())))
+            })?;
+            let start = u64::from(entry.location.offset);
+            self.pieces.push(Piece {
+                output: Arc::clone(&output),
+                at,
+                blob: *blob,
+                pack: *entry.pack,
+                range: start..start + u64::from(entry.location.length),
+            });
+            at += length;
+            self.bytes += length;
+            if self.bytes >= RESTORE_BATCH_BYTES {
+                self.send();
+            }
+        }
+        (output.file.set_len(at)).map_err(|error| Error::writing(&output.path, error))?;
+        self.files += 1;
+        if self.files >= RESTORE_BATCH_FILES_COUNT {
+            self.send();
+        }
+        release(output)
+    }
+
+    pub(super) fn send(&mut self) {
+        (self.files, self.bytes) = (0, 0);
+        self.pieces.sort_by_key(|it| (it.pack, it.range.start));
+        let mut pieces = self.pieces.drain(..).peekable();
+        while let Some(first) = pieces.next() {
+            let (pack, mut end) = (first.pack, first.range.end);
+            let mut run = vec![first];
+            while let Some(next) =
+                pieces.next_if(|it| it.pack == pack && it.range.start <= end + RESTORE_GAP_BYTES)
+            {
+                end = next.range.end;
+                run.push(next);
+            }
+            self.workers.send(run).expect("the receiver outlives it");
+        }
+    }
+}
+
+/// Takes runs until there are no more. After a failure it drops them.
+pub(super) fn work(session: &Session, indexed: &Indexed, runs: &Mutex<Receiver<Vec<Piece>>>) {
+    let next = || runs.lock().recv().ok();
+    while let Some(run) = next() {
+        if let Err(error) = write_run(session, indexed, run) {
+            session.backend.fail(error);
+        }
+    }
+}
+
+fn write_run(session: &Session, indexed: &Indexed, run: Vec<Piece>) -> Result<(), Error> {
+    let end = run.iter().map(|it| it.range.end).max().unwrap_or(0);
+    let _window = (session.backend).window(run[0].pack, Some(run[0].range.start..end))?;
+    for piece in run {
+        let Output { file, path, .. } = &*piece.output;
+        let bytes = session.blob(indexed, BlobType::Data, &piece.blob);
+        let bytes = bytes.map_err(|error| match error {
+            Error::Damaged(_) => session.damaged(format_args!(
+                "a part of {path:?} in pack {:?} cannot be read",
+                piece.pack
+            )),
+            other => other,
+        })?;
+        write_sparse(file, piece.at, &bytes).map_err(|error| Error::writing(path, error))?;
+        // This starts the writeback. A flood of dirty pages would delay the syncs of other programs.
+        if bytes.len() >= ZEROS {
+            let length = NonZeroU64::new(bytes.len() as u64);
+            let _ = rustix::fs::fadvise(file, piece.at, length, Advice::DontNeed);
+        }
+        session.backend.progress.add(bytes.len() as u64);
+        release(piece.output)?;
+    }
+    Ok(())
+}
+
+fn release(output: Arc<Output>) -> Result<(), Error> {
+    Arc::into_inner(output).map_or(Ok(()), |Output { file, node, path }| {
+        attributes::set(&file, &node).map_err(|error| Error::writing(&path, error))
+    })
+}
+
+/// Skips blocks of zeros, so that a sparse file fits where it did before.
+fn write_sparse(file: &File, at: u64, bytes: &[u8]) -> io::Result<()> {
+    let (mut written, mut start) = (0, 0);
+    while start < bytes.len() {
+        let end = (start + BLOCK - ((at + start as u64) % BLOCK as u64) as usize).min(bytes.len());
+        if bytes[start..end] == [0; BLOCK][..end - start] {
+            file.write_all_at(&bytes[written..start], at + written as u64)?;
+            written = end;
+        }
+        start = end;
+    }
+    file.write_all_at(&bytes[written..], at + written as u64)
+}
