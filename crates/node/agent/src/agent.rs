@@ -165,6 +165,7 @@ impl Agent {
         housekeeping::start(&pods, &mut tasks);
         crate::devices::start(&context, &mut tasks);
         tasks.spawn_blocking(context.provisioner.volumes.unfinished_copies());
+        crate::backups::start(&context, &pods, &dial, &mut tasks);
         tasks.spawn(crate::overlap::watch(Arc::clone(&context)));
         let (sender, synced) = watch::channel(false);
         crate::gateway::start(&context, synced.clone(), &mut tasks);

@@ -21,6 +21,7 @@
 
 mod admission;
 pub mod agent;
+mod backups;
 mod bandwidth;
 mod clock;
 mod container;

@@ -369,3 +369,54 @@ pub const PATH_RETRY: Duration = Duration::from_secs(1);
 
 /// Failed tests in a row that make a condition. Fewer happen while the agent starts.
 pub const PATH_FAILURES_COUNT: u32 = 3;
+
+/// Backups that run at once, and restores that do. With two, a large one does not hold up all small
+/// ones. Each needs about 100 MB of memory.
+pub const BACKUP_JOBS_COUNT: usize = 2;
+
+/// The processors of one backup or restore. Its threads and its memory grow with their number.
+pub const BACKUP_PROCESSORS_COUNT: usize = 4;
+
+/// The nice value of a backup or restore. It gets a tenth of a contended processor, and a lower
+/// priority from a disk scheduler that has priorities.
+pub const BACKUP_NICENESS: i32 = 10;
+
+/// How often a job reports its progress, and the pause before a call is repeated.
+pub const BACKUP_REPORT_PERIOD: Duration = Duration::from_secs(1);
+
+/// One call for a file of a repository. It is longer than a server waits for the target.
+pub const BACKUP_CALL_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// One call that does not wait for the target.
+pub const BACKUP_REPORT_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How long a failed call for a file is repeated. A server restarts in this time.
+pub const BACKUP_CALL_PATIENCE: Duration = Duration::from_secs(30);
+
+/// The part of a file in one message, far below the limit of gRPC.
+pub const BACKUP_MESSAGE_BYTES: usize = 512 << 10;
+
+/// Changes up to this size are copied aside at once: a tenth of a second from the page cache.
+pub const BACKUP_SMALL_CHANGE_BYTES: u64 = 64 << 20;
+
+/// The same for the number of changed files.
+pub const BACKUP_SMALL_CHANGE_FILES_COUNT: u64 = 2000;
+
+/// The passes that store files while pods write, and the attempts to see a volume stand still.
+pub const BACKUP_ROUNDS_COUNT: usize = 3;
+
+/// How long a volume is frozen at most, unless a pod says otherwise. It is less than the 30 s in
+/// which a default liveness probe restarts a container.
+pub const FREEZE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// No node copies faster. A freeze that would not end in time even so is not tried.
+pub const FREEZE_COPY_BYTES_PER_SECOND: u64 = 2 << 30;
+
+/// How long changed files are copied aside from a volume that is not frozen.
+pub const BACKUP_ASIDE_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// How long a command before or after a backup may take, unless the pod says otherwise: Velero's.
+pub const BACKUP_HOOK_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The longest time that a pod can ask for. Its backup holds one of the node's turns meanwhile.
+pub const BACKUP_ANNOTATION_TIMEOUT_MAX: Duration = Duration::from_secs(3600);

@@ -65,7 +65,11 @@ impl Archiver {
     ) -> Result<SnapshotFile, Error> {
         let mut attempt = |items: Items| {
             let snapshot = self.pass(root, new, items)?;
-            verify(&self.session, &self.indexed, std::slice::from_ref(&snapshot))?;
+            verify(
+                &self.session,
+                &self.indexed,
+                std::slice::from_ref(&snapshot),
+            )?;
             Ok(snapshot)
         };
         // A directory that is as in the parent would not be looked up in the index.

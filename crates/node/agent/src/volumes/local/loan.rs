@@ -1,6 +1,6 @@
 //! Lends a volume to the agent itself, which reads it for a backup or a move.
 
-use super::{Home, LocalVolumes};
+use super::{Home, Image, LocalVolumes, Subvolume};
 use rustix::fs::{FlockOperation, flock};
 use std::fs::File;
 use std::io;
@@ -14,6 +14,10 @@ const FILE: &str = "loans";
 pub(crate) struct Loan {
     /// The directory that pods get.
     pub(crate) data: PathBuf,
+    /// The mount point of the volume's image, if it has one.
+    pub(crate) file_system: Option<PathBuf>,
+    /// Whether `data` is a subvolume of btrfs.
+    pub(crate) is_subvolume: bool,
     _lock: File,
 }
 
@@ -24,7 +28,14 @@ impl LocalVolumes {
         let data = home.attach()?;
         let lock = File::create(home.path.join(FILE))?;
         flock(&lock, FlockOperation::LockShared)?;
-        Ok(Loan { data, _lock: lock })
+        Ok(Loan {
+            data,
+            file_system: Image(&home)
+                .is_mounted()
+                .then(|| Image(&home).mount_point()),
+            is_subvolume: Subvolume(&home).exists(),
+            _lock: lock,
+        })
     }
 }
 
