@@ -1,5 +1,6 @@
 //! What is measured, one module for each kind of question.
 
+pub mod backups;
 pub mod bind;
 pub mod dead_node;
 pub mod disk;
@@ -36,6 +37,7 @@ pub enum Figures {
     Moves,
     DeadNode,
     VolumeMove,
+    Backups,
     Start,
     Writes,
     Rules,
@@ -85,6 +87,7 @@ pub const ALL: &[(&str, Figures)] = &[
     ("node-bare", Figures::ContainerdAlone),
     ("runtimes", Figures::Runtimes),
     ("volume", Figures::Volume),
+    ("backups", Figures::Backups),
     ("dead-node", Figures::DeadNode),
 ];
 
