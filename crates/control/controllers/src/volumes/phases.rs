@@ -28,7 +28,9 @@ impl Controller for VolumeController {
         match &*object.key.resource {
             VOLUMES => wake(object.key.clone()),
             CLAIMS => {
-                if let Ok(claim) = Claim::of(object) {
+                // A restore gives a claim another volume, which releases the former one.
+                let versions = [&change.before, &change.after].into_iter().flatten();
+                for claim in versions.filter_map(|it| Claim::of(it).ok()) {
                     wake(
                         claim
                             .volume_key()
