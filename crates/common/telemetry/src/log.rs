@@ -9,7 +9,7 @@ use tracing_subscriber::{EnvFilter, Layer, registry::LookupSpan};
 /// operator, and only warnings of libraries. openraft warns of each message that a dead member does
 /// not answer, many times a second. These are left out, because `pontoon_consensus` logs once that
 /// a member is silent.
-pub const DEFAULT_FILTER: &str = "info,h2=warn,hyper=warn,hyper_util=warn,tower=warn,tonic=warn,rustls=warn,openraft=error,hickory_server=warn,opentelemetry=warn";
+pub const DEFAULT_FILTER: &str = "info,h2=warn,hyper=warn,hyper_util=warn,tower=warn,tonic=warn,rustls=warn,openraft=error,hickory_server=warn,rustic_core=warn,opentelemetry=warn";
 
 /// The format of a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
