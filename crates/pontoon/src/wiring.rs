@@ -1,6 +1,7 @@
 //! The one place where services are joined.
 
 mod acme;
+mod backups;
 mod liveness;
 mod planner;
 #[cfg(test)]
@@ -141,6 +142,7 @@ pub(crate) struct ControlPlane {
     addresses: Option<Addresses>,
     peer_tls: Option<TlsParts>,
     consensus: Arc<Consensus>,
+    backups: pontoon_backups::Backups,
     api: Arc<ApiServer>,
     authorities: Arc<Authorities>,
     certificates: Arc<Certificates>,
@@ -248,6 +250,10 @@ impl ControlPlane {
             world.clone(),
             stop.clone(),
         ));
+        let (others, cluster) = (OtherServers(consensus.clone()), place.cluster.clone());
+        let backups = backups::join(&api, replica.clone(), others, world.clone(), cluster);
+        let backing_up = (stop.clone()).run_until_cancelled_owned(Box::pin(backups.clone().run()));
+        tasks.spawn(async move { backing_up.await.unwrap_or_default() });
         let root = authorities.cluster.certificate_pem();
         let mut controllers = catalog::of_cluster(root.to_owned());
         controllers.extend(catalog::of_access(api.clone(), root.to_owned()));
@@ -266,6 +272,7 @@ impl ControlPlane {
             new_formats: config.new_formats,
             addresses: reached.addresses,
             peer_tls,
+            backups,
             consensus,
             api,
             authorities,
@@ -314,7 +321,7 @@ impl ControlPlane {
         let (service, tls, stop) = (
             self.consensus
                 .service()
-                .beside(grpc::peer_routes(&self.api)),
+                .beside(self.backups.add_peer_services(grpc::peer_routes(&self.api))),
             self.peer_tls.clone(),
             self.stop.clone(),
         );

@@ -108,7 +108,9 @@ fn routes(server: &Arc<ApiServer>) -> Routes {
     let (health, health_service) = tonic_health::server::health_reporter();
     // What is up answers; whether it is ready is /readyz's to say.
     drop(health);
-    Routes::new(
+    let beside = server.beside.get().cloned().unwrap_or_default();
+    Routes::add_service(
+        beside,
         PodsServer::new(pods::PodsFront::new(server.clone()))
             .max_decoding_message_size(MAX_MESSAGE_BYTES),
     )

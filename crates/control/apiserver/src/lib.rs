@@ -19,6 +19,7 @@ pub mod admit;
 pub mod audit;
 pub mod authenticate;
 pub mod authorize;
+mod beside;
 pub mod bootstrap;
 pub mod error;
 mod fanout;

@@ -11,6 +11,7 @@
 //!   has the session;
 //! - any server reaches any connected node.
 
+mod backups;
 mod clock;
 mod csi;
 mod events;

@@ -1,0 +1,120 @@
+//! Claims as backups see them. Pure.
+
+use crate::records::{Outcome, Series, Source};
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
+use pontoon_api::kinds;
+use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
+use pontoon_objects::Target;
+use pontoon_state::{Key, Object, View};
+
+/// The annotation of a claim that, with the value `false`, keeps its volume out of backups.
+const WANTED: &str = "backup.pontoon/enabled";
+
+/// A claim that has data.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Subject {
+    /// `NAMESPACE/CLAIM`.
+    pub(crate) path: String,
+    pub(crate) uid: String,
+    /// Where its data is, or the outcome of a backup that cannot copy it.
+    pub(crate) place: Result<Place, Outcome>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Place {
+    pub(crate) node: String,
+    pub(crate) volume: String,
+}
+
+/// `None` for a claim that has no volume yet, or that goes with its pod.
+pub(crate) fn subject(view: &View, object: &Object) -> Option<Subject> {
+    if object.controller().is_some_and(|it| &*it.kind == "Pod") {
+        return None;
+    }
+    let claim: PersistentVolumeClaim = object.decode().ok()?;
+    let phase = claim.status.as_ref()?.phase.as_deref();
+    if !matches!(phase, Some("Bound" | "Lost")) {
+        return None;
+    }
+    let place = match volume_of(view, &claim) {
+        _ if volume::annotation(&claim.metadata, WANTED) == Some("false") => {
+            Err(Outcome::NotCovered(format!("it has {WANTED}: false")))
+        }
+        Some(volume) if phase == Some("Bound") => place(&volume).ok_or_else(|| {
+            Outcome::NotCovered(format!("it is {}, not a local volume", kind(&volume)))
+        }),
+        _ => Err(Outcome::Failed("it has lost its volume".into())),
+    };
+    Some(Subject {
+        path: object.key.path(),
+        uid: object.meta.uid.to_string(),
+        place,
+    })
+}
+
+/// `None` unless it is a volume of the built-in provisioner.
+pub(crate) fn place(volume: &PersistentVolume) -> Option<Place> {
+    let node = volume.metadata.labels.as_ref()?.get(local::NODE)?;
+    local::is_local(volume).then(|| Place {
+        node: node.clone(),
+        volume: volume.metadata.name.clone().unwrap_or_default(),
+    })
+}
+
+fn kind(volume: &PersistentVolume) -> String {
+    match &volume.spec {
+        Some(spec) if let Some(csi) = &spec.csi => format!("a volume of {}", csi.driver),
+        Some(spec) if spec.nfs.is_some() => "an nfs share".into(),
+        _ => "a path or device of its node".into(),
+    }
+}
+
+/// The volume that a claim names.
+pub(crate) fn volume_of(view: &View, claim: &PersistentVolumeClaim) -> Option<PersistentVolume> {
+    volume_named(view, claim.spec.as_ref()?.volume_name.as_ref()?)
+}
+
+pub(crate) fn volume_named(view: &View, name: &str) -> Option<PersistentVolume> {
+    view.get(&Key::new(VOLUMES, "", name))?.decode().ok()
+}
+
+/// The newest copy of the claim with this uid, for a volume like `volume`.
+pub(crate) fn source(
+    path: &str,
+    series: &Series,
+    claim_uid: &str,
+    volume: &PersistentVolume,
+) -> Option<Source> {
+    let (backup, copy) = series.newest_copy(claim_uid)?;
+    let spec = volume.spec.as_ref()?;
+    Some(Source {
+        series: path.to_owned(),
+        master_key: series.master_key.clone(),
+        backup: backup.to_owned(),
+        copy: copy.clone(),
+        capacity: volume::capacity(volume).units(),
+        attributes: (spec.csi.as_ref()?.volume_attributes.clone()).unwrap_or_default(),
+        reclaim_policy: spec.persistent_volume_reclaim_policy.clone()?,
+    })
+}
+
+/// The namespace and the name in `NAMESPACE/CLAIM`.
+pub(crate) fn split(path: &str) -> (&str, &str) {
+    path.split_once('/').unwrap_or(("", path))
+}
+
+pub(crate) fn key(path: &str) -> Key {
+    let (namespace, name) = split(path);
+    Key::new(CLAIMS, namespace, name)
+}
+
+pub(crate) fn node_key(name: &str) -> Key {
+    Key::new("nodes", "", name)
+}
+
+/// The object of the core group under a key.
+pub(crate) fn target(key: &Key) -> Target {
+    let kind =
+        kinds::by_plural("", "v1", &key.resource).expect("only keys of core kinds are given");
+    Target::new(kind, &key.namespace, &key.name)
+}

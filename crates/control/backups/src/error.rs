@@ -1,0 +1,74 @@
+//! Why something was not done.
+
+use pontoon_objects::{Stop, VerbError};
+use pontoon_repository::StoreError;
+use pontoon_state::ReadError;
+use tonic::Status;
+
+/// A request or a step of the leader failed.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// It cannot be done as things are. The text says why.
+    #[error("{0}")]
+    Refused(String),
+    /// The target or a repository in it failed.
+    #[error(transparent)]
+    Target(#[from] pontoon_repository::Error),
+    /// The cluster's store failed, or refused an object.
+    #[error(transparent)]
+    Store(#[from] VerbError),
+}
+
+impl Error {
+    /// Whether the target fails as a whole, so that other repositories need not be tried.
+    pub(crate) const fn is_general(&self) -> bool {
+        matches!(
+            self,
+            Self::Store(_)
+                | Self::Target(pontoon_repository::Error::Store(
+                    StoreError::Full(_) | StoreError::Unavailable(_)
+                ))
+        )
+    }
+}
+
+impl From<StoreError> for Error {
+    fn from(error: StoreError) -> Self {
+        Self::Target(pontoon_repository::Error::Store(error))
+    }
+}
+
+impl From<ReadError> for Error {
+    fn from(error: ReadError) -> Self {
+        Self::Store(error.into())
+    }
+}
+
+/// A fault of the target is no reason for a client to ask another server.
+impl From<Error> for Status {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::Store(error) => error.into(),
+            other => Self::failed_precondition(other.to_string()),
+        }
+    }
+}
+
+/// Refuses a write with 409.
+pub(crate) fn conflict(message: impl Into<String>) -> Stop {
+    Stop::Refused(VerbError::Status {
+        code: 409,
+        reason: "Conflict".into(),
+        message: message.into(),
+        causes: Vec::new(),
+    })
+}
+
+/// Text of others, short enough for a record and unable to steer a terminal.
+pub(crate) fn stored(text: impl ToString) -> String {
+    let text = text.to_string();
+    let text = &text[..text.floor_char_boundary(crate::limits::MESSAGE_BYTES)];
+    let text = text.replace(char::is_control, " ");
+    text.trim().trim_end_matches('.').to_owned()
+}

@@ -1,0 +1,178 @@
+//! Checks the repositories, one at each call. A scheduled check also prunes those that are sound.
+
+use super::thinning::{remove_strays, snapshots};
+use super::{Leader, outcome};
+use crate::context::blocking;
+use crate::error::stored;
+use crate::limits::UPKEEP_PERCENT;
+use crate::records::{self, ONLY, Restore, Run, Series, State};
+use crate::{Error, catalog, schedule};
+use pontoon_repository::{Progress, Repository};
+use pontoon_state::View;
+use pontoon_state::records::Record as _;
+use std::collections::BTreeSet;
+
+/// What is to be done with one repository.
+struct Order {
+    name: String,
+    /// Empty if there is no repository.
+    master_key: String,
+    /// The snapshots that backups rely on.
+    needed: BTreeSet<String>,
+    percent: u8,
+    prunes: bool,
+}
+
+impl Leader<'_> {
+    pub(super) async fn check(&self) -> Result<(), Error> {
+        let Some(run) = records::state(&self.view()).check.running else {
+            return self.begin_check().await;
+        };
+        match outcome(Box::pin(self.check_next(&run)).await)? {
+            Ok(true) => Ok(()),
+            Ok(false) => self.end_check(None).await,
+            Err(error) => self.end_check(Some(error)).await,
+        }
+    }
+
+    async fn begin_check(&self) -> Result<(), Error> {
+        let started = self.context.now();
+        let written = self.write(|draft| {
+            let total = draft.view.count(Series::RESOURCE, None) as u64 + 1;
+            records::change(draft, ONLY, |state: &mut State| {
+                let prunes = schedule::is_prune_due(state, self.setting.since, started);
+                let asked = std::mem::take(&mut state.check_percent);
+                if prunes {
+                    state.pruned = started;
+                }
+                state.check.running = Some(Run {
+                    serves: state.check.requested,
+                    started,
+                    total,
+                    percent: asked.max(if prunes { UPKEEP_PERCENT } else { 0 }),
+                    prunes,
+                    ..Run::default()
+                });
+            });
+            Ok(())
+        });
+        written.await
+    }
+
+    /// Checks the repository after the cursor, that of the objects first. False when there is none.
+    async fn check_next(&self, run: &Run) -> Result<bool, Error> {
+        if run.cursor.is_none() {
+            self.own_objects().await?;
+        }
+        let Some((path, order)) = self.order(&*self.confirmed_view().await?, run) else {
+            return Ok(false);
+        };
+        let (target, prefix) = (self.setting.target.clone(), self.job_prefix());
+        let checked = blocking(move |progress| {
+            if order.master_key.is_empty() {
+                return Ok(String::new());
+            }
+            let opened = catalog::open(&target, &order.name, &order.master_key);
+            let repository = match opened.and_then(|it| verify(it, &order, progress)) {
+                Ok(repository) => repository,
+                Err(error) if error.is_general() => return Err(error),
+                Err(error) => return Ok(stored(error)),
+            };
+            if order.prunes {
+                remove_strays(&repository, &order.needed, &prefix)?;
+                repository.prune(progress)?;
+            }
+            Ok(String::new())
+        });
+        let damage = checked.await?;
+        if !damage.is_empty() {
+            tracing::error!(claim = path, damage, "a repository is damaged");
+        }
+        let written = self.write(|draft| {
+            if !path.is_empty() {
+                records::change(draft, &path, |it: &mut Series| it.damage = damage.clone());
+            }
+            records::change(draft, ONLY, |state: &mut State| {
+                if path.is_empty() {
+                    state.damage = damage.clone();
+                }
+                if let Some(run) = &mut state.check.running {
+                    (run.cursor, run.done) = (Some(path.clone()), run.done + 1);
+                }
+            });
+            Ok(true)
+        });
+        written.await
+    }
+
+    /// The path of the next claim, which is empty for the objects, and what to do.
+    fn order(&self, view: &View, run: &Run) -> Option<(String, Order)> {
+        // Only a look at all data can show that known damage is gone.
+        let percent = |damage: &str| if damage.is_empty() { run.percent } else { 100 };
+        let Some(cursor) = &run.cursor else {
+            let backups = records::backups(view).into_iter();
+            let order = Order {
+                name: catalog::OBJECTS.to_owned(),
+                master_key: self.setting.master_key.clone(),
+                needed: backups.map(|(_, backup)| backup.snapshot).collect(),
+                percent: percent(&records::state(view).damage),
+                prunes: run.prunes,
+            };
+            return Some((String::new(), order));
+        };
+        let mut later = view.list_after(Series::RESOURCE, None, Some(&Series::key(cursor)));
+        let (path, series) =
+            later.find_map(|it| Some((it.key.name.to_string(), Series::read(it)?)))?;
+        let is_read = || Restore::all(view).any(|(_, it)| it.source.series == path);
+        let order = Order {
+            name: catalog::repository_of(&path),
+            needed: snapshots(&series.entries),
+            percent: percent(&series.damage),
+            prunes: run.prunes && !is_read(),
+            master_key: Some(series.master_key)
+                .filter(|_| !series.is_removed)
+                .unwrap_or_default(),
+        };
+        Some((path, order))
+    }
+
+    async fn end_check(&self, error: Option<String>) -> Result<(), Error> {
+        let written = self.write(|draft| {
+            let error = error.clone().unwrap_or_else(|| damage(draft.view));
+            records::change(draft, ONLY, |state: &mut State| {
+                let run = state.check.running.take().unwrap_or_default();
+                state.check.served = run.serves;
+                state.check.last = Some(Run { error, ..run });
+            });
+            Ok(())
+        });
+        written.await
+    }
+}
+
+fn verify(repository: Repository, order: &Order, progress: &Progress) -> Result<Repository, Error> {
+    let found: BTreeSet<String> = repository
+        .snapshots()?
+        .into_iter()
+        .map(|it| it.id)
+        .collect();
+    if let Some(missing) = order.needed.difference(&found).next() {
+        return Err(Error::Refused(format!("snapshot {missing} is missing")));
+    }
+    repository.check(order.percent, progress)?;
+    Ok(repository)
+}
+
+/// All known damage in one sentence, or nothing.
+fn damage(view: &View) -> String {
+    let objects = (catalog::OBJECTS.to_owned(), records::state(view).damage);
+    let volumes = Series::all(view).map(|(path, it)| (catalog::repository_of(&path), it.damage));
+    let mut damaged = (std::iter::once(objects).chain(volumes)).filter(|(_, why)| !why.is_empty());
+    match (damaged.next(), damaged.count()) {
+        (None, _) => String::new(),
+        (Some((name, why)), 0) => format!("repository {name} is damaged: {why}"),
+        (Some((name, why)), more) => {
+            format!("repository {name} and {more} more are damaged: {why}")
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! Drives the restores of claims: looks at each, and writes its next step.
+
+use super::jobs::Stalls;
+use super::{Leader, Presence};
+use crate::Error;
+use crate::context::news;
+use crate::error::stored;
+use crate::limits::{PAUSE_PER_RESTORE, TICK};
+use crate::records::{self, Job, Restore, Stage};
+use crate::restore::{Pass, Step};
+use pontoon_state::records::Record as _;
+use std::collections::{BTreeSet, HashMap};
+
+impl Leader<'_> {
+    pub(super) async fn restore(&self) {
+        let mut changed = self.context.changed.subscribe();
+        let mut stalls = Stalls::default();
+        loop {
+            if let Err(error) = Box::pin(self.look_at_restores(&mut stalls)).await {
+                tracing::warn!(%error, "a step of a restore cannot be stored");
+                tokio::time::sleep(TICK).await;
+            }
+            let count = self.view().count(Restore::RESOURCE, None);
+            match u32::try_from(count).unwrap_or(u32::MAX) {
+                0 => drop(changed.changed().await),
+                count => {
+                    tokio::time::sleep(PAUSE_PER_RESTORE * count).await;
+                    news(&mut changed, TICK).await;
+                }
+            }
+        }
+    }
+
+    async fn look_at_restores(&self, stalls: &mut Stalls) -> Result<(), Error> {
+        let (steps, strays) = self.plan_restores(stalls);
+        let written = self.write(|draft| {
+            strays
+                .iter()
+                .for_each(|id| records::remove::<Job>(draft, id));
+            Ok(())
+        });
+        let mut first_error = written.await;
+        for (path, restore, step) in &steps {
+            let Err(error) = self.take_step(path, restore, step).await else {
+                continue;
+            };
+            // So that `why` tells of a step that admission refuses again and again.
+            let why = stored(&error);
+            if why != restore.waiting {
+                let _ = self.take_step(path, restore, &Step::Wait(why)).await;
+            }
+            first_error = first_error.and(Err(error));
+        }
+        first_error
+    }
+
+    async fn take_step(&self, path: &str, restore: &Restore, step: &Step) -> Result<(), Error> {
+        let written = self.write(|draft| {
+            // A user may have replaced it meanwhile.
+            if records::get::<Restore>(draft.view, path).as_ref() != Some(restore) {
+                return Ok(());
+            }
+            records::require(draft, &Restore::key(path));
+            step.draft(draft, path, restore.clone())
+        });
+        written.await
+    }
+
+    /// The next steps, and the jobs that no restore waits for.
+    fn plan_restores(&self, stalls: &mut Stalls) -> (Vec<(String, Restore, Step)>, Vec<String>) {
+        let (view, now) = (self.view(), self.monotonic());
+        let restores: Vec<(String, Restore)> = Restore::all(&view).collect();
+        let jobs: Vec<_> = Job::all(&view)
+            .filter(|(_, it)| it.fill.is_some())
+            .collect();
+        stalls.observe(&jobs, now);
+        let results: HashMap<&str, _> = (jobs.iter())
+            .map(|(id, job)| {
+                (
+                    id.as_str(),
+                    stalls.result((id, job), self.presence(&job.node), now),
+                )
+            })
+            .collect();
+        let is_heard = |node: &str| self.presence(node) == Presence::Heard;
+        let is_silent = |node: &str| self.presence(node) == Presence::Silent;
+        let mut pass = Pass::new(
+            &view,
+            &restores,
+            [&is_heard, &is_silent],
+            self.context.now(),
+        );
+        let (mut steps, mut awaited) = (Vec::new(), BTreeSet::new());
+        for (path, restore) in &restores {
+            let mut job = None;
+            if let Stage::Filling(id) = &restore.stage {
+                awaited.insert(id);
+                job = results.get(id.as_str()).map(Option::as_ref);
+            }
+            let step = pass.next(path, restore, job);
+            steps.extend(step.map(|step| (path.clone(), restore.clone(), step)));
+        }
+        let strays = jobs.iter().filter(|(id, _)| !awaited.contains(id));
+        (steps, strays.map(|(id, _)| id.clone()).collect())
+    }
+}

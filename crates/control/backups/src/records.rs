@@ -1,0 +1,345 @@
+//! What the store holds about backups. Times are seconds since 1970. Records with keys have no
+//! `Debug`, so that no log shows them.
+
+use crate::retention::Retention;
+use pontoon_objects::Draft;
+use pontoon_repository::Target;
+use pontoon_state::records::Record;
+use pontoon_state::{Key, Precondition, View, Write};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// The name of the only [`Setting`] and the only [`State`].
+pub(crate) const ONLY: &str = "target";
+
+/// Where backups go, and when.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Setting {
+    pub(crate) target: Target,
+    pub(crate) passphrase: String,
+    /// Of the repository of the objects.
+    pub(crate) master_key: String,
+    pub(crate) every_seconds: u64,
+    pub(crate) keep: Retention,
+    /// The cluster that may write to the target. A restored cluster has another id.
+    pub(crate) cluster: String,
+    /// Rises each time a cluster takes the target. Snapshots carry it.
+    pub(crate) epoch: u64,
+    pub(crate) since: i64,
+    /// Set until the other records describe this target.
+    pub(crate) is_importing: bool,
+}
+
+/// What the leader does, and how it ended the last time.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct State {
+    pub(crate) backup: Task,
+    pub(crate) check: Task,
+    /// The share of the data that the next requested check reads.
+    pub(crate) check_percent: u8,
+    /// When the last scheduled check, which also prunes, began.
+    pub(crate) pruned: i64,
+    pub(crate) must_thin: bool,
+    pub(crate) thinning_error: String,
+    /// What is wrong with the repository of the objects.
+    pub(crate) damage: String,
+}
+
+/// Work that is scheduled, and that people can ask for.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Task {
+    /// Counts requests. A run serves those that came before it began.
+    pub(crate) requested: u64,
+    pub(crate) served: u64,
+    pub(crate) running: Option<Run>,
+    pub(crate) last: Option<Run>,
+}
+
+/// One run of a [`Task`].
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Run {
+    pub(crate) id: String,
+    pub(crate) serves: u64,
+    pub(crate) started: i64,
+    pub(crate) done: u64,
+    pub(crate) total: u64,
+    pub(crate) error: String,
+    /// Of a check: the share of the data, whether it prunes, and the last claim that it looked at.
+    pub(crate) percent: u8,
+    pub(crate) prunes: bool,
+    pub(crate) cursor: Option<String>,
+}
+
+/// A backup whose objects are in the target. Its name is its id; later ones sort last.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Backup {
+    pub(crate) time: i64,
+    pub(crate) snapshot: String,
+    pub(crate) cluster: String,
+    pub(crate) bytes: u64,
+    pub(crate) added_bytes: u64,
+    pub(crate) copied: u32,
+    pub(crate) not_at_one_moment: u32,
+    pub(crate) failed: u32,
+    pub(crate) not_covered: u32,
+    /// Its snapshots are being removed.
+    pub(crate) is_removed: bool,
+}
+
+/// What each backup has of one claim. Its name is `NAMESPACE/CLAIM`.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Series {
+    /// Empty while the claim has no repository.
+    pub(crate) master_key: String,
+    /// The oldest first.
+    pub(crate) entries: Vec<Entry>,
+    pub(crate) damage: String,
+    /// The repository is being removed, and must not get a snapshot.
+    pub(crate) is_removed: bool,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Entry {
+    pub(crate) backup: String,
+    pub(crate) claim_uid: String,
+    pub(crate) outcome: Outcome,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Outcome {
+    Copied(VolumeCopy),
+    Failed(String),
+    NotCovered(String),
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct VolumeCopy {
+    pub(crate) snapshot: String,
+    pub(crate) bytes: u64,
+    pub(crate) added_bytes: u64,
+    pub(crate) not_at_one_moment: String,
+    pub(crate) warning: String,
+}
+
+/// What a node is to do. The topic `backups` of the API server reads `node` and `result`.
+#[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct Job {
+    pub(crate) node: String,
+    pub(crate) volume: String,
+    /// `NAMESPACE/CLAIM`.
+    pub(crate) claim: String,
+    pub(crate) claim_uid: String,
+    /// The [`Series`] whose repository the node may use.
+    pub(crate) series: String,
+    pub(crate) master_key: String,
+    /// Unset for a backup.
+    pub(crate) fill: Option<Fill>,
+    pub(crate) is_begun: bool,
+    pub(crate) done_bytes: u64,
+    pub(crate) total_bytes: u64,
+    pub(crate) reported: i64,
+    pub(crate) result: Option<JobResult>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Fill {
+    pub(crate) snapshot: String,
+    pub(crate) bytes: u64,
+    pub(crate) enforce_size: bool,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct JobResult {
+    pub(crate) error: String,
+    pub(crate) snapshot: String,
+    pub(crate) not_at_one_moment: String,
+    pub(crate) warning: String,
+    pub(crate) directory: String,
+}
+
+/// A claim that gets its volume from a backup. Its name is `NAMESPACE/CLAIM`.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Restore {
+    pub(crate) purpose: Purpose,
+    pub(crate) claim_uid: String,
+    pub(crate) source: Source,
+    /// Where the claim had its volume.
+    pub(crate) former_node: String,
+    /// The node that the user asked for, if any.
+    pub(crate) wished_node: String,
+    /// The volume to fill, and its node once that is chosen.
+    pub(crate) volume: String,
+    pub(crate) node: Option<String>,
+    pub(crate) stage: Stage,
+    pub(crate) waiting: String,
+    pub(crate) error: String,
+    pub(crate) failures: u32,
+    /// When the last attempt failed.
+    pub(crate) failed: i64,
+}
+
+/// A copy, and what its volume was like.
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Source {
+    pub(crate) series: String,
+    pub(crate) master_key: String,
+    pub(crate) backup: String,
+    pub(crate) copy: VolumeCopy,
+    pub(crate) capacity: i64,
+    pub(crate) attributes: BTreeMap<String, String>,
+    pub(crate) reclaim_policy: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Purpose {
+    /// The claim has no data. Attempts go on until one succeeds.
+    Create,
+    /// The claim has data. One failure ends it, so that no pod stops hours later.
+    Replace,
+    /// The cluster was restored. The claim keeps its volume if its node still has that.
+    Recover,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Stage {
+    Open,
+    /// The node fills the volume, in this job.
+    Filling(String),
+    /// The claim names the filled volume, and is not bound until the pods with these uids have
+    /// ended. They are listed after the switch, so that none is missed.
+    Switched {
+        directory: String,
+        pods: Option<Vec<String>>,
+    },
+    GivenUp,
+}
+
+macro_rules! records {
+    ($($record:ident $resource:literal $kind:literal,)*) => {
+        $(impl Record for $record {
+            const RESOURCE: &'static str = $resource;
+            const KIND: &'static str = $kind;
+        })*
+        /// The resources of all records of this crate.
+        pub(crate) const RESOURCES: &[&str] = &[$($resource),*];
+    };
+}
+
+records! {
+    Setting "backuptargets.pontoon" "BackupTarget",
+    State "backupstates.pontoon" "BackupState",
+    Backup "backups.pontoon" "Backup",
+    Series "backupseries.pontoon" "BackupSeries",
+    Job "backupjobs.pontoon" "BackupJob",
+    Restore "backuprestores.pontoon" "BackupRestore",
+}
+
+impl Entry {
+    pub(crate) const fn copy(&self) -> Option<&VolumeCopy> {
+        match &self.outcome {
+            Outcome::Copied(copy) => Some(copy),
+            _ => None,
+        }
+    }
+}
+
+impl Series {
+    pub(crate) fn entry(&self, backup: &str) -> Option<&Entry> {
+        self.entries.iter().rfind(|entry| entry.backup == backup)
+    }
+
+    /// Another master key means that somebody has removed the repository, with all its copies.
+    pub(crate) fn set_repository(&mut self, master_key: &str) {
+        if self.master_key != master_key {
+            for entry in self.entries.iter_mut().filter(|it| it.copy().is_some()) {
+                entry.outcome = Outcome::Failed("its repository was removed".into());
+            }
+            self.damage.clear();
+        }
+        (self.master_key, self.is_removed) = (master_key.to_owned(), false);
+    }
+
+    /// The newest copy of the claim with this uid, and the id of its backup.
+    pub(crate) fn newest_copy(&self, claim_uid: &str) -> Option<(&str, &VolumeCopy)> {
+        let own = self.entries.iter().rev();
+        own.filter(|entry| entry.claim_uid == claim_uid)
+            .find_map(|entry| Some((entry.backup.as_str(), entry.copy()?)))
+    }
+}
+
+impl Backup {
+    pub(crate) fn count(&mut self, outcome: &Outcome) {
+        match outcome {
+            Outcome::Copied(copy) => {
+                self.copied += 1;
+                self.not_at_one_moment += u32::from(!copy.not_at_one_moment.is_empty());
+                self.bytes = self.bytes.saturating_add(copy.bytes);
+                self.added_bytes = self.added_bytes.saturating_add(copy.added_bytes);
+            }
+            Outcome::Failed(_) => self.failed += 1,
+            Outcome::NotCovered(_) => self.not_covered += 1,
+        }
+    }
+}
+
+pub(crate) fn get<R: Record>(view: &View, name: &str) -> Option<R> {
+    R::find(view, name).map(|(record, _)| record)
+}
+
+pub(crate) fn state(view: &View) -> State {
+    get(view, ONLY).unwrap_or_default()
+}
+
+/// The backups that can be restored, the oldest first.
+pub(crate) fn backups(view: &View) -> Vec<(String, Backup)> {
+    let all = Backup::all(view);
+    all.filter(|(_, backup)| !backup.is_removed).collect()
+}
+
+/// Makes the write depend on the version of a key that the draft has seen.
+pub(crate) fn require(draft: &mut Draft<'_>, key: &Key) {
+    let unchanged = match draft.view.get(key) {
+        Some(object) => Precondition::Revision(key.clone(), object.revision),
+        None => Precondition::Absent(key.clone()),
+    };
+    draft.transaction.preconditions.push(unchanged);
+}
+
+pub(crate) fn put<R: Record>(draft: &mut Draft<'_>, name: &str, record: &R) {
+    let key = R::key(name);
+    require(draft, &key);
+    let write = Write::Put(key, record.encoded(name));
+    draft.transaction.writes.push(write);
+}
+
+/// Changes a record, or its default if there is none.
+pub(crate) fn change<R: Record + Default, T>(
+    draft: &mut Draft<'_>,
+    name: &str,
+    change: impl FnOnce(&mut R) -> T,
+) -> T {
+    let mut record: R = get(draft.view, name).unwrap_or_default();
+    let result = change(&mut record);
+    put(draft, name, &record);
+    result
+}
+
+pub(crate) fn remove<R: Record>(draft: &mut Draft<'_>, name: &str) {
+    draft.transaction.writes.push(Write::Delete(R::key(name)));
+}

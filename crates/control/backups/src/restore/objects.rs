@@ -1,0 +1,111 @@
+//! Turns an object of a backup into one that can be created again. Pure.
+
+use pontoon_api::claim::{self, address_claim, port_claim};
+use pontoon_api::volume;
+use pontoon_state::{Key, View};
+use serde_json::Value;
+use std::net::Ipv4Addr;
+
+/// The annotation of a claim that has had its volume.
+pub(super) const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
+
+/// Where an object goes.
+pub(super) struct Destination<'a> {
+    pub(super) view: &'a View,
+    pub(super) from: &'a str,
+    pub(super) to: &'a str,
+    /// The first address of services, and their number.
+    pub(super) range: (u32, u32),
+}
+
+/// Removes what the former cluster gave the object. Gives what the user should know.
+pub(super) fn renew(
+    resource: &str,
+    object: &mut Value,
+    destination: &Destination<'_>,
+) -> Vec<String> {
+    let mut notes = Vec::new();
+    let given = ["uid", "resourceVersion", "generation", "creationTimestamp"];
+    remove(object, "/metadata", &given);
+    remove(object, "", &["status"]);
+    let is_renamed = destination.from != destination.to;
+    let member = if resource == "namespaces" {
+        "name"
+    } else {
+        "namespace"
+    };
+    object["metadata"][member] = destination.to.into();
+    match resource {
+        "namespaces" => remove(object, "/metadata/labels", &["kubernetes.io/metadata.name"]),
+        "pods" => remove(object, "/spec", &["nodeName", "ephemeralContainers"]),
+        "services" => notes = free_addresses(object, destination),
+        volume::CLAIMS => {
+            let bound = "pv.kubernetes.io/bound-by-controller";
+            let annotations = [BIND_COMPLETED, bound, volume::SELECTED_NODE];
+            remove(object, "/metadata/annotations", &annotations);
+        }
+        "jobs.batch" if object["spec"]["manualSelector"] != true => {
+            let labels = ["controller-uid", "batch.kubernetes.io/controller-uid"];
+            remove(object, "/spec", &["selector"]);
+            remove(object, "/metadata/labels", &labels);
+            remove(object, "/spec/template/metadata/labels", &labels);
+            notes.push("It begins again.".into());
+        }
+        "secrets" if object["type"] == "kubernetes.io/service-account-token" => {
+            remove(object, "", &["data"]);
+            let uid = "kubernetes.io/service-account.uid";
+            remove(object, "/metadata/annotations", &[uid]);
+            notes.push("It gets a new token.".into());
+        }
+        "rolebindings.rbac.authorization.k8s.io" => {
+            let subjects = object.get_mut("subjects").and_then(Value::as_array_mut);
+            for subject in subjects.into_iter().flatten() {
+                if subject["namespace"] == destination.from {
+                    subject["namespace"] = destination.to.into();
+                }
+            }
+        }
+        "ingresses.networking.k8s.io" | "httproutes.gateway.networking.k8s.io" if is_renamed => {
+            notes.push("It has the same host names as the original.".into());
+        }
+        _ => {}
+    }
+    notes
+}
+
+fn remove(object: &mut Value, pointer: &str, members: &[&str]) {
+    if let Some(Value::Object(map)) = object.pointer_mut(pointer) {
+        map.retain(|name, _| !members.contains(&name.as_str()));
+    }
+}
+
+/// A service keeps its address and node ports if they are free. A copy leaves them to the original.
+fn free_addresses(service: &mut Value, destination: &Destination<'_>) -> Vec<String> {
+    let mut notes = Vec::new();
+    let is_free = |claim: String| {
+        let taken = destination.view.get(&Key::new(claim::RESOURCE, "", &claim));
+        destination.from == destination.to && taken.is_none()
+    };
+    let address = service["spec"]["clusterIP"].as_str();
+    if let Some(address) = address.and_then(|text| text.parse::<Ipv4Addr>().ok()) {
+        let (first, count) = destination.range;
+        if address.to_bits().wrapping_sub(first) >= count
+            || !is_free(address_claim(&address.to_string()))
+        {
+            remove(service, "/spec", &["clusterIP", "clusterIPs"]);
+            notes.push(format!("It gets another address than {address}."));
+        }
+    }
+    let ports = service["spec"]["ports"].as_array().map_or(0, Vec::len);
+    let places = (0..ports).map(|index| (format!("/spec/ports/{index}"), "nodePort"));
+    for (pointer, member) in places.chain([("/spec".to_owned(), "healthCheckNodePort")]) {
+        let port = service.pointer(&pointer).and_then(|it| it[member].as_u64());
+        if let Some(port) = port.and_then(|port| u16::try_from(port).ok())
+            && !is_free(port_claim(port))
+        {
+            remove(service, &pointer, &[member]);
+            notes.push(format!("It gets another node port than {port}."));
+        }
+    }
+    notes
+}

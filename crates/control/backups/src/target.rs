@@ -1,0 +1,265 @@
+//! Naming a target, and forgetting it.
+
+use crate::catalog::{self, Catalog, OBJECTS};
+use crate::context::{Context, blocking};
+use crate::error::conflict;
+use crate::limits::{EVERY_RANGE_SECONDS, EVERY_SECONDS, KEPT_BACKUPS, RECORDS_PER_WRITE};
+use crate::records::{self, Backup, Job, ONLY, Restore, Series, Setting, Stage, State};
+use crate::retention::Retention;
+use crate::{Error, service, status};
+use pontoon_objects::Draft;
+use pontoon_repository::{Repository, S3Access, Target};
+use pontoon_state::records::Record as _;
+use pontoon_state::{View, Write, level};
+use pontoon_wire::pontoon::v1 as wire;
+
+pub(crate) fn parse(location: &str, s3: Option<wire::S3Credentials>) -> Result<Target, Error> {
+    let s3 = s3.unwrap_or_default();
+    let given = |text: String| Some(text).filter(|text| !text.is_empty());
+    let mut access = S3Access::default();
+    access.endpoint = given(s3.endpoint);
+    access.region = given(s3.region);
+    access.access_key_id = s3.access_key_id;
+    access.secret_access_key = s3.secret_access_key;
+    access.session_token = given(s3.session_token);
+    access.ca_pem = given(s3.ca_pem);
+    Ok(Target::parse(location, access)?)
+}
+
+/// The setting that a request asks for, and whether it is about the present target. The keys and
+/// the owner are still to be filled in.
+fn wished(
+    asked: &wire::SetBackupTargetRequest,
+    present: Option<&Setting>,
+) -> Result<(Setting, bool), Error> {
+    let target = match present {
+        _ if !asked.location.is_empty() => parse(&asked.location, asked.s3.clone())?,
+        Some(present) => present.target.clone(),
+        None => {
+            return Err(Error::Refused(
+                "name the target: a directory or s3://BUCKET".into(),
+            ));
+        }
+    };
+    let place = target.restic_location(OBJECTS);
+    let same = present.filter(|it| it.target.restic_location(OBJECTS) == place);
+    let passphrase = match same {
+        _ if !asked.passphrase.is_empty() => &asked.passphrase,
+        Some(same) => &same.passphrase,
+        None => &asked.proposed_passphrase,
+    };
+    if passphrase.is_empty() {
+        return Err(Error::Refused("a new target needs a passphrase".into()));
+    }
+    let every_seconds = match asked.every_seconds {
+        0 => present.map_or(EVERY_SECONDS, |it| it.every_seconds),
+        seconds if EVERY_RANGE_SECONDS.contains(&seconds) => seconds,
+        _ => {
+            return Err(Error::Refused(
+                "--every must be from a minute to a year".into(),
+            ));
+        }
+    };
+    let (keep, known) = (
+        asked.keep.unwrap_or_default(),
+        present.map_or(Retention::STANDARD, |it| it.keep),
+    );
+    let keep = Retention {
+        last: keep.last.unwrap_or(known.last),
+        daily: keep.daily.unwrap_or(known.daily),
+        weekly: keep.weekly.unwrap_or(known.weekly),
+        monthly: keep.monthly.unwrap_or(known.monthly),
+    };
+    let counts = [keep.last, keep.daily, keep.weekly, keep.monthly];
+    if keep.last == 0 || counts.map(u64::from).iter().sum::<u64>() > KEPT_BACKUPS {
+        return Err(Error::Refused(format!(
+            "keep at least the last backup, and at most {KEPT_BACKUPS} in all"
+        )));
+    }
+    let setting = Setting {
+        target,
+        passphrase: passphrase.clone(),
+        master_key: String::new(),
+        every_seconds,
+        keep,
+        cluster: String::new(),
+        epoch: 0,
+        since: 0,
+        is_importing: false,
+    };
+    Ok((setting, same.is_some()))
+}
+
+pub(crate) async fn set(
+    context: &Context,
+    asked: wire::SetBackupTargetRequest,
+) -> Result<wire::SetBackupTargetResponse, Error> {
+    let view = context.replica.read().await?;
+    if level::of(&view) < level::BACKUPS {
+        return Err(Error::Refused(
+            "a server of this cluster does not know backup targets: upgrade all servers first"
+                .into(),
+        ));
+    }
+    let present = records::get::<Setting>(&view, ONLY);
+    let (mut setting, is_same) = wished(&asked, present.as_ref())?;
+    if !is_same {
+        check_no_restores(&view)?;
+    }
+    drop(view);
+    let mut warnings = Vec::new();
+    if !asked.location.is_empty() || asked.take_over {
+        warnings = Box::pin(service::probe(context, &setting.target)).await?;
+    }
+    let uses_proposed_passphrase = !is_same && asked.passphrase.is_empty();
+    (setting.cluster, setting.since) = (context.cluster.clone(), context.now());
+    let (same, take_over) = (present.clone().filter(|_| is_same), asked.take_over);
+    let (setting, catalog) =
+        blocking(move |_| claim_target(setting, same, take_over, uses_proposed_passphrase)).await?;
+    match catalog {
+        None => swap(context, present.as_ref(), Some(&setting)).await?,
+        Some(catalog) => {
+            let importing = Setting {
+                is_importing: true,
+                ..setting.clone()
+            };
+            swap(context, present.as_ref(), Some(&importing)).await?;
+            replace_records(context, Some(&importing), catalog.puts()).await?;
+            swap(context, Some(&importing), Some(&setting)).await?;
+        }
+    }
+    tracing::info!(location = %setting.target, "the backup target is set");
+    Ok(wire::SetBackupTargetResponse {
+        target: Some(status::info(&setting)),
+        uses_proposed_passphrase,
+        warnings,
+    })
+}
+
+/// Opens the target and settles who owns it. Gives a catalog unless the present records describe it.
+fn claim_target(
+    mut setting: Setting,
+    same: Option<Setting>,
+    take_over: bool,
+    is_proposed: bool,
+) -> Result<(Setting, Option<Catalog>), Error> {
+    let (store, location) = (setting.target.store(OBJECTS)?, setting.target.location());
+    let repository = match Repository::open_or_create(store, &setting.passphrase) {
+        Err(pontoon_repository::Error::WrongPassphrase(_)) => {
+            return Err(Error::Refused(match is_proposed {
+                true => format!(
+                    "{location} has backups already: give their passphrase with --passphrase-file"
+                ),
+                false => format!("the backups in {location} have another passphrase"),
+            }));
+        }
+        opened => opened?,
+    };
+    setting.master_key = catalog::master_key(&repository);
+    let snapshots = repository.snapshots()?;
+    let newest = snapshots.iter().map(catalog::epoch).max().unwrap_or(0);
+    let same = same.filter(|same| same.master_key == setting.master_key);
+    let owner = match &same {
+        Some(same) if same.cluster != setting.cluster => Some(same.cluster.as_str()),
+        Some(same) => catalog::rival(&snapshots, &setting.cluster, same.epoch),
+        None => catalog::rival(&snapshots, &setting.cluster, newest),
+    };
+    if let Some(owner) = owner.filter(|_| !take_over) {
+        return Err(Error::Refused(format!(
+            "{location} belongs to cluster {owner}. Choose another place, or add --take-over: \
+             that cluster then stops writing there, and its backups stay"
+        )));
+    }
+    if let Some(same) = same
+        .as_ref()
+        .filter(|it| owner.is_none() && !it.is_importing)
+    {
+        (setting.epoch, setting.since) = (same.epoch, same.since);
+        return Ok((setting, None));
+    }
+    setting.epoch = newest.max(same.map_or(0, |same| same.epoch)) + 1;
+    let catalog = Catalog::read(&repository, &snapshots)?;
+    Ok((setting, Some(catalog)))
+}
+
+pub(crate) async fn remove(context: &Context) -> Result<(), Error> {
+    let view = context.replica.read().await?;
+    check_no_restores(&view)?;
+    let present = records::get::<Setting>(&view, ONLY);
+    drop(view);
+    if present.is_some() {
+        swap(context, present.as_ref(), None).await?;
+        tracing::info!("the backup target is removed");
+    }
+    replace_records(context, None, Vec::new()).await
+}
+
+fn check_no_restores(view: &View) -> Result<(), Error> {
+    match Restore::all(view).find(|(_, it)| it.stage != Stage::GivenUp) {
+        None => Ok(()),
+        Some((path, _)) => Err(Error::Refused(format!(
+            "claim {path} is being restored from the present target: wait for that with \
+             `pontoon restore`, or end it with --cancel"
+        ))),
+    }
+}
+
+/// Makes a write depend on the setting that it was planned from.
+pub(crate) fn require(
+    draft: &mut Draft<'_>,
+    setting: Option<&Setting>,
+) -> Result<(), pontoon_objects::Stop> {
+    if records::get::<Setting>(draft.view, ONLY).as_ref() != setting {
+        return Err(conflict("somebody has changed the backup target meanwhile"));
+    }
+    records::require(draft, &Setting::key(ONLY));
+    Ok(())
+}
+
+async fn swap(
+    context: &Context,
+    old: Option<&Setting>,
+    new: Option<&Setting>,
+) -> Result<(), Error> {
+    let written = context.write(|draft| {
+        require(draft, old)?;
+        match new {
+            Some(new) => records::put(draft, ONLY, new),
+            None => records::remove::<Setting>(draft, ONLY),
+        }
+        Ok(())
+    });
+    written.await
+}
+
+/// Removes the records that describe a target.
+pub(crate) fn removals(view: &View) -> Vec<Write> {
+    let resources = [
+        Job::RESOURCE,
+        State::RESOURCE,
+        Backup::RESOURCE,
+        Series::RESOURCE,
+    ];
+    let all = resources.into_iter().flat_map(|it| view.list(it, None));
+    all.map(|it| Write::Delete(it.key.clone())).collect()
+}
+
+async fn replace_records(
+    context: &Context,
+    setting: Option<&Setting>,
+    puts: Vec<Write>,
+) -> Result<(), Error> {
+    let removals = removals(&*context.replica.read().await?);
+    for writes in removals
+        .chunks(RECORDS_PER_WRITE)
+        .chain(puts.chunks(RECORDS_PER_WRITE))
+    {
+        let written = context.write(|draft| {
+            require(draft, setting)?;
+            draft.transaction.writes.extend_from_slice(writes);
+            Ok(())
+        });
+        written.await?;
+    }
+    Ok(())
+}

@@ -1,0 +1,284 @@
+//! The leader and the services over a store in memory and a real target. The test plays the nodes.
+#![allow(clippy::unwrap_used)]
+
+mod namespace;
+mod stage;
+
+use crate::records::{self, Backup, Job, Restore, Series};
+use crate::service::ForNodes;
+use futures::{StreamExt as _, TryStreamExt as _};
+use pontoon_repository::FileKind;
+use pontoon_state::Leadership;
+use pontoon_state::records::Record as _;
+use pontoon_wire::node::v1 as node;
+use pontoon_wire::node::v1::backups_server::Backups as _;
+use pontoon_wire::node::v1::repository_file::Kind;
+use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::pontoon::v1::backups_server::Backups as _;
+use serde_json::json;
+use stage::{Stage, as_admin, as_node};
+use tonic::Code;
+
+fn only_last(location: &str) -> wire::SetBackupTargetRequest {
+    wire::SetBackupTargetRequest {
+        location: location.to_owned(),
+        passphrase: "words".into(),
+        keep: Some(wire::BackupRetention {
+            last: Some(1),
+            daily: Some(0),
+            weekly: Some(0),
+            monthly: Some(0),
+        }),
+        ..Default::default()
+    }
+}
+
+#[tokio::test]
+async fn a_dead_node_holds_up_nobody_and_its_last_copy_outlives_the_backups() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = Stage::new("one", directory.path());
+    stage.add_claim("a", "n1");
+    stage.add_claim("b", "n2");
+    stage.add_claim("shared", "");
+    stage
+        .set_target(only_last(&stage.location()))
+        .await
+        .unwrap();
+    let first = stage.finish_backup().await;
+    assert_eq!((first.copied, first.failed, first.not_covered), (2, 0, 1));
+
+    stage.silence("n2");
+    for _ in 0..2 {
+        let later = stage.back_up().await;
+        assert_eq!((later.copied, later.failed), (1, 1));
+    }
+    assert_eq!(Backup::all(&stage.view()).count(), 1);
+    assert_eq!([stage.snapshots("a"), stage.snapshots("b")], [1, 1]);
+    let status = stage.status().await;
+    let problem = status.claims[1].problem.clone().unwrap();
+    assert!(
+        problem.summary.contains("node n2 is not connected"),
+        "{problem:?}"
+    );
+    let plan = stage.restore("b", "copy", true).await.unwrap();
+    assert!(
+        plan.items[0].notes[0].contains("Its data is older"),
+        "{plan:?}"
+    );
+
+    stage.remove("persistentvolumeclaims", "shop", "b");
+    stage.back_up().await;
+    assert_eq!(
+        stage.target().repositories().unwrap(),
+        ["cluster", "volumes/shop/a"]
+    );
+    assert!(records::get::<Series>(&stage.view(), "shop/b").is_none());
+}
+
+#[tokio::test]
+async fn the_next_leader_continues_a_backup_and_a_late_one_is_a_problem() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = Stage::new("one", directory.path());
+    stage.add_claim("a", "n1");
+    stage
+        .set_target(only_last(&stage.location()))
+        .await
+        .unwrap();
+    let (id, job) = stage.job().await;
+    let follower = Leadership {
+        term: pontoon_api::Term(2),
+        leader: Some(2),
+        ready: false,
+    };
+    stage.store.set_leadership(follower);
+    stage.work(&id, &job).await;
+    assert!(stage.status().await.problems.is_empty());
+    stage.skip(13 * 3_600);
+    assert!(
+        stage.status().await.problems[0]
+            .summary
+            .starts_with("is late")
+    );
+    stage.store.set_leadership(Leadership {
+        ready: true,
+        ..follower
+    });
+    stage.until(|view| records::state(view).backup.last).await;
+    let series: Series = records::get(&stage.view(), "shop/a").unwrap();
+    assert!(id.contains(&series.entries[0].backup) && series.entries[0].copy().is_some());
+}
+
+#[tokio::test]
+async fn a_target_has_one_owner_and_the_next_keeps_what_it_inherits() {
+    let directory = tempfile::tempdir().unwrap();
+    let [old, new] = ["old", "new"].map(|id| Stage::new(id, directory.path()));
+    old.add_claim("a", "n1");
+    let mut asked = only_last(&old.location());
+    old.set_target(asked.clone()).await.unwrap();
+    old.finish_backup().await;
+    let mut guess = asked.clone();
+    guess.passphrase = "guess".into();
+    for (asked, why) in [
+        (guess, "another passphrase"),
+        (asked.clone(), "belongs to cluster old"),
+    ] {
+        let refusal = new.set_target(asked).await.unwrap_err();
+        assert!(refusal.message().contains(why), "{refusal}");
+    }
+
+    asked.take_over = true;
+    new.skip(60);
+    new.set_target(asked).await.unwrap();
+    new.finish_backup().await;
+    new.back_up().await;
+    let owners: Vec<String> = Backup::all(&new.view()).map(|(_, it)| it.cluster).collect();
+    assert_eq!(owners, ["old", "new"]);
+    assert_eq!(new.snapshots("a"), 1);
+    old.back_up().await;
+    assert!(
+        old.status().await.problems[0]
+            .summary
+            .contains("cluster new has taken the target over")
+    );
+    assert_eq!(old.snapshots("a"), 1);
+}
+
+#[tokio::test]
+async fn a_node_reads_only_what_its_job_needs() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = Stage::new("one", directory.path());
+    stage.add_claim("a", "n1");
+    stage
+        .set_target(only_last(&stage.location()))
+        .await
+        .unwrap();
+    stage.finish_backup().await;
+    let front = ForNodes::new(stage.backups.0.clone());
+    let file = |job: &str, kind: Kind, name: &str| node::RepositoryFile {
+        job: job.to_owned(),
+        kind: kind.into(),
+        name: name.to_owned(),
+    };
+    let read = async |node: &str, file| {
+        let asked = node::ReadRepositoryFile {
+            file: Some(file),
+            ..Default::default()
+        };
+        let answer = front
+            .read(as_node(node, asked))
+            .await
+            .map_err(|it| it.code())?;
+        Ok::<_, Code>(
+            answer
+                .into_inner()
+                .try_collect::<Vec<_>>()
+                .await
+                .unwrap()
+                .len(),
+        )
+    };
+    let write = async |file| {
+        let part = node::WriteRepositoryFile {
+            file: Some(file),
+            data: "other bytes".into(),
+        };
+        let parts = futures::stream::iter([Ok(part)]).boxed();
+        front.take_file("n1", parts).await.map_err(|it| it.code())
+    };
+    let store = stage.target().store("volumes/shop/a").unwrap();
+    let (packs, keys) = (
+        store.list(FileKind::Pack).unwrap(),
+        store.list(FileKind::Key).unwrap(),
+    );
+    let readable = async |job: &str| {
+        let mut count = 0;
+        for (pack, _) in &packs {
+            count += read("n1", file(job, Kind::Pack, pack)).await.unwrap_or(0);
+        }
+        count
+    };
+    let denied = Code::PermissionDenied;
+
+    stage
+        .api()
+        .start(as_admin(Default::default()))
+        .await
+        .unwrap();
+    let (id, job) = stage.job().await;
+    assert_eq!((packs.len(), readable(&id).await), (2, 1));
+    assert_eq!(read("n2", file(&id, Kind::Config, "")).await, Err(denied));
+    assert_eq!(
+        read("n1", file(&id, Kind::Key, &keys[0].0)).await,
+        Err(denied)
+    );
+    assert_eq!(write(file(&id, Kind::Pack, &packs[0].0)).await, Err(denied));
+    assert_eq!(write(file(&id, Kind::Config, "")).await, Err(denied));
+    stage.work(&id, &job).await;
+    assert_eq!(read("n1", file(&id, Kind::Config, "")).await, Err(denied));
+    stage.finish_backup().await;
+
+    stage.restore("a", "copy", false).await.unwrap();
+    let (id, _) = stage.job().await;
+    assert_eq!(readable(&id).await, 2);
+    let name = "ba4e5bb1bcd4c1b8d2b7b0b0f5d1c0aa".repeat(2);
+    assert_eq!(write(file(&id, Kind::Pack, &name)).await, Err(denied));
+}
+
+#[tokio::test]
+async fn a_claim_binds_to_its_restored_volume_only_after_the_old_pod_has_ended() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = Stage::new("one", directory.path());
+    stage.add_claim("a", "n1");
+    stage
+        .set_target(only_last(&stage.location()))
+        .await
+        .unwrap();
+    stage.finish_backup().await;
+    let mut pod = json!({
+        "apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "shop", "name": "p", "uid": "p"},
+        "spec": {
+            "nodeName": "n1", "containers": [{"name": "c", "image": "i"}], "terminationGracePeriodSeconds": 30,
+            "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "a"}}],
+        },
+    });
+    stage.put("pods", pod.clone());
+    let refusal = stage.restore("a", "", true).await.unwrap_err();
+    assert!(
+        refusal.message().contains("no controller would make again"),
+        "{refusal}"
+    );
+    let owner = json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "s", "uid": "s", "controller": true});
+    pod["metadata"]["ownerReferences"] = json!([owner]);
+    stage.put("pods", pod);
+
+    stage.restore("a", "", false).await.unwrap();
+    let (id, job) = stage.job().await;
+    assert_eq!(
+        stage.get("persistentvolumeclaims", "shop", "a")["spec"]["volumeName"],
+        "pv-a"
+    );
+    stage
+        .report(&id, &job, node::BackupJobResult::default())
+        .await;
+    let waiting = |view: &_| {
+        records::get::<Restore>(view, "shop/a").filter(|it| it.waiting.contains("must end"))
+    };
+    stage.until(waiting).await;
+    let claim = stage.get("persistentvolumeclaims", "shop", "a");
+    assert_eq!(
+        (&claim["spec"]["volumeName"], &claim["status"]["phase"]),
+        (&json!(job.volume), &json!("Pending"))
+    );
+    let bytes = || {
+        stage.get("persistentvolumes", "", &job.volume)["metadata"]["annotations"]["pontoon/bytes"]
+            .clone()
+    };
+    assert!(bytes().is_null());
+
+    stage.remove("pods", "shop", "p");
+    stage
+        .until(|view| (Restore::all(view).count() + Job::all(view).count() == 0).then_some(()))
+        .await;
+    assert_eq!(bytes(), "1048576");
+    assert!(stage.get("persistentvolumes", "", "pv-a")["metadata"]["deletionTimestamp"].is_null());
+}

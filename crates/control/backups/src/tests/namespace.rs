@@ -1,0 +1,138 @@
+//! What a restored namespace has, and where its volumes go.
+
+use super::only_last;
+use super::stage::Stage;
+use crate::records::Restore;
+use pontoon_state::records::Record as _;
+use serde_json::{Value, json};
+
+fn add(
+    stage: &Stage,
+    (resource, version, kind): (&str, &str, &str),
+    name: &str,
+    owner: &str,
+    mut object: Value,
+) {
+    (object["apiVersion"], object["kind"]) = (version.into(), kind.into());
+    object["metadata"] = json!({"namespace": "shop", "name": name, "uid": name});
+    if !owner.is_empty() {
+        let reference = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": owner, "uid": owner, "controller": true});
+        object["metadata"]["ownerReferences"] = json!([reference]);
+    }
+    stage.put(resource, object);
+}
+
+#[tokio::test]
+async fn a_namespace_gets_what_people_made_and_no_claim_gets_an_empty_volume() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = Stage::new("one", directory.path());
+    stage.add_claim("shared", "");
+    let pod = json!({"spec": {"nodeName": "n1", "containers": [{"name": "c", "image": "i"}]}});
+    let (pods, secrets) = (("pods", "v1", "Pod"), ("secrets", "v1", "Secret"));
+    let done = json!({"status": {"conditions": [{"type": "Complete", "status": "True"}]}});
+    let service = json!({"spec": {"clusterIP": "10.96.0.77", "ports": [{"port": 80}]}});
+    add(
+        &stage,
+        ("serviceaccounts", "v1", "ServiceAccount"),
+        "default",
+        "",
+        json!({}),
+    );
+    add(
+        &stage,
+        ("configmaps", "v1", "ConfigMap"),
+        "operator",
+        "",
+        json!({}),
+    );
+    add(&stage, secrets, "password", "operator", json!({}));
+    add(&stage, secrets, "stray", "gone", json!({}));
+    add(&stage, pods, "bare", "", pod.clone());
+    add(&stage, pods, "owned", "operator", pod);
+    add(
+        &stage,
+        ("jobs.batch", "batch/v1", "Job"),
+        "migration",
+        "",
+        done,
+    );
+    add(&stage, ("services", "v1", "Service"), "web", "", service);
+    add(
+        &stage,
+        ("widgets.example.test", "example.test/v1", "Widget"),
+        "w",
+        "",
+        json!({}),
+    );
+    stage
+        .set_target(only_last(&stage.location()))
+        .await
+        .unwrap();
+    stage.finish_backup().await;
+
+    let revision = stage.view().revision();
+    let plan = stage.restore("", "trial", true).await.unwrap();
+    assert_eq!(stage.view().revision(), revision);
+    let lines = plan
+        .items
+        .iter()
+        .map(|it| format!("{} {} {}", it.action, it.name, it.notes.join(" ")));
+    assert_eq!(
+        Vec::from_iter(lines.map(|line| line.trim().to_owned())),
+        [
+            "create trial",
+            "create default",
+            "create shared The backup has no copy. It waits for a volume with the name pv-shared.",
+            "create operator",
+            "skip migration It had finished.",
+            "create bare",
+            "create stray",
+            "create web It gets another address than 10.96.0.77.",
+            "skip w The cluster has no definition widgets.example.test.",
+            "create password",
+        ]
+    );
+    stage.restore("", "trial", false).await.unwrap();
+    let owner =
+        |name| stage.get("secrets", "trial", name)["metadata"]["ownerReferences"][0]["uid"].clone();
+    assert_eq!(
+        owner("password"),
+        stage.get("configmaps", "trial", "operator")["metadata"]["uid"]
+    );
+    assert!(owner("stray").is_null());
+    assert!(stage.get("pods", "trial", "bare")["spec"]["nodeName"].is_null());
+    assert_eq!(
+        stage.get("persistentvolumeclaims", "trial", "shared")["spec"]["volumeName"],
+        "pv-shared"
+    );
+    let again = stage.restore("", "trial", false).await.unwrap();
+    assert!(
+        again.items.iter().all(|it| it.action != "create"),
+        "{again:?}"
+    );
+}
+
+#[tokio::test]
+async fn the_volumes_of_one_lost_node_stay_together_and_apart_from_those_of_another() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = Stage::new("one", directory.path());
+    for (claim, node) in [("a", "n1"), ("b", "n2"), ("c", "n1")] {
+        stage.add_claim(claim, node);
+    }
+    stage
+        .set_target(only_last(&stage.location()))
+        .await
+        .unwrap();
+    stage.finish_backup().await;
+    for (lost, new) in [("n1", "x"), ("n2", "y")] {
+        stage.remove("nodes", "", lost);
+        stage.add_node(new);
+    }
+    stage.restore("", "trial", false).await.unwrap();
+    let nodes = stage.until(|view| {
+        Restore::all(view)
+            .map(|(_, it)| it.node)
+            .collect::<Option<Vec<_>>>()
+    });
+    assert_eq!(nodes.await, ["x", "y", "x"]);
+}
