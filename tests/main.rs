@@ -8,6 +8,7 @@ mod admission;
 mod agents;
 mod apply;
 mod autoscaling;
+mod backups;
 mod bad_input;
 mod certificates;
 mod containers;

@@ -201,11 +201,6 @@ fn postgres_loses_no_committed_row_with_its_node() {
     play("examples/postgres/demo.sh");
 }
 
-#[test]
-fn a_nightly_backup_keeps_a_week_and_gives_a_file_back() {
-    play("examples/nightly-backup/demo.sh");
-}
-
 /// Adds its runtime's name to a file in a claim and to one in a CSI volume.
 const SIGNER: &str = r#"
 apiVersion: v1

@@ -1,5 +1,5 @@
-# Packs the claim `data` into the claim `backups` every night, and keeps a week. Local volumes of
-# one pod are on one node: this protects against mistakes, not against the loss of that node.
+# A complete CronJob. It packs the claim `data` into the claim `backups` every night, and keeps a
+# week. To protect volumes, you need none: `pontoon backup target` does that (docs/backups.md).
 #
 #   pontoon apply -f examples/nightly-backup
 #   pontoon why cronjob/backup                      # when it runs next

@@ -89,7 +89,7 @@ pub(crate) fn run() -> ExitCode {
         }),
         Some(("server", given)) => with_config(given, "dev", server::run),
         Some(("cluster", given)) if let Some(given) = given.subcommand_matches("restore") => {
-            told(restore::run(&restore::Options::read(given)))
+            told(restore::run(restore::Options::read(given)))
         }
         Some(("agent", given)) => with_config(given, "agent", |config| {
             crate::credential_providers::install(given)?;

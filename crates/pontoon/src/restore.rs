@@ -4,6 +4,7 @@
 //! as any store is, in a directory that no server takes for its own, and gets its name when it is
 //! whole: after a crash there is a restored server or none.
 
+mod target;
 #[cfg(test)]
 mod tests;
 
@@ -27,10 +28,11 @@ use pontoon_world::World;
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::{self, File};
-use std::io::BufReader;
+use std::io::{BufReader, Cursor, Read};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use target::{Fetched, Source, TargetArgs};
 
 /// Keeps two restores into one directory apart.
 const LOCK: &str = "restore.lock";
@@ -41,12 +43,19 @@ pub(crate) struct Options {
     from: PathBuf,
     data_dir: PathBuf,
     passphrase_file: Option<PathBuf>,
+    target: TargetArgs,
+    /// Set when `from` is a target and has been read.
+    fetched: Option<Arc<Fetched>>,
     /// Of the server's own keyring.
     wrapping: Wrapping,
 }
 
 /// What can be typed.
 pub(crate) fn command() -> Clap {
+    TargetArgs::add_to(command_for_files())
+}
+
+fn command_for_files() -> Clap {
     let path = |name: &'static str, value: &'static str, help: &'static str| {
         Arg::new(name)
             .long(name)
@@ -74,6 +83,8 @@ impl Options {
             from: path("from").unwrap_or_default(),
             data_dir: path("data-dir").unwrap_or_default(),
             passphrase_file: path("passphrase-file"),
+            target: TargetArgs::read(given),
+            fetched: None,
             wrapping: Wrapping {
                 key: path("encryption-key-file").map(KeySource::File),
                 old_key: None,
@@ -82,6 +93,9 @@ impl Options {
     }
 
     fn passphrase(&self) -> anyhow::Result<Option<Vec<u8>>> {
+        if self.fetched.is_some() {
+            return Ok(None);
+        }
         let Some(path) = &self.passphrase_file else {
             return Ok(None);
         };
@@ -92,18 +106,26 @@ impl Options {
         Ok(Some(passphrase.to_vec()))
     }
 
-    fn archive(&self, passphrase: Option<&[u8]>) -> anyhow::Result<Reader<BufReader<File>>> {
-        let file = File::open(&self.from)
-            .with_context(|| format!("{} cannot be read", self.from.display()))?;
+    fn archive(&self, passphrase: Option<&[u8]>) -> anyhow::Result<Reader<impl Read + use<>>> {
+        let unreadable = || format!("{} cannot be read", self.from.display());
+        let file: Box<dyn Read> = match &self.fetched {
+            Some(fetched) => Box::new(Cursor::new(fetched.recovery.archive())),
+            None => Box::new(File::open(&self.from).with_context(unreadable)?),
+        };
         Reader::open(BufReader::new(file), passphrase)
             .with_context(|| self.from.display().to_string())
     }
 }
 
 /// Restores, and says what to do next.
-pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
+pub(crate) fn run(mut options: Options) -> anyhow::Result<()> {
+    match (options.target).fetch(&options.from, options.passphrase_file.as_deref())? {
+        Source::File => {}
+        Source::Target(fetched) => options.fetched = Some(fetched.into()),
+        Source::Shown => return Ok(()),
+    }
     let runtime = wiring::runtime()?;
-    let restored = runtime.block_on(Box::pin(restore(options, &World::real())))?;
+    let restored = runtime.block_on(Box::pin(restore(&options, &World::real())))?;
     let Summary {
         header, objects, ..
     } = &restored.summary;
@@ -120,6 +142,9 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         restored.begin,
         options.data_dir.display(),
     );
+    if let Some(fetched) = &options.fetched {
+        println!("{}", fetched.advice());
+    }
     Ok(())
 }
 
@@ -138,7 +163,8 @@ async fn restore(options: &Options, world: &World) -> anyhow::Result<Restored> {
     options.wrapping.check()?;
     let named = || options.from.display().to_string();
     let summary = options.archive(passphrase)?.check().with_context(named)?;
-    let plan = Plan::of(&summary.header, world.now()).with_context(named)?;
+    let mut plan = Plan::of(&summary.header, world.now()).with_context(named)?;
+    plan.fetched.clone_from(&options.fetched);
     let data_dir = make_vacant(&options.data_dir)?;
     let _turn = lock::take(&data_dir, LOCK)?;
     // Looked at again: another restore may have been at it until now.
@@ -184,7 +210,7 @@ async fn restore(options: &Options, world: &World) -> anyhow::Result<Restored> {
 async fn make(
     staged: &Path,
     plan: &Plan,
-    mut archive: Reader<BufReader<File>>,
+    mut archive: Reader<impl Read>,
     wrapping: &Wrapping,
     world: &World,
 ) -> anyhow::Result<ServerRecord> {
@@ -201,6 +227,7 @@ struct Plan {
     settings: Settings,
     begin: Revision,
     since: String,
+    fetched: Option<Arc<Fetched>>,
 }
 
 impl Plan {
@@ -225,6 +252,7 @@ impl Plan {
             },
             begin,
             since: now.to_string(),
+            fetched: None,
         })
     }
 
@@ -303,7 +331,7 @@ async fn fill(
     directory: &Path,
     place: &ServerRecord,
     plan: &Plan,
-    archive: &mut Reader<BufReader<File>>,
+    archive: &mut Reader<impl Read>,
     wrapping: &Wrapping,
     world: &World,
 ) -> anyhow::Result<()> {
@@ -328,7 +356,7 @@ async fn fill(
 async fn put_all(
     consensus: &Arc<Consensus>,
     plan: &Plan,
-    archive: &mut Reader<BufReader<File>>,
+    archive: &mut Reader<impl Read>,
 ) -> anyhow::Result<()> {
     let leads = async {
         let mut known = consensus.leadership();
@@ -349,6 +377,12 @@ async fn put_all(
         }
     }
     commit(consensus, restoring.finish(&plan.first())?).await?;
+    if let Some(fetched) = &plan.fetched {
+        let transactions = fetched.transactions(&*consensus.read().await?);
+        for transaction in transactions {
+            commit(consensus, transaction).await?;
+        }
+    }
     sound(&*consensus.read().await?)
 }
 

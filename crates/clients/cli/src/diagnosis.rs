@@ -60,6 +60,14 @@ async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer
     let objects =
         |found: Vec<Found>| Answer::Objects(found.into_iter().map(|it| it.value).collect());
     match query {
+        Query::List {
+            api_version,
+            kind,
+            namespace,
+            ..
+        } if (&**api_version, &**kind) == pontoon_diagnosis::backups::KIND => Ok(Answer::Objects(
+            crate::verbs::backup::status_objects(session, namespace).await?,
+        )),
         Query::Object {
             api_version,
             kind,

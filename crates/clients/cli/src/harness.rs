@@ -179,6 +179,14 @@ impl Harness {
                 let done = Box::pin(args.run(&session, &mut console)).await;
                 return finish(done, &mut console);
             }
+            Verb::Backup(args) => {
+                let done = Box::pin(args.run(&session, &mut console)).await;
+                return finish(done, &mut console);
+            }
+            Verb::Restore(args) => {
+                let done = Box::pin(args.run(&session, &mut console)).await;
+                return finish(done, &mut console);
+            }
             Verb::Rebalance(args) => {
                 let done = Box::pin(args.run(&session, &mut console)).await;
                 return finish(done, &mut console);

@@ -80,3 +80,18 @@ pub const NODES_WAIT: Duration = Duration::from_secs(10);
 
 /// Faults of pods that one wait prints. More would only repeat the first ones.
 pub const FAULTS_TOLD: usize = 10;
+
+/// How long a call may take that reads or tries the backup target, which may be slow and far away.
+pub const TARGET_DEADLINE: Duration = Duration::from_secs(600);
+
+/// How long a wait for a backup or a restore goes on without a server: enough for a restart.
+pub const FOLLOW_PATIENCE: Duration = Duration::from_secs(120);
+
+/// The pause before that wait asks again.
+pub const FOLLOW_PAUSE: Duration = Duration::from_millis(500);
+
+/// The width of a progress bar: it leaves room for its words in 80 columns.
+pub const BAR_CHARACTERS: usize = 24;
+
+/// Claims whose backup `cluster check` tells of one by one. A dead node may have hundreds.
+pub const CLAIMS_NAMED: usize = 5;

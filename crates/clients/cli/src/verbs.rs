@@ -4,6 +4,7 @@ pub mod annotate;
 pub mod api_resources;
 pub mod apply;
 pub mod attach;
+pub mod backup;
 pub mod can_i;
 pub mod cluster;
 pub mod completion;
@@ -30,6 +31,7 @@ pub mod port_forward;
 pub mod proxy;
 pub mod rebalance;
 pub mod replace;
+pub mod restore;
 pub mod rollout;
 pub mod run;
 pub mod scale;
@@ -65,6 +67,11 @@ pub enum Verb {
     /// One of the closed list.
     #[command(flatten)]
     User(UserCommand),
+    /// Copy objects and volumes to a directory or S3, on a schedule.
+    #[command(subcommand)]
+    Backup(backup::Backup),
+    /// Get a claim or a namespace back from a backup.
+    Restore(restore::RestoreArgs),
     /// Show or make the moves of pods that even out the load of nodes.
     Rebalance(rebalance::RebalanceArgs),
     /// List what people and their tools changed in the last seven days.
@@ -176,6 +183,12 @@ pub(crate) async fn dispatch(
             return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
         }
         Verb::Undo(args) => {
+            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+        }
+        Verb::Backup(args) => {
+            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+        }
+        Verb::Restore(args) => {
             return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
         }
         Verb::Rebalance(args) => {

@@ -10,6 +10,7 @@
 //! - a command in a finding has no placeholder, and names its namespace;
 //! - objects of any shape are judged without a panic.
 
+pub mod backups;
 pub mod events;
 pub mod fields;
 pub mod node;

@@ -40,7 +40,9 @@ pub(crate) fn finding<'a>(pass: &'a Pass<'a>, object: &Value) -> Finding {
         "CronJob" => batch::cron_job(object, look.now),
         "ReplicaSet" | "ReplicationController" => workload::replica_set(look, object),
         "Service" => service::story(look, object),
-        "PersistentVolumeClaim" => claim::story(look, object),
+        "PersistentVolumeClaim" => {
+            crate::backups::of_claim(look, claim::story(look, object), object)
+        }
         "Node" => node::story(look, object),
         _ => conditions(object),
     };

@@ -75,6 +75,9 @@ pub(crate) fn of<'a>(pass: &'a Pass<'a>, namespace: &str) -> Survey {
             present.for_each(|it| sorter.add(object::finding(pass, it), &[]));
         }
     }
+    if let Some(finding) = crate::backups::finding(pass, namespace) {
+        sorter.add(finding, &[]);
+    }
     sorter.survey.unchecked.extend(look.unchecked());
     sorter.survey
 }

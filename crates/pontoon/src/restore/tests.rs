@@ -75,6 +75,8 @@ fn options(from: &Path, data_dir: &Path) -> Options {
         from: from.to_owned(),
         data_dir: data_dir.to_owned(),
         passphrase_file: None,
+        target: TargetArgs::default(),
+        fetched: None,
         wrapping: Wrapping {
             key: None,
             old_key: None,

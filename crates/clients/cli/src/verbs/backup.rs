@@ -1,0 +1,316 @@
+//! `backup`: the target that objects and volumes are copied to, and the backups in it.
+
+mod access;
+pub(super) mod follow;
+mod target;
+
+pub use access::AccessArgs;
+
+use crate::output::{json, table};
+use crate::{console::Console, error::CliError, exit, session::Session};
+use follow::Follower;
+use indicatif::HumanBytes;
+use jiff::Timestamp;
+use pontoon_api::kinds::duration::since;
+use pontoon_client::messages::{self as wire, BackupSummary, VolumeBackup};
+use serde_json::{Value, json};
+
+/// What there is to do with backups.
+#[derive(Debug, clap::Subcommand)]
+#[non_exhaustive]
+#[allow(clippy::large_enum_variant, reason = "a process has one")]
+pub enum Backup {
+    /// Name the directory or S3 bucket that backups go to, or show it.
+    Target(target::TargetArgs),
+    /// Make a backup now.
+    Now(NowArgs),
+    /// List the backups, or the volumes of one.
+    List(ListArgs),
+    /// Read the backups and check that they are whole.
+    Check(CheckArgs),
+    /// Remove one backup from the target.
+    Remove(RemoveArgs),
+}
+
+/// Arguments of `backup now`.
+#[derive(Debug, clap::Args)]
+pub struct NowArgs {
+    /// Wait for it, and fail unless every local volume is copied.
+    #[arg(long)]
+    wait: bool,
+}
+
+/// Arguments of `backup list`.
+#[derive(Debug, clap::Args)]
+pub struct ListArgs {
+    /// Show the volumes of this backup: its id, `latest`, or a time.
+    #[arg(value_name = "ID | TIME")]
+    backup: Option<String>,
+    /// Output format: json.
+    #[arg(short, long, value_parser = ["json"])]
+    output: Option<String>,
+}
+
+/// Arguments of `backup check`.
+#[derive(Debug, clap::Args)]
+pub struct CheckArgs {
+    /// The share of the data to read. With 0, only the structure is checked.
+    #[arg(long, value_name = "PERCENT", default_value_t = 100, value_parser = clap::value_parser!(u32).range(..=100))]
+    read_data: u32,
+}
+
+/// Arguments of `backup remove`.
+#[derive(Debug, clap::Args)]
+pub struct RemoveArgs {
+    /// Its id, as `pontoon backup list` shows it.
+    id: String,
+}
+
+impl Backup {
+    pub(crate) async fn run(
+        self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<u8, CliError> {
+        match self {
+            Self::Target(args) => args.run(session, console).await,
+            Self::Now(args) => now(&args, session, console).await,
+            Self::List(args) => list(args, session, console).await,
+            Self::Check(args) => {
+                let ticket = start(session, Some(args.read_data)).await?;
+                let done = wait(session, console, ticket, "repositories", |it| {
+                    it.check.clone()
+                })
+                .await?;
+                if !done.error.is_empty() {
+                    return Err(CliError::usage(format!("the check failed: {}", done.error)));
+                }
+                console.line(&format!(
+                    "No damage was found. {} % of the data was read.",
+                    args.read_data
+                ))?;
+                Ok(exit::OK)
+            }
+            Self::Remove(RemoveArgs { id }) => {
+                let request = wire::RemoveBackupRequest { backup: id.clone() };
+                session.client.remove_backup(request).await?;
+                console.line(&format!("backup/{id} removed"))?;
+                Ok(exit::OK)
+            }
+        }
+    }
+}
+
+async fn start(session: &Session, check_percent: Option<u32>) -> Result<u64, CliError> {
+    let request = wire::StartBackupTaskRequest { check_percent };
+    Ok(session.client.start_backup_task(request).await?.ticket)
+}
+
+/// Waits until a task has served a ticket.
+async fn wait(
+    session: &Session,
+    console: &Console,
+    ticket: u64,
+    things: &str,
+    task: impl Fn(&wire::BackupProgress) -> Option<wire::BackupTaskProgress>,
+) -> Result<wire::BackupTaskProgress, CliError> {
+    let mut follower = Follower::new(session, console, "");
+    loop {
+        let task = task(&follower.next().await?).unwrap_or_default();
+        if task.served >= ticket {
+            return Ok(task);
+        }
+        let mut words = format!("{} of {} {things}", task.done, task.total);
+        if task.total_bytes > 0 {
+            words += &format!(
+                ", copying {}",
+                follow::share(task.done_bytes, task.total_bytes)
+            );
+        }
+        follower.show(task.done, task.total, &words);
+    }
+}
+
+async fn now(args: &NowArgs, session: &Session, console: &mut Console) -> Result<u8, CliError> {
+    let ticket = start(session, None).await?;
+    if !args.wait {
+        console.line("A backup begins. `pontoon backup list` shows it when it is made.")?;
+        return Ok(exit::OK);
+    }
+    let done = wait(session, console, ticket, "volumes", |it| it.backup.clone()).await?;
+    if !done.error.is_empty() {
+        return Err(CliError::usage(format!(
+            "the backup failed: {}",
+            done.error
+        )));
+    }
+    let request = wire::ListBackupsRequest { backup: done.id };
+    let mut listed = session.client.list_backups(request).await?;
+    let backup = listed.backups.pop().unwrap_or_default();
+    console.print(&described(&backup, &listed.volumes))?;
+    Ok(if backup.failed == 0 {
+        exit::OK
+    } else {
+        exit::ERROR
+    })
+}
+
+async fn list(args: ListArgs, session: &Session, console: &mut Console) -> Result<u8, CliError> {
+    let backup = args.backup.clone().unwrap_or_default();
+    let listed = session
+        .client
+        .list_backups(wire::ListBackupsRequest { backup })
+        .await?;
+    if args.output.is_some() {
+        let mut shown = json!({"backups": Vec::from_iter(listed.backups.iter().map(backup_json))});
+        if args.backup.is_some() {
+            shown["volumes"] = listed.volumes.iter().map(volume_json).collect();
+        }
+        console.print(&json::pretty(&shown))?;
+    } else if let (Some(_), [backup]) = (&args.backup, &listed.backups[..]) {
+        console.print(&described(backup, &[]))?;
+        if !listed.volumes.is_empty() {
+            console.print(&volume_table(listed.volumes.iter()))?;
+        }
+    } else if listed.backups.is_empty() {
+        console.note("The target has no backup yet.");
+    } else {
+        let row = |it: &BackupSummary| {
+            let mut row = vec![it.id.clone(), since(Some(time(it)), session.now())];
+            row.extend([it.bytes, it.added_bytes].map(|bytes| HumanBytes(bytes).to_string()));
+            row.push(
+                volumes(it)
+                    + if it.is_inherited {
+                        "; made by an earlier cluster"
+                    } else {
+                        ""
+                    },
+            );
+            row
+        };
+        let rows: Vec<_> = listed.backups.iter().map(row).collect();
+        console.print(&table::plain(
+            &["ID", "AGE", "SIZE", "ADDED", "VOLUMES"],
+            &rows,
+            true,
+        ))?;
+    }
+    Ok(exit::OK)
+}
+
+fn time(backup: &BackupSummary) -> Timestamp {
+    Timestamp::from_second(backup.time).unwrap_or_default()
+}
+
+fn volumes(backup: &BackupSummary) -> String {
+    let mut text = format!("{} copied", backup.copied);
+    for (count, words) in [
+        (backup.not_at_one_moment, "of them not at one moment"),
+        (backup.failed, "failed"),
+        (backup.not_covered, "not covered"),
+    ] {
+        if count > 0 {
+            text += &format!(", {count} {words}");
+        }
+    }
+    text
+}
+
+/// A backup in one line, and a table of those of its volumes that have a remark.
+#[must_use]
+pub fn described(backup: &BackupSummary, of_claims: &[VolumeBackup]) -> String {
+    let (id, size) = (&backup.id, HumanBytes(backup.bytes));
+    let line = format!(
+        "Backup {id} of {}: {size}. Volumes: {}.\n",
+        time(backup),
+        volumes(backup)
+    );
+    let mut remarkable = of_claims
+        .iter()
+        .filter(|it| !it.detail.is_empty())
+        .peekable();
+    match remarkable.peek() {
+        Some(_) => line + &volume_table(remarkable),
+        None => line,
+    }
+}
+
+fn volume_table<'a>(volumes: impl Iterator<Item = &'a VolumeBackup>) -> String {
+    let row = |it: &VolumeBackup| {
+        let (size, snapshot) = match it.snapshot.get(..8) {
+            Some(short) => (HumanBytes(it.bytes).to_string(), short),
+            None => ("-".to_owned(), "-"),
+        };
+        let cells = [
+            &*it.namespace,
+            &it.claim,
+            &size,
+            snapshot,
+            &it.result,
+            &it.detail,
+        ];
+        cells.map(str::to_owned).to_vec()
+    };
+    let headings = ["NAMESPACE", "CLAIM", "SIZE", "SNAPSHOT", "RESULT", "DETAIL"];
+    table::plain(&headings, &Vec::from_iter(volumes.map(row)), true)
+}
+
+fn backup_json(it: &BackupSummary) -> Value {
+    json!({
+        "id": it.id, "time": time(it).to_string(), "bytes": it.bytes, "addedBytes": it.added_bytes,
+        "copied": it.copied, "notAtOneMoment": it.not_at_one_moment, "failed": it.failed,
+        "notCovered": it.not_covered, "inherited": it.is_inherited,
+    })
+}
+
+fn volume_json(it: &VolumeBackup) -> Value {
+    json!({
+        "namespace": it.namespace, "claim": it.claim, "result": it.result, "detail": it.detail,
+        "snapshot": it.snapshot, "bytes": it.bytes, "addedBytes": it.added_bytes,
+    })
+}
+
+/// How the backups stand. `None` when the server is too old to have any.
+pub(crate) async fn status(
+    session: &Session,
+    namespace: &str,
+) -> Result<Option<wire::BackupStatus>, CliError> {
+    let request = wire::BackupStatusRequest {
+        namespace: namespace.to_owned(),
+    };
+    match session.client.backup_status(request).await {
+        Err(error) if error.reason() == Some("MethodNotAllowed") => Ok(None),
+        answer => Ok(Some(answer?)),
+    }
+}
+
+/// The same as the objects that `why` judges: one for each claim, and one for the cluster.
+pub(crate) async fn status_objects(
+    session: &Session,
+    namespace: &str,
+) -> Result<Vec<Value>, CliError> {
+    let Some(status) = status(session, namespace)
+        .await?
+        .filter(|it| it.target.is_some())
+    else {
+        return Ok(Vec::new());
+    };
+    let object = |namespace: &str,
+                  name: &str,
+                  problems: &[wire::BackupProblem],
+                  notes: &[String]| {
+        let problems = problems
+            .iter()
+            .map(|it| json!({"summary": it.summary, "next": it.next}));
+        json!({
+            "kind": pontoon_diagnosis::backups::KIND.1, "metadata": {"namespace": namespace, "name": name},
+            "problems": Vec::from_iter(problems), "notes": notes,
+        })
+    };
+    let claims = status.claims.iter();
+    let claims = claims.map(|it| object(&it.namespace, &it.name, it.problem.as_slice(), &it.notes));
+    let location = status.target.as_ref().map_or("", |it| &it.location);
+    Ok(claims
+        .chain([object("", location, &status.problems, &[])])
+        .collect())
+}
