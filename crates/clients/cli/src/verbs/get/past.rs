@@ -83,7 +83,7 @@ impl Source {
             "note: this is {} as the history has it, which reaches back to {}. Changes of people are taken back. \
              What controllers did since, such as to statuses and pods, is not.",
             moment(located.time),
-            moment(located.since + 999)
+            moment(located.since)
         ));
         Ok(Self::History(located.time))
     }
