@@ -8,6 +8,7 @@ mod admission;
 mod agents;
 mod apply;
 mod autoscaling;
+mod backup_hooks;
 mod backups;
 mod bad_input;
 mod certificates;
