@@ -127,12 +127,12 @@ fn counts_on(here: &Path) {
     }
 }
 
-/// The names in a node's directory of volumes, drafts too.
+/// The names of a node's volumes, and of its drafts of them.
 fn volumes(lan: &Lan, node: usize) -> Vec<String> {
     let all = fs::read_dir(lan.agents[node].data_dir().join("agent/volumes"));
     let all = all.into_iter().flatten().flatten();
-    all.map(|it| it.file_name().into_string().unwrap())
-        .collect()
+    let names = all.map(|it| it.file_name().into_string().unwrap());
+    names.filter(|name| name.contains("pvc-")).collect()
 }
 
 /// Begins a move, and leaves it to the servers.
