@@ -158,8 +158,8 @@ fn a_move_outlives_cuts_at_each_stage_and_one_that_is_abandoned_leaves_the_sourc
     begin(&lan);
     until(&lan, WHY, "The disruption budget counter needs 1");
     lan.agents[1].kill();
-    let cut = volumes(&lan, 1);
-    assert_eq!(cut.len(), 1);
+    // The draft of an earlier attempt may be there too. All must be gone after the restart.
+    assert!(!volumes(&lan, 1).is_empty());
     run(&lan, "delete pdb counter");
     let source = run(
         &lan,
