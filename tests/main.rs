@@ -51,6 +51,7 @@ mod runtimes;
 mod scenes;
 mod storage;
 mod streams;
+mod survivor;
 mod traces;
 mod undo;
 mod upgrades;

@@ -118,6 +118,11 @@ impl Lan {
         self.agents[at].run_on(&self.machines[at], &[]);
     }
 
+    /// Starts the `at`th agent again on a machine, and waits for nothing.
+    pub fn launch_agent(&mut self, at: usize, number: u8, flags: &[&str]) {
+        self.agents[at].launch_on(&self.machines[usize::from(number - 1)], flags);
+    }
+
     /// Applies a manifest.
     pub fn apply(&self, manifest: &str) {
         let applied = self

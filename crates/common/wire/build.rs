@@ -13,6 +13,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "pontoon/v1/cluster.proto",
         "pontoon/v1/join.proto",
         "pontoon/v1/backups.proto",
+        "pontoon/v1/recovery.proto",
         "node/v1/node.proto",
         "node/v1/moves.proto",
         "node/v1/relay.proto",

@@ -118,7 +118,7 @@ pub(crate) fn run(config: &Config, options: &Options) -> anyhow::Result<()> {
     drop(lock);
     match ended? {
         End::Asked | End::Shutdown => Ok(()),
-        End::Moved => Err(address::start_again()).context("the agent cannot start again"),
+        End::Moved => Err(crate::shutdown::start_again()).context("the agent cannot start again"),
         End::Replaced(refusal) => Err(refusal.into()),
     }
 }

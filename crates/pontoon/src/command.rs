@@ -6,6 +6,7 @@ mod switches;
 use crate::config::{Config, settings};
 use crate::{agent, dev, restore, server};
 use clap::{Arg, ArgAction, ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
+use pontoon_cli::verbs::cluster::RecoverArgs;
 use pontoon_cli::{Console, Globals, Surroundings, Verb};
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -58,7 +59,10 @@ pub(crate) fn command() -> Command {
         .subcommand(crate::unshare::command());
     // Beside the verbs that ask a cluster, where a person looks for it: there is no cluster to ask.
     let command = Verb::augment_subcommands(command)
-        .mut_subcommand("cluster", |cluster| cluster.subcommand(restore::command()))
+        .mut_subcommand("cluster", |cluster| {
+            let recover = RecoverArgs::augment_args(Command::new("recover"));
+            cluster.subcommand(restore::command()).subcommand(recover)
+        })
         .mut_subcommand("config", |config| config.subcommand(show));
     // Behind everything that brings a description of its own.
     Globals::augment_args(command)
@@ -178,8 +182,12 @@ fn chain(error: &anyhow::Error) -> String {
 }
 
 fn verb(matches: &ArgMatches) -> ExitCode {
-    let parsed = Verb::from_arg_matches(matches)
-        .and_then(|verb| Ok((verb, Globals::from_arg_matches(matches)?)));
+    let cluster = matches.subcommand_matches("cluster");
+    let verb = match cluster.and_then(|given| given.subcommand_matches("recover")) {
+        Some(given) => RecoverArgs::from_arg_matches(given).map(Verb::Recover),
+        None => Verb::from_arg_matches(matches),
+    };
+    let parsed = verb.and_then(|verb| Ok((verb, Globals::from_arg_matches(matches)?)));
     let (verb, globals) = match parsed {
         Ok(parsed) => parsed,
         Err(error) => error.exit(),

@@ -103,3 +103,43 @@ pub(crate) const CERTIFIED_ADDRESSES: usize = 64;
 /// How long a node waits after a reboot for a server's word that it was not replaced, before it
 /// starts its pods. A server that is there answers at once; without one, pods must start anyway.
 pub(crate) const REPLACED_PATIENCE: Duration = Duration::from_secs(3);
+
+/// The time between two backups on a server's own disk: what a restore from them loses at most.
+pub(crate) const LOCAL_BACKUP_PERIOD: Duration = Duration::from_hours(1);
+
+/// How often a server looks whether such a backup is due, the disk is short or the key has changed.
+/// The first look comes so long after the start, which it must not slow.
+pub(crate) const LOCAL_BACKUP_LOOK: Duration = Duration::from_mins(1);
+
+/// The seconds of an hour, a day and a week, and of how many of each the last backup is kept. A
+/// mistake may be noticed after a holiday.
+pub(crate) const LOCAL_BACKUP_PERIODS: [(i64, usize); 3] = [(3_600, 24), (86_400, 7), (604_800, 4)];
+
+/// Of how many clusters the last backup is kept: a server that founds an empty cluster by mistake
+/// must not thin out the real one's.
+pub(crate) const LOCAL_BACKUP_CLUSTERS: usize = 3;
+
+/// The size of all these backups, unless the newest alone is larger: all of them for a store of
+/// 30 MB, and little of any server's disk.
+pub(crate) const LOCAL_BACKUP_BYTES: u64 = 1 << 30;
+
+/// The free space that a backup leaves: four times the reserve below which a server takes no writes.
+pub(crate) const LOCAL_BACKUP_SPARE_BYTES: u64 = 256 << 20;
+
+/// How many times the size of its objects a recovery needs on the disk: a backup, the new log, and
+/// the new state with its own log.
+pub(crate) const RECOVERY_COPIES: u64 = 4;
+
+/// How long a server waits for another's word on its address, epoch or faults. A start waits so long
+/// when a machine is down.
+pub(crate) const MEET_PATIENCE: Duration = Duration::from_secs(1);
+
+/// The same at later tries, which nothing waits for: several round trips to another continent.
+pub(crate) const MEET_LONG_PATIENCE: Duration = Duration::from_secs(3);
+
+/// How often a server asks after a silent member. It is a handshake, for as long as that is down.
+pub(crate) const MEET_PERIOD: Duration = Duration::from_secs(2);
+
+/// How long a server with a majority tells that its recovery was given up: the command that waits for
+/// it has heard by then.
+pub(crate) const GIVEN_UP_TOLD: Duration = Duration::from_mins(1);

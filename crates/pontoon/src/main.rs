@@ -13,15 +13,18 @@ mod config;
 mod credential_providers;
 mod dev;
 mod exposition;
+mod fence;
 mod gateway;
 #[cfg(test)]
 mod golden;
 mod joining;
 mod limits;
+mod local_backups;
 mod lock;
 mod metrics;
 mod node;
 mod ranges;
+mod recovery;
 mod repair;
 mod restore;
 mod runtimes;

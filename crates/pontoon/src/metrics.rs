@@ -8,9 +8,30 @@ const BUILD: &str = "pontoon_build_info";
 pub(crate) const REPAIRING: &str = "pontoon_server_repairing";
 /// Times that this server came back as another member, its log or state being damaged, since its start.
 pub(crate) const REPAIRS: &str = "pontoon_server_repairs_total";
+/// When the newest backup on this server's disk was last known to be current: seconds since 1970.
+pub(crate) const LOCAL_BACKUP_TIME: &str = "pontoon_server_local_backup_timestamp_seconds";
+/// Backups on this server's disk that failed, since its start.
+pub(crate) const LOCAL_BACKUP_FAILURES: &str = "pontoon_server_local_backup_failures_total";
+/// The size of all backups on this server's disk.
+pub(crate) const LOCAL_BACKUP_BYTES: &str = "pontoon_server_local_backup_bytes";
 
 /// Says what each metric is.
 pub(crate) fn describe() {
+    describe_gauge!(
+        LOCAL_BACKUP_TIME,
+        Unit::Seconds,
+        "When this server last made a backup on its own disk, or found that nothing had changed"
+    );
+    describe_counter!(
+        LOCAL_BACKUP_FAILURES,
+        Unit::Count,
+        "Backups on this server's disk that failed"
+    );
+    describe_gauge!(
+        LOCAL_BACKUP_BYTES,
+        Unit::Bytes,
+        "The size of all backups on this server's disk"
+    );
     describe_gauge!(
         REPAIRING,
         Unit::Count,

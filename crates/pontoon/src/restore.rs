@@ -10,7 +10,7 @@ mod tests;
 
 use crate::limits::RESTORE_LEAD;
 use crate::server_record::{self, ServerRecord, Settings};
-use crate::{lock, sealing, wiring};
+use crate::{local_backups, lock, sealing, wiring};
 use anyhow::{Context as _, anyhow, bail};
 use clap::{Arg, ArgMatches, Command as Clap, value_parser};
 use jiff::Timestamp;
@@ -35,7 +35,7 @@ use std::sync::Arc;
 use target::{Fetched, Source, TargetArgs};
 
 /// Keeps two restores into one directory apart.
-const LOCK: &str = "restore.lock";
+pub(crate) const LOCK: &str = "restore.lock";
 
 /// What is restored, and where to.
 #[derive(Debug)]
@@ -67,13 +67,20 @@ fn command_for_files() -> Clap {
         .about("Create a server from a backup. Clients and nodes keep their certificates")
         .long_about(
             "Makes an empty data directory the first server of a cluster of one, with everything that a backup holds. Start it with \
-             `pontoon server --data-dir DIR` and join further servers with tokens. Servers of the old cluster that still run must be \
-             stopped first: nodes and clients would find both.",
+             `pontoon server --data-dir DIR` and join further servers with tokens. Nodes that connect to it refuse the \
+             servers of the old cluster from then on, and those stop for good when they learn of it.",
         )
-        .arg(path("from", "FILE", "The backup").required(true))
+        .arg(path("from", "FILE", "The backup: a file of `pontoon cluster backup`, or one in backups/ of a server's data directory").required(true))
         .arg(path("data-dir", "DIR", "The data directory of the new server. It must be empty or not exist").required(true))
         .arg(path("passphrase-file", "FILE", "The file with the passphrase of an encrypted backup"))
         .arg(path("encryption-key-file", "FILE", "A file with the key that encrypts the keyring, as for `pontoon server`"))
+        .arg(
+            Arg::new("encryption-key-command")
+                .long("encryption-key-command")
+                .value_name("COMMAND")
+                .conflicts_with("encryption-key-file")
+                .help("A command that prints this key"),
+        )
 }
 
 impl Options {
@@ -86,7 +93,12 @@ impl Options {
             target: TargetArgs::read(given),
             fetched: None,
             wrapping: Wrapping {
-                key: path("encryption-key-file").map(KeySource::File),
+                key: path("encryption-key-file")
+                    .map(KeySource::File)
+                    .or_else(|| {
+                        let command = given.get_one::<String>("encryption-key-command");
+                        command.cloned().map(KeySource::Command)
+                    }),
                 old_key: None,
             },
         }
@@ -97,7 +109,7 @@ impl Options {
             return Ok(None);
         }
         let Some(path) = &self.passphrase_file else {
-            return Ok(None);
+            return local_backups::passphrase_of(&self.from, &self.wrapping);
         };
         let content =
             fs::read(path).with_context(|| format!("{} cannot be read", path.display()))?;
@@ -206,6 +218,17 @@ async fn restore(options: &Options, world: &World) -> anyhow::Result<Restored> {
     })
 }
 
+/// Makes a server of an archive in `staged`, for a recovery.
+pub(crate) async fn stage(
+    staged: &Path,
+    archive: Reader<BufReader<File>>,
+    wrapping: &Wrapping,
+    world: &World,
+) -> anyhow::Result<ServerRecord> {
+    let plan = Plan::of(archive.header(), world.now())?;
+    Box::pin(make(staged, &plan, archive, wrapping, world)).await
+}
+
 /// Makes the server in a directory that is none yet. It is whole, and durable, when this returns.
 async fn make(
     staged: &Path,
@@ -214,7 +237,7 @@ async fn make(
     wrapping: &Wrapping,
     world: &World,
 ) -> anyhow::Result<ServerRecord> {
-    let place = ServerRecord::restored(staged, plan.member(), &plan.settings, world)?;
+    let place = ServerRecord::restored(staged, plan.member(), &plan.settings, plan.begin.0, world)?;
     install_authorities(staged, archive.authorities())?;
     fill(staged, &place, plan, &mut archive, wrapping, world).await?;
     place.confirm()?;
@@ -295,6 +318,7 @@ fn check_vacant(path: &Path) -> anyhow::Result<()> {
     let ours = [
         Some(OsStr::new("lost+found")),
         Some(OsStr::new(LOCK)),
+        Some(OsStr::new(local_backups::DIRECTORY)),
         staged.file_name(),
     ];
     for entry in fs::read_dir(path).with_context(unreadable)? {

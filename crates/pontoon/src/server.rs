@@ -2,11 +2,11 @@
 
 use crate::config::Config;
 use crate::joining::{self, Addresses};
-use crate::limits::{TELL_PERIOD, WAIT_PAUSE};
+use crate::limits::{CERTIFIED_LOOK_PERIOD, LOCAL_BACKUP_SPARE_BYTES, TELL_PERIOD, WAIT_PAUSE};
 use crate::server_record::{self, Found, Repair, ServerRecord};
-use crate::shutdown::Requests;
-use crate::wiring::{ControlPlane, Process, Reached, SharedAddress};
-use crate::{ranges, repair, wiring};
+use crate::shutdown::{self, Requests};
+use crate::wiring::{ControlPlane, Process, Reached, SharedAddress, ThisServer};
+use crate::{fence, ranges, recovery, repair, wiring};
 use anyhow::{Context as _, anyhow, bail};
 use pontoon_consensus::OpenError;
 use pontoon_consensus::limits::FLOOR_BYTES;
@@ -22,6 +22,23 @@ struct Listeners {
     peers: TcpListener,
 }
 
+impl Listeners {
+    /// The addresses of the API and of the peers' port.
+    fn bound(&self) -> anyhow::Result<(SocketAddr, SocketAddr)> {
+        let bound =
+            |listener: &TcpListener| listener.local_addr().context("the listener has no address");
+        Ok((bound(&self.api)?, bound(&self.peers)?))
+    }
+}
+
+/// Why a server ends without an error.
+enum End {
+    /// A signal came.
+    Asked,
+    /// A recovery is ordered, or the machine has another address.
+    StartsAgain,
+}
+
 /// Runs a server until it is told to end.
 pub(crate) fn run(config: Config) -> anyhow::Result<()> {
     let data_dir = wiring::make_data_dir(&config)?;
@@ -33,7 +50,10 @@ pub(crate) fn run(config: Config) -> anyhow::Result<()> {
     let process = runtime.block_on(async { Process::start(&config) })?;
     let ended = runtime.block_on(Box::pin(serve(config, &process, &data_dir, listeners)));
     drop(process);
-    ended
+    match ended? {
+        End::Asked => Ok(()),
+        End::StartsAgain => Err(shutdown::start_again()).context("the server cannot start again"),
+    }
 }
 
 async fn serve(
@@ -41,17 +61,20 @@ async fn serve(
     process: &Process,
     data_dir: &Path,
     listeners: Listeners,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<End> {
     let requests = Requests::heed()?;
-    let addresses = addresses(&config, &listeners)?;
+    let bound = listeners.bound()?;
+    let addresses = addresses(&config, bound)?;
     let shared = config
         .shared_address
         .map(|ip| SharedAddress::open(ip, &listeners.api))
         .transpose()?;
     let directory = data_dir.join("server");
+    fence::check(&directory)?;
+    let given_up = recovery::resume(&directory, &config.wrapping, &process.world).await?;
     let place = tokio::select! {
         place = place(&config, process, &directory, &addresses) => place?,
-        () = requests.first() => return Ok(()),
+        () = requests.first() => return Ok(End::Asked),
     };
     place.adopt_settings(&mut config)?;
     ranges::warn_of_overlap(&config.service_cidr, &config.pod_cidr);
@@ -60,37 +83,90 @@ async fn serve(
     let inside = addresses.api.parse().ok();
     let reached = Reached {
         inside: inside.filter(|address: &SocketAddr| !address.ip().is_loopback()),
-        addresses: Some(addresses),
+        addresses: Some(addresses.clone()),
     };
     let start = start(&config, process, data_dir, place, reached);
     let mut control = tokio::select! {
         control = Box::pin(start) => control?,
-        () = requests.first() => return Ok(()),
+        () = requests.first() => return Ok(End::Asked),
     };
-    let fatal = control.fatal();
-    let run = async {
-        control.serve_peers(listeners.peers).await?;
-        control.serve(listeners.api)?;
-        if let Some(shared) = shared {
-            control.share(shared)?;
-        }
-        control.bootstrap().await?;
-        println!(
-            "Pontoon {} serves https://{} as member {}; kubeconfig: {}",
-            env!("CARGO_PKG_VERSION"),
-            control.address(),
-            control.member(),
-            control.kubeconfig().display()
-        );
-        std::future::pending::<anyhow::Result<()>>().await
-    };
+    let (fatal, local) = (control.fatal(), control.local());
+    *local.given_up.lock() = given_up;
     let ended = tokio::select! {
-        () = requests.first() => Ok(()),
+        biased;
+        () = local.fence.superseded() => Ok(End::Asked),
+        () = requests.first() => Ok(End::Asked),
         why = fatal => Err(anyhow!("the replica stopped: {why}")),
-        ended = run => ended,
+        () = local.ordered.cancelled() => Ok(End::StartsAgain),
+        () = moved(&config, bound, &addresses) => Ok(End::StartsAgain),
+        ended = work(&mut control, listeners, shared) => ended,
     };
-    control.stop().await;
-    ended
+    let Some(newer) = local.fence.newer() else {
+        control.stop().await;
+        return ended;
+    };
+    // The others may be a majority without this one.
+    tokio::join!(local.meet_all(), control.stop());
+    keep_last_backup(&local);
+    bail!(fence::refusal(&directory, newer.cluster()))
+}
+
+/// Serves the other servers and the API. It ends only with an error.
+async fn work(
+    control: &mut ControlPlane,
+    listeners: Listeners,
+    shared: Option<SharedAddress>,
+) -> anyhow::Result<End> {
+    control.admission().await?;
+    control.serve(listeners.api)?;
+    // Before it gives its vote: servers of a superseded cluster must not form a majority.
+    let local = control.local();
+    local.meet_all().await;
+    if local.fence.newer().is_some() {
+        return std::future::pending().await;
+    }
+    control.serve_peers(listeners.peers).await?;
+    if let Some(shared) = shared {
+        control.share(shared)?;
+    }
+    control.bootstrap().await?;
+    println!(
+        "Pontoon {} serves https://{} as member {}; kubeconfig: {}",
+        env!("CARGO_PKG_VERSION"),
+        control.address(),
+        control.member(),
+        control.kubeconfig().display()
+    );
+    std::future::pending().await
+}
+
+/// A superseded server may hold writes that the newer cluster lacks.
+fn keep_last_backup(local: &ThisServer) {
+    if let Err(error) = local.backups.keep(local.view(), LOCAL_BACKUP_SPARE_BYTES) {
+        tracing::warn!(error = format!("{error:#}"), "no last backup is made");
+    }
+}
+
+/// Returns when the machine has lost the address that the routes chose, and they choose another. The
+/// address is in the server's record, its kubeconfig and the `kubernetes` service, which a start sets.
+async fn moved(config: &Config, bound: (SocketAddr, SocketAddr), known: &Addresses) {
+    let is_chosen = config.advertise.is_none() && bound.0.ip().is_unspecified();
+    let Some(own) = known.api.parse::<SocketAddr>().ok().filter(|_| is_chosen) else {
+        return std::future::pending().await;
+    };
+    loop {
+        tokio::time::sleep(CERTIFIED_LOOK_PERIOD).await;
+        if let Ok(present) = addresses(config, bound)
+            && present.api != known.api
+            && Interfaces::read().is_ok_and(|machine| machine.addresses().all(|ip| ip != own.ip()))
+        {
+            tracing::warn!(
+                address = present.api,
+                "the machine has another address; the server starts again"
+            );
+            return;
+        }
+    }
 }
 
 /// Waits until the disk has room to start on: a server that only fails again, and is started again,
@@ -187,7 +263,7 @@ async fn place(
         Found::Member(place) => {
             if config.join.is_some() {
                 println!(
-                    "Note: this data directory is member {} of cluster {} already; --join is not needed, and does nothing",
+                    "Note: this data directory is member {} of cluster {} already; --join only helps it to find servers that have moved",
                     place.member, place.cluster
                 );
             }
@@ -225,7 +301,7 @@ fn warn_of_open_choice(config: &Config, addresses: &Addresses) {
     let candidates = Interfaces::read().unwrap_or_default().candidates();
     if candidates.len() > 1 {
         tracing::warn!(
-            "this machine has several addresses: {}. Other machines are sent to {}; --advertise chooses another before the first start",
+            "this machine has several addresses: {}. Other machines are sent to {}; --advertise chooses another",
             candidates.join(", "),
             addresses.api
         );
@@ -233,10 +309,7 @@ fn warn_of_open_choice(config: &Config, addresses: &Addresses) {
 }
 
 /// Where this server is to be reached.
-fn addresses(config: &Config, listeners: &Listeners) -> anyhow::Result<Addresses> {
-    let bound =
-        |listener: &TcpListener| listener.local_addr().context("the listener has no address");
-    let (api, peers) = (bound(&listeners.api)?, bound(&listeners.peers)?);
+fn addresses(config: &Config, (api, peers): (SocketAddr, SocketAddr)) -> anyhow::Result<Addresses> {
     let (api_host, api_port) = match &config.advertise {
         Some((host, port)) => (host.clone(), port.unwrap_or(api.port())),
         None => (host_of(api, config, "--advertise")?, api.port()),

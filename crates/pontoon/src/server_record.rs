@@ -112,6 +112,10 @@ pub(crate) fn look(directory: &Path) -> anyhow::Result<Found> {
                 "a restore into this directory was interrupted: run `pontoon cluster restore` again, or remove {} to begin without",
                 restoring(directory).display()
             ),
+            (None, None) if crate::recovery::staged(directory).exists() => bail!(
+                "a recovery in this directory was interrupted: `pontoon server` completes it, or remove {} to begin without",
+                crate::recovery::staged(directory).display()
+            ),
             (None, None) => Ok(Found::Nothing),
         },
     }
@@ -170,17 +174,19 @@ pub(crate) fn begin(directory: &Path, world: &World) -> anyhow::Result<String> {
 
 impl ServerRecord {
     /// The place of a restored cluster's first member: of another cluster than the one that was
-    /// backed up, so that no server of that one takes it for its own. It founds, and is to be
+    /// backed up, so that no server of that one takes it for its own. The cluster's id has `begin`,
+    /// its first revision. It founds, and is to be
     /// [confirmed](ServerRecord::confirm) when the store is whole.
     pub(crate) fn restored(
         directory: &Path,
         member: u64,
         settings: &Settings,
+        begin: u64,
         world: &World,
     ) -> anyhow::Result<Self> {
         let place = Self {
             directory: directory.to_owned(),
-            cluster: world.entropy().uuid().to_string(),
+            cluster: pontoon_identity::epoch::cluster_id(begin, world),
             member,
             founding: true,
             peers: BTreeMap::new(),
@@ -270,9 +276,17 @@ impl ServerRecord {
         Ok(self)
     }
 
+    /// The settings of its cluster; `None` before the first start.
+    pub(crate) fn settings(&self) -> anyhow::Result<Option<Settings>> {
+        let path = self.directory.join("settings.json");
+        let text = read(&self.directory, "settings.json")?;
+        let kept = text.map(|text| serde_json::from_str(&text)).transpose();
+        kept.with_context(|| format!("{} is damaged", path.display()))
+    }
+
     /// Has the server set as its cluster is: by the first start's settings.
     pub(crate) fn adopt_settings(&self, config: &mut Config) -> anyhow::Result<()> {
-        let Some(text) = read(&self.directory, "settings.json")? else {
+        let Some(kept) = self.settings()? else {
             let settings = Settings {
                 service_cidr: config.service_cidr.clone(),
                 pod_cidr: config.pod_cidr.clone(),
@@ -284,16 +298,13 @@ impl ServerRecord {
                 &serde_json::to_string(&settings)?,
             );
         };
-        let path = self.directory.join("settings.json");
-        let kept: Settings = serde_json::from_str(&text)
-            .with_context(|| format!("{} is damaged", path.display()))?;
         config.adopt(&kept.service_cidr, &kept.pod_cidr, &kept.cluster_domain)?;
         Ok(())
     }
 }
 
 /// A small file, without the white space around its content; `None` when there is none.
-fn read(directory: &Path, name: &str) -> anyhow::Result<Option<String>> {
+pub(crate) fn read(directory: &Path, name: &str) -> anyhow::Result<Option<String>> {
     let path = directory.join(name);
     match fs::read_to_string(&path) {
         Ok(text) if text.trim().is_empty() => Err(anyhow!(
@@ -307,7 +318,7 @@ fn read(directory: &Path, name: &str) -> anyhow::Result<Option<String>> {
 }
 
 /// Replaces a small file: after a crash the old or the new content is there, whole.
-fn write(directory: &Path, name: &str, content: &str) -> anyhow::Result<()> {
+pub(crate) fn write(directory: &Path, name: &str, content: &str) -> anyhow::Result<()> {
     let path = directory.join(name);
     let staged = directory.join(format!("{name}.new"));
     let write = || {

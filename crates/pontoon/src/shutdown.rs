@@ -1,6 +1,8 @@
 //! When to end.
 
 use anyhow::Context as _;
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
 use std::sync::LazyLock;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
@@ -74,6 +76,17 @@ impl Requests {
             std::future::pending().await
         }
     }
+}
+
+/// Replaces this process by the same command. Returns only when that fails.
+pub(crate) fn start_again() -> std::io::Error {
+    // The path keeps the name of the process. The kernel's link works when the file was replaced.
+    let program = std::env::current_exe().ok().filter(|path| path.exists());
+    let mut words = std::env::args_os();
+    Command::new(program.unwrap_or_else(|| "/proc/self/exe".into()))
+        .arg0(words.next().unwrap_or_default())
+        .args(words)
+        .exec()
 }
 
 #[cfg(test)]

@@ -3,11 +3,13 @@
 mod acme;
 mod backups;
 mod liveness;
+mod local_server;
 mod planner;
 #[cfg(test)]
 mod rotation;
 mod shared_address;
 
+pub(crate) use local_server::ThisServer;
 pub(crate) use shared_address::SharedAddress;
 
 use crate::certificates::{AdministratorsFile, Certificates};
@@ -21,7 +23,7 @@ use liveness::LeaderLiveness;
 use planner::Forecaster;
 use pontoon_apiserver::authorize::BuiltIn;
 use pontoon_apiserver::gauges::Gauges;
-use pontoon_apiserver::{ApiServer, Others, Parts, grpc};
+use pontoon_apiserver::{ApiServer, Others, Parts, RegistrarError, VerbError, grpc};
 use pontoon_consensus::{Consensus, Standing, TlsParts, Tuning};
 use pontoon_controllers::autoscaler::Autoscaler;
 use pontoon_controllers::catalog;
@@ -146,6 +148,7 @@ pub(crate) struct ControlPlane {
     api: Arc<ApiServer>,
     authorities: Arc<Authorities>,
     certificates: Arc<Certificates>,
+    local: Arc<ThisServer>,
     tls: tls::Server,
     world: World,
     /// Of the first listener.
@@ -195,7 +198,7 @@ impl ControlPlane {
                 ..Tuning::standard()
             },
             world: world.clone(),
-            vault,
+            vault: vault.clone(),
         })
         .await
         .context("the store cannot be opened")?;
@@ -203,7 +206,17 @@ impl ControlPlane {
             place.confirm()?;
         }
         let replica: Arc<dyn Replica> = consensus.clone();
-        let tls = certificates.of_server(server_names(config, &reached))?;
+        let local = ThisServer::new(
+            config,
+            &place,
+            &reached,
+            &consensus,
+            &authorities,
+            vault,
+            &world,
+        )?;
+        let names = server_names(config, &reached).of_epoch(local.epoch.as_ref());
+        let tls = certificates.of_server(names)?;
         let api = ApiServer::new(Parts {
             replica: replica.clone(),
             world: world.clone(),
@@ -228,6 +241,7 @@ impl ControlPlane {
             version: VERSION.to_owned(),
         })?;
         config.access.install(&api)?;
+        api.recover_with(local.clone());
         let (reconcile, stopped) = watch::channel(false);
         let liveness = Arc::new(LeaderLiveness::new(
             api.liveness(),
@@ -241,6 +255,7 @@ impl ControlPlane {
         if config.listen.ip().is_unspecified() {
             tasks.spawn(certificates.clone().follow_machine(stop.clone()));
         }
+        tasks.spawn(local.clone().keep_backups(stop.clone()));
         tasks.spawn(api.nodes().clone().tell_leader());
         tasks.spawn(api.nodes().clone().share_usage());
         let writer = pontoon_objects::Writer::new(replica.clone(), api.verbs().webhooks());
@@ -277,6 +292,7 @@ impl ControlPlane {
             api,
             authorities,
             certificates,
+            local,
             tls,
             world,
             address: None,
@@ -337,9 +353,11 @@ impl ControlPlane {
             self.place.clone(),
             self.stop.clone(),
         );
+        let local = self.local.clone();
         self.tasks.spawn(async move {
             tokio::select! {
                 () = remember(consensus, place) => {}
+                () = local.keep_meeting() => {}
                 () = stop.cancelled() => {}
             }
         });
@@ -381,11 +399,22 @@ impl ControlPlane {
         } else {
             LEVEL.min(level::of(&self.consensus.view()))
         };
-        self.api
+        // The leader may not have found this server at a new address yet.
+        while let Err(error) = self
+            .api
             .registrar()
             .register(&peer, &api, VERSION, level)
             .await
-            .context("this server cannot be entered among the cluster's members")?;
+        {
+            let RegistrarError::Store(VerbError::Unavailable(why) | VerbError::Timeout(why)) =
+                &error
+            else {
+                return Err(error)
+                    .context("this server cannot be entered among the cluster's members");
+            };
+            told = waiting(told, "the cluster to record this server's address", why);
+            tokio::time::sleep(WAIT_PAUSE).await;
+        }
         pontoon_apiserver::bootstrap(&self.api)
             .await
             .context("the first objects cannot be made")?;
@@ -404,6 +433,11 @@ impl ControlPlane {
         self.tasks
             .spawn(file.keep(self.api.clone(), others, self.stop.clone()));
         Ok(())
+    }
+
+    /// What it knows and does without a majority.
+    pub(crate) fn local(&self) -> Arc<ThisServer> {
+        self.local.clone()
     }
 
     /// The member's id.
@@ -437,7 +471,8 @@ impl ControlPlane {
     pub(crate) async fn stop(mut self) {
         let _ = self.reconcile.send(true);
         // The others need not find out by themselves that their leader has gone.
-        if self.consensus.leadership().ready && self.consensus.members().len() > 1 {
+        let goes_on = self.local.fence.newer().is_none() && self.consensus.no_majority().is_none();
+        if goes_on && self.consensus.leadership().ready && self.consensus.members().len() > 1 {
             let _ = tokio::time::timeout(HAND_OVER, self.consensus.transfer(None)).await;
         }
         self.stop.cancel();
@@ -547,8 +582,11 @@ fn health(replica: &Arc<Consensus>, me: u64) -> Health {
     let (leader, store, state, vote, disk) = (weak(), weak(), weak(), weak(), weak());
     let gone = || "the store is closed".to_owned();
     health.add(Probe::Ready, "leader", move || {
-        let leadership = leader.upgrade().ok_or_else(gone)?.leadership();
-        if leadership.leader.is_some() {
+        let replica = leader.upgrade().ok_or_else(gone)?;
+        let leadership = replica.leadership();
+        if let Some(lost) = replica.no_majority() {
+            Err(lost.to_string())
+        } else if leadership.leader.is_some() {
             Ok(())
         } else {
             Err(format!("no leader in term {}", leadership.term))

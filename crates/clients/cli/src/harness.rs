@@ -187,6 +187,10 @@ impl Harness {
                 let done = Box::pin(args.run(&session, &mut console)).await;
                 return finish(done, &mut console);
             }
+            Verb::Recover(args) => {
+                let done = Box::pin(args.run(&session, &mut console)).await;
+                return finish(done, &mut console);
+            }
             Verb::Rebalance(args) => {
                 let done = Box::pin(args.run(&session, &mut console)).await;
                 return finish(done, &mut console);

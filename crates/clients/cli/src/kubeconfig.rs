@@ -5,13 +5,22 @@ use crate::{
     error::CliError,
     globals::{Globals, Surroundings},
 };
-use pontoon_identity::{Kubeconfig, kubeconfig::contexts::Contexts};
+use pontoon_identity::{EpochFile, Kubeconfig, kubeconfig::contexts::Contexts, token};
 use std::path::{Path, PathBuf};
 
 /// Reads the kubeconfig that the flags and the environment choose.
 pub fn read(globals: &Globals, surroundings: &Surroundings) -> Result<Kubeconfig, CliError> {
     let places = places(globals.kubeconfig.as_ref(), surroundings.variable);
     places.read(globals.context.as_deref())
+}
+
+/// The newest epoch that this user has seen through a kubeconfig. `None` without a home that can be
+/// read. A copy of the cluster at another address has a file of its own.
+pub fn epochs(kubeconfig: &Kubeconfig, variable: fn(&str) -> Option<String>) -> Option<EpochFile> {
+    let authority = kubeconfig.authorities.first()?;
+    let name = token::hash(&[kubeconfig.server.as_bytes(), authority].concat());
+    let path = data_home(variable)?.join("pontoon/epochs").join(name);
+    EpochFile::open(&path, &kubeconfig.authorities).ok()
 }
 
 /// The contexts of the kubeconfigs that the flags and the environment choose.

@@ -95,3 +95,9 @@ pub const BAR_CHARACTERS: usize = 24;
 
 /// Claims whose backup `cluster check` tells of one by one. A dead node may have hundreds.
 pub const CLAIMS_NAMED: usize = 5;
+
+/// How long `cluster recover` waits for the new cluster. The server writes every object twice.
+pub const RECOVER_TIMEOUT: Duration = Duration::from_mins(10);
+
+/// How often it asks meanwhile: no watch outlives the server's restart.
+pub const RECOVER_PAUSE: Duration = Duration::from_millis(200);

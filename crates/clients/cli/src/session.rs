@@ -52,6 +52,9 @@ impl Session {
         let kubeconfig = kubeconfig::read(globals, surroundings)?;
         let agent = agent_of_one_run(&format!("pontoon/{}", surroundings.version));
         let transport = Transport::from_kubeconfig(&kubeconfig, &agent)?;
+        if let Some(epochs) = kubeconfig::epochs(&kubeconfig, surroundings.variable) {
+            transport.refuse_superseded(epochs);
+        }
         Ok(Self::over(
             Client::new(&transport),
             &kubeconfig.namespace,

@@ -72,6 +72,9 @@ pub enum Verb {
     Backup(backup::Backup),
     /// Get a claim or a namespace back from a backup.
     Restore(restore::RestoreArgs),
+    /// `cluster recover`. The program adds it beside the closed list of [`cluster::Cluster`].
+    #[command(skip)]
+    Recover(cluster::RecoverArgs),
     /// Show or make the moves of pods that even out the load of nodes.
     Rebalance(rebalance::RebalanceArgs),
     /// List what people and their tools changed in the last seven days.
@@ -189,6 +192,9 @@ pub(crate) async fn dispatch(
             return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
         }
         Verb::Restore(args) => {
+            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+        }
+        Verb::Recover(args) => {
             return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
         }
         Verb::Rebalance(args) => {

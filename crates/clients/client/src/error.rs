@@ -96,6 +96,18 @@ impl ClientError {
         }
     }
 
+    /// Whether the server refused because it reaches no majority of the servers.
+    #[must_use]
+    pub fn lacks_majority(&self) -> bool {
+        self.is_unavailable() && self.to_string().contains(pontoon_wire::NO_MAJORITY)
+    }
+
+    /// Whether this server will refuse the same until a person acts.
+    pub(crate) fn is_lasting(&self) -> bool {
+        let says = |words: &&str| self.to_string().contains(*words);
+        self.is_unavailable() && pontoon_wire::LASTING.iter().any(says)
+    }
+
     /// Whether the call may have been done.
     pub(crate) fn is_unknown(&self) -> bool {
         match self {

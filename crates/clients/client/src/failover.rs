@@ -110,6 +110,23 @@ impl Attempt {
     }
 }
 
+/// The servers that refused a call for a reason that lasts.
+#[derive(Default)]
+struct Lasting(Vec<String>);
+
+impl Lasting {
+    /// Whether this server has refused so before. Servers are tried in turn, so all others have had
+    /// their chance since.
+    fn note(&mut self, line: &Line, error: &ClientError) -> bool {
+        let Some(server) = line.server().filter(|_| error.is_lasting()) else {
+            return false;
+        };
+        let is_again = self.0.contains(&server);
+        self.0.push(server);
+        is_again
+    }
+}
+
 /// Makes a call, and makes it again where that is safe and may help: for [`FAILOVER_PATIENCE`] at most where nothing was done, to the
 /// end of its deadline where that is not known, or a server is only slow.
 pub(crate) async fn call<M, T, F, Fut>(
@@ -136,6 +153,7 @@ where
     let mut tries = 0;
     // One server may refuse what the others do not: its clock may be wrong.
     let mut refusals = 0;
+    let mut lasting = Lasting::default();
     loop {
         let line = transport.line();
         let now = Instant::now();
@@ -170,12 +188,13 @@ where
         } else {
             now
         };
+        let is_hopeless = lasting.note(&line, &error);
         let until = if unknown || slow {
             last
         } else {
             last.min(began + FAILOVER_PATIENCE)
         };
-        if next == Next::Tell || resume >= until {
+        if next == Next::Tell || resume >= until || is_hopeless {
             return Err(told(error, unknown));
         }
         tracing::debug!(%error, "another server is asked");

@@ -15,6 +15,7 @@
 pub mod api;
 pub mod backups;
 mod cluster;
+mod epochs;
 pub mod error;
 mod exchange;
 mod failover;
@@ -23,6 +24,7 @@ pub mod http_proxy;
 pub mod images;
 pub mod limits;
 mod moves;
+mod recovery;
 pub mod streams;
 pub mod target;
 pub mod transport;

@@ -11,16 +11,22 @@
 //! [`http_proxy`](crate::http_proxy).
 
 use crate::{
+    epochs::Epochs,
     exchange::Exchange,
     http_proxy::{ProxySettings, bracketed},
     limits,
 };
 use hyper_util::rt::TokioIo;
 use parking_lot::RwLock;
-use pontoon_identity::{Kubeconfig, Port, Refusal, Told, tls, tls::TlsError, told::Telling};
+use pontoon_identity::{
+    EpochFile, Kubeconfig, Port, Refusal, Told, tls, tls::TlsError, told::Telling,
+};
 use pontoon_telemetry::trace;
 use rustls::{ClientConfig, pki_types::ServerName};
-use std::{fmt::Write as _, sync::Arc};
+use std::{
+    fmt::Write as _,
+    sync::{Arc, OnceLock},
+};
 use tokio::{net::TcpStream, time::timeout};
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tonic::{
@@ -98,16 +104,27 @@ pub struct Line {
     /// Calls that share a stream of it.
     pub(crate) exchange: Arc<Exchange>,
     number: u64,
+    reached: Reached,
 }
+
+/// The server that a connection was last made to.
+type Reached = Arc<RwLock<Option<Server>>>;
 
 impl Line {
     fn new(endpoint: &Endpoint, servers: &Arc<Servers>, number: u64) -> Self {
-        let connection = lazy(endpoint, servers);
+        let reached = Reached::default();
+        let connection = lazy(endpoint, servers, reached.clone());
         Self {
             exchange: Arc::new(Exchange::new(connection.clone())),
             connection,
             number,
+            reached,
         }
+    }
+
+    /// The URL of the server at its other end.
+    pub(crate) fn server(&self) -> Option<String> {
+        self.reached.read().as_ref().map(ToString::to_string)
     }
 }
 
@@ -167,6 +184,7 @@ impl Transport {
             tls: TlsConnector::from(Arc::clone(&config.tls)),
             telling: Telling::new(Arc::clone(&config.tls), Port::Api),
             proxy,
+            epochs: OnceLock::new(),
         });
         let current = RwLock::new(Line::new(&endpoint, &servers, 0));
         Ok(Self(Arc::new(Shared {
@@ -194,6 +212,27 @@ impl Transport {
         Self::through(&config, ProxySettings::from_env())
     }
 
+    /// Keeps the newest epoch that a server shows in `file`, and refuses servers of older clusters.
+    /// Call it before the first call. Only the first of this and
+    /// [`Transport::stop_superseded`] counts.
+    pub fn refuse_superseded(&self, file: EpochFile) {
+        let stops_servers = false;
+        let _ = self.0.servers.epochs.set(Epochs {
+            file,
+            stops_servers,
+        });
+    }
+
+    /// As [`Transport::refuse_superseded`], for a node: it shows such a server the newer epoch,
+    /// which stops that server for good.
+    pub fn stop_superseded(&self, file: EpochFile) {
+        let stops_servers = true;
+        let _ = self.0.servers.epochs.set(Epochs {
+            file,
+            stops_servers,
+        });
+    }
+
     /// The shared connection as it is at present.
     #[must_use]
     pub fn line(&self) -> Line {
@@ -209,7 +248,7 @@ impl Transport {
     /// A connection of its own, that nothing else speaks on.
     #[must_use]
     pub fn separate(&self) -> Connection {
-        lazy(&self.0.endpoint, &self.0.servers)
+        lazy(&self.0.endpoint, &self.0.servers, Reached::default())
     }
 
     /// The server behind this line is of no use at present: the next one is tried from here on.
@@ -253,11 +292,15 @@ impl Transport {
     }
 }
 
-fn lazy(endpoint: &Endpoint, servers: &Arc<Servers>) -> Connection {
+fn lazy(endpoint: &Endpoint, servers: &Arc<Servers>, reached: Reached) -> Connection {
     let servers = Arc::clone(servers);
     let channel = endpoint.connect_with_connector_lazy(tower::service_fn(move |_: Uri| {
-        let servers = Arc::clone(&servers);
-        async move { servers.connect().await.map(TokioIo::new) }
+        let (servers, reached) = (Arc::clone(&servers), Arc::clone(&reached));
+        async move {
+            let (stream, server) = servers.connect().await?;
+            *reached.write() = Some(server);
+            Ok::<_, ConnectError>(TokioIo::new(stream))
+        }
     }));
     InterceptedService::new(channel, Trace)
 }
@@ -307,6 +350,7 @@ struct Servers {
     tls: TlsConnector,
     telling: Telling,
     proxy: ProxySettings,
+    epochs: OnceLock<Epochs>,
 }
 
 /// In which order servers are tried.
@@ -359,7 +403,7 @@ impl Servers {
         }
     }
 
-    async fn connect(&self) -> Result<Told<TlsStream<TcpStream>>, ConnectError> {
+    async fn connect(&self) -> Result<(Told<TlsStream<TcpStream>>, Server), ConnectError> {
         let Turn { list, first } = self.turn.read().clone();
         let mut failures = String::new();
         let mut refused = true;
@@ -373,7 +417,7 @@ impl Servers {
                 Ok(Ok(stream)) => {
                     self.good(server);
                     tracing::debug!(%server, "connected");
-                    return Ok(stream);
+                    return Ok((stream, server.clone()));
                 }
                 Ok(Err(error)) => {
                     refused &= Refusal::is(&error);
@@ -402,6 +446,10 @@ impl Servers {
         stream.set_nodelay(true)?;
         let connected = self.tls.connect(server.name.clone(), stream).await;
         let stream = connected.map_err(|error| self.telling.words(error))?;
+        let stream = match self.epochs.get() {
+            Some(epochs) => epochs.admit(stream)?,
+            None => stream,
+        };
         Ok(Told::new(stream, self.telling.clone()))
     }
 }

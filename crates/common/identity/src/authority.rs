@@ -9,6 +9,7 @@ pub mod requested;
 
 use crate::{
     credentials::{BadCertificate, Credentials, Validity},
+    epoch::{self, Epoch},
     files::{self, FileError, Readers},
     lifetime,
     pem::{self, PemError},
@@ -19,7 +20,7 @@ use pontoon_api::NodeName;
 use pontoon_world::World;
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateSigningRequestParams, DnType,
-    ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, SanType,
+    ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose, SanType, SigningKey as _,
 };
 use rustls_pki_types::{CertificateDer, DnsName};
 use std::{
@@ -245,6 +246,18 @@ impl ClusterAuthority {
         Ok(certificate.pem())
     }
 
+    /// The epoch of the cluster with this id. `None` for one that was never restored or recovered.
+    ///
+    /// # Errors
+    /// See [`IssueError`].
+    pub fn epoch(&self, cluster: &str) -> Result<Option<Epoch>, IssueError> {
+        let Some(cluster) = epoch::rank(cluster) else {
+            return Ok(None);
+        };
+        let signature = self.0.issuer.key().sign(&epoch::statement(cluster))?;
+        Ok(Some(Epoch::signed(cluster, signature)))
+    }
+
     /// What a join token pins: the SHA-256 of the certificate.
     #[must_use]
     pub fn pin(&self) -> Pin {
@@ -292,6 +305,7 @@ impl PeerAuthority {
 pub struct ServerNames {
     names: BTreeSet<String>,
     addresses: BTreeSet<IpAddr>,
+    epoch: Option<Epoch>,
 }
 
 impl ServerNames {
@@ -307,6 +321,7 @@ impl ServerNames {
                 .chain([format!("{service}.{cluster_domain}")])
                 .collect(),
             addresses: [Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()].into(),
+            epoch: None,
         }
     }
 
@@ -317,6 +332,13 @@ impl ServerNames {
             Ok(address) => self.addresses.insert(address),
             Err(_) => self.names.insert(host.to_ascii_lowercase()),
         };
+        self
+    }
+
+    /// Has the certificate show the epoch of the server's cluster.
+    #[must_use]
+    pub fn of_epoch(mut self, epoch: Option<&Epoch>) -> Self {
+        self.epoch = epoch.cloned();
         self
     }
 
@@ -335,7 +357,9 @@ impl ServerNames {
             .addresses
             .iter()
             .map(|address| Ok(SanType::IpAddress(*address)));
-        self.names.iter().map(name).chain(addresses).collect()
+        let urn = |epoch: &Epoch| Ok(SanType::URI(format!("{}{epoch}", epoch::URN).try_into()?));
+        let names = self.names.iter().map(name).chain(addresses);
+        names.chain(self.epoch.iter().map(urn)).collect()
     }
 }
 

@@ -350,6 +350,16 @@ impl Vault {
         Self::with(keyring, file)
     }
 
+    /// Reads a keyring's file, and leaves it as it is.
+    ///
+    /// # Errors
+    /// [`VaultError`].
+    pub fn read(path: &Path, cluster: &str, wrapping: &Wrapping) -> Result<Keyring, VaultError> {
+        let text = files::read(path)?.ok_or_else(|| VaultError::Missing(path.to_owned()))?;
+        let file = KeyringFile::new(path, cluster, wrapping)?;
+        Ok(file.read(&text, wrapping)?.0)
+    }
+
     /// Makes the file of a keyring, whatever was there: of a cluster that is founded or joined.
     ///
     /// # Errors
@@ -463,6 +473,17 @@ impl Vault {
     /// [`VaultError`]; nothing has changed.
     pub fn retire_before(&self, oldest: KeyId) -> Result<bool, VaultError> {
         self.change(|keyring| Ok(keyring.retire_before(oldest)))
+    }
+
+    /// Forgets every key, and takes these in their place, durably.
+    ///
+    /// # Errors
+    /// [`VaultError`]; nothing has changed.
+    pub fn replace(&self, other: &Keyring) -> Result<(), VaultError> {
+        self.change(|keyring| {
+            keyring.clone_from(other);
+            Ok(())
+        })
     }
 
     fn change<T>(

@@ -49,3 +49,16 @@ pub const MOVE_TUNNEL: &str = "/move";
 
 /// How the name of a volume begins that a move makes.
 pub const MOVED_VOLUME_PREFIX: &str = "pvc-moved-";
+
+/// The header in which a node shows a server the signed epoch of a newer cluster.
+pub const NEWER_EPOCH: &str = "pontoon-newer-epoch";
+
+/// These words are in every refusal of a server that reaches no majority.
+pub const NO_MAJORITY: &str = "no majority of the servers answers";
+
+/// These words are in every refusal that lasts until somebody frees space on a server's disk.
+pub const NO_ROOM: &str = "free some space on that server";
+
+/// The words of refusals that a quick repetition does not change. They are part of the protocol:
+/// released servers and clients pass a reason on as text, and know no code for these.
+pub const LASTING: [&str; 2] = [NO_MAJORITY, NO_ROOM];

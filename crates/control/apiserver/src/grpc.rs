@@ -14,6 +14,7 @@ mod listeners;
 mod moves;
 mod objects;
 mod pods;
+mod recovery;
 
 use crate::server::ApiServer;
 use axum::body::Body;
@@ -26,7 +27,9 @@ use pontoon_wire::pontoon::v1::image_transfers_server::ImageTransfersServer;
 use pontoon_wire::pontoon::v1::images_server::ImagesServer;
 use pontoon_wire::pontoon::v1::join_server::JoinServer;
 use pontoon_wire::pontoon::v1::objects_server::ObjectsServer;
+use pontoon_wire::pontoon::v1::peer_recovery_server::PeerRecoveryServer;
 use pontoon_wire::pontoon::v1::pods_server::PodsServer;
+use pontoon_wire::pontoon::v1::recovery_server::RecoveryServer;
 use pontoon_wire::pontoon::v1::replacement_server::ReplacementServer;
 use pontoon_wire::pontoon::v1::volume_moves_server::VolumeMovesServer;
 use std::sync::Arc;
@@ -56,6 +59,9 @@ pub fn peer_routes(server: &Arc<ApiServer>) -> Routes {
         .nodes
         .relay()
         .add_service(ReplacementServer::new(replacement))
+        .add_service(PeerRecoveryServer::new(recovery::RecoveryFront(
+            server.clone(),
+        )))
         .prepare()
 }
 
@@ -129,6 +135,7 @@ fn routes(server: &Arc<ApiServer>) -> Routes {
     .add_service(HistoryServer::new(history::HistoryFront::new(
         server.clone(),
     )))
+    .add_service(RecoveryServer::new(recovery::RecoveryFront(server.clone())))
     .add_service(JoinServer::new(join::JoinFront::new(server.clone())))
     .add_service(
         NodesServer::new(server.nodes.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES),

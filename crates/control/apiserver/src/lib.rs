@@ -27,6 +27,7 @@ mod gates;
 pub mod gauges;
 pub mod grpc;
 pub mod limits;
+mod local_server;
 mod metrics;
 pub mod node_service;
 mod outbound;
@@ -45,6 +46,7 @@ pub mod verbs;
 
 pub use bootstrap::bootstrap;
 pub use error::VerbError;
+pub use local_server::LocalServer;
 pub use node_service::{Alone, NodeLiveness, NodeService, Others, PeerPath};
 pub use planner::Planner;
 pub use pontoon_objects::services;

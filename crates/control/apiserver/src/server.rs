@@ -6,6 +6,7 @@ use crate::audit::AuditLog;
 use crate::authenticate::oidc::Oidc;
 use crate::authorize::Authorizer;
 use crate::gates::Gates;
+use crate::local_server::LocalServer;
 use crate::node_service::{NodeLiveness, NodeService, Others};
 use crate::outbound::WebhookClient;
 use crate::planner::Planner;
@@ -66,6 +67,7 @@ pub struct ApiServer {
     pub(crate) accounts: Arc<Accounts>,
     pub(crate) oidc: OnceLock<Arc<Oidc>>,
     pub(crate) audit: OnceLock<AuditLog>,
+    pub(crate) local: OnceLock<Arc<dyn LocalServer>>,
     pub(crate) nodes: NodeService,
     pub(crate) beside: OnceLock<tonic::service::Routes>,
     pub(crate) gates: Gates,
@@ -139,6 +141,7 @@ impl ApiServer {
             accounts,
             oidc: OnceLock::new(),
             audit: OnceLock::new(),
+            local: OnceLock::new(),
             nodes,
             beside: OnceLock::new(),
             gates: Gates::new(),
@@ -166,6 +169,11 @@ impl ApiServer {
     /// Records the requests that it serves. Only the first call counts.
     pub fn audit_to(&self, log: AuditLog) {
         self.audit.get_or_init(|| log);
+    }
+
+    /// Serves `pontoon.v1.Recovery` from this process and disk. Only the first call counts.
+    pub fn recover_with(&self, local: Arc<dyn LocalServer>) {
+        self.local.get_or_init(|| local);
     }
 
     /// The verb layer, for what runs in the same process.

@@ -21,7 +21,7 @@ use pontoon_identity::enrolment::{Attempt, Enrolment, EnrolmentError};
 use pontoon_identity::pem::{self, PemError};
 use pontoon_identity::tls::{self, TlsError};
 use pontoon_identity::token::TokenError;
-use pontoon_identity::{Credentials, JoinToken, Presented, Refusal, Role, Roots};
+use pontoon_identity::{Credentials, EpochFile, JoinToken, Presented, Refusal, Role, Roots};
 use pontoon_wire::node::v1::nodes_client::NodesClient;
 use pontoon_wire::node::v1::{Hello, Note, Up, down, up};
 use pontoon_wire::pontoon::v1::join_client::JoinClient;
@@ -31,6 +31,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use tonic::Code;
+
+/// The file with the newest epoch that the node has seen.
+const EPOCH: &str = "epoch";
 
 /// Why a node has no place in a cluster.
 #[derive(Debug, thiserror::Error)]
@@ -231,6 +234,8 @@ impl Applicant<'_> {
             user_agent: self.user_agent.to_owned(),
         })?;
         transport.learn(&enrolment.servers);
+        let epochs = EpochFile::open(&self.directory.join(EPOCH), &authority);
+        transport.stop_superseded(epochs.map_err(EnrolmentError::from)?);
         Ok(Arc::new(Member {
             directory: self.directory.to_owned(),
             enrolment: Mutex::new(enrolment),

@@ -12,9 +12,7 @@ use pontoon_network::interfaces::Interfaces;
 use serde::{Deserialize, Serialize};
 use std::io::{self, Write as _};
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
-use std::os::unix::process::CommandExt as _;
 use std::path::Path;
-use std::process::Command;
 
 const JOINED: &str = "joined.json";
 
@@ -181,17 +179,6 @@ fn is_own(address: Ipv4Addr) -> bool {
     socket
         .and_then(|socket| socket.connect(socket.local_addr()?))
         .is_ok()
-}
-
-/// Replaces this process by the same command. Returns only when that fails.
-pub(super) fn start_again() -> io::Error {
-    // The path keeps the name of the process. The kernel's link works when the file was replaced.
-    let program = std::env::current_exe().ok().filter(|path| path.exists());
-    let mut words = std::env::args_os();
-    Command::new(program.unwrap_or_else(|| "/proc/self/exe".into()))
-        .arg0(words.next().unwrap_or_default())
-        .args(words)
-        .exec()
 }
 
 #[cfg(test)]

@@ -86,7 +86,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         name: "join",
         value: "URL",
         default: "",
-        help: "A server of the cluster to join, such as https://10.0.0.1:6443; ignored when the data directory already belongs to a cluster",
+        help: "A server of the cluster to join, such as https://10.0.0.1:6443. A server that has joined asks there for servers that have moved",
     },
     Setting {
         name: "token",

@@ -124,12 +124,25 @@ impl Sealer {
     /// # Errors
     /// [`NoRandomness`].
     pub fn new(passphrase: &[u8]) -> Result<(Self, Vec<u8>), NoRandomness> {
+        Self::salted(passphrase, SEAL_ROUNDS)
+    }
+
+    /// As [`Sealer::new`], for a passphrase that is a random key. Nobody can guess it, so computing
+    /// the archive's key need not be slow.
+    ///
+    /// # Errors
+    /// [`NoRandomness`].
+    pub fn of_random_key(passphrase: &[u8]) -> Result<(Self, Vec<u8>), NoRandomness> {
+        Self::salted(passphrase, 1)
+    }
+
+    fn salted(passphrase: &[u8], rounds: u32) -> Result<(Self, Vec<u8>), NoRandomness> {
         let mut salt = [0; SALT_BYTES];
         // The entropy of `world` is not for keys.
         SystemRandom::new()
             .fill(&mut salt)
             .map_err(|_| NoRandomness)?;
-        Ok(Self::with(passphrase, salt, SEAL_ROUNDS))
+        Ok(Self::with(passphrase, salt, rounds))
     }
 
     fn with(passphrase: &[u8], salt: [u8; SALT_BYTES], rounds: u32) -> (Self, Vec<u8>) {

@@ -46,6 +46,20 @@ impl Consensus {
         Ok(channel.map_err(UnreachablePeer)?)
     }
 
+    /// Dials a member at this address until the membership names another. The member must still
+    /// show its certificate there.
+    pub fn found_at(&self, id: u64, address: &str) {
+        if self.peers.found_at(id, address) {
+            tracing::info!(member = id, address, "a member has another address");
+        }
+    }
+
+    /// Where a member is dialled.
+    #[must_use]
+    pub fn peer_address(&self, id: u64) -> Option<String> {
+        self.peers.address(id)
+    }
+
     /// Forgets the connection to a member that failed, so that the next use makes a new one.
     pub fn forget_peer(&self, id: u64) {
         self.peers.forget(id, Lane::Services);

@@ -10,6 +10,7 @@ use crate::intake::Intake;
 use crate::keys::{self, OwnKeys};
 use crate::limits::{FORWARD_PROPOSALS, LAST_WORDS, TASK_END, TASK_END_POLL, WAITING_READS};
 use crate::log_store::LogStore;
+use crate::majority::Silent;
 use crate::membership::{self, MembershipError};
 use crate::metrics;
 use crate::network::Network;
@@ -17,7 +18,7 @@ use crate::peers::Peers;
 use crate::read::{self, Waiting};
 use crate::service::Service;
 use crate::space::Space;
-use crate::state_machine::{Progress, StateMachine};
+use crate::state_machine::{AppliedView, Progress, StateMachine};
 use crate::timing::{self, RoundTrips};
 use crate::transport::{Dialer, Tcp};
 use crate::trim;
@@ -82,6 +83,7 @@ impl OpenError {
 pub struct Consensus {
     pub(crate) raft: Raft,
     pub(crate) feed: Arc<Feed>,
+    pub(crate) applied: AppliedView,
     pub(crate) peers: Arc<Peers>,
     pub(crate) waiters: Arc<Waiters>,
     pub(crate) progress: watch::Receiver<Progress>,
@@ -97,6 +99,7 @@ pub struct Consensus {
     pub(crate) keys: Arc<OwnKeys>,
     pub(crate) membership: tokio::sync::Mutex<()>,
     pub(crate) round_trips: RoundTrips,
+    pub(crate) silent: Silent,
     pub(crate) intake: Intake,
     pub(crate) store: Arc<dyn StateDisk>,
     /// Owned by Raft's tasks.
@@ -177,6 +180,7 @@ impl Consensus {
         let (feed, progress, term) = (machine.feed(), machine.progress(), machine.term());
         level::check(&feed.view(), level::LEVEL)?;
         let (agreement, outgoing) = (machine.agreement(), machine.outgoing());
+        let applied = machine.applied();
         let me = Member {
             cluster: config.cluster.clone(),
             id: config.node,
@@ -200,7 +204,7 @@ impl Consensus {
         let (failed, fatal) = watch::channel(None);
         let observer = tokio::spawn(observe(
             raft.clone(),
-            config.node,
+            peers.clone(),
             term.clone(),
             leads,
             failed.clone(),
@@ -210,6 +214,7 @@ impl Consensus {
         let consensus = Arc::new(Self {
             raft,
             feed,
+            applied,
             peers,
             waiters,
             progress,
@@ -221,6 +226,7 @@ impl Consensus {
             keys,
             membership: tokio::sync::Mutex::new(()),
             round_trips: RoundTrips::default(),
+            silent: Silent::default(),
             intake: Intake::default(),
             store,
             log: held,
@@ -378,20 +384,22 @@ impl Consensus {
     }
 }
 
-/// Turns Raft's metrics into leadership, and its end into a reason.
+/// Turns Raft's metrics into leadership and the members' addresses, and its end into a reason.
 async fn observe(
     raft: Raft,
-    node: u64,
+    peers: Arc<Peers>,
     mut applied: watch::Receiver<u64>,
     leadership: watch::Sender<Leadership>,
     fatal: watch::Sender<Option<String>>,
 ) {
-    let mut server = raft.server_metrics();
+    let (node, mut server) = (peers.me.id, raft.server_metrics());
     let all = raft.metrics();
     loop {
         let known = {
             let term_applied = *applied.borrow_and_update();
             let server = server.borrow_watched();
+            let members = server.membership_config.nodes();
+            peers.follow(members.map(|(id, node)| (*id, node.addr.as_str())));
             let term = server.vote.leader_id.term;
             let leads = server.state == ServerState::Leader && server.current_leader == Some(node);
             Leadership {

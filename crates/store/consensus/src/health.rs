@@ -179,7 +179,7 @@ impl Silence {
 pub(crate) async fn keep(consensus: Weak<Consensus>, failed: watch::Sender<Option<String>>) {
     let mut until: Option<Instant> = None;
     let mut told = None;
-    let mut silence = Silence::default();
+    let (mut silence, mut was_alone) = (Silence::default(), false);
     loop {
         tokio::time::sleep(HEALTH_PERIOD).await;
         let Some(replica) = consensus.upgrade() else {
@@ -197,14 +197,18 @@ pub(crate) async fn keep(consensus: Weak<Consensus>, failed: watch::Sender<Optio
         silence.tell(&membership::progress(&replica.raft).unwrap_or_default());
         let trouble = Trouble::of(replica.disk_report());
         report(&mut told, trouble);
-        let waits = until.is_some_and(|until| Instant::now() < until);
-        let Some(trouble) = trouble.filter(|_| replica.leadership_now().ready && !waits) else {
+        replica.tell_majority(&mut was_alone);
+        let Some(trouble) = trouble.filter(|_| replica.leadership_now().ready) else {
+            replica.space.set_stuck(false);
             continue;
         };
-        if replica.members().len() < 2 {
+        if until.is_some_and(|until| Instant::now() < until) || replica.members().len() < 2 {
+            replica.space.set_stuck(true);
             continue;
         }
-        let pause = if replica.step_aside(trouble).await {
+        let has_left = replica.step_aside(trouble).await;
+        replica.space.set_stuck(!has_left);
+        let pause = if has_left {
             trouble.pause()
         } else {
             FULL_PAUSE

@@ -207,3 +207,7 @@ pub const RESEAL_PAUSE: Duration = Duration::from_millis(20);
 
 /// How long a member is without a leader before it asks whether it still is one: several elections.
 pub const LEADERLESS: Duration = Duration::from_secs(3);
+
+/// How long a member without a majority waits for the silent voters before it refuses a request: a
+/// first try to connect, and an answer.
+pub const LAST_PROBE: Duration = Duration::from_millis(500);

@@ -43,6 +43,8 @@ pub const RESEALING: &str = "pontoon_consensus_resealing";
 pub const DISK_FULL: &str = "pontoon_consensus_disk_full";
 /// 1 where this replica's disk takes seconds to sync, else 0.
 pub const DISK_SLOW: &str = "pontoon_consensus_disk_slow";
+/// 1 while this replica reaches no majority of the voters, else 0.
+pub const NO_MAJORITY: &str = "pontoon_consensus_no_majority";
 /// Times that this replica handed over leadership since its disk was full or slow.
 pub const STEPPED_ASIDE: &str = "pontoon_consensus_stepped_aside_total";
 
@@ -132,6 +134,11 @@ pub fn describe() {
         DISK_FULL,
         Unit::Count,
         "Whether this replica's disk has less room than is kept in reserve"
+    );
+    describe_gauge!(
+        NO_MAJORITY,
+        Unit::Count,
+        "Whether this replica reaches no majority of the voters"
     );
     describe_gauge!(
         DISK_SLOW,

@@ -13,7 +13,7 @@ use pontoon_identity::Member;
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::raft::v1::Envelope;
 use pontoon_wire::raft::v1::raft_client::RaftClient;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -27,11 +27,22 @@ pub(crate) struct Peers {
     tls: Option<TlsParts>,
     dialer: Arc<dyn Dialer>,
     lines: Mutex<HashMap<(u64, Lane), Line>>,
+    addresses: Mutex<BTreeMap<u64, Address>>,
     /// Those whose messages are refused.
     banished: Mutex<BTreeSet<u64>>,
     refused: Notify,
+    started: Instant,
     /// When a leader was last heard.
-    led: Mutex<Instant>,
+    led: Mutex<Option<Instant>>,
+}
+
+/// Where a member is. openraft keeps the address that a member had when replication to it began, and
+/// a member that has moved can change the membership only after it is reached.
+struct Address {
+    /// What the membership says.
+    configured: String,
+    /// What is dialled: the newest word of the membership or of the member itself.
+    dialled: String,
 }
 
 /// What a connection is for: bulk must not hold up heartbeats.
@@ -96,18 +107,55 @@ impl Peers {
             lines: Mutex::new(HashMap::new()),
             banished: Mutex::new(BTreeSet::new()),
             refused: Notify::new(),
-            led: Mutex::new(Instant::now()),
+            addresses: Mutex::default(),
+            started: Instant::now(),
+            led: Mutex::new(None),
         }
     }
 
     /// A leader sent something.
     pub(crate) fn hear_leader(&self) {
-        *self.led.lock() = Instant::now();
+        *self.led.lock() = Some(Instant::now());
     }
 
     /// How long no leader was heard.
     pub(crate) fn unled(&self) -> Duration {
-        self.led.lock().elapsed()
+        self.led().unwrap_or(self.started).elapsed()
+    }
+
+    /// When a leader was last heard, if one was since the start.
+    pub(crate) fn led(&self) -> Option<Instant> {
+        *self.led.lock()
+    }
+
+    /// Takes the addresses that the membership has changed.
+    pub(crate) fn follow<'a>(&self, members: impl Iterator<Item = (u64, &'a str)>) {
+        let mut addresses = self.addresses.lock();
+        let mut before = std::mem::take(&mut *addresses);
+        for (id, configured) in members {
+            let same = before
+                .remove(&id)
+                .filter(|known| known.configured == configured);
+            let address = same.unwrap_or_else(|| Address {
+                configured: configured.to_owned(),
+                dialled: configured.to_owned(),
+            });
+            addresses.insert(id, address);
+        }
+    }
+
+    /// Dials a member at this address from here on; says whether that is news.
+    pub(crate) fn found_at(&self, member: u64, address: &str) -> bool {
+        let mut addresses = self.addresses.lock();
+        let known = addresses.get_mut(&member);
+        known.is_some_and(|known| {
+            std::mem::replace(&mut known.dialled, address.to_owned()) != address
+        })
+    }
+
+    /// Where a member is dialled.
+    pub(crate) fn address(&self, member: u64) -> Option<String> {
+        Some(self.addresses.lock().get(&member)?.dialled.clone())
     }
 
     /// Refuses messages of these members from here on, and of no others.
@@ -154,6 +202,7 @@ impl Peers {
     }
 
     /// An open connection. It is made when there is none, whether the caller waits for it or not.
+    /// `address` counts only for a peer that the membership does not have.
     pub(crate) async fn channel(
         &self,
         peer: u64,
@@ -161,6 +210,8 @@ impl Peers {
         lane: Lane,
     ) -> Result<Channel, Unreachable> {
         let opening = {
+            let addresses = self.addresses.lock();
+            let address = addresses.get(&peer).map_or(address, |known| &known.dialled);
             let mut lines = self.lines.lock();
             let known = lines.get(&(peer, lane));
             let known = known.filter(|line| line.address == address);

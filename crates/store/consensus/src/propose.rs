@@ -76,6 +76,15 @@ enum Attempt {
     Hidden(String),
 }
 
+/// What follows from a leader's refusal. Waiting does not help when no voter has room.
+fn refused(reason: String) -> Attempt {
+    if reason.contains(pontoon_wire::NO_ROOM) {
+        Attempt::Elsewhere(reason)
+    } else {
+        Attempt::Again(reason)
+    }
+}
+
 impl Consensus {
     pub(crate) async fn propose_command(&self, command: Command) -> Result<Outcome, ProposeError> {
         let bytes = command.encode();
@@ -125,6 +134,9 @@ impl Consensus {
             if let Some(trouble) = self.agreement.diverged() {
                 return Err(ProposeError::Unavailable(trouble));
             }
+            if let Some(lost) = self.still_no_majority().await {
+                return Err(ProposeError::Unavailable(lost.to_string()));
+            }
             let mut attempt = self.attempt(&proposal, &mut waiter, deadline).await;
             if let Attempt::Unknown(reason, term) = attempt {
                 attempt = self.find_in_log(&mut waiter, reason, term, deadline).await;
@@ -163,12 +175,12 @@ impl Consensus {
         if leader != self.node() {
             // Its outcome would be told when it is applied here, and without room nothing is.
             if let Err(full) = self.space.check_follower(self.node(), 0) {
-                return Attempt::Elsewhere(full.to_string());
+                return Attempt::Elsewhere(full.lasting());
             }
             return self.forward(leader, term, proposal, waiter, deadline).await;
         }
         if let Err(full) = self.space.check(leader) {
-            return Attempt::Again(full.to_string());
+            return refused(self.space.refusal(&full));
         }
         if seeded::makes(Bug::AckBeforeCommit) {
             let (raft, proposal) = (self.raft.clone(), proposal.clone());
@@ -209,7 +221,7 @@ impl Consensus {
             answer = self.carried((leader, term), proposal) => match answer {
                 Err(AskError::NotSent(reason)) => Attempt::Again(reason),
                 Err(AskError::Lost(reason)) => Attempt::Unknown(reason, term),
-                Ok(Answer::Refused(reason)) => Attempt::Again(reason),
+                Ok(Answer::Refused(reason)) => refused(reason),
                 Ok(Answer::Unknown(reason)) => Attempt::Unknown(reason, term),
                 Ok(Answer::Committed(at)) => {
                     record(at.term, at.index);

@@ -70,7 +70,10 @@ impl Consensus {
             if !self.leads()
                 && let Err(full) = self.space.check_follower(self.node(), 0)
             {
-                break Err(ReadError(full.to_string()));
+                break Err(ReadError(full.lasting()));
+            }
+            if let Some(lost) = self.still_no_majority().await {
+                break Err(ReadError(lost.to_string()));
             }
             let asked = tokio::time::timeout_at(deadline, self.confirmed()).await;
             let reason = match asked {

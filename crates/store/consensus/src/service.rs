@@ -215,12 +215,10 @@ impl Service {
     async fn led(&self, request: ForwardRequest) -> Answer {
         match request {
             ForwardRequest::Propose(request) => {
-                if let Some(Err(full)) = self
-                    .space
-                    .upgrade()
-                    .map(|space| space.check(self.peers.me.id))
+                if let Some(space) = self.space.upgrade()
+                    && let Err(full) = space.check(self.peers.me.id)
                 {
-                    return Answer::Refused(full.to_string());
+                    return Answer::Refused(space.refusal(&full));
                 }
                 self.lead(request).await
             }

@@ -5,6 +5,7 @@ use crate::disk::Room;
 use crate::limits::{FLOOR_BYTES, RESERVED_BYTES, SPACE_CHECK};
 use parking_lot::Mutex;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::time::Instant;
 
 /// What is known about the space left.
@@ -14,6 +15,8 @@ pub(crate) struct Space {
     reserved: u64,
     floor: u64,
     seen: Mutex<Option<(Instant, u64)>>,
+    /// Whether this member leads without room, and found no other to lead instead.
+    stuck: AtomicBool,
 }
 
 /// Too little space is left.
@@ -27,6 +30,13 @@ pub(crate) struct AlmostFull {
     reserved: u64,
 }
 
+impl AlmostFull {
+    /// As a refusal that only a person ends.
+    pub(crate) fn lasting(&self) -> String {
+        format!("{self}; {}", pontoon_wire::NO_ROOM)
+    }
+}
+
 impl Space {
     pub(crate) const fn new(room: Arc<dyn Room>) -> Self {
         Self {
@@ -34,6 +44,7 @@ impl Space {
             reserved: RESERVED_BYTES,
             floor: FLOOR_BYTES,
             seen: Mutex::new(None),
+            stuck: AtomicBool::new(false),
         }
     }
 
@@ -54,6 +65,19 @@ impl Space {
     /// Whether a proposal may be taken.
     pub(crate) fn check(&self, node: u64) -> Result<(), AlmostFull> {
         self.keep(node, self.reserved)
+    }
+
+    pub(crate) fn set_stuck(&self, stuck: bool) {
+        self.stuck.store(stuck, Ordering::Relaxed);
+    }
+
+    /// Why this leader refuses a proposal. The refusal lasts unless another is about to lead.
+    pub(crate) fn refusal(&self, full: &AlmostFull) -> String {
+        if self.stuck.load(Ordering::Relaxed) {
+            full.lasting()
+        } else {
+            full.to_string()
+        }
     }
 
     /// Whether a follower may take so many bytes. Less is kept free than for proposals: what a majority is to have should not fail on a

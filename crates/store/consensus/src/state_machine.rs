@@ -17,7 +17,7 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapsh
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use pontoon_api::Term;
 use pontoon_state::seeded::{self, Bug};
-use pontoon_state::{Command, Entry, Feed, KvError, Machine};
+use pontoon_state::{Command, Entry, Feed, KvError, Machine, View};
 use pontoon_storage::StorageError;
 use pontoon_telemetry::trace;
 use std::io;
@@ -36,12 +36,16 @@ pub(crate) struct Progress {
     pub index: u64,
 }
 
+/// The index of the last entry applied, and the view after exactly this entry.
+pub(crate) type AppliedView = Arc<parking_lot::Mutex<(u64, Arc<View>)>>;
+
 /// The state machine as Raft sees it.
 #[derive(Debug)]
 pub struct StateMachine {
     machine: Machine<State>,
     store: Arc<dyn StateDisk>,
     feed: Arc<Feed>,
+    applied: AppliedView,
     last: Option<LogId>,
     membership: StoredMembership,
     progress: watch::Sender<Progress>,
@@ -139,6 +143,7 @@ impl StateMachine {
         let feed = Arc::new(Feed::new(machine.view(), Arc::new(machine.past())));
         let (last, membership) = read_applied(&machine)?;
         let progress = progress_at(last);
+        let applied = Arc::new((progress.index, feed.view()).into());
         let term = watch::Sender::new(progress.term);
         let progress = watch::Sender::new(progress);
         let agreement = Agreement::new(&machine.view());
@@ -146,6 +151,7 @@ impl StateMachine {
             machine,
             store,
             feed,
+            applied,
             last,
             membership,
             progress,
@@ -159,6 +165,10 @@ impl StateMachine {
 
     pub(crate) fn feed(&self) -> Arc<Feed> {
         self.feed.clone()
+    }
+
+    pub(crate) fn applied(&self) -> AppliedView {
+        self.applied.clone()
     }
 
     pub(crate) fn agreement(&self) -> Arc<Agreement> {
@@ -232,6 +242,7 @@ impl StateMachine {
             reason = "a gauge is a float; an index beyond 2^52 is far away"
         )]
         ::metrics::gauge!(metrics::APPLIED_INDEX).set(progress.index as f64);
+        *self.applied.lock() = (progress.index, self.feed.view());
         self.progress.send_replace(progress);
         self.term
             .send_if_modified(|term| std::mem::replace(term, progress.term) != progress.term);
@@ -253,14 +264,16 @@ fn spans(entries: &[Entry]) -> Vec<tracing::Span> {
     entries.iter().filter_map(traced).collect()
 }
 
-fn progress_at(last: Option<LogId>) -> Progress {
+pub(crate) fn progress_at(last: Option<LogId>) -> Progress {
     last.map_or_else(Progress::default, |id| Progress {
         term: id.leader_id.term,
         index: id.index,
     })
 }
 
-fn read_applied(machine: &Machine<State>) -> Result<(Option<LogId>, StoredMembership), KvError> {
+pub(crate) fn read_applied(
+    machine: &Machine<State>,
+) -> Result<(Option<LogId>, StoredMembership), KvError> {
     match machine.applied()? {
         Some(bytes) => {
             durable::decode_applied(&bytes).map_err(|error| KvError::Corrupt(error.to_string()))

@@ -169,6 +169,7 @@ impl Consensus {
         let others: Vec<_> = others.filter(|member| member.id != self.node()).collect();
         let ids: Vec<u64> = others.iter().map(|member| member.id).collect();
         self.round_trips.retain(&ids);
+        self.silent.retain(&ids);
         let asked = others.into_iter().map(|member| async move {
             let deadline = Instant::now() + PROBE_DEADLINE;
             // A connection costs several round trips.
@@ -192,10 +193,13 @@ impl Consensus {
                 }
                 _ => None,
             };
+            self.silent.note(member.id, answer.is_some());
             self.round_trips
-                .note(member.id, answer.map(|_| begun.elapsed()));
+                .note(member.id, answer.as_ref().map(|_| begun.elapsed()));
+            answer
         });
-        futures::future::join_all(asked).await;
+        let answers = futures::future::join_all(asked).await;
+        self.silent.note_leader(answers.into_iter().flatten());
     }
 }
 

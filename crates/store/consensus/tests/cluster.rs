@@ -3,6 +3,8 @@
 
 #[path = "cluster/members.rs"]
 mod members;
+#[path = "cluster/survivor.rs"]
+mod survivor;
 
 use members::{Members, brisk, key, put};
 use pontoon_consensus::{Consensus, Tuning};

@@ -9,7 +9,9 @@
 mod members;
 
 use members::{Members, brisk, put};
-use pontoon_consensus::limits::{FLOOR_BYTES, RESERVED_BYTES, ROOMY_BYTES, SPACE_CHECK};
+use pontoon_consensus::limits::{
+    FLOOR_BYTES, PROPOSE_DEADLINE, RESERVED_BYTES, ROOMY_BYTES, SPACE_CHECK,
+};
 use pontoon_consensus::{Disk, Tuning};
 use pontoon_state::{ProposeError, Replica as _};
 use pontoon_storage::Identity;
@@ -92,10 +94,15 @@ async fn with_no_room_anywhere_the_leader_stays_and_refuses_until_there_is() {
     }
     // What was known of the room before is of no use after this.
     tokio::time::sleep(SPACE_CHECK).await;
-    let replica = members.at(leader).clone();
-    let write = tokio::spawn(async move { replica.propose(put("x", "v")).await });
-    tokio::time::sleep(WHILE).await;
-    assert!(!write.is_finished(), "it is refused, and asked again");
+    for id in [1, 2, 3] {
+        let begun = tokio::time::Instant::now();
+        let write = members.at(id).propose(put("x", "v")).await;
+        assert!(
+            matches!(&write, Err(ProposeError::Unavailable(why)) if why.contains(pontoon_wire::NO_ROOM)),
+            "{write:?}"
+        );
+        assert!(begun.elapsed() < PROPOSE_DEADLINE, "it is not asked again");
+    }
     assert_eq!(members.leader().await, leader);
     assert!(members.at(leader).read().await.is_ok(), "reads go on");
     for id in [1, 2, 3] {

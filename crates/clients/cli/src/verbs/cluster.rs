@@ -4,11 +4,15 @@ mod acme;
 mod backup;
 mod certificates;
 mod check;
+pub(super) mod conditions;
 mod gateway_api;
 mod keys;
 mod members;
+mod recover;
 mod setup;
 mod token;
+
+pub use recover::RecoverArgs;
 
 use crate::{console::Console, error::CliError, exit, session::Session};
 use members::Shown;
@@ -56,7 +60,7 @@ pub enum Cluster {
         #[arg(long)]
         retire: bool,
     },
-    /// Back up the running cluster to a file, or check a backup.
+    /// Back up the running cluster to a file, check a backup, or list those on the servers' disks.
     Backup(backup::BackupArgs),
 }
 
@@ -106,7 +110,8 @@ impl Cluster {
             Self::Acme(args) => return args.run(session, console).await,
             Self::Status(args) => {
                 let status = client.status().await?;
-                let shown = Shown::of(&status);
+                let mut shown = Shown::of(&status);
+                shown.faults = conditions::faults(session).await.unwrap_or_default();
                 match args.output {
                     Some(_) => shown.print_json(&status, console)?,
                     None => shown.print_status(&status, console)?,

@@ -36,7 +36,15 @@ impl WhyArgs {
                 ));
             }
             [] => {
-                console.print(&survey(session).await?.to_string())?;
+                let survey = survey(session).await?;
+                // Only administrators may ask.
+                let faults = super::cluster::conditions::faults(session)
+                    .await
+                    .unwrap_or_default();
+                for fault in faults {
+                    console.line(&format!("{fault}\n"))?;
+                }
+                console.print(&survey.to_string())?;
                 return Ok(exit::OK);
             }
             [one] => vec![pods::parse(session, one).await?],

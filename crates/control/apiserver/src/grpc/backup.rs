@@ -18,9 +18,12 @@ pub(super) type Chunks = Pin<Box<dyn Stream<Item = Result<wire::BackupChunk, Sta
 ///
 /// # Errors
 /// 429 when others are being sent, 503 when the view cannot be confirmed.
-pub(super) async fn send(server: &Arc<ApiServer>) -> Result<Chunks, Status> {
+pub(super) async fn send(
+    server: &Arc<ApiServer>,
+    begin: impl Future<Output = Result<Backup, Status>>,
+) -> Result<Chunks, Status> {
     let permit = server.gates.backup()?;
-    let backup = server.registrar.backup(&server.version).await?;
+    let backup = begin.await?;
     let (sender, mut receiver) = mpsc::channel(BACKUP_MESSAGES);
     let stopping = server.stopping.clone();
     let sending = tokio::spawn(async move {

@@ -133,11 +133,13 @@ impl Cluster for ClusterFront {
         let members = registrar.members().await;
         let replica = &self.server.verbs.replica;
         let leadership = replica.leadership();
+        // Raft names the last leader until there is another.
+        let is_alone = self.server.local.get().is_some_and(|it| it.is_alone());
         Ok(Response::new(wire::StatusResponse {
             cluster_id: self.server.cluster_id.clone(),
             version: self.server.version.clone(),
             kubernetes_version: KUBERNETES.to_owned(),
-            leader_id: leadership.leader.unwrap_or(0),
+            leader_id: leadership.leader.filter(|_| !is_alone).unwrap_or(0),
             term: leadership.term.0,
             revision: replica.view().revision().0,
             applied_index: replica.applied_index(),
@@ -309,6 +311,8 @@ impl Cluster for ClusterFront {
         request: Request<wire::BackupRequest>,
     ) -> Result<Response<Self::BackupStream>, Status> {
         self.permitted(request, "backups").await?;
-        Ok(Response::new(backup::send(&self.server).await?))
+        let server = &self.server;
+        let confirmed = async { Ok(server.registrar.backup(&server.version).await?) };
+        Ok(Response::new(backup::send(server, confirmed).await?))
     }
 }

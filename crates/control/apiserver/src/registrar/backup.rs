@@ -31,40 +31,30 @@ impl Registrar {
     /// # Errors
     /// See [`RegistrarError`].
     pub async fn backup(&self, version: &str) -> Result<Backup, RegistrarError> {
-        let (cluster, peers) = self.authorities()?.hand_over();
-        let view = self.view().await?;
-        let recorded = records::members(&view).into_iter().map(|(id, _)| id);
+        self.backup_of(self.view().await?, version)
+    }
+
+    /// Begins a backup of a view that no majority need have confirmed.
+    pub(crate) fn backup_of(
+        &self,
+        view: Arc<View>,
+        version: &str,
+    ) -> Result<Backup, RegistrarError> {
         let in_raft = self.replica.members().into_iter().map(|member| member.id);
         let header = Header {
             cluster: self.cluster.clone(),
             version: version.to_owned(),
             time: self.world.now().to_string(),
-            revision: view.revision().0,
-            digest: view.objects_digest().to_string(),
-            last_member: recorded.chain(in_raft).max().unwrap_or(0),
+            revision: 0,
+            digest: String::new(),
+            last_member: in_raft.max().unwrap_or(0),
             settings: Settings {
                 service_cidr: self.settings.service_cidr.clone(),
                 pod_cidr: self.settings.pod_cidr.clone(),
                 cluster_domain: self.settings.cluster_domain.clone(),
             },
         };
-        let authorities = Authorities {
-            cluster: authority(cluster),
-            peers: authority(peers),
-        };
-        let (writer, first) = Writer::new(&header, &authorities);
-        tracing::info!(
-            revision = header.revision,
-            objects = view.len(),
-            "a backup begins"
-        );
-        Ok(Backup {
-            view,
-            writer: Some(writer),
-            first: Some(first),
-            last: None,
-            digest: Digest::default(),
-        })
+        Ok(Backup::of(view, header, self.authorities()?))
     }
 }
 
@@ -76,6 +66,41 @@ fn authority(handed: Handed) -> Authority {
 }
 
 impl Backup {
+    /// Begins a backup of a view. The view sets the header's revision and digest, and raises its
+    /// last member.
+    #[must_use]
+    pub fn of(
+        view: Arc<View>,
+        header: Header,
+        authorities: &pontoon_identity::Authorities,
+    ) -> Self {
+        let recorded = records::members(&view).into_iter().map(|(id, _)| id);
+        let header = Header {
+            revision: view.revision().0,
+            digest: view.objects_digest().to_string(),
+            last_member: recorded.fold(header.last_member, u64::max),
+            ..header
+        };
+        let (cluster, peers) = authorities.hand_over();
+        let authorities = Authorities {
+            cluster: authority(cluster),
+            peers: authority(peers),
+        };
+        let (writer, first) = Writer::new(&header, &authorities);
+        tracing::info!(
+            revision = header.revision,
+            objects = view.len(),
+            "a backup begins"
+        );
+        Self {
+            view,
+            writer: Some(writer),
+            first: Some(first),
+            last: None,
+            digest: Digest::default(),
+        }
+    }
+
     /// Works on, at most a stride. A piece when one is full, or the last; nothing when there is only more to do.
     ///
     /// # Errors

@@ -59,7 +59,10 @@ impl Answer {
         let code = StatusCode::from_u16(respond::http_code(error))
             .unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
         let mut answer = Self::new(JSON, respond::status(error).to_string()).code(code);
-        answer.retry_after = respond::retry_after(error);
+        // With the header, kubectl asks ten times before it shows the reason.
+        let is_lasting = matches!(error, VerbError::Unavailable(why)
+            if pontoon_wire::LASTING.iter().any(|words| why.contains(words)));
+        answer.retry_after = respond::retry_after(error).filter(|_| !is_lasting);
         answer
     }
 

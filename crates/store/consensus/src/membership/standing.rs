@@ -115,7 +115,7 @@ impl Consensus {
     /// Whether this member knows of a working leader. It must have heard the leader recently. If it
     /// leads itself, a majority must have answered recently. Nobody sends to a removed member, and
     /// a learner or a leader that is about to hand over does not notice its removal otherwise.
-    fn has_working_leader(&self) -> bool {
+    pub(crate) fn has_working_leader(&self) -> bool {
         let leader = self.leadership_now().leader;
         if leader != Some(self.node()) {
             return leader.is_some() && self.peers.unled() < LEADERLESS;

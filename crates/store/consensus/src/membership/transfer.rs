@@ -133,6 +133,9 @@ impl Consensus {
         deadline: Instant,
     ) -> Result<Answer, MembershipError> {
         loop {
+            if let Some(lost) = self.still_no_majority().await {
+                return Err(MembershipError::Unavailable(lost.to_string()));
+            }
             let reason = match self.leadership_now().leader {
                 None => "no leader is known".to_owned(),
                 Some(leader) if leader == self.node() => {

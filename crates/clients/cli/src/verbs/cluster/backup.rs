@@ -1,8 +1,10 @@
 //! `cluster backup`: a file that a cluster can be made of again, written whole or not at all.
 
 use crate::{console::Console, error::CliError, exit, session::Session};
-use futures::StreamExt as _;
+use bytes::Bytes;
+use futures::stream::{BoxStream, StreamExt as _};
 use pontoon_archive::{Reader, Summary, seal};
+use pontoon_client::ClientError;
 use std::fs::{self, File};
 use std::io::{self, BufReader};
 use std::os::unix::fs::PermissionsExt as _;
@@ -12,7 +14,7 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, clap::Args)]
 pub struct BackupArgs {
     /// The file to write. An existing file is replaced when the backup is complete.
-    #[arg(short, long, value_name = "FILE", required_unless_present = "verify")]
+    #[arg(short, long, value_name = "FILE", required_unless_present_any = ["verify", "list"])]
     pub output: Option<PathBuf>,
     /// Check that this backup is complete and can be opened. It asks no server.
     #[arg(long, value_name = "FILE", conflicts_with = "output")]
@@ -20,6 +22,9 @@ pub struct BackupArgs {
     /// Encrypt the backup with the passphrase in this file, or decrypt one.
     #[arg(long, value_name = "FILE")]
     pub passphrase_file: Option<PathBuf>,
+    /// List the hourly backups that the servers keep on their own disks.
+    #[arg(long, conflicts_with_all = ["output", "verify", "passphrase_file"])]
+    pub list: bool,
 }
 
 impl BackupArgs {
@@ -28,11 +33,15 @@ impl BackupArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
+        if self.list {
+            super::conditions::list_backups(session, console).await?;
+            return Ok(exit::OK);
+        }
         let Some(output) = &self.output else {
             return self.check(console);
         };
         let passphrase = self.passphrase()?;
-        let made = make(session, output, passphrase.as_deref()).await?;
+        let made = make(session, output, passphrase.as_deref(), console).await?;
         console.line(&described(&made, output))?;
         if passphrase.is_none() {
             console.note(
@@ -89,6 +98,7 @@ async fn make(
     session: &Session,
     output: &Path,
     passphrase: Option<&[u8]>,
+    console: &mut Console,
 ) -> Result<Summary, CliError> {
     let failed = |error| file(output, error);
     let directory = match output.parent() {
@@ -103,9 +113,33 @@ async fn make(
         .map_err(failed)?;
     // The mode above passes through the umask; this one does not.
     staged.as_file().set_permissions(private).map_err(failed)?;
-    receive(session, &mut staged, output, passphrase).await?;
+    let (pieces, is_confirmed) = match session.client.backup().await {
+        Ok(pieces) => (pieces.boxed(), true),
+        Err(error) if error.lacks_majority() => {
+            console.note(&format!(
+                "Warning: {error}.\nWarning: this backup has what one server holds. Writes that the others acknowledged without it \
+                 are missing, and the last writes in it may never have been acknowledged."
+            ));
+            (session.client.held_backup().await?.boxed(), false)
+        }
+        Err(error) => return Err(error.into()),
+    };
+    receive(pieces, &mut staged, output, passphrase).await?;
     staged.as_file().sync_all().map_err(failed)?;
     let summary = read(staged.path(), passphrase, output)?;
+    if !is_confirmed
+        && let Ok(Summary { header, .. }) = read(output, passphrase, output)
+        && header.revision > summary.header.revision
+    {
+        let (path, revision) = (output.display(), summary.header.revision);
+        return Err(CliError::hinted(
+            format!(
+                "{path} has revision {}, and this server only {revision}: the file stays",
+                header.revision
+            ),
+            "name another file",
+        ));
+    }
     staged
         .persist(output)
         .map_err(|error| failed(error.error))?;
@@ -116,7 +150,7 @@ async fn make(
 }
 
 async fn receive(
-    session: &Session,
+    mut pieces: BoxStream<'_, Result<Bytes, ClientError>>,
     to: &mut impl io::Write,
     output: &Path,
     passphrase: Option<&[u8]>,
@@ -129,7 +163,6 @@ async fn receive(
         to.write_all(&first).map_err(failed)?;
         sealer = Some(begun);
     }
-    let mut pieces = session.client.backup().await?;
     while let Some(piece) = pieces.next().await {
         let piece = piece?;
         let written = match &mut sealer {

@@ -1,5 +1,6 @@
 //! How members are shown.
 
+use super::conditions::Fault;
 use crate::{console::Console, error::CliError, output::json, output::table};
 use pontoon_client::messages::{Member, StatusResponse};
 use serde_json::{Value, json};
@@ -13,6 +14,8 @@ pub struct Shown<'a> {
     leader: u64,
     /// The leader's last log entry.
     last: u64,
+    /// What servers say is wrong with them.
+    pub faults: Vec<Fault>,
 }
 
 impl<'a> Shown<'a> {
@@ -26,6 +29,7 @@ impl<'a> Shown<'a> {
             members: &status.members,
             leader: status.leader_id,
             last: last.unwrap_or(0),
+            faults: Vec::new(),
         }
     }
 
@@ -98,7 +102,7 @@ impl<'a> Shown<'a> {
         };
         let spare = up.saturating_sub(voters / 2 + 1);
         let health = match status.leader_id {
-            0 => "writes wait until a majority is back".to_owned(),
+            0 => "nothing can be read or changed until a majority is back".to_owned(),
             _ => format!("{up} of {voters} voters up; {spare} more may fail"),
         };
         for (name, text) in [
@@ -119,6 +123,9 @@ impl<'a> Shown<'a> {
             ),
         ] {
             console.line(&format!("{:<13} {text}", format!("{name}:")))?;
+        }
+        for fault in &self.faults {
+            console.line(&format!("{:<13} {fault}", "Problem:"))?;
         }
         console.line("")?;
         self.print_members(console)
@@ -145,7 +152,7 @@ impl<'a> Shown<'a> {
                 "digestRevision": member.digest_revision,
             })
         };
-        let shown = json!({
+        let mut shown = json!({
             "clusterId": status.cluster_id,
             "version": status.version,
             "kubernetesVersion": status.kubernetes_version,
@@ -156,6 +163,9 @@ impl<'a> Shown<'a> {
             "appliedIndex": status.applied_index,
             "members": self.members.iter().map(member).collect::<Vec<_>>(),
         });
+        if !self.faults.is_empty() {
+            shown["problems"] = json!(self.faults);
+        }
         Ok(console.print(&json::pretty(&shown))?)
     }
 }

@@ -1,7 +1,7 @@
 //! The servers and nodes of a cluster.
 
 use super::{Findings, admission, server, server_url};
-use crate::verbs::cluster::members::Shown;
+use crate::verbs::cluster::{conditions, members::Shown};
 use crate::{
     error::CliError,
     fields,
@@ -15,6 +15,7 @@ use serde_json::Value;
 pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<Findings, CliError> {
     let mut findings = Findings::default();
     let status = session.client.status().await?;
+    check_conditions(session, &mut findings).await;
     for member in &status.members {
         let (id, state) = (member.id, Shown::of(&status).state(member));
         if state == "silent" {
@@ -37,10 +38,20 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
                 ),
             );
         }
-        if let Ok(url) = server_url(&member.api) {
-            server::check(&url, now, &mut findings).await;
-        }
     }
+    // At once, because each server that is down takes its time.
+    let urls = status
+        .members
+        .iter()
+        .filter_map(|it| server_url(&it.api).ok());
+    let reached = urls.map(async |url| {
+        let mut findings = Findings::default();
+        server::check(&url, now, &mut findings).await;
+        findings.0
+    });
+    findings
+        .0
+        .extend(futures::future::join_all(reached).await.concat());
     if status.leader_id == 0 {
         findings.problem(
             "servers",
@@ -71,6 +82,22 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
     admission::check(session, &mut findings).await;
     super::backups::check(session, &mut findings).await;
     Ok(findings)
+}
+
+/// Adds what the servers tell an administrator of themselves.
+async fn check_conditions(session: &Session, findings: &mut Findings) {
+    let servers = match session.client.server_conditions().await {
+        Ok(servers) => servers,
+        // Servers of 0.1.0 tell nothing.
+        Err(error) if error.reason() == Some("MethodNotAllowed") => return,
+        Err(error) => {
+            let words = format!("Not checked: the servers' disks and their backups ({error}).");
+            return findings.warning("disks", words);
+        }
+    };
+    for fault in conditions::faults_of(&servers) {
+        findings.problem("servers", fault.to_string());
+    }
 }
 
 /// Says that the network works only if every node has tested it.

@@ -44,6 +44,8 @@ pub(super) async fn check(url: &Url, now: fn() -> Timestamp, findings: &mut Find
         let failed: Vec<_> = body
             .lines()
             .filter_map(|line| line.strip_prefix("[-]"))
+            // Administrators get the reasons from the servers' conditions.
+            .map(|line| line.trim_end_matches(": reason withheld"))
             .collect();
         findings.problem(
             "servers",

@@ -1,0 +1,73 @@
+//! What servers say of themselves to an administrator: their faults, and the backups on their disks.
+
+use crate::{console::Console, error::CliError, output::table, session::Session};
+use pontoon_client::ClientError;
+use pontoon_client::messages::ServerCondition;
+use std::fmt;
+
+/// One thing that is wrong with a server.
+#[derive(Debug, serde::Serialize)]
+pub struct Fault {
+    pub member: u64,
+    /// Such as `disk`.
+    pub subject: String,
+    pub message: String,
+}
+
+impl fmt::Display for Fault {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Member {}: {}.", self.member, self.message)
+    }
+}
+
+pub fn member_of(server: &ServerCondition) -> u64 {
+    server.address.as_ref().map_or(0, |address| address.member)
+}
+
+pub fn faults_of(servers: &[ServerCondition]) -> Vec<Fault> {
+    let faults = servers.iter().flat_map(|server| {
+        server.faults.iter().map(|fault| Fault {
+            member: member_of(server),
+            subject: fault.subject.clone(),
+            message: fault.message.clone(),
+        })
+    });
+    faults.collect()
+}
+
+/// The faults of all servers that answer.
+pub async fn faults(session: &Session) -> Result<Vec<Fault>, ClientError> {
+    Ok(faults_of(&session.client.server_conditions().await?))
+}
+
+/// Prints the backups on the disks of all servers that answer.
+pub async fn list_backups(session: &Session, console: &mut Console) -> Result<(), CliError> {
+    let servers = session.client.server_conditions().await?;
+    let rows = servers.iter().flat_map(|server| {
+        server.backups.iter().map(|backup| {
+            let time = backup.time.parse::<jiff::Timestamp>();
+            vec![
+                member_of(server).to_string(),
+                time.map_or_else(|_| backup.time.clone(), |time| format!("{time:.0}")),
+                backup.revision.to_string(),
+                format!("{}Ki", backup.bytes.div_ceil(1 << 10)),
+                backup.cluster_id.clone(),
+                backup.path.clone(),
+            ]
+        })
+    });
+    let rows: Vec<Vec<String>> = rows.collect();
+    if rows.is_empty() {
+        console.note("No server has a backup yet. The first is made a minute after the start.");
+    } else {
+        let headings = ["MEMBER", "TIME", "REVISION", "SIZE", "CLUSTER", "FILE"];
+        console.print(&table::plain(&headings, &rows, true))?;
+    }
+    for fault in faults_of(&servers)
+        .iter()
+        .filter(|it| it.subject == "backups")
+    {
+        console.note(&format!("Warning: {fault}"));
+    }
+    Ok(())
+}

@@ -1,0 +1,106 @@
+//! `cluster recover`: has the last server make a cluster of itself, and waits for it.
+
+use super::conditions;
+use crate::limits::{RECOVER_PAUSE, RECOVER_TIMEOUT};
+use crate::{console::Console, error::CliError, exit, session::Session};
+use pontoon_client::messages::{RecoveryPlan, StatusResponse};
+
+/// Make a cluster of the last server, when a majority of the servers is lost for good.
+///
+/// It says what may be missing, and asks. The server keeps its old files. Nodes follow, and their pods
+/// keep running. The other servers stop for good when they come back.
+#[derive(Debug, clap::Args)]
+#[non_exhaustive]
+pub struct RecoverArgs {
+    /// Do not ask.
+    #[arg(short, long)]
+    yes: bool,
+}
+
+impl RecoverArgs {
+    pub(crate) async fn run(
+        self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<u8, CliError> {
+        let plan = session.client.plan_recovery().await?;
+        console.print(&described(&plan))?;
+        if !self.yes && !console.confirm("Recover?").await? {
+            return Err(CliError::hinted(
+                "nothing was changed",
+                "--yes recovers without asking",
+            ));
+        }
+        session.client.recover(&plan).await?;
+        let waited = tokio::time::timeout(RECOVER_TIMEOUT, recovered(session, &plan)).await;
+        let status = waited.map_err(|_| {
+            CliError::hinted(
+                format!("the new cluster does not answer after {RECOVER_TIMEOUT:?}"),
+                "the server goes on with the recovery by itself: see its log",
+            )
+        })??;
+        let api = plan.survivor.unwrap_or_default().api;
+        console.line(&format!(
+            "\nRecovered: https://{api} is member {} of the new cluster {}, and takes writes.\n\
+             Next: give kubectl the admin.kubeconfig of this server, and join two servers with empty data directories \
+             (`pontoon cluster token create --role server`). Backups to a target are paused until `pontoon backup target --take-over`.",
+            status.answered_by, status.cluster_id
+        ))?;
+        Ok(exit::OK)
+    }
+}
+
+fn described(plan: &RecoveryPlan) -> String {
+    let survivor = plan.survivor.clone().unwrap_or_default();
+    let others = plan
+        .others
+        .iter()
+        .map(|it| format!("member {} (https://{})", it.member, it.api));
+    let missing = match plan.alone_seconds {
+        Some(seconds) => format!(
+            "It was last part of a majority {seconds} s ago. Writes that the others acknowledged in the moments before, or at \
+             any time since, may be missing."
+        ),
+        None => "It has not been part of a majority since it started. Every write that the others acknowledged after it \
+                 stopped is missing."
+            .to_owned(),
+    };
+    format!(
+        "Member {} (https://{}) becomes a cluster of one.\n\
+         Kept:     {} objects at revision {}. Writes among them that may never have been acknowledged: {}.\n\
+         Missing:  {missing} Join tokens, old versions of objects and the history for `undo` are dropped.\n\
+         Left out: {}. They stop for good when they meet the new cluster. If they still run behind a broken network, repair that \
+         instead.\n",
+        survivor.member,
+        survivor.api,
+        plan.objects,
+        plan.revision,
+        plan.unconfirmed_writes,
+        others.collect::<Vec<_>>().join(", "),
+    )
+}
+
+/// Waits until the new cluster has recorded its server, which is a write.
+async fn recovered(session: &Session, plan: &RecoveryPlan) -> Result<StatusResponse, CliError> {
+    let member = plan.survivor.as_ref().map_or(0, |server| server.member);
+    loop {
+        tokio::time::sleep(RECOVER_PAUSE).await;
+        // The server starts again meanwhile.
+        let Ok(status) = session.client.status().await else {
+            continue;
+        };
+        if status.cluster_id != plan.cluster_id {
+            if status.members.iter().any(|member| !member.api.is_empty()) {
+                return Ok(status);
+            }
+            continue;
+        }
+        let faults = conditions::faults(session).await.unwrap_or_default();
+        if let Some(fault) = faults
+            .iter()
+            .find(|it| it.member == member && it.subject == "recovery")
+        {
+            return Err(CliError::usage(&fault.message));
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Refuses a server of a cluster that a restore or a recovery has superseded (ADR 28).
+
+use crate::limits::CONNECT_TIMEOUT;
+use pontoon_identity::{Epoch, EpochFile, Refusal};
+use std::io;
+use tokio::net::TcpStream;
+use tokio_rustls::client::TlsStream;
+
+/// What a transport remembers of epochs.
+#[derive(Debug)]
+pub(crate) struct Epochs {
+    pub file: EpochFile,
+    /// Whether a superseded server is shown the newer epoch, which stops it for good.
+    pub stops_servers: bool,
+}
+
+impl Epochs {
+    /// Gives the connection back, unless its server is superseded.
+    pub(crate) fn admit(&self, stream: TlsStream<TcpStream>) -> io::Result<TlsStream<TcpStream>> {
+        let shown = stream
+            .get_ref()
+            .1
+            .peer_certificates()
+            .and_then(<[_]>::first);
+        let shown = shown.ok_or_else(|| io::Error::other("the server showed no certificate"))?;
+        let newer = self.file.meet(shown).unwrap_or_else(|error| {
+            // A full disk must not keep a node from the right cluster.
+            tracing::error!(%error, "the cluster's epoch cannot be saved; after a restart older servers are not refused");
+            None
+        });
+        let Some(newer) = newer else {
+            return Ok(stream);
+        };
+        let detail = format!(
+            "this server belongs to a cluster that was replaced: a restore or a recovery made cluster {} of it. To use the \
+             old cluster nevertheless, remove {}",
+            newer.cluster(),
+            self.file.path().display()
+        );
+        if self.stops_servers {
+            tokio::spawn(tokio::time::timeout(CONNECT_TIMEOUT, show(stream, newer)));
+        }
+        let label = "superseded";
+        Err(Refusal { label, detail }.into())
+    }
+}
+
+/// Shows a server the newer epoch. A server of 0.1.0 ignores it.
+async fn show(stream: TlsStream<TcpStream>, newer: Epoch) -> Option<()> {
+    let (client, connection) = h2::client::handshake(stream).await.ok()?;
+    let request = http::Request::get("https://pontoon/livez");
+    let request = request.header(pontoon_wire::NEWER_EPOCH, newer.to_string());
+    let exchange = async {
+        let mut client = client.ready().await.ok()?;
+        let (answer, _) = client.send_request(request.body(()).ok()?, true).ok()?;
+        answer.await.ok().map(drop)
+    };
+    tokio::select! {
+        answered = exchange => answered,
+        _ = connection => None,
+    }
+}

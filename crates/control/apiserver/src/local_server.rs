@@ -1,0 +1,32 @@
+//! The port to what a server knows and does without a majority.
+
+use pontoon_state::View;
+use pontoon_wire::pontoon::v1 as wire;
+use std::net::IpAddr;
+use std::sync::Arc;
+use tonic::Status;
+
+/// This server's own process and disk. `recovery.proto` describes the messages.
+#[tonic::async_trait]
+pub trait LocalServer: Send + Sync + 'static {
+    /// Whether it reaches no majority of the servers.
+    fn is_alone(&self) -> bool;
+
+    /// Its faults and local backups.
+    fn condition(&self) -> wire::ServerCondition;
+
+    /// The conditions of the other servers that answer.
+    async fn conditions_of_others(&self) -> Vec<wire::ServerCondition>;
+
+    /// All that it holds, with the entries of its log that are not known to be committed.
+    async fn held(&self) -> Result<Arc<View>, Status>;
+
+    /// Plans a recovery, and begins it if the request names this server.
+    async fn recover(&self, request: wire::RecoverRequest) -> Result<wire::RecoveryPlan, Status>;
+
+    /// Exchanges addresses and epochs with another server.
+    fn meet(&self, request: wire::MeetRequest) -> wire::MeetResponse;
+
+    /// Takes what anybody shows as the epoch of a newer cluster. The server stops if it is one.
+    fn hear_of_epoch(&self, epoch: &str, from: Option<IpAddr>);
+}

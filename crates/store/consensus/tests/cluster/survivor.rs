@@ -1,0 +1,111 @@
+//! The last member, and a member that has moved.
+
+use crate::members::{Members, brisk, key, put};
+use pontoon_consensus::limits::{LEADERLESS, PROPOSE_DEADLINE};
+use pontoon_consensus::{Disk, Held};
+use pontoon_state::{ProposeError, Replica as _, RequestTag, Transaction};
+use pontoon_storage::Identity;
+use std::time::Duration;
+use tokio::time::Instant;
+
+async fn eventually(what: &str, holds: impl Fn() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(60);
+    while !holds() {
+        assert!(Instant::now() < deadline, "{what}");
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+fn once(transaction: Transaction) -> Transaction {
+    let request = Some(RequestTag {
+        id: [7; 16],
+        what: 1,
+    });
+    Transaction {
+        request,
+        ..transaction
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_last_member_refuses_at_once_and_holds_what_only_its_log_has() {
+    let mut members = Members::founded(&[1, 2, 3], brisk()).await;
+    let last = members.leader().await;
+    let replica = members.at(last).clone();
+    replica.propose(once(put("applied", "v"))).await.unwrap();
+    for other in [1, 2, 3].into_iter().filter(|id| *id != last) {
+        members.kill(other).await;
+    }
+    let before = replica.last_entry().1;
+    let writes = [put("logged", "v"), once(put("repeated", "v"))].map(|write| {
+        let replica = replica.clone();
+        tokio::spawn(async move { replica.propose(write).await })
+    });
+    eventually("both are in the log", || {
+        replica.last_entry().1 == before + 2
+    })
+    .await;
+    eventually("it notices", || replica.no_majority().is_some()).await;
+
+    let begun = Instant::now();
+    let write = replica.propose(put("refused", "v")).await;
+    let Err(ProposeError::Unavailable(why)) = write else {
+        panic!("{write:?}");
+    };
+    assert!(why.contains("does not reach 2 of 3 voters"), "{why}");
+    let why = replica.read().await.unwrap_err().to_string();
+    assert!(why.contains("pontoon cluster recover"), "{why}");
+    assert!(begun.elapsed() < PROPOSE_DEADLINE);
+
+    let check = |held: Held| {
+        let has = ["applied", "logged", "repeated", "refused"];
+        let has = has.map(|name| held.view.get(&key(name)).is_some());
+        assert_eq!(has, [true, true, false, false]);
+        assert_eq!(held.unconfirmed, 1);
+    };
+    check(replica.held().unwrap());
+    assert!(replica.view().get(&key("logged")).is_none());
+
+    for write in writes {
+        write.abort();
+        let _ = write.await;
+    }
+    drop(replica);
+    members.kill(last).await;
+    let identity = Identity {
+        cluster: "test".into(),
+        node: last,
+    };
+    let disk = Disk::open(members.root(last), &identity, &members.vault(last)).unwrap();
+    check(Held::read(&disk).unwrap());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_leader_reaches_a_member_that_is_found_at_another_address() {
+    let mut members = Members::certified(&[1, 2, 3], brisk()).await;
+    let leader = members.leader().await;
+    let moved = leader % 3 + 1;
+    members.kill(moved).await;
+    members.start_in_place_of(moved, "127.0.0.2:0").await;
+    let done = members.at(leader).propose(put("x", "v")).await.unwrap();
+    members.at(leader).found_at(moved, &members.address(moved));
+    members.reached(moved, done.committed().unwrap().0).await;
+    members.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn the_last_two_of_five_both_notice_though_one_of_them_leads() {
+    let mut members = Members::founded(&[1, 2, 3, 4, 5], brisk()).await;
+    let leader = members.leader().await;
+    let follower = leader % 5 + 1;
+    members.agree().await;
+    for lost in (1..=5).filter(|id| ![leader, follower].contains(id)) {
+        members.kill(lost).await;
+    }
+    for id in [leader, follower] {
+        let replica = members.at(id);
+        eventually("it notices", || replica.no_majority().is_some()).await;
+        assert!(replica.alone_for().unwrap() >= LEADERLESS);
+    }
+    members.stop().await;
+}
