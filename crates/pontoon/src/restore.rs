@@ -19,6 +19,7 @@ use pontoon_archive::{Header, Reader, Summary, seal};
 use pontoon_consensus::{Consensus, Tuning};
 use pontoon_identity::authority::Handed;
 use pontoon_identity::{Authorities, KeySource, Wrapping};
+use pontoon_objects::volumes::keep_for_good;
 use pontoon_state::level::LEVEL;
 use pontoon_state::records::{Member, Wish};
 use pontoon_state::{
@@ -401,6 +402,10 @@ async fn put_all(
         }
     }
     commit(consensus, restoring.finish(&plan.first())?).await?;
+    let kept: Vec<Transaction> = keep_for_good(&*consensus.read().await?).collect();
+    for transaction in kept {
+        commit(consensus, transaction).await?;
+    }
     if let Some(fetched) = &plan.fetched {
         let transactions = fetched.transactions(&*consensus.read().await?);
         for transaction in transactions {

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
 use pontoon_api::quantity::Quantity;
 use pontoon_api::volume::{CLAIMS, VOLUMES, capacity, local};
-use pontoon_state::{Key, Object, View};
+use pontoon_state::{Key, Object, Transaction, View, encode};
 
 /// The `status.reason` of a volume whose claim was deleted, while its data is kept.
 pub const KEPT: &str = "Kept";
@@ -47,6 +47,18 @@ pub fn kept_since(view: &View, volume: &PersistentVolume) -> Option<Timestamp> {
     is_kept.then_some(since.0)
 }
 
+/// The writes by which the kept volumes of a restored cluster never expire. Such a volume may have
+/// been bound again after the backup, so its data may be the only copy of what people use.
+pub fn keep_for_good(view: &View) -> impl Iterator<Item = Transaction> {
+    view.list(VOLUMES, None).filter_map(|volume| {
+        let mut value = volume.value().ok()?;
+        let status = value.get_mut("status")?.as_object_mut()?;
+        status.remove("reason").filter(|reason| reason == KEPT)?;
+        status.remove("message");
+        Some(Transaction::default().put(volume.key.clone(), encode(&value).ok()?))
+    })
+}
+
 /// The bytes that the volumes of a node may reserve in all. `None` if it reserves nothing.
 #[must_use]
 pub fn space_of(node: &Object) -> Option<i64> {
@@ -65,4 +77,36 @@ pub fn left_on(view: &View, node: &str) -> Option<i64> {
         .filter(|it| kept_since(view, it).is_none())
         .map(|it| capacity(&it).units());
     Some(sizes.fold(space, i64::saturating_sub))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use futures::executor::block_on;
+    use pontoon_state::{Replica as _, Solo};
+    use serde_json::json;
+
+    #[test]
+    fn a_kept_volume_of_a_restored_cluster_does_not_expire() {
+        let (solo, key) = (Solo::new(), Key::new(VOLUMES, "", "v"));
+        let volume = json!({
+            "apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "v"},
+            "spec": {
+                "csi": {"driver": local::DRIVER, "volumeHandle": "v"},
+                "persistentVolumeReclaimPolicy": "Delete",
+                "claimRef": {"namespace": "a", "name": "data", "uid": "old"},
+            },
+            "status": {"phase": "Released", "reason": KEPT, "lastPhaseTransitionTime": "2026-01-01T00:00:00Z"},
+        });
+        let put = Transaction::default().put(key.clone(), encode(&volume).unwrap());
+        block_on(solo.propose(put)).unwrap();
+        let since = |view: &View| kept_since(view, &view.get(&key).unwrap().decode().unwrap());
+        let restored = solo.view();
+        assert!(since(&restored).is_some());
+        for transaction in keep_for_good(&restored) {
+            block_on(solo.propose(transaction)).unwrap();
+        }
+        assert_eq!(since(&solo.view()), None);
+    }
 }
