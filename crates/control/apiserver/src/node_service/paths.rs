@@ -6,7 +6,7 @@ use super::testimony::PeerPath;
 use crate::limits::{PATHS_BYTES, PATHS_PER_NODE, SIGNS_DEADLINE};
 use bytes::Bytes;
 use pontoon_wire::node::v1::PathsRequest;
-use pontoon_wire::node::v1::relay_client::RelayClient;
+use pontoon_wire::node::v1::witnesses_client::WitnessesClient;
 use std::collections::BTreeMap;
 use tonic::Status;
 
@@ -25,7 +25,7 @@ impl Inner {
             };
             let exchange = async {
                 let channel = self.others.channel(leader).await?;
-                RelayClient::new(channel).paths(request).await
+                WitnessesClient::new(channel).paths(request).await
             };
             let answer = tokio::time::timeout(SIGNS_DEADLINE, exchange).await;
             answer.map_err(|_| Status::deadline_exceeded("the leader does not answer"))??;

@@ -13,6 +13,7 @@ use futures::stream::FuturesUnordered;
 use pontoon_wire::node::v1 as wire;
 use pontoon_wire::node::v1::relay_client::RelayClient;
 use pontoon_wire::node::v1::relay_server::{Relay, RelayServer};
+use pontoon_wire::node::v1::witnesses_server::{Witnesses, WitnessesServer};
 use std::sync::Arc;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -28,7 +29,20 @@ impl NodeService {
     /// What other servers ask of this one: to be served on the peers' port, and nowhere else.
     #[must_use]
     pub fn relay(&self) -> Routes {
-        Routes::new(RelayServer::new(RelayFront(self.inner.clone()))).prepare()
+        Routes::new(RelayServer::new(RelayFront(self.inner.clone())))
+            .add_service(WitnessesServer::new(RelayFront(self.inner.clone())))
+            .prepare()
+    }
+}
+
+#[tonic::async_trait]
+impl Witnesses for RelayFront {
+    async fn paths(
+        &self,
+        request: Request<wire::PathsRequest>,
+    ) -> Result<Response<wire::PathsResponse>, Status> {
+        self.0.take_relayed_paths(request.get_ref())?;
+        Ok(Response::new(wire::PathsResponse {}))
     }
 }
 
@@ -52,14 +66,6 @@ impl Relay for RelayFront {
             self.0.keep_usage(&usage.node, &usage.report);
         }
         Ok(Response::new(wire::UsageResponse {}))
-    }
-
-    async fn paths(
-        &self,
-        request: Request<wire::PathsRequest>,
-    ) -> Result<Response<wire::PathsResponse>, Status> {
-        self.0.take_relayed_paths(request.get_ref())?;
-        Ok(Response::new(wire::PathsResponse {}))
     }
 
     async fn locate(
