@@ -158,8 +158,7 @@ fn a_move_outlives_cuts_at_each_stage_and_one_that_is_abandoned_leaves_the_sourc
     begin(&lan);
     until(&lan, WHY, "The disruption budget counter needs 1");
     lan.agents[1].kill();
-    // The draft of an earlier attempt may be there too. All must be gone after the restart.
-    assert!(!volumes(&lan, 1).is_empty());
+    assert_eq!(volumes(&lan, 1).len(), 1, "one attempt runs at a time");
     run(&lan, "delete pdb counter");
     let source = run(
         &lan,

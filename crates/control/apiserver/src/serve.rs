@@ -165,11 +165,14 @@ async fn accept(
     let service = Service::new(server.clone());
     let graceful = GracefulShutdown::new();
     let places = Arc::new(Semaphore::new(CONNECTIONS));
-    tokio::spawn(crate::bootstrap::maintain(server.clone()));
-    tokio::spawn(server.nodes.clone().drive_moves());
-    tokio::spawn(crate::verbs::history::keep(server.clone()));
-    tokio::spawn(sessions::keep(server.clone()));
-    tokio::spawn(rest::extensions::keep(server.clone()));
+    // A server can have several listeners.
+    server.started.call_once(|| {
+        tokio::spawn(crate::bootstrap::maintain(server.clone()));
+        tokio::spawn(server.nodes.clone().drive_moves());
+        tokio::spawn(crate::verbs::history::keep(server.clone()));
+        tokio::spawn(sessions::keep(server.clone()));
+        tokio::spawn(rest::extensions::keep(server.clone()));
+    });
     loop {
         let accepted = tokio::select! {
             () = stop.cancelled() => break,

@@ -70,6 +70,8 @@ pub struct ApiServer {
     pub(crate) local: OnceLock<Arc<dyn LocalServer>>,
     pub(crate) nodes: NodeService,
     pub(crate) beside: OnceLock<tonic::service::Routes>,
+    /// Whether its background tasks run.
+    pub(crate) started: std::sync::Once,
     pub(crate) gates: Gates,
     pub(crate) health: Health,
     pub(crate) metrics: Metrics,
@@ -144,6 +146,7 @@ impl ApiServer {
             local: OnceLock::new(),
             nodes,
             beside: OnceLock::new(),
+            started: std::sync::Once::new(),
             gates: Gates::new(),
             health: parts.health,
             metrics: parts.metrics,
