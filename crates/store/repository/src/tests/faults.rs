@@ -94,6 +94,11 @@ fn a_prune_that_is_cut_anywhere_loses_nothing_and_later_ones_free_the_room() {
         || rig.prune().and_then(|()| rig.prune()),
         whole,
     );
+    // A cut can leave a pack that no index lists. Only a prune that rewrites an index marks it.
+    rig.write("new", "1");
+    rig.back_up().unwrap();
+    rig.prune().unwrap();
+    rig.prune().unwrap();
     rig.check().unwrap();
     assert!(rig.stored_bytes() < 40 << 10, "{}", rig.stored_bytes());
 }
