@@ -19,7 +19,7 @@ use crate::records::{self, Member, Record as _, Wish};
 use crate::{Precondition, View};
 
 /// This program's level.
-pub const LEVEL: u32 = 5;
+pub const LEVEL: u32 = 6;
 
 /// The level from which on a transaction may have
 /// [`TRANSACTION_WRITES`](crate::limits::TRANSACTION_WRITES).
@@ -36,6 +36,10 @@ pub const ANY_KIND: u32 = 4;
 /// The level from which on the store has a backup target, volumes that are filled from a backup or
 /// from another node, and the history of changes.
 pub const BACKUPS: u32 = 5;
+
+/// The level from which on the store has the kinds of API Priority and Fairness, the owners of host
+/// names, encryption between nodes, and more than one generation of certificate authorities.
+pub const TENANTS: u32 = 6;
 
 /// A program is too old for a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
