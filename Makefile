@@ -8,6 +8,8 @@ TARGET := $(or $(CARGO_TARGET_DIR),target)
 VENV := $(TARGET)/venv
 # An S3 server for tests: rclone 1.65 or later. RCLONE=PATH names one that is installed.
 RCLONE ?= $(TARGET)/s3/bin/rclone
+# DENY=PATH names a cargo-deny that is installed.
+DENY ?= $(TARGET)/deny/bin/cargo-deny
 
 .PHONY: help
 help: ## Shows this list
@@ -47,8 +49,16 @@ lint: packages ## Checks format and lints, and changes nothing
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 
+.PHONY: deny
+deny: $(DENY) ## Checks the licences and sources of all libraries, and which crate uses which
+	$(DENY) --locked check licenses bans sources
+
+.PHONY: advisories
+advisories: $(DENY) ## Looks for libraries with known faults in the RustSec database
+	$(DENY) --locked check advisories
+
 .PHONY: verify
-verify: lint engines clients images guest ## Checks format, lints, documentation and tests, and changes nothing
+verify: lint deny engines clients images guest ## Checks format, lints, documentation and tests, and changes nothing
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps
 	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace
 
@@ -153,6 +163,11 @@ $(TARGET)/guest/initramfs: tests/guest/build.sh tests/guest/init.sh | packages
 $(TARGET)/s3/bin/rclone:
 	@command -v micromamba >/dev/null || { echo "Debian 12's rclone cannot serve S3: install micromamba, or set RCLONE to rclone 1.65 or later" >&2; exit 1; }
 	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/s3 --channel conda-forge rclone
+
+# conda-forge has it built. Compiling it takes some minutes.
+$(TARGET)/deny/bin/cargo-deny:
+	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/deny --channel conda-forge cargo-deny=0.19 2>/dev/null || \
+	  $(CARGO) install --locked --debug --root $(TARGET)/deny cargo-deny@^0.19
 
 .PHONY: clients
 clients: $(VENV)/.ready

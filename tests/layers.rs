@@ -159,39 +159,6 @@ fn pure_crates_reach_no_clock_file_socket_or_runtime() {
     }
 }
 
-#[test]
-fn each_heavy_library_has_one_owner() {
-    let owners = BTreeMap::from([
-        ("rocksdb", "storage"),
-        ("openraft", "consensus"),
-        ("rcgen", "identity, acme, gateway"),
-        ("kube-cel", "expression"),
-        ("bollard", "docker"),
-        ("libcontainer", "process"),
-        ("hickory-server", "dns"),
-        ("axum", "apiserver"),
-        ("rtnetlink", "network"),
-        ("clap_complete", "cli"),
-        ("metrics-exporter-prometheus", "telemetry"),
-    ]);
-    for (name, path) in crates() {
-        let manifest: toml::Table = std::fs::read_to_string(path.join("Cargo.toml"))
-            .unwrap()
-            .parse()
-            .unwrap();
-        for (library, owner) in &owners {
-            let uses = manifest
-                .get("dependencies")
-                .and_then(|section| section.get(*library))
-                .is_some();
-            assert!(
-                !uses || owner.split(", ").any(|owner| owner == name),
-                "{name} uses {library}, which belongs to {owner}"
-            );
-        }
-    }
-}
-
 fn sources(folder: &std::path::Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in std::fs::read_dir(folder).unwrap() {

@@ -13,6 +13,8 @@ umask 022
 
 install -D --strip "$pontoon" "$root/usr/local/bin/pontoon"
 install entrypoint.sh "$root/usr/local/bin/entrypoint"
+install -D -m 644 ../../LICENSE "$root/usr/share/doc/pontoon/copyright"
+../notices.py | gzip -9n >"$root/usr/share/doc/pontoon/THIRD-PARTY-NOTICES.gz"
 tools=(/usr/sbin/nft)
 # The dynamic loader and the libraries go to the paths where the loader looks for them.
 libraries=$(ldd "$pontoon" "${tools[@]}" | grep -oE '[[:space:]]/[^ ]+' | sort -u)

@@ -22,6 +22,7 @@ install -D -m 640 server.yaml "$root/etc/pontoon/server.yaml"
 install -D -m 600 agent.env "$root/etc/pontoon/agent.env"
 install -D -m 644 ../apparmor/pontoon "$root/usr/share/pontoon/apparmor/pontoon"
 install -D -m 644 ../../LICENSE "$root/usr/share/doc/pontoon/copyright"
+../notices.py | gzip -9n | install -m 644 /dev/stdin "$root/usr/share/doc/pontoon/THIRD-PARTY-NOTICES.gz"
 install -D -m 644 -t "$root/usr/share/pontoon/examples/guestbook" ../../examples/guestbook/*.yaml
 for shell in bash zsh fish; do
   case $shell in
