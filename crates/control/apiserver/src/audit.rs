@@ -1,26 +1,33 @@
 //! The audit log: who asked for what, and what the answer was. Each line is an `Event` of
-//! `audit.k8s.io/v1` at the level `Metadata`.
+//! `audit.k8s.io/v1`, at the level that the [`Policy`] gives, or else at `Metadata`.
 //!
 //! A front opens an entry for a request. Authentication and authorization add to the entry of the
 //! running task, so the log has what was really checked.
 //!
 //! Invariants:
-//! - no body and no token is written;
+//! - no token and no body of a Secret is written;
 //! - a request whose client left before the answer is written too.
 
 mod file;
+mod policy;
+mod record;
 
 use crate::authenticate::{Identity, user_info};
 use crate::limits::{AUDIT_ANNOTATIONS, AUDIT_TEXT_BYTES};
+use crate::request::{Target, Verb};
 use crate::server::ApiServer;
+use bytes::Bytes;
+use policy::{Level, Sender};
 use pontoon_objects::access::{Grant, Request};
 use pontoon_world::World;
+use record::Record;
 use serde_json::{Value, json};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 pub use file::AuditLog;
+pub use policy::{Policy, PolicyError};
 
 tokio::task_local! {
     static ENTRY: RefCell<Entry>;
@@ -31,8 +38,9 @@ pub(crate) struct Entry {
     log: AuditLog,
     world: World,
     event: Value,
+    sender: Sender,
     /// One for each right that was checked. An apply has many.
-    checks: BTreeMap<String, Value>,
+    checks: BTreeMap<String, Record>,
 }
 
 impl Entry {
@@ -45,7 +53,7 @@ impl Entry {
         let log = server.audit.get()?.clone();
         let agent = request.headers().get(http::header::USER_AGENT);
         let event = json!({
-            "kind": "Event", "apiVersion": "audit.k8s.io/v1", "level": "Metadata",
+            "kind": "Event", "apiVersion": "audit.k8s.io/v1",
             "stage": "ResponseComplete", "verb": cut(request.method().as_str()).to_lowercase(),
             "requestURI": request.uri().path_and_query().map(|uri| cut(uri.as_str())),
             "user": request.extensions().get().map_or_else(|| json!({}), user_info),
@@ -57,6 +65,7 @@ impl Entry {
                 log,
                 world: server.verbs.world.clone(),
                 event,
+                sender: (request.extensions().get()).map_or_else(Sender::anonymous, sender),
             }
             .call(),
         )
@@ -79,11 +88,23 @@ impl Entry {
 
 impl Drop for Entry {
     fn drop(&mut self) {
-        self.event["stageTimestamp"] = format!("{:.6}", self.world.now()).into();
-        self.log.write(
-            self.event.take(),
-            std::mem::take(&mut self.checks).into_values().collect(),
-        );
+        let mut records: Vec<_> = std::mem::take(&mut self.checks).into_values().collect();
+        if records.is_empty() {
+            let text = |field: &str| self.event[field].as_str().unwrap_or_default();
+            let path = text("requestURI").split('?').next();
+            let request = Request {
+                verb: text("verb"),
+                path: path.filter(|path| !path.is_empty()).unwrap_or("/"),
+                ..Request::default()
+            };
+            let detail = self.log.detail(&self.sender, &request);
+            records.push(Record::new(Value::Null, detail));
+        }
+        records.retain(|record| record.detail.level > Level::None);
+        if !records.is_empty() {
+            self.event["stageTimestamp"] = format!("{:.6}", self.world.now()).into();
+            self.log.write(self.event.take(), records);
+        }
     }
 }
 
@@ -93,6 +114,7 @@ pub(crate) struct Stream {
     log: AuditLog,
     world: World,
     event: Value,
+    sender: Sender,
 }
 
 impl Stream {
@@ -102,6 +124,7 @@ impl Stream {
             log: entry.log.clone(),
             world: entry.world.clone(),
             event: entry.event.clone(),
+            sender: entry.sender.clone(),
         })
     }
 
@@ -110,6 +133,7 @@ impl Stream {
             log,
             world,
             mut event,
+            sender,
         } = self;
         event["auditID"] = world.entropy().uuid().to_string().into();
         event["requestReceivedTimestamp"] = format!("{:.6}", world.now()).into();
@@ -117,6 +141,7 @@ impl Stream {
             log,
             world,
             event,
+            sender,
             checks: BTreeMap::new(),
         }
     }
@@ -124,6 +149,17 @@ impl Stream {
 
 fn note<T>(change: impl FnOnce(&mut Entry) -> T) -> Option<T> {
     ENTRY.try_with(|entry| change(&mut entry.borrow_mut())).ok()
+}
+
+fn sender(identity: &Identity) -> Sender {
+    Sender {
+        user: identity.user.clone(),
+        groups: identity.groups.clone(),
+    }
+}
+
+fn key(request: &Request<'_>) -> String {
+    format!("{request:?}")
 }
 
 fn cut(text: &str) -> &str {
@@ -134,6 +170,9 @@ fn cut(text: &str) -> &str {
 pub(crate) fn user(field: &str, identity: &Identity) {
     note(|entry| {
         entry.event[field] = user_info(identity);
+        if field == "user" {
+            entry.sender = sender(identity);
+        }
         entry.checks.clear();
     });
 }
@@ -172,7 +211,38 @@ pub(crate) fn decided(request: &Request<'_>, decision: &Result<Grant, String>) {
         for (field, text) in parts.into_iter().filter(|(_, text)| !text.is_empty()) {
             check["objectRef"][field] = cut(text).into();
         }
-        entry.checks.insert(format!("{request:?}"), check);
+        let detail = entry.log.detail(&entry.sender, request);
+        entry
+            .checks
+            .insert(key(request), Record::new(check, detail));
+    });
+}
+
+/// Notes the body of a request whose right was checked, if the policy wants it.
+pub(crate) fn sent(verb: Verb, target: &Target, body: &Value) {
+    with_record(verb, target, Level::Request, |record, log| {
+        record.request = Some(log.keep(body.to_string().into()));
+    });
+}
+
+/// Notes the object in the answer, if the policy wants it.
+pub(crate) fn answered(verb: Verb, target: &Target, json: &Bytes) {
+    with_record(verb, target, Level::RequestResponse, |record, log| {
+        record.response = Some(log.keep(json.clone()));
+    });
+}
+
+fn with_record(
+    verb: Verb,
+    target: &Target,
+    least: Level,
+    change: impl FnOnce(&mut Record, &AuditLog),
+) {
+    note(|entry| {
+        let record = (entry.checks).get_mut(&key(&Request::of(verb.as_str(), target)));
+        if let Some(record) = record.filter(|record| record.detail.level >= least) {
+            change(record, &entry.log);
+        }
     });
 }
 
@@ -181,7 +251,7 @@ pub(crate) fn created(json: &[u8]) {
     note(|entry| {
         let object: Value = serde_json::from_slice(json).unwrap_or_default();
         for check in entry.checks.values_mut() {
-            check["objectRef"]["name"] = object["metadata"]["name"].clone();
+            check.fields["objectRef"]["name"] = object["metadata"]["name"].clone();
         }
     });
 }

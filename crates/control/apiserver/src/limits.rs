@@ -96,6 +96,9 @@ pub const USAGE_SHARE_PERIOD: Duration = Duration::from_secs(2);
 /// Requests that wait for the audit log: a second at full speed. More are counted as lost.
 pub const AUDIT_QUEUE: usize = 16_384;
 
+/// Bodies that wait for the audit log: ten of the largest, or some thousand usual ones.
+pub const AUDIT_BODIES_BYTES: usize = 32 << 20;
+
 /// Bytes of a text of the client in an audit event. Names and URLs are much shorter.
 pub const AUDIT_TEXT_BYTES: usize = 2_048;
 

@@ -3,7 +3,7 @@
 use super::ConfigError;
 use anyhow::Context as _;
 use pontoon_apiserver::ApiServer;
-use pontoon_apiserver::audit::AuditLog;
+use pontoon_apiserver::audit::{AuditLog, Policy};
 use pontoon_apiserver::authenticate::oidc::Oidc;
 use pontoon_identity::id_token::Provider;
 
@@ -13,6 +13,7 @@ pub struct Access {
     provider: Option<Provider>,
     authorities: Option<String>,
     audit_log: Option<String>,
+    audit_policy: Option<String>,
 }
 
 impl Access {
@@ -39,10 +40,14 @@ impl Access {
                 groups_prefix: text("oidc-groups-prefix"),
             }),
         };
+        if given("audit-policy-file").is_some() && given("audit-log-path").is_none() {
+            return Err(wrong("audit-policy-file", "needs audit-log-path too"));
+        }
         Ok(Self {
             provider,
             authorities: given("oidc-ca-file"),
             audit_log: given("audit-log-path"),
+            audit_policy: given("audit-policy-file"),
         })
     }
 
@@ -57,8 +62,15 @@ impl Access {
             api.sign_in_with(oidc.context("oidc-issuer-url or oidc-ca-file cannot be used")?);
         }
         if let Some(path) = &self.audit_log {
-            let log = AuditLog::open(path.as_ref());
-            api.audit_to(log.with_context(|| format!("audit-log-path {path} cannot be written"))?);
+            let mut log = AuditLog::open(path.as_ref())
+                .with_context(|| format!("audit-log-path {path} cannot be written"))?;
+            if let Some(path) = &self.audit_policy {
+                let read = || anyhow::Ok(Policy::parse(&std::fs::read(path)?)?);
+                let policy =
+                    read().with_context(|| format!("audit-policy-file {path} cannot be used"));
+                log = log.with_policy(policy?);
+            }
+            api.audit_to(log);
         }
         Ok(())
     }

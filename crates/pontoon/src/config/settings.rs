@@ -197,6 +197,12 @@ pub(super) const SETTINGS: &[Setting] = &[
         help: "The file that records each request as a line of JSON",
     },
     Setting {
+        name: "audit-policy-file",
+        value: "FILE",
+        default: "",
+        help: "A Policy of audit.k8s.io/v1 that says which requests are recorded, and with which bodies [default: all, without bodies]",
+    },
+    Setting {
         name: "new-formats",
         value: "auto|off",
         default: "auto",

@@ -1,21 +1,32 @@
 //! The file of the audit log, which a thread of its own writes. Requests never wait for the disk:
 //! what cannot be written is counted.
 
-use crate::limits::{AUDIT_FILE_BYTES, AUDIT_OLD_FILES, AUDIT_QUEUE};
+use super::policy::{Detail, Level, Policy, Sender};
+use super::record::{Body, Record};
+use crate::limits::{AUDIT_BODIES_BYTES, AUDIT_FILE_BYTES, AUDIT_OLD_FILES, AUDIT_QUEUE};
 use crate::metrics::audit_lost;
+use bytes::Bytes;
+use pontoon_objects::access::Request;
 use serde_json::Value;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
+use tokio::sync::Semaphore;
 
 /// What the events of a request share, and the fields of each.
-type Events = (Value, Vec<Value>);
+type Events = (Value, Vec<Record>);
 
 /// Where audit events go.
 #[derive(Debug, Clone)]
-pub struct AuditLog(SyncSender<Events>);
+pub struct AuditLog {
+    queue: SyncSender<Events>,
+    policy: Option<Arc<Policy>>,
+    /// Bytes for the bodies that are not written yet.
+    room: Arc<Semaphore>,
+}
 
 impl AuditLog {
     /// Appends to a file. Only its owner may read a new one.
@@ -31,12 +42,36 @@ impl AuditLog {
         std::thread::Builder::new()
             .name("audit".into())
             .spawn(move || writer.run(receive))?;
-        Ok(Self(send))
+        Ok(Self {
+            queue: send,
+            policy: None,
+            room: Arc::new(Semaphore::new(AUDIT_BODIES_BYTES)),
+        })
     }
 
-    pub(super) fn write(&self, shared: Value, mut each: Vec<Value>) {
-        each.resize(each.len().max(1), Value::Null);
-        if self.0.try_send((shared, each)).is_err() {
+    /// Records what the policy says. Without one, the log has every request at the level `Metadata`.
+    #[must_use]
+    pub fn with_policy(mut self, policy: Policy) -> Self {
+        self.policy = Some(Arc::new(policy));
+        self
+    }
+
+    pub(super) fn detail(&self, sender: &Sender, request: &Request<'_>) -> Detail {
+        (self.policy.as_ref()).map_or(Detail::at(Level::Metadata), |policy| {
+            policy.detail(sender, request)
+        })
+    }
+
+    pub(super) fn keep(&self, json: Bytes) -> Body {
+        let bytes = u32::try_from(json.len()).unwrap_or(u32::MAX);
+        match self.room.clone().try_acquire_many_owned(bytes) {
+            Ok(_room) => Body::Kept { json, _room },
+            Err(_) => Body::Dropped,
+        }
+    }
+
+    pub(super) fn write(&self, shared: Value, each: Vec<Record>) {
+        if self.queue.try_send((shared, each)).is_err() {
             audit_lost();
         }
     }
@@ -53,7 +88,7 @@ impl Writer {
         for (shared, each) in requests {
             let written = each
                 .iter()
-                .try_for_each(|own| self.line(shared.clone(), own));
+                .try_for_each(|own| self.line(&own.event(shared.clone())));
             if let Err(error) = &written {
                 audit_lost();
                 if !failing {
@@ -64,13 +99,7 @@ impl Writer {
         }
     }
 
-    fn line(&mut self, mut event: Value, own: &Value) -> io::Result<()> {
-        for (field, value) in own.as_object().into_iter().flatten() {
-            match (&mut event[field], value) {
-                (Value::Object(shared), Value::Object(own)) => shared.extend(own.clone()),
-                (shared, own) => *shared = own.clone(),
-            }
-        }
+    fn line(&mut self, event: &Value) -> io::Result<()> {
         // A link, such as /dev/stdout, is not ours to rename.
         if self.file.metadata()?.len() >= AUDIT_FILE_BYTES && !self.path.is_symlink() {
             self.rotate()?;
@@ -116,9 +145,24 @@ mod tests {
         };
         for number in 0..12 {
             writer.file.set_len(AUDIT_FILE_BYTES).unwrap();
-            writer.line(number.into(), &Value::Null).unwrap();
+            writer.line(&number.into()).unwrap();
         }
         assert_eq!(fs::read_to_string(&writer.path).unwrap(), "11\n");
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 10);
+    }
+
+    #[test]
+    fn a_body_that_finds_no_room_is_left_out_and_the_event_says_so() {
+        let directory = tempfile::tempdir().unwrap();
+        let log = AuditLog::open(&directory.path().join("audit.log")).unwrap();
+        let event = || {
+            let mut record = Record::new(Value::Null, Detail::at(Level::Request));
+            record.request = Some(log.keep("[1]".into()));
+            record.event(Value::Null)
+        };
+        let waiting = log.keep(vec![0; AUDIT_BODIES_BYTES].into());
+        assert_eq!(event()["annotations"]["audit.k8s.io/truncated"], "true");
+        drop(waiting);
+        assert_eq!(event()["requestObject"][0], 1);
     }
 }

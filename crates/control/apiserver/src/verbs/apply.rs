@@ -6,6 +6,7 @@
 use super::repeat::Outcome;
 use super::update::{check_revision, plain_json};
 use super::{Verbs, check_fields, fit_to_target, meta_text};
+use crate::audit;
 use crate::error::VerbError;
 use crate::limits::{
     APPLY_BYTES_BESIDE_OTHERS, APPLY_OBJECTS, APPLY_OBJECTS_BESIDE_OTHERS, APPLY_STRETCH,
@@ -64,6 +65,11 @@ pub struct Planned {
 async fn shown(verbs: &Verbs, mut applied: Vec<Applied>) -> Result<Vec<Applied>, VerbError> {
     for one in &mut applied {
         one.json = verbs.shown_json(&one.target, one.json.clone()).await?;
+        let verb = match one.action {
+            Action::Created => Verb::Create,
+            Action::Configured | Action::Unchanged => Verb::Patch,
+        };
+        audit::answered(verb, &one.target, &one.json);
     }
     Ok(applied)
 }
@@ -223,10 +229,12 @@ impl Verbs {
         let drafted = match draft.view.get(&target.key()) {
             Some(current) => {
                 self.authorize(caller, Verb::Patch, target)?;
+                audit::sent(Verb::Patch, target, &item.sent);
                 draft_change(draft, item, &draft.read(target, current)?)?
             }
             None => {
                 self.authorize(caller, Verb::Create, target)?;
+                audit::sent(Verb::Create, target, &item.sent);
                 draft.apply(target, None, &item.sent, Part::Main, Mode::TakeOver)?
             }
         };

@@ -1,6 +1,7 @@
 //! create: one new object.
 
 use super::{Verbs, check_fields, fit_to_target, meta_text};
+use crate::audit;
 use crate::error::VerbError;
 use crate::limits::GENERATE_PREFIX_BYTES;
 use crate::request::{Caller, Target, Verb, WriteOptions, Written};
@@ -20,6 +21,7 @@ impl Verbs {
         options: &WriteOptions,
     ) -> Result<Written, VerbError> {
         self.permit_verb(caller, Verb::Create, target).await?;
+        audit::sent(Verb::Create, target, &body.value);
         let mut object = body.value;
         fit_to_target(target, &mut object)?;
         let warnings = check_fields(target, &object, &body.duplicates, options.validation)?;
@@ -36,8 +38,9 @@ impl Verbs {
             draft.create(target, object.clone())
         });
         let mut written = written.await?;
-        crate::audit::created(&written.json);
+        audit::created(&written.json);
         written.warnings.splice(0..0, warnings);
-        self.answer(target, written).await
+        (self.answer(target, written).await)
+            .inspect(|written| audit::answered(Verb::Create, target, &written.json))
     }
 }

@@ -3,6 +3,7 @@
 use super::Verbs;
 use super::repeat::Outcome;
 use super::update::plain_json;
+use crate::audit;
 use crate::error::VerbError;
 use crate::request::{Caller, DeleteOptions, ResourceName, Target, Verb};
 use bytes::Bytes;
@@ -41,6 +42,7 @@ impl Verbs {
             .delete_unchecked(caller, target, options, |_, _| Ok(None))
             .await?;
         deleted.json = self.shown_json(target, deleted.json).await?;
+        audit::answered(Verb::Delete, target, &deleted.json);
         Ok(deleted)
     }
 

@@ -1,6 +1,7 @@
 //! get: one object, from the present or the past.
 
 use super::Verbs;
+use crate::audit;
 use crate::error::VerbError;
 use crate::request::{Caller, Freshness, Target, Verb};
 use pontoon_api::Revision;
@@ -24,7 +25,8 @@ impl Verbs {
         if let Some(measured) = super::usage::measured(target) {
             return Box::pin(self.get_usage(target, &measured, freshness)).await;
         }
-        self.get_unchecked(target, freshness).await
+        (self.get_unchecked(target, freshness).await)
+            .inspect(|object| audit::answered(Verb::Get, target, &object.json))
     }
 
     pub(crate) async fn get_unchecked(

@@ -2,6 +2,7 @@
 
 use super::update::{Edit, Manner, part_of, wrong_name};
 use super::{Verbs, check_fields, fit_namespace, fit_type, meta_text};
+use crate::audit;
 use crate::error::VerbError;
 use crate::request::{Caller, PatchBody, Target, Verb, WriteOptions, Written};
 use pontoon_api::patch::{PatchError, PatchType, apply_with};
@@ -23,8 +24,11 @@ impl Verbs {
         options: &WriteOptions,
     ) -> Result<Written, VerbError> {
         self.permit_verb(caller, Verb::Patch, target).await?;
+        let (PatchBody::Json(sent) | PatchBody::Merge(sent) | PatchBody::Strategic(sent)) = &patch;
+        audit::sent(Verb::Patch, target, sent);
+        let answered = |written: &Written| audit::answered(Verb::Patch, target, &written.json);
         if target.subresource == "scale" {
-            return self.patch_scale(caller, target, &patch, options).await;
+            return (self.patch_scale(caller, target, &patch, options).await).inspect(answered);
         }
         let manner = Manner {
             verb: Verb::Patch,
@@ -45,7 +49,7 @@ impl Verbs {
                 Ok(Edit { body, warnings })
             })
             .await?;
-        self.answer(target, written).await
+        self.answer(target, written).await.inspect(answered)
     }
 }
 

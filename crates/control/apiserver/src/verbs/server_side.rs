@@ -2,6 +2,7 @@
 
 use super::update::{check_revision, part_of, wrong_name};
 use super::{Verbs, fit_namespace, meta_text, scale};
+use crate::audit;
 use crate::error::VerbError;
 use crate::request::{Caller, FieldValidation, Target, Verb, WriteOptions, Written};
 use pontoon_api::Part;
@@ -26,6 +27,7 @@ impl Verbs {
         options: &WriteOptions,
     ) -> Result<Written, VerbError> {
         self.permit_verb(caller, Verb::Patch, target).await?;
+        audit::sent(Verb::Patch, target, &body.value);
         let warnings = duplicates(&body, options.validation)?;
         let (sent, part) = configuration(target, body.value)?;
         let tag = caller.tag(Verb::Patch, target, &target.name);
@@ -43,8 +45,9 @@ impl Verbs {
         let mut written = self.answer(target, written.await?).await?;
         written.warnings.splice(0..0, warnings);
         if target.subresource == "scale" {
-            return scale::answer(target, written);
+            written = scale::answer(target, written)?;
         }
+        audit::answered(Verb::Patch, target, &written.json);
         Ok(written)
     }
 }

@@ -1,6 +1,7 @@
 //! update: a whole object replaced, and what every change of an existing object shares.
 
 use super::{Verbs, check_fields, fit_to_target, meta_mut, meta_text};
+use crate::audit;
 use crate::error::VerbError;
 use crate::request::{Caller, Target, Verb, WriteOptions, Written};
 use pontoon_api::decode::Document;
@@ -39,6 +40,19 @@ impl Verbs {
         options: &WriteOptions,
     ) -> Result<Written, VerbError> {
         self.permit_verb(caller, Verb::Update, target).await?;
+        audit::sent(Verb::Update, target, &body.value);
+        let written = self.update_unchecked(caller, target, body, options).await?;
+        audit::answered(Verb::Update, target, &written.json);
+        Ok(written)
+    }
+
+    async fn update_unchecked(
+        &self,
+        caller: &Caller,
+        target: &Target,
+        body: Document,
+        options: &WriteOptions,
+    ) -> Result<Written, VerbError> {
         let mut object = body.value;
         if target.subresource == "scale" {
             return self.update_scale(caller, target, &object, options).await;

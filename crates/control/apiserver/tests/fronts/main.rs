@@ -3,6 +3,7 @@
 
 mod access;
 mod accounts;
+mod audit;
 mod exchange;
 mod golden;
 mod grpc_only;
