@@ -92,8 +92,18 @@ FUZZ := crates/node/images/fuzz
 FUZZED := $(abspath $(TARGET))/fuzz
 COVERAGE := -Cpasses=sancov-module $(addprefix -Cllvm-args=-sanitizer-coverage-,level=4 inline-8bit-counters pc-table trace-compares)
 
+PARSERS ?= body yaml protobuf patch query spdy cel schema token gateway routes neighbour
+
 .PHONY: fuzz
-fuzz: packages ## Fuzzes the readers of images: each of READERS="layer archive manifest hosts" for FUZZ_SECONDS=60
+fuzz: packages ## Fuzzes the parsers of the API and the network: each of PARSERS="body cel" for FUZZ_SECONDS=60
+	RUSTC_WORKSPACE_WRAPPER=$(abspath chaos/fuzz/instrument.sh) $(CARGO) build -p pontoon-fuzz --features libfuzzer
+	for parser in $(PARSERS); do \
+	  PARSER=$$parser CORPUS=$(FUZZED)/corpus/$$parser $(TARGET)/debug/fuzz $(FUZZED)/corpus/$$parser -artifact_prefix=$(FUZZED)/$$parser- \
+	    -max_total_time=$(or $(FUZZ_SECONDS),60) -max_len=16384 -timeout=20 -rss_limit_mb=1024 -verbosity=0 -print_final_stats=1 || exit; \
+	done
+
+.PHONY: fuzz-images
+fuzz-images: packages ## Fuzzes the readers of images: each of READERS="layer archive manifest hosts" for FUZZ_SECONDS=60
 	cp Cargo.lock $(FUZZ)/
 	RUSTFLAGS="$(COVERAGE)" $(CARGO) build --manifest-path $(FUZZ)/Cargo.toml --target host-tuple --target-dir $(FUZZED)
 	crates/node/images/tests/readers/seeds.sh $(FUZZED)/corpus

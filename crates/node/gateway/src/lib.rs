@@ -16,6 +16,8 @@ mod cors;
 mod exchange;
 mod filter;
 mod forward;
+#[doc(hidden)]
+pub mod fuzz;
 mod gateway;
 mod headers;
 mod hosts;

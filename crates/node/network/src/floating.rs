@@ -6,6 +6,8 @@
 
 mod election;
 mod frames;
+#[doc(hidden)]
+pub mod fuzz;
 mod links;
 
 use crate::limits::{FLOAT_SURVEY_TICKS, FLOAT_TICK, MACHINE_LEASE_SECONDS, PROCESS_LEASE_SECONDS};

@@ -1,6 +1,6 @@
 //! The readers of layers, archives, manifests and `hosts.toml` get valid inputs with random damage.
 //!
-//! The seed is fixed. `PROPTEST_RNG_SEED` chooses another one, and `make fuzz` searches further.
+//! The seed is fixed. `PROPTEST_RNG_SEED` chooses another one, and `make fuzz-images` searches further.
 
 use proptest::prelude::*;
 use proptest::sample::{Index, select};
