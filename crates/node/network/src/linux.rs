@@ -11,6 +11,7 @@
 //!   and what no rule translates arrives at the input hook, where it is refused at once.
 //! - Chains of other programs that drop by default accept pods' packets by rules of ours
 //!   (`openings.rs`).
+//! - A pod sends only from its own address, and VXLAN takes packets only from nodes (`guard.rs`).
 //! - All of it is wanted state: `keeper.rs` repairs what other programs change.
 //! - Names carry the instance. Two clusters on one machine need distinct pod and service networks.
 //!
@@ -19,6 +20,7 @@
 
 mod conntrack;
 mod filter;
+mod guard;
 mod journal;
 mod keeper;
 mod mtu;
@@ -26,6 +28,7 @@ mod names;
 pub(crate) mod netlink;
 mod nfnetlink;
 mod openings;
+mod other_nodes;
 pub(crate) mod plumbing;
 mod predecessor;
 mod prober;
@@ -48,6 +51,7 @@ use parking_lot::Mutex;
 use pontoon_api::name::PodUid;
 
 use self::filter::Filter;
+use self::guard::{Guard, Rules};
 use self::journal::{Journal, Part};
 use self::keeper::{Depth, Keeper};
 pub(crate) use self::names::hash;
@@ -105,6 +109,7 @@ pub struct Config {
 pub struct LinuxDataplane {
     config: Config,
     names: Names,
+    here: Here,
     announcer: Announcer,
     node: Arc<Mutex<Netlink>>,
     ledger: Mutex<Ledger>,
@@ -112,6 +117,7 @@ pub struct LinuxDataplane {
     layout: Layout,
     table: tokio::sync::Mutex<Table>,
     filter: tokio::sync::Mutex<Filter>,
+    guard: tokio::sync::Mutex<Guard>,
     journal: Arc<Mutex<Journal>>,
     nft: Nft,
     openings: Openings,
@@ -131,6 +137,7 @@ pub struct LinuxDataplane {
 const FORWARDING_MARK: &str = "forwarding-was-off";
 const LEDGER: &str = "addresses.json";
 const FORWARDING: &str = "/proc/sys/net/ipv4/ip_forward";
+const IPV6: &str = "/proc/sys/net/ipv6";
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
 impl LinuxDataplane {
@@ -170,7 +177,7 @@ impl LinuxDataplane {
             cluster: config.cluster,
             names: names.clone(),
         };
-        let remotes = Mutex::new(Remotes::new(here, Arc::clone(&node)));
+        let remotes = Mutex::new(Remotes::new(here.clone(), Arc::clone(&node)));
         let mtu = match config.mtu {
             Some(mtu) => mtu,
             None => uplink_mtu(&mut node.lock(), config.node_address)
@@ -183,7 +190,10 @@ impl LinuxDataplane {
             .collect();
         let table = Table::new(layout.clone(), nft.writing(Part::Services, &journal));
         let policies = nft.writing(Part::Policies, &journal);
+        let rules = Rules::new(here.clone(), std::path::Path::new(IPV6).exists());
         let plane = Self {
+            guard: Guard::new(rules, nft.writing(Part::Guard, &journal)).into(),
+            here,
             filter: Filter::new(config.clone(), names.clone(), policies).into(),
             announcer: Announcer::new(Tenure::Machine, config.node_address.map(IpAddr::V4)),
             config,
@@ -212,6 +222,7 @@ impl LinuxDataplane {
         self.meet_others().await?;
         std::fs::create_dir_all(self.names.netns_dir())
             .map_err(|error| failed("make the state directory", error))?;
+        self.post_guard().await?;
         self.prepare_node()?;
         self.turn_forwarding_on()?;
         self.sweep()?;
@@ -221,6 +232,9 @@ impl LinuxDataplane {
         self.open(Firewall::Nftables).await;
         self.open(Firewall::Legacy).await;
         let (ledger, links) = (self.ledger.lock(), self.own_links()?);
+        for link in &links {
+            let _ = Sysctl::no_arp(link).raise();
+        }
         // After a restart of the machine there are leases and nothing else.
         let is_there = |uid: &&str| {
             links.contains(&self.names.link(uid)) || plumbing::is_namespace(&self.names.netns(uid))
@@ -269,43 +283,6 @@ impl LinuxDataplane {
             netlink::delete_address(LOOPBACK, range.network()),
         ];
         self.node.lock().change(steps).map_err(refused)
-    }
-
-    /// Tries which near nodes are reached without a tunnel, and has pods keep their addresses on
-    /// the way to those.
-    async fn try_plain_routes(&self) -> Result<(), DataplaneError> {
-        let near = self.remotes.lock().near()?;
-        let source = self.config.pods.network();
-        let targets: BTreeSet<Ipv4Addr> = near.iter().map(remote::Near::target).collect();
-        let answered = if targets.is_empty() {
-            targets
-        } else {
-            tokio::task::spawn_blocking(move || trial::answering(source, &targets))
-                .await
-                .map_err(std::io::Error::other)
-                .flatten()
-                .map_err(|error| failed("send a trial packet", error))?
-        };
-        let plain = self.remotes.lock().choose(&near, &answered)?;
-        self.table.lock().await.set_neighbours(plain).await
-    }
-
-    /// Finds the largest packets that reach the pods of some other nodes, and tells their routes.
-    async fn measure_routes(&self) -> Result<(), DataplaneError> {
-        let mut searches = self.remotes.lock().next_searches()?;
-        if searches.is_empty() {
-            return Ok(());
-        }
-        let source = self.node_end();
-        let measure = move || {
-            mtu::search(&mut searches, |probes| trial::echoed(source, probes)).map(|()| searches)
-        };
-        let searches = tokio::task::spawn_blocking(measure)
-            .await
-            .map_err(std::io::Error::other)
-            .flatten()
-            .map_err(|error| failed("send a trial packet", error))?;
-        self.remotes.lock().set_mtus(&searches)
     }
 
     fn node_end(&self) -> Ipv4Addr {
@@ -446,6 +423,7 @@ impl LinuxDataplane {
         turn: Turn,
     ) -> (Result<(), DataplaneError>, Option<Turn>) {
         let (answer, done) = tokio::sync::oneshot::channel();
+        let no_arp = Sysctl::no_arp(&plan.link);
         let (node, built, uid) = (
             Arc::clone(&self.node),
             Arc::clone(&self.built),
@@ -470,7 +448,7 @@ impl LinuxDataplane {
             return (Err(failed("start a thread", error)), None);
         }
         match done.await {
-            Ok((result, turn)) => (result, Some(turn)),
+            Ok((result, turn)) => (result.and_then(|()| no_arp.raise().map(drop)), Some(turn)),
             Err(_) => {
                 let detail = "the thread ended early".to_owned();
                 (
@@ -786,7 +764,7 @@ impl Dataplane for LinuxDataplane {
 
     async fn connect_nodes(&self, nodes: Vec<RemoteNode>) -> Result<(), DataplaneError> {
         within("other nodes", nodes.len(), NODES_COUNT)?;
-        self.remotes.lock().set(nodes)
+        self.connect(nodes).await
     }
 
     async fn lead_dns_to(&self, port: u16) -> Result<(), DataplaneError> {
@@ -833,6 +811,7 @@ impl Dataplane for LinuxDataplane {
             plumbing::unname(&file)?;
         }
         self.filter.lock().await.delete().await?;
+        self.guard.lock().await.delete().await?;
         let _ = std::fs::remove_dir(self.names.netns_dir());
         self.node
             .lock()

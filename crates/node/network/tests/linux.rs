@@ -9,6 +9,8 @@
 mod bandwidth;
 #[path = "linux/foreign.rs"]
 mod foreign;
+#[path = "linux/guard.rs"]
+mod guard;
 #[path = "linux/isolation.rs"]
 mod isolation;
 #[path = "linux/nodes.rs"]

@@ -10,7 +10,6 @@ use super::Config;
 use super::journal::Changed;
 use super::names::Names;
 use super::programs::Nft;
-use super::remote;
 use crate::dataplane::{DataplaneError, Enforced, PolicyDelta};
 use pontoon_policy::{Direction, Fact, Id, Member, OWN_NAME_SERVER, Permits, Subject};
 use std::collections::{BTreeMap, BTreeSet};
@@ -199,14 +198,8 @@ impl Filter {
         let (prefix, mut kernel) = (self.names.policy_prefix(), Kernel::NoTable);
         if self.active {
             let table = format!("{prefix}{}", old.last().map_or(0, |last| last + 1));
-            let tunnel = (remote::VXLAN_PORT, remote::number(self.config.cluster));
             let shape = self.shape();
-            let mut script = shape::base(
-                &table,
-                self.names.link_prefix(),
-                self.config.pods.broadcast(),
-                tunnel,
-            );
+            let mut script = shape::base(&table, self.config.pods.broadcast());
             script += &shape.script(&table, &Shape::default());
             script += &self.members_script(
                 &table,

@@ -29,6 +29,7 @@ const SUBJECT: u16 = 1;
 pub(super) enum Part {
     Services,
     Policies,
+    Guard,
 }
 
 /// Whether another program has changed a table.
@@ -45,6 +46,7 @@ pub(super) enum Changed {
 pub(super) struct Changes {
     pub(super) services: Changed,
     pub(super) policies: Changed,
+    pub(super) guard: Changed,
     /// Chains or rules in tables of other programs.
     pub(super) firewalls: bool,
 }
@@ -56,15 +58,15 @@ pub(super) struct Journal {
     /// The last generation that is counted.
     generation: u32,
     /// Which parts the transaction that is being announced has touched so far.
-    open: [bool; 2],
+    open: [bool; 3],
     tally: Tally,
 }
 
 /// Counts of transactions. Arrays have one for each [`Part`].
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Tally {
-    own: [u32; 2],
-    touched: [u32; 2],
+    own: [u32; 3],
+    touched: [u32; 3],
     /// Those that touched a part and were announced to their end.
     whole: u32,
     /// Those whose end was not heard.
@@ -83,7 +85,7 @@ impl Journal {
             socket,
             names,
             generation: generation()?,
-            open: [false; 2],
+            open: [false; 3],
             tally: Tally::default(),
         })
     }
@@ -148,6 +150,8 @@ impl Journal {
             self.tally.firewalls |= message.kind <= LAST_OF_RULES;
         } else if name == self.names.table() {
             self.open[Part::Services as usize] = true;
+        } else if name == self.names.guard() {
+            self.open[Part::Guard as usize] = true;
         } else if name.starts_with(&self.names.policy_prefix()) {
             self.open[Part::Policies as usize] = true;
         }
@@ -183,6 +187,7 @@ impl Tally {
         Changes {
             services: changed(Part::Services),
             policies: changed(Part::Policies),
+            guard: changed(Part::Guard),
             firewalls: self.firewalls || unsure,
         }
     }

@@ -46,6 +46,7 @@ pub(super) struct Keeper {
 enum Area {
     Forwarding,
     Addresses,
+    Guard,
     Policies,
     Services,
     Survey,
@@ -69,6 +70,7 @@ impl Area {
         match self {
             Self::Forwarding => "Forwarding",
             Self::Addresses => "The node's address for pods and services",
+            Self::Guard => "The table that checks the sources of packets",
             Self::Policies => "The table of network policies",
             Self::Services => "The table of service rules",
             Self::Survey => "The machine's network",
@@ -214,9 +216,11 @@ impl LinuxDataplane {
         // The table of services can be busy for seconds. Policies do not wait meanwhile.
         let mut table = self.table.lock().await;
         let mut filter = self.filter.lock().await;
+        let mut guard = self.guard.lock().await;
         let changes = self.journal.lock().take();
         let policies = keeper.owed.policies.max(changes.policies);
         let services = keeper.owed.services.max(changes.services);
+        let sources = keeper.owed.guard.max(changes.guard);
         let look = |changed| changed != Changed::No || depth == Depth::Full;
         let sentence = |what: &str, repaired: bool| {
             let sentence = format!(
@@ -229,6 +233,13 @@ impl LinuxDataplane {
             Ok(_) => Changed::No,
             Err(_) => changed.max(Changed::Perhaps),
         };
+        if look(sources) {
+            let result = guard.repair(sources).await;
+            keeper.owed.guard = owed(&result, sources);
+            let result = result.map(|it| sentence("packets' sources", it));
+            keeper.note(Area::Guard, result);
+        }
+        drop(guard);
         if look(policies) {
             let result = filter.repair(policies).await;
             keeper.owed.policies = owed(&result, policies);

@@ -17,7 +17,7 @@ pub(super) const LINK_GATEWAY: Ipv4Addr = Ipv4Addr::new(169, 254, 1, 1);
 const INSTANCE_BYTES: usize = 32;
 
 /// The names of one instance.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Names {
     instance: String,
     link_prefix: String,
@@ -45,6 +45,11 @@ impl Names {
     /// The nftables table.
     pub(super) fn table(&self) -> String {
         format!("{TABLE_PREFIX}{}", self.instance)
+    }
+
+    /// The tables of the guard.
+    pub(super) fn guard(&self) -> String {
+        format!("{}-guard", self.table())
     }
 
     /// What the tables of network policies begin with. A number follows.

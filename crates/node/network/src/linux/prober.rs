@@ -29,12 +29,7 @@ pub(super) fn open(plane: &LinuxDataplane) -> io::Result<Box<dyn Prober>> {
     let socket = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::ICMPV4))?;
     socket.set_nonblocking(true)?;
     Ok(Box::new(Echoes {
-        here: Here {
-            address: plane.config.node_address,
-            pods: plane.config.pods,
-            cluster: plane.config.cluster,
-            names: plane.names.clone(),
-        },
+        here: plane.here.clone(),
         socket,
         netlink: Mutex::new(Netlink::open()?),
         // Another one than that of the trials.

@@ -36,7 +36,7 @@ pub(super) const VXLAN_PORT: u16 = 4789;
 const VXLAN_BYTES: u32 = 50;
 
 /// What is needed of a node's configuration.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Here {
     /// The node's own address; without one there is no way to other nodes.
     pub(super) address: Option<Ipv4Addr>,

@@ -318,6 +318,9 @@ pub(super) const RANGES: &str = "ranges";
 /// A host port on a loopback address is for the node alone. The pod's link must then route such
 /// addresses (`localnet`), and `guard` keeps the pod from sending to them (CVE-2020-8558).
 ///
+/// The mark that asks for masquerading is taken off. A packet of VXLAN would inherit it, and leave
+/// with another source than the node's address.
+///
 /// A pod's link may take larger packets than the way to another node: the largest TCP segment is
 /// set by the way (RFC 879).
 fn base(layout: &Layout) -> String {
@@ -380,7 +383,7 @@ add rule ip {table} dispatch fib daddr type local dnat ip to meta l4proto . th d
 add rule ip {table} postrouting meta mark & {GATEWAY_MARK} != 0 ip daddr {cluster} snat to {gateway}
 add rule ip {table} postrouting ip saddr 127.0.0.0/8 oifname @localnet masquerade
 add rule ip {table} postrouting ct status dnat ip saddr . ip daddr @hairpin masquerade
-add rule ip {table} postrouting meta mark & {MASQUERADE_MARK} != 0 masquerade
+add rule ip {table} postrouting meta mark & {MASQUERADE_MARK} != 0 meta mark set meta mark ^ {MASQUERADE_MARK} masquerade
 add rule ip {table} postrouting ip saddr {pods} ip daddr @neighbours accept
 add rule ip {table} postrouting ip saddr {pods} ip daddr != {cluster} oifname != \"lo\" masquerade
 add rule ip {table} forward ip daddr {cluster} tcp flags syn tcp option maxseg size set rt mtu

@@ -37,6 +37,11 @@ impl Sysctl {
         Self::of_link(link, "rp_filter", 2)
     }
 
+    /// An interface answers no ARP request, and learns nothing from one.
+    pub(super) fn no_arp(link: &str) -> Self {
+        Self::of_link(link, "arp_ignore", 8)
+    }
+
     /// An interface carries loopback addresses.
     pub(super) fn localnet(link: &str) -> Self {
         Self::of_link(link, "route_localnet", 1)

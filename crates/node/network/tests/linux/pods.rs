@@ -19,12 +19,16 @@ use super::isolation::{
 fn traces(state_dir: &Path) -> Vec<String> {
     let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap();
     let state_dir = state_dir.to_str().unwrap();
+    // A table that was replaced is listed last.
+    let rules = output_of("nft", &["list", "ruleset"]);
+    let mut tables: Vec<&str> = rules.split_inclusive("\n}\n").collect();
+    tables.sort_unstable();
     vec![
         output_of("ip", &["-o", "link"]),
         output_of("ip", &["-4", "-o", "address"]),
         output_of("ip", &["-4", "route", "show", "table", "all"]),
         output_of("ip", &["-4", "neighbour"]),
-        output_of("nft", &["list", "ruleset"]),
+        tables.concat(),
         mounts
             .lines()
             .filter(|line| line.contains(state_dir))

@@ -378,8 +378,12 @@ fn a_pod_sends_only_ipv4_from_its_own_address() {
         let link_local = format!("[fe80::1%{eth0}]:{}", node_six.local_addr().unwrap().port());
         let tunnel = inside(&stage.pods[5], || UdpSocket::bind("0.0.0.0:4789").unwrap());
         let own = bound(&other, other.ip);
-        for (policies, arrives) in [("", true), (RED_ADMITS_B, false)] {
+        // Without the guard all of it arrives.
+        for (policies, arrives) in [(RED_ADMITS_B, false), ("", false), ("", true)] {
             stage.enforce(policies);
+            for (node, ..) in stage.nodes.iter().filter(|_| arrives) {
+                node.run("nft", "flush ruleset");
+            }
             send(&as_friend, &at_server);
             expect(&at_server, arrives);
             pod_six.send_to(b"?", &link_local).unwrap();

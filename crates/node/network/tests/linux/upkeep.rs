@@ -114,6 +114,7 @@ fn each_change_of_the_machine_is_repaired_and_told_once() {
                 &format!("nft insert rule inet {policy} to_pod drop"),
                 "network policies",
             ),
+            ("nft flush table ip6 pontoon_test-guard", "sources"),
             (&set("ipv4/ip_forward", 0), "ip_forward"),
             (
                 &set(&format!("ipv4/conf/{LINK}/forwarding"), 0),
@@ -196,7 +197,7 @@ fn own_changes_and_other_tables_cause_no_rewrite_and_a_large_flush_is_seen() {
         assert_eq!(keep(&plane).await, Upkeep::default());
         assert_eq!(handles(), before);
         sh("nft flush ruleset");
-        assert_eq!(keep(&plane).await.repaired.len(), 2);
+        assert_eq!(keep(&plane).await.repaired.len(), 3);
         let before = handles();
         assert_eq!(keep(&plane).await, Upkeep::default());
         assert_eq!(handles(), before);

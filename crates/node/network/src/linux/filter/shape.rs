@@ -47,30 +47,16 @@ pub(super) struct Shape {
 /// The fixed part. Source and destination have a base chain each, because both must accept.
 ///
 /// The node's own connections to its pods, such as probes, meet no rule. The gateway's do: the table
-/// of services has given them the address `gateway` by then. A pod could forge a source inside a
-/// packet of the nodes' VXLAN, so it may send none.
-pub(super) fn base(
-    table: &str,
-    links: &str,
-    gateway: Ipv4Addr,
-    (port, network): (u16, u32),
-) -> String {
-    let no_tunnel = format!("iifname \"{links}*\" udp dport {port} @th,96,24 {network} drop");
+/// of services has given them the address `gateway` by then.
+pub(super) fn base(table: &str, gateway: Ipv4Addr) -> String {
     format!(
         "table inet {table} {{
   map ingress_original {{ type ifname : verdict; }}
   map ingress_reply {{ type ifname : verdict; }}
   map egress_original {{ type ifname : verdict; }}
   map egress_reply {{ type ifname : verdict; }}
-  chain sources {{
-    type filter hook prerouting priority -300;
-    iifname != \"{links}*\" accept
-    meta nfproto ipv6 drop
-    fib saddr . iif oif missing drop
-  }}
   chain from_pod {{
     type filter hook forward priority -20;
-    {no_tunnel}
     ct state related accept
     ct direction reply iifname vmap @ingress_reply
     ct direction reply accept
@@ -85,7 +71,6 @@ pub(super) fn base(
   }}
   chain to_node {{
     type filter hook input priority -20;
-    {no_tunnel}
     ct state related accept
     ct direction reply accept
     iifname vmap @egress_original

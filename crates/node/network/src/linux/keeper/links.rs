@@ -265,7 +265,9 @@ impl LinuxDataplane {
                 let mut steps = vec![reset_link(link.index, HOST_MAC)];
                 steps.extend(plumbing::way_to_pod(&plan, link.index));
                 self.node.lock().change(steps).map_err(refused)?;
-                Sysctl::forwarding(&link.name).raise()?;
+                for setting in link_settings(&link.name) {
+                    setting.raise()?;
+                }
             }
             // `Unbound` is left to `bind_ports`, which first writes the rules that make it safe.
             _ => {}
@@ -275,13 +277,14 @@ impl LinuxDataplane {
 
     async fn relink(&self, plan: Plan) -> Result<(), DataplaneError> {
         let (answer, done) = tokio::sync::oneshot::channel();
-        let node = Arc::clone(&self.node);
+        let (node, no_arp) = (Arc::clone(&self.node), Sysctl::no_arp(&plan.link));
         let thread = std::thread::Builder::new().name("pod-network".to_owned());
         thread
             .spawn(move || answer.send(plumbing::relink(&plan, &node)))
             .map_err(|error| failed("start a thread", error))?;
         let ended = |error| failed("make a pod's link", std::io::Error::other(error));
-        done.await.map_err(ended)?
+        done.await.map_err(ended)??;
+        no_arp.raise().map(drop)
     }
 }
 
@@ -294,5 +297,9 @@ fn is_routed(link: &Link, lease: &Lease, survey: &Survey) -> bool {
         && link.mac == HOST_MAC
         && survey.routes.contains(&(link.index, lease.ip.into()))
         && survey.neighbours.contains(&(link.index, lease.ip))
-        && !Sysctl::forwarding(&link.name).is_low().unwrap_or(false)
+        && !(link_settings(&link.name).iter()).any(|it| it.is_low().unwrap_or(false))
+}
+
+fn link_settings(link: &str) -> [Sysctl; 2] {
+    [Sysctl::forwarding(link), Sysctl::no_arp(link)]
 }

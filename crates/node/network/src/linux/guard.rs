@@ -1,0 +1,61 @@
+//! The table that says who may send what, with or without network policies.
+//!
+//! It is small, so each change replaces all of it in one transaction.
+
+mod rules;
+
+pub(super) use self::rules::Rules;
+use super::journal::Changed;
+use super::programs::Nft;
+use crate::dataplane::DataplaneError;
+
+#[derive(Debug)]
+pub(super) struct Guard {
+    nft: Nft,
+    rules: Rules,
+    /// What the kernel has, if that is known.
+    written: Option<Rules>,
+}
+
+impl Guard {
+    pub(super) const fn new(rules: Rules, nft: Nft) -> Self {
+        Self {
+            nft,
+            rules,
+            written: None,
+        }
+    }
+
+    /// Changes the rules.
+    ///
+    /// # Errors
+    /// What `nft` said. The change is remembered, and the next call or repair writes it.
+    pub(super) async fn change(
+        &mut self,
+        change: impl FnOnce(&mut Rules),
+    ) -> Result<(), DataplaneError> {
+        change(&mut self.rules);
+        if self.written.as_ref() != Some(&self.rules) {
+            self.written = None;
+            self.nft.run(&self.rules.script()).await?;
+            self.written = Some(self.rules.clone());
+        }
+        Ok(())
+    }
+
+    /// Writes the table anew if it is missing or may have been changed. Returns whether that was
+    /// certainly needed.
+    pub(super) async fn repair(&mut self, changed: Changed) -> Result<bool, DataplaneError> {
+        let is_needed =
+            changed == Changed::Yes || !self.nft.tables().await?.contains(&self.rules.table());
+        if is_needed || changed == Changed::Perhaps {
+            self.written = None;
+        }
+        self.change(|_| {}).await.map(|()| is_needed)
+    }
+
+    pub(super) async fn delete(&mut self) -> Result<(), DataplaneError> {
+        self.written = None;
+        self.nft.run(&self.rules.removal()).await
+    }
+}
