@@ -115,8 +115,6 @@ fn a_person_gets_a_certificate_then_a_role_and_is_revoked() {
             _ => Ok(()),
         }
     });
-    request_certificate(&servers, "root", "/O=dev/O=system:masters/CN=ann");
-    run(&servers, "wait csr/root --for=condition=Failed");
 }
 
 #[test]

@@ -29,6 +29,7 @@ use pontoon_world::World;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
+pub(crate) use issuer::subject_of;
 pub(crate) use request::{Granted, OfPod, Wanted};
 
 /// Issues and recognizes tokens.
@@ -220,6 +221,18 @@ impl Accounts {
         let account = found?;
         self.issue(&asked.namespace, &account, &asked.wanted())
             .await
+    }
+
+    /// Whether a `TokenRequest` is for a token that the node's session would give it too.
+    pub(crate) async fn is_for_node(
+        &self,
+        node: &str,
+        namespace: &str,
+        wanted: &Wanted,
+    ) -> Result<bool, VerbError> {
+        let view = self.replica.read().await?;
+        let asked = wanted.of_pod(namespace);
+        Ok(asked.is_some_and(|asked| asked.account(&view, node).is_ok()))
     }
 
     /// The document of OpenID Connect Discovery (section 3) with which others find the keys.

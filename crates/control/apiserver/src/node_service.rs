@@ -12,6 +12,7 @@
 //! - any server reaches any connected node.
 
 mod backups;
+mod claims;
 mod clock;
 mod csi;
 mod events;
@@ -57,6 +58,7 @@ use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use claims::Source;
 pub use liveness::NodeLiveness;
 pub use others::{Alone, Others};
 pub use streams::{ExecOptions, LogOptions, LogStream};

@@ -103,6 +103,13 @@ impl Service {
         {
             request.extensions_mut().insert(shown.clone());
         }
+        if let Some(from) = self.from
+            && request.uri().path() == "/node.v1.Nodes/Session"
+        {
+            request
+                .extensions_mut()
+                .insert(crate::node_service::Source(from));
+        }
         self.services.answer(request).await
     }
 }

@@ -122,14 +122,16 @@ impl ApiServer {
             parts.world.clone(),
             &parts.cluster_domain,
         ));
-        let verbs = Arc::new(Verbs::new(
+        let mut verbs = Verbs::new(
             parts.replica,
             parts.world,
             parts.authorizer,
             parts.plugins,
             addresses,
             parts.planner,
-        ));
+        );
+        verbs.pod_network = parts.pod_cidr.parse().ok();
+        let verbs = Arc::new(verbs);
         let nodes = NodeService::new(
             verbs.clone(),
             accounts.clone(),

@@ -58,6 +58,8 @@ pub struct Verbs {
     pub(crate) authorizer: Arc<dyn Authorizer>,
     pub(crate) plugins: Vec<Arc<dyn Plugin>>,
     pub(crate) addresses: ServiceAddresses,
+    /// Where nodes get their pod ranges.
+    pub(crate) pod_network: Option<ipnet::Ipv4Net>,
     pub(crate) fanout: Fanout,
     /// What nodes have reported of their usage.
     pub(crate) usage: crate::node_service::Readings,
@@ -99,6 +101,7 @@ impl Verbs {
             authorizer,
             plugins,
             addresses,
+            pod_network: None,
             fanout,
             usage: crate::node_service::Readings::default(),
             webhooks: OnceLock::new(),
@@ -142,6 +145,8 @@ impl Verbs {
         request.tag = tag.filter(|_| !dry_run);
         request.trace = pontoon_telemetry::trace::current().unwrap_or_default();
         request.addresses = Some(self.addresses);
+        request.pod_network = self.pod_network;
+        request.subject_of = Some(crate::accounts::subject_of);
         request.audit = Some(crate::audit::annotate);
         if !self.plugins.is_empty() {
             let (plugins, identity) = (self.plugins.clone(), caller.identity.clone());

@@ -13,6 +13,7 @@ pub mod certificates;
 pub(crate) mod escalation;
 pub(crate) mod inherent;
 mod issuer;
+pub mod nodes;
 mod roles;
 mod rule;
 

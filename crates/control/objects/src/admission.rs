@@ -68,7 +68,7 @@ const VALIDATIONS: &[Validation] = &[
     // Namespaces that must stay.
     lifecycle::validate,
     // Rights that depend on what is written.
-    crate::access::inherent::validate,
+    crate::access::nodes::validate,
     crate::access::escalation::validate,
     crate::access::certificates::validate,
     // Growth that a storage class does not allow.

@@ -42,6 +42,9 @@ pub enum Origin {
 pub type Plugin =
     Box<dyn Fn(&Review<'_>, Option<&mut Value>) -> Result<(), VerbError> + Send + Sync>;
 
+/// Gives the user that a certificate request names, or what is wrong with the request.
+pub type SubjectOf = fn(&[u8]) -> Result<User, String>;
+
 /// One request to write, with its time, its random choices and the answers of webhooks.
 pub struct Request {
     /// Who asks.
@@ -62,6 +65,10 @@ pub struct Request {
     pub trace: String,
     /// Where services get their addresses. A request that makes none may lack it.
     pub addresses: Option<ServiceAddresses>,
+    /// Where nodes get their pod ranges. No node has an address there outside its own range.
+    pub pod_network: Option<ipnet::Ipv4Net>,
+    /// Reads whom a certificate request in PEM names. Without it only the signer checks that.
+    pub subject_of: Option<SubjectOf>,
     /// A further step of admission.
     pub plugin: Option<Plugin>,
     /// Takes the key and the value of an annotation for the audit log.
@@ -111,6 +118,8 @@ impl Request {
             fence: None,
             trace: String::new(),
             addresses: None,
+            pod_network: None,
+            subject_of: None,
             plugin: None,
             audit: None,
             brought: BTreeMap::new(),

@@ -17,11 +17,16 @@ fn text(error: impl ToString) -> String {
     error.to_string()
 }
 
+/// The user that a certificate request in PEM names.
+pub(crate) fn subject_of(request: &[u8]) -> Result<User, String> {
+    Ok(user_of(
+        Requested::from_pem(request).map_err(text)?.identity(),
+    ))
+}
+
 impl Issuer for ApiServer {
     fn subject(&self, request: &[u8]) -> Result<User, String> {
-        Ok(user_of(
-            Requested::from_pem(request).map_err(text)?.identity(),
-        ))
+        subject_of(request)
     }
 
     fn certificate(

@@ -31,6 +31,25 @@ pub(crate) struct Wanted {
 }
 
 impl Wanted {
+    /// What a node asks for with this spec. `None` unless it names a pod with its uid, and at most
+    /// one audience.
+    pub(super) fn of_pod(&self, namespace: &str) -> Option<OfPod> {
+        let pod = self.bound_object_ref.as_ref();
+        let pod = pod.filter(|pod| pod.kind.as_deref() == Some("Pod"))?;
+        let audience = match self.audiences.as_deref().unwrap_or_default() {
+            [] => String::new(),
+            [only] => only.clone(),
+            _ => return None,
+        };
+        Some(OfPod {
+            namespace: namespace.to_owned(),
+            name: pod.name.clone()?,
+            uid: pod.uid.clone()?,
+            audience,
+            seconds: self.expiration_seconds.unwrap_or(SECONDS),
+        })
+    }
+
     /// A token that lasts as long as a Secret.
     pub(super) fn of_secret(name: &str) -> Self {
         Self {

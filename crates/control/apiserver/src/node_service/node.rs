@@ -1,10 +1,11 @@
 //! A session's own Node object: made or refreshed by Hello, its conditions by heartbeats.
 
+use super::claims::{Source, first_form};
 use super::resources::with_extended;
 use super::{Inner, core_target};
 use crate::error::VerbError;
 use crate::request::Target;
-use crate::verbs::{fit_to_target, timestamp};
+use crate::verbs::timestamp;
 use pontoon_api::{Part, admission};
 use pontoon_objects::{Draft, Drafted, Start, Stop};
 use pontoon_state::Key;
@@ -26,22 +27,28 @@ impl Inner {
     ///
     /// # Errors
     /// 400 or 422 when the description is not a Node, 503 when nothing can be written.
-    pub(super) async fn register(&self, name: &str, sent: &Value) -> Result<String, VerbError> {
+    pub(super) async fn register(
+        &self,
+        name: &str,
+        source: Option<Source>,
+        sent: &Value,
+    ) -> Result<String, VerbError> {
         let target = core_target("nodes", "", name);
         let writer = self.verbs.writer();
         let written = writer.write(self.own_request(), Start::Newest, |draft| {
             if draft.view.get(&target.key()).is_none() {
-                return self.new_node(draft, &target, sent);
+                return self.new_node(draft, &target, source, sent);
             }
             let current = draft.current(&target)?;
             let mut node = current.value.clone();
-            refresh(&mut node, sent);
             if range_of(&node).is_empty() {
                 let range =
                     self.ranges
                         .claim(draft.view, name, range_of(sent), &mut draft.transaction)?;
                 give_range(&mut node, &range);
             }
+            let taken = self.permitted((draft.view, draft.request), (name, source), sent, &node);
+            refresh(&mut node, &taken);
             Ok(draft.amend(&target, &current, checked(&target, node, &current.value)?)?)
         });
         Ok(range_of(&written.await?.result.object).to_owned())
@@ -51,6 +58,7 @@ impl Inner {
         &self,
         draft: &mut Draft<'_>,
         target: &Target,
+        source: Option<Source>,
         sent: &Value,
     ) -> Result<Drafted, Stop> {
         let range = self.ranges.claim(
@@ -59,13 +67,12 @@ impl Inner {
             range_of(sent),
             &mut draft.transaction,
         )?;
-        let mut body = sent.clone();
-        fit_to_target(target, &mut body)?;
-        body["metadata"]["name"] = json!(target.name);
-        draft.create_amended(target, body, |mut node| {
+        let context = (draft.view, draft.request);
+        draft.create_amended(target, first_form(&target.name, sent), |mut node| {
             give_range(&mut node, &range);
             // Creation clears status, as for any object; what the agent measured comes right back.
-            refresh(&mut node, sent);
+            let taken = self.permitted(context, (&target.name, source), sent, &node);
+            refresh(&mut node, &taken);
             if is_ready(&node) {
                 untaint(&mut node);
             }

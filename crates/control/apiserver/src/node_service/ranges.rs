@@ -9,7 +9,7 @@ use crate::verbs::encoded;
 use pontoon_api::claim;
 use pontoon_state::{Key, Precondition, Transaction, View, Write};
 use serde_json::json;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Bits of a node's range: 254 pods, more than Kubernetes' 110.
@@ -54,15 +54,6 @@ impl PodRanges {
             "{}/{NODE_PREFIX}",
             Ipv4Addr::from(self.first + (index << (32 - NODE_PREFIX)))
         )
-    }
-
-    /// The range that an address is in, if it is in the pods' network.
-    pub(super) fn containing(&self, address: &str) -> Option<String> {
-        let IpAddr::V4(address) = address.parse::<IpAddr>().ok()?.to_canonical() else {
-            return None;
-        };
-        let index = u32::from(address).checked_sub(self.first)? >> (32 - NODE_PREFIX);
-        (index < self.count).then(|| self.range(index))
     }
 
     /// A range's index, if it is one of ours.

@@ -1,8 +1,7 @@
 //! What agents say of their pods: each report one conditional status update, many of them in one transaction.
 
 use super::pod_conditions;
-use super::ranges::PodRanges;
-use super::trust::Addresses;
+use super::trust::{keep_stored, restrict_addresses};
 use super::{Inner, core_target};
 use crate::error::VerbError;
 use crate::limits::REPORTS_PER_TRANSACTION;
@@ -14,12 +13,14 @@ use pontoon_state::{Key, Object, View};
 use pontoon_wire::node::v1::PodReport;
 use serde_json::{Value, json};
 
-/// Members of a pod's status that others write: kept when a report does not have them.
-const OTHERS: [&str; 4] = [
-    "qosClass",
+/// Members of a pod's status that are kept when a report does not have them.
+const LASTING: [&str; 2] = ["qosClass", "startTime"];
+
+/// Members that only others write.
+const OTHERS: [&str; 3] = [
     "nominatedNodeName",
-    "startTime",
     "resourceClaimStatuses",
+    "extendedResourceClaimStatus",
 ];
 
 impl Inner {
@@ -48,7 +49,7 @@ impl Inner {
         let writer = self.verbs.writer();
         let written = writer.write(self.own_request(), Start::Newest, |draft| {
             for report in reports {
-                if let Err(error) = plan(draft, &self.ranges, node, report) {
+                if let Err(error) = plan(draft, node, report) {
                     tracing::warn!(node, pod = report.name, namespace = report.namespace, %error, "a pod report is dropped");
                 }
             }
@@ -64,12 +65,7 @@ fn subject<'a>(view: &'a View, node: &str, report: &PodReport) -> Option<&'a Obj
     (*pod.meta.uid == *report.uid && pod.meta.node.as_deref() == Some(node)).then_some(pod.as_ref())
 }
 
-fn plan(
-    draft: &mut Draft<'_>,
-    ranges: &PodRanges,
-    node: &str,
-    report: &PodReport,
-) -> Result<(), VerbError> {
+fn plan(draft: &mut Draft<'_>, node: &str, report: &PodReport) -> Result<(), VerbError> {
     let Some(pod) = subject(draft.view, node, report) else {
         return Ok(());
     };
@@ -79,12 +75,7 @@ fn plan(
         return Ok(());
     }
     let target = core_target("pods", &report.namespace, &report.name).part("status");
-    let addresses = Addresses {
-        ranges,
-        view: draft.view,
-        node,
-    };
-    let object = reported(&target, &current.value, report, &addresses)?;
+    let object = reported(&target, &current.value, report, (draft.view, node))?;
     if object != current.value {
         draft.amend(&target, &current, object)?;
     }
@@ -96,7 +87,7 @@ fn reported(
     target: &Target,
     stored: &Value,
     report: &PodReport,
-    addresses: &Addresses<'_>,
+    (view, node): (&View, &str),
 ) -> Result<Value, VerbError> {
     let mut object = stored.clone();
     if !report.status.is_empty() {
@@ -105,8 +96,11 @@ fn reported(
         if !status.is_object() {
             return Err(VerbError::BadRequest("a status must be an object".into()));
         }
-        addresses.restrict(&mut status, &stored["status"]);
+        restrict_addresses(view, node, &mut status, &stored["status"]);
         for member in OTHERS {
+            keep_stored(&mut status, &stored["status"], member);
+        }
+        for member in LASTING {
             if status.get(member).is_none_or(Value::is_null)
                 && let Some(value) = stored["status"].get(member)
             {

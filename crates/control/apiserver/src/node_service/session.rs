@@ -61,6 +61,7 @@ impl Nodes for NodeService {
         request: Request<Streaming<wire::Up>>,
     ) -> Result<Response<Self::SessionStream>, Status> {
         let node = node_of(&request)?;
+        let source = request.extensions().get::<super::Source>().copied();
         let mut up = request.into_inner();
         let hello = tokio::time::timeout(TUNNEL_OPEN, up.message())
             .await
@@ -82,7 +83,7 @@ impl Nodes for NodeService {
                 "this server does not reach the cluster's leader",
             ));
         }
-        let pod_cidr = self.inner.register(&node, &sent).await?;
+        let pod_cidr = self.inner.register(&node, source, &sent).await?;
         let (sender, receiver) = mpsc::channel(SESSION_MESSAGES);
         let welcome = self.inner.welcome(pod_cidr);
         sender

@@ -1,15 +1,17 @@
 //! What is believed of a node. Nothing that it says may change the pods of other nodes or speak for them.
 
-use super::ranges::{PodRanges, claim_key};
+use pontoon_objects::access::nodes::addresses::foreign_to_pods;
 use pontoon_state::{Key, View};
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// Whether an event is about the node, about one of its pods, or about a claim in their namespaces.
 pub(super) fn may_tell(view: &View, node: &str, event: &[u8]) -> bool {
     let event: Value = serde_json::from_slice(event).unwrap_or_default();
     let about = |member: &str| event["involvedObject"][member].as_str().unwrap_or_default();
     match about("kind") {
-        "Node" => about("name") == node,
+        // The namespace says where the event is stored.
+        "Node" => about("name") == node && matches!(about("namespace"), "" | "default"),
         // The last events of a pod may come after its removal.
         "Pod" => view
             .get(&Key::new("pods", about("namespace"), about("name")))
@@ -23,45 +25,29 @@ pub(super) fn may_tell(view: &View, node: &str, event: &[u8]) -> bool {
     }
 }
 
-/// The addresses that the pods of one node may have. Services and network policies go by them.
-pub(super) struct Addresses<'a> {
-    pub(super) ranges: &'a PodRanges,
-    pub(super) view: &'a View,
-    pub(super) node: &'a str,
-}
-
-impl Addresses<'_> {
-    /// Takes the addresses out of a reported status if a new one is from another range of the pod network.
-    pub(super) fn restrict(&self, status: &mut Value, stored: &Value) {
-        let listed = status["podIPs"]
-            .as_array()
-            .into_iter()
-            .flatten()
-            .map(|entry| &entry["ip"]);
-        let is_foreign = listed
-            .chain([&status["podIP"]])
-            .filter(|address| **address != stored["podIP"])
-            .filter_map(|address| self.ranges.containing(address.as_str()?))
-            .any(|range| !self.is_own(&range));
-        if is_foreign && let Some(status) = status.as_object_mut() {
-            tracing::warn!(
-                node = self.node,
-                "a pod's address is outside its node's range and is dropped"
-            );
-            status.remove("podIP");
-            status.remove("podIPs");
+/// Puts the stored addresses back into a reported status where a new one is not the node's to give.
+/// Services and network policies go by them.
+pub(super) fn restrict_addresses(view: &View, node: &str, status: &mut Value, stored: &Value) {
+    let foreign = foreign_to_pods(view, node, status, stored).into_iter();
+    let fields: BTreeSet<&str> = foreign.map(|(field, _)| field).collect();
+    for field in fields {
+        tracing::warn!(
+            node,
+            field,
+            "a pod's address is not its node's to give, and is dropped"
+        );
+        for member in [field, &format!("{field}s")] {
+            keep_stored(status, stored, member);
         }
     }
+}
 
-    fn is_own(&self, range: &str) -> bool {
-        // The claim is small, and outlives a Node that was deleted. Other programs give ranges without one.
-        let value = |key: Key| {
-            self.view
-                .get(&key)
-                .and_then(|object| object.value().ok())
-                .unwrap_or_default()
+/// Gives a member of a reported status its stored value, or none.
+pub(super) fn keep_stored(status: &mut Value, stored: &Value, member: &str) {
+    if let Some(status) = status.as_object_mut() {
+        match stored.get(member) {
+            Some(value) => status.insert(member.to_owned(), value.clone()),
+            None => status.remove(member),
         };
-        value(claim_key(range))["node"] == self.node
-            || value(Key::new("nodes", "", self.node))["spec"]["podCIDR"] == range
     }
 }

@@ -76,6 +76,16 @@ pub(super) async fn issue(
     })?;
     let wanted = wanted.unwrap_or_default();
     let (namespace, name) = (&target.namespace, &target.name);
+    if let Some(node) = asked.caller.identity.node()
+        && !server
+            .accounts
+            .is_for_node(node.as_str(), namespace, &wanted)
+            .await?
+    {
+        return Err(target.forbidden(
+            "a node gets only tokens that are bound to one of its pods by name and uid, as a volume of that pod asks for them",
+        ));
+    }
     let granted = server.accounts.issue(namespace, name, &wanted).await?;
     Ok(granted.answer(&wanted))
 }

@@ -28,22 +28,33 @@ pub struct Agent {
     welcome: wire::Welcome,
 }
 
-fn node(name: &str) -> Value {
+pub fn node(name: &str) -> Value {
+    // n1 has 192.0.2.10, and each other node an address of its own.
+    let host = name
+        .bytes()
+        .last()
+        .unwrap()
+        .wrapping_sub(b'1')
+        .wrapping_add(10);
     json!({
         "apiVersion": "v1", "kind": "Node",
         "metadata": {"name": name, "labels": {"kubernetes.io/hostname": name}},
         "status": {
             "capacity": {"cpu": "2", "memory": "1Gi", "pods": "110"}, "allocatable": {"cpu": "2", "memory": "1Gi", "pods": "110"},
-            "addresses": [{"type": "InternalIP", "address": "192.0.2.10"}],
+            "addresses": [{"type": "InternalIP", "address": format!("192.0.2.{host}")}],
             "conditions": [{"type": "Ready", "status": "True", "reason": "AgentReady", "message": "", "lastHeartbeatTime": null, "lastTransitionTime": null}],
         },
     })
 }
 
 fn hello(name: &str) -> wire::Up {
+    hello_of(name, &node(name))
+}
+
+fn hello_of(name: &str, node: &Value) -> wire::Up {
     let hello = wire::Hello {
         node_name: name.into(),
-        node: node(name).to_string().into(),
+        node: node.to_string().into(),
         handlers: vec!["process".into()],
         routes: true,
         settles: true,
@@ -61,9 +72,17 @@ impl Agent {
     }
 
     pub async fn try_start(server: &Arc<ApiServer>, name: &str) -> Result<Self, tonic::Status> {
+        Self::describing(server, name, &node(name)).await
+    }
+
+    pub async fn describing(
+        server: &Arc<ApiServer>,
+        name: &str,
+        node: &Value,
+    ) -> Result<Self, tonic::Status> {
         let mut nodes = NodesClient::new(channel(server.clone(), Some(agent(name))));
         let (up, receiver) = mpsc::channel(16);
-        up.send(hello(name)).await.unwrap();
+        up.send(hello_of(name, node)).await.unwrap();
         let answer = nodes.session(ReceiverStream::new(receiver)).await?;
         let mut down = answer.into_inner();
         let Some(Down::Welcome(welcome)) = down.message().await?.unwrap().message else {
@@ -130,12 +149,12 @@ impl Agent {
         }
     }
 
-    async fn report(&mut self, pod: &Value, status: Value, removed: bool) {
+    pub async fn report(&mut self, pod: &Value, status: Value, removed: bool) {
         let report = Self::report_of(pod, status, removed);
         self.up.send(report).await.unwrap();
     }
 
-    async fn acked(&mut self) {
+    pub async fn acked(&mut self) {
         loop {
             if let Down::StatusAck(ack) = self.next().await {
                 assert_eq!(ack.sequence, 7);

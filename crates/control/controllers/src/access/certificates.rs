@@ -9,7 +9,7 @@ use pontoon_api::Part;
 use pontoon_objects::User;
 use pontoon_objects::access::{
     Access, CLUSTER_BINDINGS, CLUSTER_ROLES, Issuer, Request,
-    certificates::{GROUP, PLURAL},
+    certificates::{FOR_NODES, FOR_USERS, GROUP, PLURAL, objection},
 };
 use pontoon_objects::json::items;
 use pontoon_state::{Change, Key, View};
@@ -18,8 +18,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 const REQUESTS: &str = "certificatesigningrequests.certificates.k8s.io";
-const FOR_USERS: &str = "kubernetes.io/kube-apiserver-client";
-const FOR_NODES: &str = "kubernetes.io/kube-apiserver-client-kubelet";
 const USAGES: [&str; 3] = ["client auth", "digital signature", "key encipherment"];
 
 /// How long a request is kept after its last condition, when it is settled and when not. These are
@@ -87,7 +85,7 @@ impl CertificateSigner {
         let pem = BASE64_STANDARD
             .decode(spec["request"].as_str().unwrap_or(""))
             .unwrap_or_default();
-        let subject = self.subject(&spec, &pem);
+        let subject = self.subject(view, &spec, &pem);
         if !approved {
             if !subject
                 .as_ref()
@@ -109,7 +107,7 @@ impl CertificateSigner {
     }
 
     /// Whose certificate it would be, if the signer signs such a request.
-    fn subject(&self, spec: &Value, pem: &[u8]) -> Result<User, String> {
+    fn subject(&self, view: &View, spec: &Value, pem: &[u8]) -> Result<User, String> {
         let usages: Vec<&str> = items(&spec["usages"]).filter_map(Value::as_str).collect();
         if !usages.contains(&USAGES[0]) || usages.iter().any(|usage| !USAGES.contains(usage)) {
             return Err(format!(
@@ -120,8 +118,10 @@ impl CertificateSigner {
             .0
             .subject(pem)
             .map_err(|why| format!("spec.request: {why}"))?;
-        if user.in_group("system:masters") {
-            return Err("spec.request: no certificate is signed for system:masters: bind the role cluster-admin".into());
+        // Admission has asked the same, unless the request is older than this rule or than its node.
+        let signer = spec["signerName"].as_str().unwrap_or("");
+        if let Some(why) = objection(view, signer, &requester(spec), &user) {
+            return Err(format!("spec.request: {why}"));
         }
         let is_node = user.name.starts_with("system:node:")
             && user.groups == ["system:nodes", "system:authenticated"];
@@ -134,12 +134,16 @@ impl CertificateSigner {
     }
 }
 
-fn is_entitled(view: &View, spec: &Value, node: &User) -> bool {
-    let requester = User {
+fn requester(spec: &Value) -> User {
+    User {
         name: spec["username"].as_str().unwrap_or("").to_owned(),
         groups: serde_json::from_value(spec["groups"].clone()).unwrap_or_default(),
         ..User::default()
-    };
+    }
+}
+
+fn is_entitled(view: &View, spec: &Value, node: &User) -> bool {
+    let requester = requester(spec);
     let may = |subresource| {
         let request = Request {
             verb: "create",

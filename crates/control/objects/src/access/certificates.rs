@@ -1,17 +1,85 @@
 //! The steps of admission for a CertificateSigningRequest: who asked, who approves, who signs.
 
+use super::inherent::node_of;
 use super::{Access, Request};
 use crate::json::{items, timestamp};
-use crate::{Origin, Review, Stop};
+use crate::{Origin, Review, Stop, User};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
+use pontoon_state::{Key, View};
 use serde_json::{Value, json};
 
 /// The API group of the requests.
 pub const GROUP: &str = "certificates.k8s.io";
 /// Their plural.
 pub const PLURAL: &str = "certificatesigningrequests";
+
+/// The signer of users' certificates.
+pub const FOR_USERS: &str = "kubernetes.io/kube-apiserver-client";
+/// The signer of nodes' certificates.
+pub const FOR_NODES: &str = "kubernetes.io/kube-apiserver-client-kubelet";
+const FOR_NODE_SERVERS: &str = "kubernetes.io/kubelet-serving";
+
+/// The names under which servers write, and show themselves to clients and extensions.
+const SERVERS: [&str; 4] = [
+    "system:apiserver",
+    "system:kube-aggregator",
+    "front-proxy-client",
+    "pontoon-server",
+];
+
+/// Why a signer of the cluster gives the requester no certificate of this subject, whoever approves.
+#[must_use]
+pub fn objection(view: &View, signer: &str, requester: &User, subject: &User) -> Option<String> {
+    if subject.in_group("system:masters") {
+        return Some(
+            "no certificate is signed for system:masters: bind the role cluster-admin".into(),
+        );
+    }
+    if SERVERS.contains(&subject.name.as_str()) || subject.name.ends_with(".pontoon.alt") {
+        return Some(format!("{:?} is a name of the servers", subject.name));
+    }
+    let Some(node) = subject.name.strip_prefix("system:node:") else {
+        let why = "only a subject with CN=system:node:NAME may be in system:nodes";
+        return subject.in_group("system:nodes").then(|| why.into());
+    };
+    // Whoever may bootstrap nodes brings new ones, and gets none that has pods.
+    let is_new = signer == FOR_NODES
+        && node_of(requester).is_none()
+        && view.get(&Key::new("nodes", "", node)).is_none();
+    let may = is_new || requester.name == subject.name || requester.in_group("system:masters");
+    (!may).then(|| {
+        format!("only node {node:?} and members of system:masters may ask for its certificate")
+    })
+}
+
+/// Refuses a new request for its subject: Kubernetes' CertificateSubjectRestriction, and the part
+/// of NodeRestriction about requests.
+fn check_subject(review: &Review<'_>, spec: &Value) -> Result<(), Stop> {
+    let signer = spec["signerName"].as_str().unwrap_or("");
+    let Some(subject_of) = review.request.subject_of else {
+        return Ok(());
+    };
+    let pem = BASE64_STANDARD.decode(spec["request"].as_str().unwrap_or(""));
+    let subject = || subject_of(pem.as_deref().unwrap_or_default()).ok();
+    let why = if node_of(review.user).is_some()
+        && [FOR_NODES, FOR_NODE_SERVERS].contains(&signer)
+        && subject().is_none_or(|subject| subject.name != review.user.name)
+    {
+        Some(format!(
+            "a node may ask {signer} only for CN={}",
+            review.user.name
+        ))
+    } else if [FOR_USERS, FOR_NODES].contains(&signer) {
+        // The signer fails a request that cannot be read.
+        subject().and_then(|subject| objection(review.view, signer, review.user, &subject))
+    } else {
+        None
+    };
+    why.map_or(Ok(()), |why| Err(review.target.forbidden(why).into()))
+}
 
 /// Writes the requester into a new request, and the time into conditions that have none.
 pub(crate) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
@@ -49,6 +117,9 @@ pub(crate) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop
 
 /// Only `approval` decides, only `status` takes the certificate, and each needs a right for the signer.
 pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    if let Some(new) = object.filter(|_| review.creates(GROUP, PLURAL)) {
+        return check_subject(review, &new["spec"]);
+    }
     let target = review.target;
     let concerns = target.is(GROUP, PLURAL) && review.request.origin == Origin::Client;
     let Some((new, old)) = object.zip(review.old).filter(|_| concerns) else {

@@ -1,9 +1,8 @@
 //! Rights that need no role: those of administrators, of nodes, and of a pod to its own object.
 
-use super::{Access, Request, certificates};
-use crate::{Origin, Review, Stop, User};
-use pontoon_state::{Key, View};
-use serde_json::Value;
+use super::{Request, certificates, nodes};
+use crate::User;
+use pontoon_state::View;
 
 /// Where a token says which pod has it.
 pub(crate) const POD: &str = "authentication.kubernetes.io/pod-name";
@@ -62,9 +61,7 @@ fn node_may(view: &View, node: &str, request: &Request<'_>) -> bool {
     matches!(request.subresource, "" | "status")
         && match (request.group, request.resource) {
             ("", "nodes") => own && (reads || matches!(verb, "create" | "update" | "patch")),
-            ("", "pods") if verb == "get" => view
-                .get(&Key::new("pods", namespace, name))
-                .is_some_and(|pod| pod.meta.node.as_deref() == Some(node)),
+            ("", "pods") if verb == "get" => nodes::has_pod(view, node, namespace, name),
             ("", "pods") => reads && request.node == node,
             (COORDINATION, "leases") => own && namespace == "kube-node-lease",
             (certificates::GROUP, certificates::PLURAL) => reads || verb == "create",
@@ -73,37 +70,4 @@ fn node_may(view: &View, node: &str, request: &Request<'_>) -> bool {
             | ("node.k8s.io", "runtimeclasses") => reads,
             _ => false,
         }
-}
-
-/// The step of admission: a node creates only the Node and the Lease of its own name. It does not
-/// choose its pod range, to which all nodes route, and does not lift its taints or its cordon.
-pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
-    if let Some(node) = object
-        && review.target.is("", "nodes")
-        && node_of(review.user).is_some()
-    {
-        let fixed: &[&str] = match review.old {
-            None => &["podCIDR", "podCIDRs"],
-            Some(_) => &["podCIDR", "podCIDRs", "taints", "unschedulable"],
-        };
-        let old = review.old.unwrap_or(&Value::Null);
-        if let Some(field) = fixed
-            .iter()
-            .find(|field| node["spec"][field] != old["spec"][field])
-        {
-            return Err(review
-                .target
-                .forbidden(format!("a node may not set its own spec.{field}"))
-                .into());
-        }
-    }
-    let concerns = review.creates("", "nodes") || review.creates(COORDINATION, "leases");
-    if !concerns || review.request.origin != Origin::Client || node_of(review.user).is_none() {
-        return Ok(());
-    }
-    let decided =
-        Access::of(review.view).decide(review.user, &Request::of("create", review.target));
-    decided
-        .map(drop)
-        .map_err(|why| review.target.forbidden(why).into())
 }

@@ -7,7 +7,9 @@ use crate::request::Target;
 use pontoon_api::kinds;
 use pontoon_api::validation::format;
 use pontoon_csi::notes::{Pairs, Registration};
+use pontoon_objects::access::nodes::labels;
 use pontoon_objects::{Draft, Start, Stop};
+use pontoon_state::View;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -29,7 +31,7 @@ impl Inner {
             let mut node = current.value.clone();
             let (mut entries, mut ids, mut refusals) = (Vec::new(), Pairs::new(), Pairs::new());
             for driver in drivers {
-                if let Some(why) = objection(driver, &node) {
+                if let Some(why) = objection(draft.view, driver, &node) {
                     refusals.insert(driver.name.clone(), why);
                 } else if ids
                     .insert(driver.name.clone(), driver.node_id.clone())
@@ -99,19 +101,14 @@ fn entry(driver: &Registration) -> Value {
     entry
 }
 
-fn objection(driver: &Registration, node: &Value) -> Option<String> {
+fn objection(view: &View, driver: &Registration, node: &Value) -> Option<String> {
     let name = node["metadata"]["name"].as_str()?;
     let target = csi_node(name);
     if let Err(refusal) = target.kind.create(listing(name, &[entry(driver)])) {
         return Some(target.refused(refusal).to_string());
     }
     driver.topology.iter().find_map(|(label, value)| {
-        let is_reserved = [
-            "node-restriction.kubernetes.io/",
-            "node-role.kubernetes.io/",
-        ]
-        .iter()
-        .any(|prefix| label.contains(prefix));
+        let is_reserved = !labels::may_set(view, name, label, &json!(value));
         let why = match node["metadata"]["labels"][label].as_str() {
             Some(present) if present == value => return None,
             Some(present) => format!("the node has this label with the value {present:?}"),

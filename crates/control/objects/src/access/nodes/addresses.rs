@@ -1,0 +1,174 @@
+//! The addresses that a node may report for itself and for its pods. Routes, services and network
+//! policies go by them, so a false one draws the traffic of others.
+
+use super::labels::is_other_node;
+use crate::Request;
+use crate::json::items;
+use ipnet::{IpNet, Ipv4Net};
+use pontoon_state::records::{self, Wish};
+use pontoon_state::{Key, Object, View};
+use serde_json::Value;
+use std::net::{IpAddr, SocketAddr};
+
+/// More addresses than a machine reports. Each new one is looked for among all nodes and services.
+const ADDRESSES: usize = 64;
+
+/// A node that says which addresses it has.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Claimant<'a> {
+    view: &'a View,
+    node: &'a str,
+    stored: &'a Value,
+    pod_network: Option<Ipv4Net>,
+    services: Option<Ipv4Net>,
+    /// Addresses that its connection shows to be its machine's. It may share these with a server
+    /// or a node on the same machine, and take them from a node that had them before.
+    pub proven: Vec<IpAddr>,
+}
+
+impl<'a> Claimant<'a> {
+    /// `stored` is its Node before the change, with the pod range.
+    #[must_use]
+    pub fn of(view: &'a View, request: &Request, node: &'a str, stored: &'a Value) -> Self {
+        Self {
+            view,
+            node,
+            stored,
+            pod_network: request.pod_network,
+            services: request.addresses.and_then(|it| it.cidr().parse().ok()),
+            proven: Vec::new(),
+        }
+    }
+
+    /// The entries of `status.addresses` that it may have, and a phrase for each of the others.
+    #[must_use]
+    pub fn sift(&self, claimed: &Value) -> (Vec<Value>, Vec<String>) {
+        let (mut kept, mut refusals) = (Vec::new(), Vec::new());
+        if items(claimed).len() > ADDRESSES {
+            refusals.push(format!("more than {ADDRESSES} addresses"));
+        }
+        for entry in items(claimed).take(ADDRESSES) {
+            let is_old = items(&self.stored["status"]["addresses"]).any(|old| old == entry);
+            match self.objection(entry, is_old) {
+                None => kept.push(entry.clone()),
+                Some(why) => refusals.push(format!("the address {}, {why}", entry["address"])),
+            }
+        }
+        (kept, refusals)
+    }
+
+    fn objection(&self, entry: &Value, is_old: bool) -> Option<String> {
+        if is_old {
+            return None;
+        }
+        let text = entry["address"].as_str().unwrap_or_default();
+        // One spelling for each address lets the search below compare texts.
+        let address = text.parse::<IpAddr>().ok();
+        match address.filter(|ip| ip.to_canonical().to_string() == text) {
+            Some(address) => self.holder(address).map(|it| format!("which is {it}")),
+            None if address.is_some() || entry["type"].as_str()?.ends_with("IP") => {
+                Some("which is not an IP address in its shortest form".into())
+            }
+            None => is_other_node(self.view, self.node, text)
+                .then(|| "which is the name of another node".into()),
+        }
+    }
+
+    /// Whose address it is, if not this node's.
+    fn holder(&self, address: IpAddr) -> Option<String> {
+        // A node that nobody reaches has one of these.
+        if address.is_loopback() || in_pod_range(self.stored, address) {
+            return None;
+        }
+        let is_in =
+            |range: Option<Ipv4Net>| range.is_some_and(|it| IpNet::V4(it).contains(&address));
+        if is_in(self.pod_network) {
+            return Some("in the range of pods".into());
+        }
+        if is_in(self.services) {
+            return Some("in the range of services".into());
+        }
+        if self.proven.contains(&address) {
+            return None;
+        }
+        let mut members = records::members(self.view).into_iter();
+        if let Some((id, _)) = members.find(|(_, member)| {
+            member.wish != Wish::Removed && hosts(member).any(|host| host == address)
+        }) {
+            return Some(format!("that of server {id}"));
+        }
+        let text = address.to_string();
+        let has = |list: &Value, member: &str| items(list).any(|entry| entry[member] == text);
+        let of_node = |node: &Value| has(&node["status"]["addresses"], "address");
+        let of_service = |service: &Value| {
+            has(&service["status"]["loadBalancer"]["ingress"], "ip")
+                || ["externalIPs", "clusterIPs"]
+                    .iter()
+                    .any(|list| items(&service["spec"][list]).any(|ip| *ip == text))
+        };
+        let node = self.find("nodes", &text, &of_node);
+        node.map(|node| format!("that of node {}", node.key.name))
+            .or_else(|| {
+                let service = self.find("services", &text, &of_service);
+                service.map(|_| "that of a service".into())
+            })
+    }
+
+    /// A search for the text spares decoding all other objects.
+    fn find(&self, resource: &str, text: &str, has: &dyn Fn(&Value) -> bool) -> Option<&Object> {
+        let quoted = format!("\"{text}\"");
+        let finder = memchr::memmem::Finder::new(&quoted);
+        let own = Key::new("nodes", "", self.node);
+        self.view
+            .list(resource, None)
+            .map(AsRef::as_ref)
+            .find(|object: &&Object| {
+                finder.find(&object.json).is_some()
+                    && object.key != own
+                    && object.value().is_ok_and(|value| has(&value))
+            })
+    }
+}
+
+/// The IP addresses at which a server is reached.
+pub fn hosts(member: &records::Member) -> impl Iterator<Item = IpAddr> + '_ {
+    let both = [&member.api_address, &member.peer_address].into_iter();
+    both.filter_map(|address| Some(address.parse::<SocketAddr>().ok()?.ip()))
+}
+
+/// The new addresses in a pod's status that are neither its node's nor in that node's range, each
+/// with its field: `podIP` or `hostIP`.
+#[must_use]
+pub fn foreign_to_pods<'a>(
+    view: &View,
+    node: &str,
+    status: &'a Value,
+    stored: &Value,
+) -> Vec<(&'static str, &'a Value)> {
+    let mut new = Vec::new();
+    for (one, list) in [("podIP", "podIPs"), ("hostIP", "hostIPs")] {
+        let listed = items(&status[list]).map(|entry| &entry["ip"]);
+        let all = listed.chain([&status[one]]);
+        let is_new =
+            |address: &&Value| !address.is_null() && **address != "" && **address != stored[one];
+        new.extend(all.filter(is_new).map(|address| (one, address)));
+    }
+    if new.is_empty() {
+        return new;
+    }
+    let node = view.get(&Key::new("nodes", "", node));
+    let node = node.and_then(|node| node.value().ok()).unwrap_or_default();
+    new.retain(|(_, address)| {
+        let parsed = address.as_str().and_then(|text| text.parse().ok());
+        !parsed.is_some_and(|address| in_pod_range(&node, address))
+            && !items(&node["status"]["addresses"]).any(|own| own["address"] == **address)
+    });
+    new
+}
+
+fn in_pod_range(node: &Value, address: IpAddr) -> bool {
+    let ranges = items(&node["spec"]["podCIDRs"]).chain([&node["spec"]["podCIDR"]]);
+    let mut ranges = ranges.filter_map(|range| range.as_str()?.parse::<IpNet>().ok());
+    ranges.any(|range| range.contains(&address))
+}
