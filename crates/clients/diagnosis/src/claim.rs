@@ -212,7 +212,7 @@ fn place(look: &Look<'_>, story: Story, claim: &Value) -> Story {
             .but(format!("has its data on node {name}, which does not exist."))
             .because(format!("Let the machine join again as {name}. To begin with an empty volume, delete the claim and its pods.")),
         Some(Some(found)) if let Some(fault) = down(found) => story
-            .but(format!("has its data on node {name}, which is not ready."))
+            .but(format!("has its data on node {name}, which is not available."))
             .because(format!("Node {}", node::told(found, &fault)))
             .next(verb("why", found))
             .caused_by(found),

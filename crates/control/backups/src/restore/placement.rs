@@ -2,12 +2,15 @@
 //!
 //! Volumes that were on one node stay together, and those of different nodes stay apart while there
 //! are enough nodes. So pods with several claims still fit, and replicas do not share a disk.
+//! The first volume of a node goes where all of that node's volumes have room, or lack the least.
 
+use crate::claims;
 use crate::limits::JOINS_SETTLE_SECONDS;
 use crate::records::{Purpose, Restore};
 use crate::schedule::has_passed;
 use k8s_openapi::api::core::v1::{Node, Pod, Taint};
 use pontoon_api::volume::{VOLUMES, local};
+use pontoon_objects::volumes::left_on;
 use pontoon_scheduler::suitability::{NodeRules, Suitability};
 use pontoon_state::{Object, View};
 use std::collections::{BTreeSet, HashMap};
@@ -17,12 +20,16 @@ struct Candidate {
     object: Arc<Object>,
     taints: Vec<Taint>,
     volumes: usize,
+    /// The bytes that further volumes may reserve. `None` if the node reserves nothing.
+    room: Option<i64>,
 }
 
 pub(super) struct Placement {
     candidates: Vec<Candidate>,
     /// Where the volumes of each former node go.
     heirs: HashMap<String, Vec<String>>,
+    /// The bytes that the volumes of each former node will reserve, of those without a place.
+    homeless: HashMap<String, i64>,
     /// Whether no node has joined lately.
     is_settled: bool,
 }
@@ -37,6 +44,7 @@ impl Placement {
         let mut placement = Self {
             candidates: Vec::new(),
             heirs: HashMap::new(),
+            homeless: HashMap::new(),
             is_settled: true,
         };
         for object in view.list("nodes", None) {
@@ -54,6 +62,7 @@ impl Placement {
                     object: object.clone(),
                     taints: spec.taints.unwrap_or_default(),
                     volumes: view.labelled(VOLUMES, None, local::NODE, name).count(),
+                    room: left_on(view, name),
                 });
             }
         }
@@ -67,6 +76,14 @@ impl Placement {
         for (former, node) in moved.collect::<BTreeSet<_>>() {
             let heirs = placement.heirs.entry(former.clone()).or_default();
             heirs.push(node.clone());
+        }
+        for (_, restore) in restores {
+            let node = restore.node.as_ref();
+            if node.is_none_or(|node| view.get(&claims::node_key(node)).is_none()) {
+                let bytes = placement.homeless.entry(restore.former_node.clone());
+                let bytes = bytes.or_default();
+                *bytes = bytes.saturating_add(reserved(restore));
+            }
         }
         placement
     }
@@ -89,10 +106,12 @@ impl Placement {
                 |rule: &NodeRules| rule.judge(name, labels, &it.taints) == Suitability::Suited;
             is_open && rules.iter().all(suits)
         });
+        let wanted = self.homeless.get(former).copied().unwrap_or(0);
         let best = suited.min_by_key(|it| {
             let name = &*it.object.key.name;
             let heir = heirs.iter().position(|heir| heir == name);
-            (name != former, heir.unwrap_or(usize::MAX), it.volumes)
+            let lack = (it.room).map_or(0, |room| wanted.saturating_sub(room.max(0)).max(0));
+            (name != former, heir.unwrap_or(usize::MAX), lack, it.volumes)
         });
         let Some(best) = best else {
             return Err("no connected node suits its pods and keeps local volumes".into());
@@ -107,7 +126,18 @@ impl Placement {
             heirs.push(name.clone());
         }
         best.volumes += 1;
+        let wanted = self.homeless.remove(former).unwrap_or(0);
+        best.room = best.room.map(|room| room.saturating_sub(wanted));
         Ok(name)
+    }
+}
+
+fn reserved(restore: &Restore) -> i64 {
+    let source = &restore.source;
+    let enforces = source.attributes.get(local::ENFORCE_SIZE);
+    match enforces.is_none_or(|it| it != "false") {
+        true => source.capacity,
+        false => 0,
     }
 }
 

@@ -114,6 +114,16 @@ async fn a_namespace_gets_what_people_made_and_no_claim_gets_an_empty_volume() {
 
 #[tokio::test]
 async fn the_volumes_of_one_lost_node_stay_together_and_apart_from_those_of_another() {
+    assert_eq!(places(["9Mi", "9Mi"]).await, ["x", "y", "x"]);
+}
+
+#[tokio::test]
+async fn the_volumes_of_one_lost_node_go_where_all_of_them_have_room() {
+    assert_eq!(places(["1Mi", "2Mi"]).await, ["y", "x", "y"]);
+}
+
+/// Where claims of 1 MiB go that were on n1, n2 and n1, when the nodes x and y have this room.
+async fn places(room: [&str; 2]) -> Vec<String> {
     let directory = tempfile::tempdir().unwrap();
     let stage = Stage::new("one", directory.path());
     for (claim, node) in [("a", "n1"), ("b", "n2"), ("c", "n1")] {
@@ -124,9 +134,12 @@ async fn the_volumes_of_one_lost_node_stay_together_and_apart_from_those_of_anot
         .await
         .unwrap();
     stage.finish_backup().await;
-    for (lost, new) in [("n1", "x"), ("n2", "y")] {
+    for (lost, new, room) in [("n1", "x", room[0]), ("n2", "y", room[1])] {
         stage.remove("nodes", "", lost);
         stage.add_node(new);
+        let mut node = stage.get("nodes", "", new);
+        node["status"]["capacity"]["pontoon/volume-space"] = room.into();
+        stage.put("nodes", node);
     }
     stage.restore("", "trial", false).await.unwrap();
     let nodes = stage.until(|view| {
@@ -134,5 +147,5 @@ async fn the_volumes_of_one_lost_node_stay_together_and_apart_from_those_of_anot
             .map(|(_, it)| it.node)
             .collect::<Option<Vec<_>>>()
     });
-    assert_eq!(nodes.await, ["x", "y", "x"]);
+    nodes.await
 }
