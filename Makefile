@@ -32,6 +32,10 @@ test: engines clients images guest ## Runs all tests: unit, property, scripted, 
 test-guest: guest ## Runs the whole suites of the runtimes with control groups v2. CASES="limits:: stop::" runs a part
 	PONTOON_GUEST_CASES="$(or $(CASES),all)" $(CARGO) test --workspace --test '*_conformance' version_2 -- --nocapture
 
+.PHONY: test-doors
+test-doors: build clients ## Gives every port its largest inputs, and checks what they cost: some minutes, as root
+	PONTOON_VENV=$(abspath $(VENV)) PONTOON_DOORS=$(or $(DOORS),all) $(CARGO) test --workspace --test stories doors:: -- --nocapture
+
 .PHONY: test-nfs
 test-nfs: packages build ## Mounts NFS shares in pods, in a user-mode Linux: some minutes
 	PONTOON=$(TARGET)/debug/pontoon tests/guest/nfs.sh $(TARGET)/nfs

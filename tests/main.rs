@@ -19,6 +19,7 @@ mod custom_resources;
 mod dev;
 mod diagnosis;
 mod disks;
+mod doors;
 mod encryption;
 mod gateway;
 mod grpc;

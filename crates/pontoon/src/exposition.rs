@@ -3,15 +3,16 @@
 //!
 //! Nobody is asked who they are, so that nothing secret is told; and nothing can be changed here.
 
-use crate::limits::{WATCHER_CONNECTIONS, WATCHER_PATIENCE};
+use crate::limits::{WATCHER_CONNECTIONS, WATCHER_HEADER_BYTES, WATCHER_PATIENCE};
 use bytes::Bytes;
 use http::{Method, Request, Response, StatusCode, header};
 use http_body_util::Full;
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use pontoon_identity::strangers::Strangers;
 use pontoon_telemetry::{Health, Metrics, health::Probe, metrics::CONTENT_TYPE};
-use std::{convert::Infallible, sync::Arc, time::Duration};
-use tokio::{net::TcpListener, sync::Semaphore};
+use std::{convert::Infallible, time::Duration};
+use tokio::net::TcpListener;
 
 /// What is told.
 #[derive(Debug, Clone)]
@@ -23,29 +24,31 @@ pub(crate) struct Exposition {
 impl Exposition {
     /// Answers until it is dropped.
     pub(crate) async fn serve(self, listener: TcpListener) {
-        let places = Arc::new(Semaphore::new(WATCHER_CONNECTIONS));
+        let strangers = Strangers::new(WATCHER_CONNECTIONS);
         loop {
-            let Ok((stream, _)) = listener.accept().await else {
+            let Ok((stream, from)) = listener.accept().await else {
                 // Out of file descriptors, most likely: it passes.
                 tokio::time::sleep(Duration::from_millis(50)).await;
                 continue;
             };
-            // Who finds no place is told so by the connection's end.
-            let Ok(place) = places.clone().try_acquire_owned() else {
-                continue;
-            };
+            let (stranger, evicted) = strangers.enter(from.ip());
             let told = self.clone();
             let service = service_fn(move |request: Request<Incoming>| {
                 let answer = told.answer(&request);
                 async move { Ok::<_, Infallible>(answer) }
             });
             tokio::spawn(async move {
-                let _place = place;
+                let _stranger = stranger;
                 let connection = http1::Builder::new()
                     .timer(TokioTimer::new())
                     .header_read_timeout(WATCHER_PATIENCE)
+                    .max_buf_size(WATCHER_HEADER_BYTES)
                     .serve_connection(TokioIo::new(stream), service);
-                if let Err(error) = connection.await {
+                let ended = tokio::select! {
+                    ended = connection => ended,
+                    () = evicted => return,
+                };
+                if let Err(error) = ended {
                     tracing::debug!(%error, "a connection for metrics ended with an error");
                 }
             });

@@ -63,7 +63,10 @@ pub(crate) const SHARED_RANKS: u64 = 3;
 pub(crate) const SNAPSHOT_ENTRIES: std::ops::RangeInclusive<u64> = 100..=10_000_000;
 
 /// Connections for metrics and health that a node keeps at once: a few collectors and probes.
-pub(crate) const WATCHER_CONNECTIONS: usize = 16;
+pub(crate) const WATCHER_CONNECTIONS: usize = 64;
+
+/// Bytes of the headers of one of their requests: room for a large token.
+pub(crate) const WATCHER_HEADER_BYTES: usize = 64 << 10;
 
 /// How long one of them may take to ask.
 pub(crate) const WATCHER_PATIENCE: Duration = Duration::from_secs(30);

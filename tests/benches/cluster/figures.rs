@@ -16,6 +16,7 @@ pub mod reads;
 pub mod rules;
 pub mod runtimes;
 pub mod services;
+pub mod sharing;
 pub mod start;
 pub mod volume;
 pub mod volume_move;
@@ -42,6 +43,7 @@ pub enum Figures {
     Writes,
     Rules,
     Reads,
+    Sharing,
     Gateway,
     Watch,
     Bind,
@@ -73,6 +75,7 @@ pub const ALL: &[(&str, Figures)] = &[
     ("writes", Figures::Writes),
     ("rules", Figures::Rules),
     ("reads", Figures::Reads),
+    ("sharing", Figures::Sharing),
     ("gateway", Figures::Gateway),
     ("watch", Figures::Watch),
     ("bind", Figures::Bind),

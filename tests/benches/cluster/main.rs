@@ -84,6 +84,7 @@ fn run(
         Figures::Start => runtime.block_on(figures::start::measure(effort, report)),
         Figures::Writes => runtime.block_on(figures::writes::measure(effort, report)),
         Figures::Reads => runtime.block_on(figures::reads::measure(effort, report)),
+        Figures::Sharing => runtime.block_on(figures::sharing::measure(effort, report)),
         Figures::Rules => runtime.block_on(figures::rules::measure(effort, report)),
         Figures::Gateway => runtime.block_on(figures::gateway::measure(effort, report)),
         Figures::Watch => runtime.block_on(figures::watch::measure(effort, report)),

@@ -40,6 +40,7 @@ pub mod pem;
 pub mod refusal;
 pub mod revocation;
 pub mod seal;
+pub mod strangers;
 pub mod tls;
 pub mod token;
 pub mod told;

@@ -1,96 +1,102 @@
-//! How much is served at once, and each user's share of it. Watches count apart, so that informers
-//! cannot starve requests; backups too, which keep a view.
+//! Who gets how much of a server (docs/flow-control.md).
 //!
-//! A user's share shrinks as the gate fills (Choudhury and Hahne's dynamic thresholds). So greedy
-//! users get equal shares, and places stay free for users who hold few.
+//! - [`places`] count what is open: requests, watches, connections. Watches count apart, so that
+//!   informers cannot starve requests.
+//! - [`seats`] share the processors among flows, and [`levels`] says which flow a request is in.
+//! - [`budgets`] bound the memory of a team's bodies.
+//! - A [`Ticket`] takes one request through seats and budgets. A [`Visitor`] is one connection.
+
+mod budgets;
+mod levels;
+mod places;
+mod seats;
+mod ticket;
+mod visitor;
+
+pub(crate) use places::{Holder, Place, Places};
+pub(crate) use ticket::{Ticket, aside, memory_of_json};
+pub(crate) use visitor::Visitor;
 
 use crate::error::VerbError;
 use crate::limits::{
-    CONCURRENT_BACKUPS, CONCURRENT_REQUESTS, CONCURRENT_WATCHES, LISTS_PER_USER,
-    PLACES_PER_FREE_PLACE, RETRY_AFTER,
+    BODIES_WAITING, CONCURRENT_BACKUPS, CONCURRENT_CALLS, CONCURRENT_REQUESTS, CONCURRENT_WATCHES,
+    CONNECTIONS, LISTS_PER_USER, OPEN_CALLS, PAUSED_REFUSALS, REFUSAL_PAUSE, RETRY_AFTER,
+    STRANGER_CONNECTIONS, STREAMS_WITHOUT_RIGHTS, TEAM_BODY_BYTES, TEAM_DECODED_BYTES,
 };
 use crate::metrics::{Open, refused};
-use parking_lot::Mutex;
+use budgets::Budgets;
 use pontoon_identity::Identity;
-use std::collections::HashMap;
+use pontoon_identity::strangers::Strangers;
+use pontoon_world::World;
+use seats::Seats;
 use std::sync::Arc;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// The gates.
-#[derive(Debug)]
 pub(crate) struct Gates {
-    requests: Arc<Mutex<Gate>>,
-    watches: Arc<Mutex<Gate>>,
+    requests: Places,
+    watches: Places,
+    /// gRPC calls from their headers until their answer begins.
+    pub(crate) calls: Places,
+    /// The same for those that need no credentials.
+    pub(crate) open_calls: Places,
+    /// gRPC streams that need credentials and no right.
+    pub(crate) free_streams: Places,
+    connections: Places,
+    strangers: Strangers,
+    pauses: Places,
+    /// The requests of priority levels that have no queue, by level.
+    rejecting: Places,
+    waiting_bodies: Places,
+    bodies: Budgets,
+    decoded: Budgets,
+    lists: Budgets,
     backups: Arc<Semaphore>,
-}
-
-#[derive(Debug)]
-struct Gate {
-    free: usize,
-    /// Only users who hold a place.
-    shares: HashMap<Arc<str>, Share>,
-}
-
-#[derive(Debug, Default)]
-struct Share {
-    held: usize,
-    lists: Option<Arc<Semaphore>>,
-}
-
-/// One place of a gate.
-#[derive(Debug)]
-pub(crate) struct Permit {
-    gate: Arc<Mutex<Gate>>,
-    user: Arc<str>,
+    seats: Arc<Seats>,
 }
 
 /// Leave to watch, kept as long as the watch lives.
 pub(crate) struct WatchPermit {
-    _permit: Permit,
+    _place: Place,
     _open: Open,
 }
 
 impl Gates {
-    pub(crate) fn new() -> Self {
-        Self::with(CONCURRENT_REQUESTS, CONCURRENT_WATCHES)
-    }
-
-    pub(crate) fn with(requests: usize, watches: usize) -> Self {
-        let gate = |free| {
-            Arc::new(Mutex::new(Gate {
-                free,
-                shares: HashMap::new(),
-            }))
-        };
-        Self {
-            requests: gate(requests),
-            watches: gate(watches),
+    pub(crate) fn new(world: World) -> Arc<Self> {
+        let processors = std::thread::available_parallelism().map_or(1, usize::from);
+        Arc::new(Self {
+            requests: Places::new("requests", CONCURRENT_REQUESTS),
+            watches: Places::new("watches", CONCURRENT_WATCHES),
+            calls: Places::new("calls", CONCURRENT_CALLS),
+            open_calls: Places::new("calls", OPEN_CALLS),
+            free_streams: Places::new("streams", STREAMS_WITHOUT_RIGHTS),
+            connections: Places::new("connections", CONNECTIONS),
+            strangers: Strangers::new(STRANGER_CONNECTIONS),
+            pauses: Places::new("refusals", PAUSED_REFUSALS),
+            rejecting: Places::new("requests", CONCURRENT_REQUESTS),
+            waiting_bodies: Places::new("bodies", BODIES_WAITING),
+            bodies: Budgets::new(TEAM_BODY_BYTES),
+            decoded: Budgets::new(TEAM_DECODED_BYTES),
+            lists: Budgets::new(LISTS_PER_USER),
             backups: Arc::new(Semaphore::new(CONCURRENT_BACKUPS)),
-        }
+            seats: Seats::new(processors, world),
+        })
     }
 
     /// Leave to serve a request.
     ///
     /// # Errors
     /// 429 when the user's share is used up.
-    pub(crate) fn request(&self, identity: &Identity) -> Result<Permit, VerbError> {
-        Permit::take(&self.requests, &identity.user).ok_or_else(|| full("requests"))
+    pub(crate) fn request(&self, identity: &Identity) -> Result<Place, VerbError> {
+        self.requests.take(Holder::of(identity))
     }
 
-    /// Waits behind the user's own lists. The caller holds a [`Gates::request`].
+    /// Waits behind the user's own lists.
     pub(crate) async fn turn_to_list(&self, identity: &Identity) -> Option<OwnedSemaphorePermit> {
-        let lists = {
-            let mut gate = self.requests.lock();
-            let share = gate.shares.get_mut(identity.user.as_str())?;
-            share
-                .lists
-                .get_or_insert_with(|| Arc::new(Semaphore::new(LISTS_PER_USER)))
-                .clone()
-        };
-        lists.acquire_owned().await.ok()
+        self.lists.take(Holder::of(identity).user, 1).await
     }
 
-    /// Leave to make a backup, kept while it is sent.
+    /// Leave to make a backup, kept while it is sent. A backup keeps a view.
     ///
     /// # Errors
     /// 429 when others are being made.
@@ -106,88 +112,35 @@ impl Gates {
     /// # Errors
     /// 429 when the user's share is used up.
     pub(crate) fn watch(&self, identity: &Identity) -> Result<WatchPermit, VerbError> {
-        let permit = Permit::take(&self.watches, &identity.user).ok_or_else(|| full("watches"))?;
         Ok(WatchPermit {
-            _permit: permit,
+            _place: self.watches.take(Holder::of(identity))?,
             _open: Open::watch(),
         })
     }
-}
 
-impl Permit {
-    fn take(gate: &Arc<Mutex<Gate>>, user: &str) -> Option<Self> {
-        let user: Arc<str> = user.into();
-        let mut locked = gate.lock();
-        let held = locked.shares.get(&user).map_or(0, |share| share.held);
-        if held >= PLACES_PER_FREE_PLACE * locked.free {
-            return None;
-        }
-        locked.free -= 1;
-        locked.shares.entry(user.clone()).or_default().held += 1;
-        Some(Self {
-            gate: gate.clone(),
-            user,
-        })
-    }
-}
-
-impl Drop for Permit {
-    fn drop(&mut self) {
-        let mut gate = self.gate.lock();
-        gate.free += 1;
-        match gate.shares.get_mut(&self.user) {
-            Some(share) if share.held > 1 => share.held -= 1,
-            _ => drop(gate.shares.remove(&self.user)),
+    /// Holds a 429 back. A client that ignores `Retry-After` would else be refused thousands of times
+    /// a second, and each refusal costs its headers and its token.
+    pub(crate) async fn pause(&self, holder: Holder) {
+        if !holder.is_administrator()
+            && let Some(_place) = self.pauses.try_take(holder)
+        {
+            tokio::time::sleep(REFUSAL_PAUSE).await;
         }
     }
 }
 
 fn full(what: &'static str) -> VerbError {
-    refused(what);
-    VerbError::TooManyRequests {
-        message: format!("the server serves too many {what}, please try again later"),
-        retry_after: RETRY_AFTER,
-    }
+    too_many(
+        what,
+        format!("the server serves too many {what}, please try again later"),
+    )
 }
 
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-    use super::*;
-    use crate::authenticate::administrator;
-    use crate::respond;
-    use futures::FutureExt as _;
-
-    #[test]
-    fn a_full_gate_refuses_with_429_and_watches_count_apart() {
-        let user = administrator("a");
-        let gates = Gates::with(1, 1);
-        let held = gates.request(&user).unwrap();
-        let error = gates.request(&user).unwrap_err();
-        assert_eq!(respond::http_code(&error), 429);
-        assert_eq!(respond::retry_after(&error), Some(1));
-        let watch = gates.watch(&user).unwrap();
-        assert!(gates.watch(&user).is_err());
-        drop((held, watch));
-        assert!(gates.request(&user).is_ok() && gates.watch(&user).is_ok());
-    }
-
-    #[test]
-    fn a_greedy_user_leaves_places_and_turns_to_the_others() {
-        let (gates, greedy, modest) = (
-            Gates::new(),
-            administrator("greedy"),
-            administrator("modest"),
-        );
-        let all =
-            |user| -> Vec<Permit> { std::iter::from_fn(|| gates.request(user).ok()).collect() };
-        let (many, few) = (all(&greedy), all(&modest));
-        assert_eq!((many.len(), few.len()), (1_067, 119));
-        let turns: Vec<_> =
-            std::iter::from_fn(|| gates.turn_to_list(&greedy).now_or_never()).collect();
-        assert_eq!(turns.len(), LISTS_PER_USER);
-        assert!(gates.turn_to_list(&modest).now_or_never().is_some());
-        drop((many, few));
-        assert!(gates.requests.lock().shares.is_empty());
+/// A 429, counted under `what`.
+pub(crate) fn too_many(what: &'static str, message: String) -> VerbError {
+    refused(what);
+    VerbError::TooManyRequests {
+        message,
+        retry_after: RETRY_AFTER,
     }
 }

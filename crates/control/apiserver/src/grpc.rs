@@ -5,12 +5,14 @@
 mod backup;
 mod cluster;
 mod convert;
+mod demand;
 pub(crate) mod door;
 mod exchange;
 mod history;
 mod images;
 mod join;
 mod listeners;
+mod messages;
 mod moves;
 mod objects;
 mod pods;

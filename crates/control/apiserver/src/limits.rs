@@ -113,7 +113,7 @@ pub const AUDIT_OLD_FILES: u32 = 9;
 
 /// Requests served at once, watches and streams aside: twice Kubernetes' 400 readers and 200
 /// writers together, so that a thousand clients who write at once share syncs and are not sent
-/// away. Further ones get 429.
+/// away. Further ones get 429, unless a reserve has room for them.
 pub const CONCURRENT_REQUESTS: usize = 1_200;
 
 /// A draft that takes longer is costly. A usual one takes less than a millisecond.
@@ -122,9 +122,95 @@ pub const COSTLY_DRAFT: Duration = Duration::from_millis(20);
 /// Drafts that leave the runtime's workers after a costly one: more than can be served at once.
 pub const DRAFTS_ASIDE: usize = 2 * CONCURRENT_REQUESTS;
 
-/// A user may hold this many places of a gate for each one that is free. One user alone gets 1,067
+/// A team may hold this many places of a gate for each one that is free. One team alone gets 1,067
 /// of the 1,200 requests.
 pub const PLACES_PER_FREE_PLACE: usize = 8;
+
+/// Places of a full gate that each team still gets from a reserve: enough for a person's kubectl.
+pub const SPARE_PLACES: usize = 8;
+
+/// gRPC calls whose answer has not begun. Each may hold a small message that is not whole yet.
+pub const CONCURRENT_CALLS: usize = 2 * CONCURRENT_REQUESTS;
+
+/// The same for calls without credentials: a fleet that joins at once.
+pub const OPEN_CALLS: usize = 1_024;
+
+/// The message of such a call. A request to join has two signing requests and some names.
+pub const OPEN_MESSAGE_BYTES: usize = 32 << 10;
+
+/// How long such a message may take to arrive.
+pub const OPEN_MESSAGE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Exchanges of accounts without any right, and streams of reflection. A client that does not read
+/// can make each hold a window of HTTP/2.
+pub const STREAMS_WITHOUT_RIGHTS: usize = 64;
+
+/// Fields of one gRPC message, not counting those inside others. Two bytes can make a call of an
+/// exchange. It is more than [`APPLY_OBJECTS`], and than the calls that fit [`EXCHANGE_BYTES`].
+pub const MESSAGE_FIELDS: usize = 16_384;
+
+/// A body or message of up to this size needs no budget, and on gRPC no right. Nearly all objects
+/// are smaller.
+pub const SMALL_BODY_BYTES: usize = 64 << 10;
+
+/// Larger bodies that one team has in the server at once: the largest gRPC message.
+pub const TEAM_BODY_BYTES: usize = pontoon_wire::MAX_MESSAGE_BYTES;
+
+/// Requests that wait for that budget. Each may hold a window of HTTP/2.
+pub const BODIES_WAITING: usize = 256;
+
+/// A body that takes up to this much memory when decoded is worked on within a millisecond.
+pub const SMALL_DECODED_BYTES: usize = 256 << 10;
+
+/// Memory of the larger decoded bodies of one team.
+pub const TEAM_DECODED_BYTES: usize = 128 << 20;
+
+/// Memory for each byte of YAML or protobuf, where three bytes can make a map.
+pub const DECODED_PER_BYTE: usize = 32;
+
+/// Longest label or field selector: what fits a URL. Every object of a list is held against it.
+pub const SELECTOR_BYTES: usize = HEADER_BYTES as usize;
+
+/// Warnings in the headers of an answer. Python's client takes 100 headers.
+pub const WARNINGS_SENT: usize = 64;
+
+/// Bytes of those warnings together. Node.js takes 16 KiB of headers.
+pub const WARNINGS_SENT_BYTES: usize = 12 << 10;
+
+/// How long the body of a refused request is discarded, so that a client which sends before it
+/// reads gets the refusal and not a reset.
+pub const DISCARD_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a flow counts as not alone after another one ran. People pause between commands.
+pub const CONTENTION: Duration = Duration::from_secs(10);
+
+/// A flow is quiet while it uses no more than one part in so many of a processor.
+pub const QUIET_RATIO: u32 = 20;
+
+/// What a quiet flow may use at once beyond that: the discovery of one kubectl.
+pub const QUIET_BURST: Duration = Duration::from_millis(10);
+
+/// How long a seat is kept for the request whose turn it is.
+pub const SEAT_OFFER: Duration = Duration::from_millis(5);
+
+/// While flows compete, a poll that takes longer would be felt by the other tasks of its worker.
+pub const SLOW_POLL: Duration = Duration::from_millis(2);
+
+/// Polls of a flow that leave the runtime's workers after a slow one: those of a dozen requests.
+pub const SLOW_POLLS_ASIDE: usize = 48;
+
+/// How long a 429 is held back: half of [`RETRY_AFTER`].
+pub const REFUSAL_PAUSE: Duration = Duration::from_millis(500);
+
+/// Refusals that are held back at once. Further ones are sent at once.
+pub const PAUSED_REFUSALS: usize = 8_192;
+
+/// Connections that have shown no credentials: the clients of a large cluster that come back at
+/// once. Each may hold a handshake or headers that are not whole.
+pub const STRANGER_CONNECTIONS: usize = 2_048;
+
+/// How long such a connection may go without a request: longer than a join may wait.
+pub const STRANGER_IDLE: Duration = Duration::from_secs(30);
 
 /// Lists of one user that are worked on at once; the others wait. A list can take a processor for
 /// a long time. An operator starts with some dozens of them, which pass in a few rounds.
@@ -134,7 +220,7 @@ pub const LISTS_PER_USER: usize = 8;
 /// thousands of nodes and informers hold a few each.
 pub const CONCURRENT_WATCHES: usize = 20_000;
 
-/// Connections open at once.
+/// Connections of known users that are open at once.
 pub const CONNECTIONS: usize = 20_000;
 
 /// What a refused client is told to wait.
@@ -257,7 +343,7 @@ pub const FANOUT_BYTES: usize = 8 << 20;
 /// Frames that wait between a tunnel and its client: backpressure does the rest.
 pub const TUNNEL_FRAMES: usize = 32;
 
-/// Tunnels one node may have open or waiting.
+/// Tunnels one node may have open or waiting, beside the reserves.
 pub const TUNNELS_PER_NODE: usize = 256;
 
 /// The answer of a webhook, beyond twice its question: the largest body as a patch in base64.

@@ -45,6 +45,7 @@ mod volumes;
 
 use crate::accounts::Accounts;
 use crate::authenticate::administrator;
+use crate::gates::Holder;
 use crate::request::{Caller, Target, Verb};
 use crate::services::RangeError;
 use crate::verbs::Verbs;
@@ -70,6 +71,8 @@ pub(crate) use usage::Readings;
 #[derive(Clone)]
 pub struct NodeService {
     inner: Arc<Inner>,
+    /// Whom the tunnels count for that this copy opens.
+    holder: Holder,
 }
 
 struct Inner {
@@ -131,7 +134,21 @@ impl NodeService {
         };
         Ok(Self {
             inner: Arc::new(inner),
+            holder: Holder::system(""),
         })
+    }
+
+    /// The same, with tunnels that count for `holder`.
+    pub(crate) fn held_by(&self, holder: Holder) -> Self {
+        Self {
+            inner: self.inner.clone(),
+            holder,
+        }
+    }
+
+    /// The same, with tunnels that count for a user.
+    pub(crate) fn used_by(&self, identity: &pontoon_identity::Identity) -> Self {
+        self.held_by(Holder::of(identity))
     }
 
     pub(crate) fn liveness(&self) -> NodeLiveness {

@@ -7,6 +7,7 @@ mod webhooks;
 
 pub(crate) use webhooks::WebhookClient;
 
+use crate::gates::Holder;
 use crate::rest::proxy;
 use crate::server::ApiServer;
 use axum::body::Body;
@@ -128,6 +129,7 @@ impl Destination {
             Route::Pod(pod, port) => {
                 let tunnel = server
                     .nodes
+                    .held_by(Holder::system(&self.to_string()))
                     .forward(pod, *port)
                     .await
                     .map_err(|error| error.to_string())?;

@@ -26,8 +26,10 @@ mod table;
 mod websocket;
 mod write;
 
+use crate::authenticate::Identity;
 use crate::authorize::reading;
 use crate::error::VerbError;
+use crate::gates::{Ticket, Visitor};
 use crate::metrics::Finished;
 use crate::request::{Caller, REQUEST_ID, request_id};
 use crate::server::ApiServer;
@@ -35,7 +37,9 @@ use crate::verbs::Purpose;
 use answer::Answer;
 use axum::body::Body;
 use futures::FutureExt as _;
-use http::{Method, Request, Response};
+use http::{Method, Request, Response, StatusCode};
+use pontoon_objects::access;
+use query::Query;
 use route::Route;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -68,6 +72,7 @@ async fn serve(server: Arc<ApiServer>, request: Request<Body>) -> Response<Body>
         request.method().clone()
     };
     let (mut parts, body) = request.into_parts();
+    let body = body::discarded_if_unread(body, parts.version);
     let path = parts.uri.path().to_owned();
     if let Some(response) = health::answer(
         &server.health,
@@ -77,12 +82,14 @@ async fn serve(server: Arc<ApiServer>, request: Request<Body>) -> Response<Body>
     ) {
         return finish(response, head);
     }
-    let identity = match server
-        .sender(parts.extensions.get(), &mut parts.headers)
-        .await
-    {
+    let identity = match server.identify(&parts.extensions, &mut parts.headers).await {
         Ok(identity) => identity,
-        Err(error) => return finish(answer::error(&error), head),
+        Err(error) => {
+            if matches!(error, VerbError::TooManyRequests { .. }) {
+                server.gates.pause(Visitor::holder(&parts.extensions)).await;
+            }
+            return finish(answer::error(&error), head);
+        }
     };
     let Some(identity) = identity else {
         let public = documents::public(&server, &method, &path);
@@ -98,37 +105,89 @@ async fn serve(server: Arc<ApiServer>, request: Request<Body>) -> Response<Body>
         Err(error) => return finish(answer::error(&error), head),
     };
     let asked = Asked {
+        ticket: ticket(&server, &identity, &method, &parts.uri),
         caller: Caller { identity, request },
         method,
         path,
         parts,
         body,
     };
-    if let Some(way) = proxy::way(&asked.path) {
-        let answered = proxy::answer(&server, asked, way).await;
-        return finish(answered.unwrap_or_else(|error| answer::error(&error)), head);
+    finish(in_turn(&server, asked).await, head)
+}
+
+/// Classifies a request by its URL alone, as Kubernetes does.
+fn ticket(server: &ApiServer, identity: &Identity, method: &Method, uri: &http::Uri) -> Ticket {
+    let path = percent_encoding::percent_decode_str(uri.path()).decode_utf8_lossy();
+    let segments: Vec<&str> = path
+        .split('/')
+        .filter(|it| !it.is_empty())
+        .take(8)
+        .collect();
+    let verb = proxy::verb(method);
+    let is_watch = uri.query().is_some_and(|query| {
+        query.contains("watch") && Query::parse(query).is_ok_and(|query| query.flag("watch"))
+    });
+    let request = match &segments[..] {
+        ["api", _, rest @ ..] if !rest.is_empty() => extensions::right("", rest, verb, is_watch),
+        ["apis", group, _, rest @ ..] if !rest.is_empty() => {
+            extensions::right(group, rest, verb, is_watch)
+        }
+        _ => access::Request {
+            verb: verb.as_str(),
+            ..reading(&path)
+        },
+    };
+    Ticket::new(server, identity, &request)
+}
+
+/// Answers within the share of the request's flow.
+async fn in_turn(server: &Arc<ApiServer>, asked: Asked) -> Response<Body> {
+    let ticket = asked.ticket.clone();
+    let mut response = match ticket.admit() {
+        Ok(_admitted) => ticket.run(std::pin::pin!(answer_to(server, asked))).await,
+        Err(error) => {
+            drop(asked);
+            answer::error(&error)
+        }
+    };
+    ticket.label(response.headers_mut());
+    let (holder, response) = (
+        ticket.holder(),
+        response.map(|body| ticket.answer(body, None)),
+    );
+    drop(ticket);
+    if response.status() == StatusCode::TOO_MANY_REQUESTS {
+        server.gates.pause(holder).await;
     }
-    if let Some(extension) = extensions::find(&server, &asked.path) {
-        let answered = Box::pin(extensions::answer(&server, asked, &extension)).await;
-        return finish(answered.unwrap_or_else(|error| answer::error(&error)), head);
+    response
+}
+
+async fn answer_to(server: &Arc<ApiServer>, asked: Asked) -> Response<Body> {
+    if let Some(way) = proxy::way(&asked.path) {
+        let answered = proxy::answer(server, asked, way).await;
+        return answered.unwrap_or_else(|error| answer::error(&error));
+    }
+    if let Some(extension) = extensions::find(server, &asked.path) {
+        let answered = Box::pin(extensions::answer(server, asked, &extension)).await;
+        return answered.unwrap_or_else(|error| answer::error(&error));
     }
     let is_foreign = discovery::is_foreign(&asked.path);
-    let response = match dispatch(&server, asked).await {
+    match dispatch(server, asked).await {
         // Kubernetes answers so for groups that are not its own.
         Err(VerbError::NoSuchResource) if is_foreign => {
             Answer::new("text/plain; charset=utf-8", "404 page not found\n")
-                .code(http::StatusCode::NOT_FOUND)
+                .code(StatusCode::NOT_FOUND)
                 .into_response()
         }
         Ok(answer) => answer.into_response(),
         Err(error) => answer::error(&error),
-    };
-    finish(response, head)
+    }
 }
 
 /// One authenticated request.
 struct Asked {
     caller: Caller,
+    ticket: Ticket,
     method: Method,
     path: String,
     parts: http::request::Parts,

@@ -20,6 +20,23 @@ pub(crate) struct Question<'a> {
 }
 
 impl ApiServer {
+    /// Demands the right to ask a question of this kind.
+    pub(crate) async fn permit_review(
+        &self,
+        asker: &Identity,
+        kind: &Descriptor,
+        namespace: &str,
+    ) -> Result<(), VerbError> {
+        let right = Request {
+            verb: "create",
+            group: kind.group,
+            resource: kind.plural,
+            namespace,
+            ..Request::default()
+        };
+        self.verbs.permit(asker, &right).await
+    }
+
     /// The review with its status.
     ///
     /// # Errors
@@ -31,14 +48,7 @@ impl ApiServer {
             namespace,
             spec,
         } = question;
-        let right = Request {
-            verb: "create",
-            group: kind.group,
-            resource: kind.plural,
-            namespace,
-            ..Request::default()
-        };
-        self.verbs.permit(asker, &right).await?;
+        self.permit_review(asker, kind, namespace).await?;
         let mut review =
             json!({"kind": kind.kind, "apiVersion": kind.api_version(), "metadata": {}});
         if kind.kind == "SelfSubjectReview" {

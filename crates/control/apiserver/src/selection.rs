@@ -1,6 +1,7 @@
 //! Which objects a list or watch is about: label and field selectors, and the view's index that answers them.
 
 use crate::error::VerbError;
+use crate::limits::SELECTOR_BYTES;
 use crate::request::Target;
 use pontoon_api::Kind;
 use pontoon_api::selector::{FieldSelector, LabelSelector, SelectorError};
@@ -26,6 +27,11 @@ impl Selection {
     /// # Errors
     /// 400 when one cannot be read, or asks for a field the kind cannot select by.
     pub fn parse(kind: &dyn Kind, labels: &str, fields: &str) -> Result<Self, VerbError> {
+        if labels.len().max(fields.len()) > SELECTOR_BYTES {
+            return Err(VerbError::BadRequest(format!(
+                "a selector has at most {SELECTOR_BYTES} bytes"
+            )));
+        }
         let unreadable = |error: SelectorError| VerbError::BadRequest(error.0);
         let labels = LabelSelector::parse(labels).map_err(unreadable)?;
         let fields = FieldSelector::parse(fields).map_err(unreadable)?;

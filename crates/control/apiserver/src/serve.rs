@@ -5,17 +5,17 @@
 //! library's default.
 
 use crate::authenticate::Identity;
-
+use crate::gates::Visitor;
 use crate::limits::{
-    CONNECTIONS, DRAIN_TIMEOUT, HANDSHAKE_TIMEOUT, HEADER_BYTES, HEADER_TIMEOUT,
-    HTTP2_CONNECTION_WINDOW_BYTES, HTTP2_LOCAL_RESETS, HTTP2_PENDING_RESETS,
-    HTTP2_STREAM_WINDOW_BYTES, HTTP2_STREAMS, KEEP_ALIVE, KEEP_ALIVE_TIMEOUT,
+    DRAIN_TIMEOUT, HANDSHAKE_TIMEOUT, HEADER_BYTES, HEADER_TIMEOUT, HTTP2_CONNECTION_WINDOW_BYTES,
+    HTTP2_LOCAL_RESETS, HTTP2_PENDING_RESETS, HTTP2_STREAM_WINDOW_BYTES, HTTP2_STREAMS, KEEP_ALIVE,
+    KEEP_ALIVE_TIMEOUT,
 };
-use crate::metrics::{Open, handshake_refused, refused};
+use crate::metrics::{Open, handshake_refused};
 use crate::server::ApiServer;
 use crate::sessions::{self, Connection};
 use crate::tool::Tool;
-use crate::{audit, grpc, respond, rest};
+use crate::{audit, grpc, rest};
 use axum::body::Body;
 use futures::future::BoxFuture;
 use http::header::CONTENT_TYPE;
@@ -24,7 +24,7 @@ use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
-use hyper_util::server::graceful::GracefulShutdown;
+use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use pontoon_identity::{CertificateSummary, Port, tls, told};
 use pontoon_telemetry::trace;
 use std::convert::Infallible;
@@ -32,7 +32,6 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
-use tokio::sync::Semaphore;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
@@ -49,6 +48,8 @@ pub struct Service {
     shown: Option<Arc<CertificateSummary>>,
     /// A random number of the connection, in that copy.
     connection: Option<u64>,
+    /// What the connection counts as, in that copy.
+    visitor: Option<Arc<Visitor>>,
 }
 
 impl Service {
@@ -62,6 +63,7 @@ impl Service {
             from: None,
             shown: None,
             connection: None,
+            visitor: None,
         }
     }
 
@@ -90,13 +92,14 @@ impl Service {
     }
 
     async fn answer_in_span(&self, mut request: Request<Body>) -> Response<Body> {
+        if let Some(visitor) = &self.visitor {
+            visitor.asks();
+            request.extensions_mut().insert(visitor.clone());
+        }
         if !is_grpc(&request) {
             // Apart, so that a call of the other front does not make room for all that this one may
             // have to remember.
             return Box::pin(rest::handle(self.server.clone(), request)).await;
-        }
-        if let Err(error) = grpc::door::enter(&self.server, &mut request).await {
-            return respond::grpc(&error).into_http::<Body>();
         }
         if let Some(shown) = &self.shown
             && request.uri().path() == "/pontoon.v1.Join/Renew"
@@ -110,7 +113,7 @@ impl Service {
                 .extensions_mut()
                 .insert(crate::node_service::Source(from));
         }
-        self.services.answer(request).await
+        grpc::door::pass(&self.server, &self.services, request).await
     }
 }
 
@@ -171,7 +174,6 @@ async fn accept(
     let tls = tls.refusing(server.revocations());
     let service = Service::new(server.clone());
     let graceful = GracefulShutdown::new();
-    let places = Arc::new(Semaphore::new(CONNECTIONS));
     // A server can have several listeners.
     server.started.call_once(|| {
         tokio::spawn(crate::bootstrap::maintain(server.clone()));
@@ -194,23 +196,14 @@ async fn accept(
                 continue;
             }
         };
-        let Ok(place) = places.clone().try_acquire_owned() else {
-            refused("connections");
-            continue;
-        };
+        let (visitor, dismissed) = Visitor::arrive(&server.gates, address.ip());
         let (tls, mut service, watcher) = (tls.clone(), service.clone(), graceful.watcher());
-        service.from = Some(address.ip());
+        (service.from, service.visitor) = (Some(address.ip()), Some(visitor));
         tokio::spawn(async move {
-            let _counted = (place, Open::connection());
-            if let Some((stream, identity, shown)) =
-                handshake(&service.server, &tls, stream, address).await
-            {
-                service.shown = shown.map(Arc::new);
-                let builder = builder();
-                let connection = connection(&builder, stream, service, identity);
-                if let Err(error) = watcher.watch(connection.into_owned()).await {
-                    tracing::debug!(%error, "a connection ended with an error");
-                }
+            let _counted = Open::connection();
+            tokio::select! {
+                () = converse(service, &tls, stream, address, watcher) => {}
+                () = dismissed => {}
             }
         });
     }
@@ -221,6 +214,30 @@ async fn accept(
         .is_err()
     {
         tracing::warn!("connections were still busy when the server stopped");
+    }
+}
+
+/// Serves one connection to its end.
+async fn converse(
+    mut service: Service,
+    tls: &tls::Server,
+    stream: TcpStream,
+    address: SocketAddr,
+    watcher: Watcher,
+) {
+    let Some((stream, identity, shown)) = handshake(&service.server, tls, stream, address).await
+    else {
+        return;
+    };
+    if let Some((visitor, identity)) = service.visitor.as_ref().zip(identity.as_ref()) {
+        // Beyond the team's share, each request is told so.
+        let _ = visitor.recognize(&service.server.gates, identity);
+    }
+    service.shown = shown.map(Arc::new);
+    let builder = builder();
+    let connection = connection(&builder, stream, service, identity);
+    if let Err(error) = watcher.watch(connection.into_owned()).await {
+        tracing::debug!(%error, "a connection ended with an error");
     }
 }
 

@@ -72,7 +72,7 @@ pub struct ApiServer {
     pub(crate) beside: OnceLock<tonic::service::Routes>,
     /// Whether its background tasks run.
     pub(crate) started: std::sync::Once,
-    pub(crate) gates: Gates,
+    pub(crate) gates: Arc<Gates>,
     pub(crate) health: Health,
     pub(crate) metrics: Metrics,
     pub(crate) discovery: Discovery,
@@ -104,6 +104,7 @@ impl ApiServer {
         let addresses = ServiceAddresses::parse(&parts.service_cidr)?;
         let sessions = Sessions::new(&parts.replica.view());
         let stopping = CancellationToken::new();
+        let gates = Gates::new(parts.world.clone());
         let registrar = Registrar::new(
             parts.replica.clone(),
             parts.membership,
@@ -149,7 +150,7 @@ impl ApiServer {
             nodes,
             beside: OnceLock::new(),
             started: std::sync::Once::new(),
-            gates: Gates::new(),
+            gates,
             health: parts.health,
             metrics: parts.metrics,
             discovery: Discovery::new(),

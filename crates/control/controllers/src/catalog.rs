@@ -11,6 +11,7 @@ use crate::disruption_budgets::DisruptionController;
 use crate::endpoints::{EndpointSliceController, EndpointsController, MirrorController};
 use crate::event_expiry::EventExpiry;
 use crate::finished_pods::FinishedPods;
+use crate::flow_control::FlowControl;
 use crate::gateways::GatewayController;
 use crate::job::JobController;
 use crate::load_balancers::LoadBalancers;
@@ -42,6 +43,7 @@ use crate::stateful_set::StatefulSetController;
 pub fn of_cluster(root_certificate: String) -> Vec<Box<dyn Controller>> {
     let mut controllers = all();
     controllers.push(Box::new(LocalApiServices));
+    controllers.push(Box::new(FlowControl));
     controllers.push(Box::new(SuspicionController));
     controllers.push(Box::new(SilenceController));
     controllers.push(Box::new(RootCaPublisher::new(root_certificate)));

@@ -25,6 +25,7 @@ pub mod disruption_budgets;
 pub mod endpoints;
 pub mod event_expiry;
 pub mod finished_pods;
+mod flow_control;
 pub mod gateways;
 mod glance;
 pub mod job;

@@ -43,11 +43,14 @@ pub(crate) fn of_pod(pod: &Value, side: &str) -> Amounts {
 
 /// The same, but a container that is being resized counts at least with what it still has.
 pub(crate) fn held_by_pod(pod: &Value, side: &str) -> Amounts {
+    let lists = ["containerStatuses", "initContainerStatuses"];
+    let mut statuses = BTreeMap::new();
+    for said in lists.iter().flat_map(|list| items(&pod["status"][list])) {
+        statuses.entry(said["name"].as_str()).or_insert(said);
+    }
     at_one_time(pod, |part| {
         let mut amounts = read(&part["resources"][side]);
-        let lists = ["containerStatuses", "initContainerStatuses"];
-        let mut all = lists.iter().flat_map(|list| items(&pod["status"][list]));
-        if let Some(said) = all.find(|said| said["name"] == part["name"]) {
+        if let Some(said) = statuses.get(&part["name"].as_str()) {
             raise(&mut amounts, read(&said["resources"][side]));
         }
         amounts
@@ -58,12 +61,17 @@ fn at_one_time(pod: &Value, own: impl Fn(&Value) -> Amounts) -> Amounts {
     let (mut running, mut starting) = (Amounts::new(), Amounts::new());
     for container in items(&pod["spec"]["initContainers"]) {
         let mut beside = own(container);
-        add(&mut beside, &running);
         if container["restartPolicy"] == "Always" {
-            running = beside;
-        } else {
-            raise(&mut starting, beside);
+            add(&mut running, &beside);
+            continue;
         }
+        // What only sidecars ask for is in `running` at the end too.
+        for (name, amount) in &mut beside {
+            if let Some(more) = running.get(name) {
+                *amount = amount.plus(more);
+            }
+        }
+        raise(&mut starting, beside);
     }
     for container in items(&pod["spec"]["containers"]) {
         add(&mut running, &own(container));

@@ -1,6 +1,7 @@
 //! What can go wrong in a request. How it looks on the wire is [`crate::respond`]'s alone.
 
 use crate::ResourceName;
+use crate::limits::ERRORS_NAMED;
 use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_state::{DecodeError, ProposeError, ReadError};
@@ -149,6 +150,16 @@ fn forbidden(resource: &ResourceName, name: &str) -> String {
     }
 }
 
+/// Three bytes of a body can make several errors, and the answer has each of them twice.
+fn first_errors(mut errors: Vec<FieldError>) -> Vec<FieldError> {
+    let more = errors.len().saturating_sub(ERRORS_NAMED + 1);
+    errors.truncate(ERRORS_NAMED + 1);
+    if more > 0 {
+        errors[ERRORS_NAMED].message += &format!(" (and {more} more errors)");
+    }
+    errors
+}
+
 fn summarize(errors: &[FieldError]) -> String {
     let mut texts: Vec<String> = errors.iter().map(ToString::to_string).collect();
     if texts.len() == 1 {
@@ -174,7 +185,7 @@ impl VerbError {
                 group: resource.group.clone().into_owned(),
                 kind: resource.kind.clone().into_owned(),
                 name: name.to_owned(),
-                errors,
+                errors: first_errors(errors),
             },
         }
     }

@@ -19,6 +19,9 @@ pub const WARNINGS: usize = 16;
 /// The length of such a warning. All that a plain pod lacks for the restricted level fits.
 pub const WARNING_BYTES: usize = 1024;
 
+/// Errors of fields that a refusal names. It counts the others.
+pub const ERRORS_NAMED: usize = 256;
+
 /// Pods that are checked when a namespace gets a stricter level, as in Kubernetes.
 pub const PODS_CHECKED_ON_LABELLING: usize = 3000;
 

@@ -396,6 +396,9 @@ fn tolerations(list: &Value) -> Option<Vec<Toleration>> {
 
 /// Leaves out what another toleration covers; of equal ones the first stays.
 fn merge(all: Vec<Toleration>) -> Vec<Toleration> {
+    if all.len() > crate::limits::TOLERATIONS_MERGED {
+        return all;
+    }
     let mut merged: Vec<Toleration> = Vec::new();
     for (index, one) in all.iter().enumerate() {
         let covered = merged.iter().any(|other| covers(other, one))

@@ -1,8 +1,8 @@
 //! Reading request bodies and manifests: JSON, YAML and protobuf into one value, telling duplicate
 //! fields by path.
 //!
-//! Bounded: size by the caller, depth by the parsers, YAML aliases by a budget, so that no small
-//! body becomes a large value.
+//! Bounded: size by the caller, depth by the parsers, maps and YAML aliases by a budget, so that no
+//! small body becomes a large value.
 
 mod protobuf;
 mod stored;
@@ -10,20 +10,24 @@ mod stored;
 pub use protobuf::{MEDIA_TYPE as PROTOBUF, protobuf};
 pub use stored::stored;
 
-use crate::limits::DOCUMENT_DEPTH;
+use crate::limits::{
+    ALIAS_BYTES, ALIAS_GROWTH, BODY_BYTES, DOCUMENT_DEPTH, DOCUMENT_MAPS, FIELDS_NAMED, PATH_BYTES,
+};
 use serde::de::{
     Deserialize, DeserializeSeed, Deserializer, Error as _, MapAccess, SeqAccess, Visitor,
 };
 use serde_json::{Map, Number, Value};
 use std::cell::RefCell;
-use std::fmt;
+use std::collections::HashSet;
+use std::fmt::{self, Write as _};
 
 /// What a body says.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Document {
     /// The value; of a field given twice, the last.
     pub value: Value,
-    /// Paths of fields given more than once, such as `spec.replicas`, in order.
+    /// Paths of fields given more than once, such as `spec.replicas`, in order: the first
+    /// [`FIELDS_NAMED`].
     pub duplicates: Vec<String>,
 }
 
@@ -37,7 +41,11 @@ pub struct SyntaxError(pub String);
 /// # Errors
 /// [`SyntaxError`] with line and column.
 pub fn json(body: &[u8]) -> Result<Document, SyntaxError> {
-    serde_json::from_slice(body).map_err(|error| SyntaxError(error.to_string()))
+    let mut reader = serde_json::Deserializer::from_slice(body);
+    Record::of_body(body)
+        .read(&mut reader)
+        .and_then(|document| reader.end().map(|()| document))
+        .map_err(|error| SyntaxError(error.to_string()))
 }
 
 /// As `serde_json::from_value`, for large types that are also read from bytes. It goes through the
@@ -54,8 +62,14 @@ pub fn typed<T: serde::de::DeserializeOwned>(value: &Value) -> serde_json::Resul
 /// # Errors
 /// [`SyntaxError`] with line and column, also when aliases or nesting exceed their limits.
 pub fn yaml(body: &[u8]) -> Result<Document, SyntaxError> {
-    serde_saphyr::from_slice_with_options(body, yaml_options())
+    yaml_body(body, yaml_options())
         .map_err(|error| yaml_error(&error, &String::from_utf8_lossy(body)))
+}
+
+fn yaml_body(body: &[u8], options: serde_saphyr::Options) -> Result<Document, serde_saphyr::Error> {
+    serde_saphyr::with_deserializer_from_slice_with_options(body, options, |reader| {
+        Record::of_body(body).read(reader)
+    })
 }
 
 /// Text that is copied from a web page often has no-break spaces. They look like spaces, and the
@@ -78,7 +92,7 @@ fn yaml_error(error: &serde_saphyr::Error, text: &str) -> SyntaxError {
 pub fn repeated_key(body: &[u8]) -> Option<String> {
     let mut options = yaml_options();
     options.duplicate_keys = serde_saphyr::DuplicateKeyPolicy::Error;
-    match serde_saphyr::from_slice_with_options::<Document>(body, options) {
+    match yaml_body(body, options) {
         Err(serde_saphyr::Error::DuplicateMappingKey { key, location }) => Some(format!(
             "line {}: key {:?} already set in map",
             location.line(),
@@ -137,19 +151,63 @@ fn yaml_options() -> serde_saphyr::Options {
 
 impl<'de> Deserialize<'de> for Document {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let record = RefCell::new(Record::default());
+        Record::with_room(usize::MAX, usize::MAX).read(deserializer)
+    }
+}
+
+struct Record {
+    path: String,
+    duplicates: Vec<String>,
+    named: HashSet<String>,
+    maps_left: usize,
+    text_left: usize,
+}
+
+impl Record {
+    fn with_room(maps_left: usize, text_left: usize) -> Self {
+        Self {
+            path: String::new(),
+            duplicates: Vec::new(),
+            named: HashSet::new(),
+            maps_left,
+            text_left,
+        }
+    }
+
+    fn of_body(body: &[u8]) -> Self {
+        let added = (ALIAS_GROWTH * body.len()).clamp(ALIAS_BYTES, BODY_BYTES);
+        // What is longer than any request is a file, which may have as many maps as it holds.
+        let maps = if body.len() > BODY_BYTES {
+            usize::MAX
+        } else {
+            DOCUMENT_MAPS
+        };
+        Self::with_room(maps, body.len() + added)
+    }
+
+    fn read<'de, D: Deserializer<'de>>(self, deserializer: D) -> Result<Document, D::Error> {
+        let record = RefCell::new(self);
         let value = Recorder(&record).deserialize(deserializer)?;
-        Ok(Self {
+        Ok(Document {
             value,
             duplicates: record.into_inner().duplicates,
         })
     }
+
+    fn note_duplicate(&mut self) {
+        let path = &self.path[..self.path.floor_char_boundary(PATH_BYTES)];
+        if self.duplicates.len() < FIELDS_NAMED && !self.named.contains(path) {
+            self.named.insert(path.to_owned());
+            self.duplicates.push(path.to_owned());
+        }
+    }
 }
 
-#[derive(Default)]
-struct Record {
-    path: String,
-    duplicates: Vec<String>,
+/// A step of a path.
+#[derive(Clone, Copy)]
+enum Step<'a> {
+    Field(&'a str),
+    Index(usize),
 }
 
 /// Builds a value and notes each field that comes twice.
@@ -158,19 +216,36 @@ struct Recorder<'r>(&'r RefCell<Record>);
 
 impl Recorder<'_> {
     /// Runs `read` with `step` added to the path.
-    fn within<T>(self, step: &str, read: impl FnOnce() -> T) -> T {
+    fn within<T>(self, step: Step<'_>, read: impl FnOnce() -> T) -> T {
         let length = {
             let mut record = self.0.borrow_mut();
             let length = record.path.len();
-            if length > 0 && !step.starts_with('[') {
-                record.path.push('.');
+            match step {
+                Step::Index(index) => _ = write!(record.path, "[{index}]"),
+                Step::Field(name) if length == 0 => record.path.push_str(name),
+                Step::Field(name) => record.path.extend([".", name]),
             }
-            record.path.push_str(step);
             length
         };
         let read = read();
         self.0.borrow_mut().path.truncate(length);
         read
+    }
+
+    fn spend_text<E: serde::de::Error>(self, text: &str) -> Result<(), E> {
+        let left = &mut self.0.borrow_mut().text_left;
+        *left = left.checked_sub(text.len()).ok_or_else(|| {
+            E::custom("aliases repeat too much text: write the repeated values out")
+        })?;
+        Ok(())
+    }
+
+    fn spend_map<E: serde::de::Error>(self) -> Result<(), E> {
+        let left = &mut self.0.borrow_mut().maps_left;
+        *left = left
+            .checked_sub(1)
+            .ok_or_else(|| E::custom(format_args!("there are more than {DOCUMENT_MAPS} maps")))?;
+        Ok(())
     }
 }
 
@@ -207,11 +282,13 @@ impl<'de> Visitor<'de> for Recorder<'_> {
             .ok_or_else(|| E::custom("a number must be finite"))
     }
 
-    fn visit_str<E>(self, value: &str) -> Result<Value, E> {
+    fn visit_str<E: serde::de::Error>(self, value: &str) -> Result<Value, E> {
+        self.spend_text::<E>(value)?;
         Ok(Value::String(value.to_owned()))
     }
 
-    fn visit_string<E>(self, value: String) -> Result<Value, E> {
+    fn visit_string<E: serde::de::Error>(self, value: String) -> Result<Value, E> {
+        self.spend_text::<E>(&value)?;
         Ok(Value::String(value))
     }
 
@@ -229,26 +306,21 @@ impl<'de> Visitor<'de> for Recorder<'_> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Value, A::Error> {
         let mut values = Vec::new();
-        while let Some(value) = self.within(&format!("[{}]", values.len()), || {
-            seq.next_element_seed(self)
-        })? {
+        while let Some(value) =
+            self.within(Step::Index(values.len()), || seq.next_element_seed(self))?
+        {
             values.push(value);
         }
         Ok(Value::Array(values))
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut access: A) -> Result<Value, A::Error> {
+        self.spend_map::<A::Error>()?;
         let mut map = Map::new();
-        while let Some(name) = access.next_key_seed(FieldName)? {
-            let value = self.within(&name, || access.next_value_seed(self))?;
+        while let Some(name) = access.next_key_seed(FieldName(self))? {
+            let value = self.within(Step::Field(&name), || access.next_value_seed(self))?;
             if map.contains_key(&name) {
-                self.within(&name, || {
-                    let mut record = self.0.borrow_mut();
-                    let path = record.path.clone();
-                    if !record.duplicates.contains(&path) {
-                        record.duplicates.push(path);
-                    }
-                });
+                self.within(Step::Field(&name), || self.0.borrow_mut().note_duplicate());
             }
             map.insert(name, value);
         }
@@ -258,13 +330,13 @@ impl<'de> Visitor<'de> for Recorder<'_> {
 
 /// A map's key. YAML may write `8080: web` or `true: x`: they are taken as text, as
 /// `sigs.k8s.io/yaml` does.
-struct FieldName;
+struct FieldName<'r>(Recorder<'r>);
 
-impl<'de> DeserializeSeed<'de> for FieldName {
+impl<'de> DeserializeSeed<'de> for FieldName<'_> {
     type Value = String;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<String, D::Error> {
-        let key = Value::deserialize(deserializer)?;
+        let key = self.0.deserialize(deserializer)?;
         match key {
             Value::String(text) => Ok(text),
             Value::Number(number) => Ok(number.to_string()),
@@ -294,6 +366,38 @@ mod tests {
         assert_eq!(found.duplicates, ["l[0].x", "a.b", "a"]);
         assert_eq!(found.value, json!({"a": {"b": 2}, "l": [{"x": 3}]}));
         assert_eq!(yaml(b"a: 1\na: 2\n").unwrap().duplicates, ["a"]);
+    }
+
+    #[test]
+    fn of_many_duplicates_under_a_long_key_a_few_short_paths_are_kept() {
+        let twice: Vec<String> = (0..1_000).map(|n| format!(r#""{n}":0,"{n}":0"#)).collect();
+        let (twice, key) = (twice.join(","), "k".repeat(100_000));
+        let body = format!(r#"{{"{key}":{{{twice}}},{twice}}}"#);
+        let found = json(body.as_bytes()).unwrap().duplicates;
+        assert_eq!(found.len(), FIELDS_NAMED);
+        assert!(found.iter().all(|path| path.len() <= PATH_BYTES));
+    }
+
+    #[test]
+    fn a_body_of_nothing_but_maps_is_refused() {
+        let maps = |count| format!("[{}{{}}]", "{},".repeat(count));
+        assert!(json(maps(DOCUMENT_MAPS - 1).as_bytes()).is_ok());
+        let error = json(maps(DOCUMENT_MAPS).as_bytes()).unwrap_err().0;
+        assert!(error.contains("more than 200000 maps"), "{error}");
+    }
+
+    #[test]
+    fn aliases_do_not_multiply_a_long_text() {
+        let body = |aliases| {
+            format!(
+                "a: &a {}\nb: [{}]",
+                "x".repeat(20_000),
+                "*a,".repeat(aliases)
+            )
+        };
+        assert!(yaml(body(10).as_bytes()).is_ok());
+        let error = yaml(body(90).as_bytes()).unwrap_err().0;
+        assert!(error.contains("aliases repeat too much"), "{error}");
     }
 
     #[test]

@@ -21,6 +21,7 @@ mod endpoint_slice;
 mod endpoints;
 mod event;
 mod events_v1;
+mod flow_schema;
 mod ingress;
 mod ingress_class;
 mod ip_address;
@@ -36,6 +37,7 @@ mod persistent_volume;
 mod pod;
 mod pod_template;
 mod priority_class;
+mod priority_level;
 mod reader;
 mod replica_set;
 mod replication_controller;
@@ -117,6 +119,8 @@ static ALL: &[&dyn Kind] = &[
     &Typed::<admission::ValidatingWebhooks>::new(),
     &Typed::<runtime_class::RuntimeClasses>::new(),
     &Typed::<endpoint_slice::EndpointSlices>::new(),
+    &Typed::<flow_schema::FlowSchemas>::new(),
+    &Typed::<priority_level::PriorityLevels>::new(),
 ];
 
 /// Every built-in kind, in discovery order.

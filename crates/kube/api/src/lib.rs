@@ -15,6 +15,7 @@ pub mod batch;
 pub mod claim;
 pub mod decode;
 pub mod deletion;
+pub mod flow_control;
 pub mod forecast;
 pub mod jsonpath;
 pub mod kind;

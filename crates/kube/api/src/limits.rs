@@ -20,6 +20,45 @@ pub const ANNOTATIONS_BYTES: usize = 256 << 10;
 /// Most operations in one JSON patch: Kubernetes' cap since CVE-2019-1002100.
 pub const PATCH_OPERATIONS: usize = 10_000;
 
+/// Items of lists that the operations of one JSON patch may shift: its most operations, each at the
+/// front of a list of 3,000.
+pub const PATCH_SHIFTS: usize = 30_000_000;
+
+/// Times that one list of a strategic merge patch may name the same key. Each merges the whole item
+/// again. People name a port twice, for TCP and UDP.
+pub const PATCH_KEY_REPEATS: usize = 32;
+
+/// Maps in one body. Eight bytes can make a map that takes 600 bytes of memory. The largest
+/// definitions have 30,000.
+pub const DOCUMENT_MAPS: usize = 200_000;
+
+/// Bytes of text that the aliases of a YAML body may add for each of its own bytes.
+pub const ALIAS_GROWTH: usize = 16;
+
+/// Bytes of text that they may add to any body, however short.
+pub const ALIAS_BYTES: usize = 256 << 10;
+
+/// Memory of the list items of one object as Kubernetes' types. `{}` can make a container, which
+/// takes two kilobytes. More than 20,000 containers or volumes fit.
+pub const TYPED_BYTES: usize = 64 << 20;
+
+/// Unknown or repeated fields that are named of one body: Kubernetes' number.
+pub const FIELDS_NAMED: usize = 100;
+
+/// Longest path of a field in a message. A key can be as long as a body, and is in every path
+/// below it.
+pub const PATH_BYTES: usize = 512;
+
+/// Longest value or detail in the error of a field. Many errors can quote the same large value.
+pub const QUOTED_BYTES: usize = 4_096;
+
+/// Earlier ports of the same number that a port is compared with for warnings.
+pub const PORT_CLASHES: usize = 8;
+
+/// Tolerations of a pod up to which those that others cover are left out. Each is compared with all
+/// others.
+pub const TOLERATIONS_MERGED: usize = 256;
+
 /// Days that are searched for a run of a schedule: up to eight years lie between two leap days.
 pub const SCHEDULE_DAYS: usize = 8 * 366;
 

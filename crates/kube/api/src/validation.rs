@@ -1,6 +1,8 @@
 //! Field errors in Kubernetes' shape: a path, a kind, the bad value and what is wrong.
 
+use crate::limits::{PATH_BYTES, QUOTED_BYTES};
 use serde::Serialize;
+use std::{fmt, io};
 
 pub mod format;
 mod path;
@@ -69,8 +71,8 @@ pub struct FieldError {
     pub message: String,
 }
 
-impl std::fmt::Display for FieldError {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+impl fmt::Display for FieldError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.field, self.message)
     }
 }
@@ -78,7 +80,7 @@ impl std::fmt::Display for FieldError {
 impl FieldError {
     fn new(field: &Path<'_>, kind: FieldErrorKind, message: String) -> Self {
         Self {
-            field: field.to_string(),
+            field: clipped(field, PATH_BYTES),
             kind,
             message,
         }
@@ -87,7 +89,8 @@ impl FieldError {
     /// A value that breaks a rule; `detail` says which.
     #[must_use]
     pub fn invalid(field: &Path<'_>, value: impl Serialize, detail: impl AsRef<str>) -> Self {
-        let message = format!("Invalid value: {}: {}", shown(value), detail.as_ref());
+        let detail = clipped(detail.as_ref(), QUOTED_BYTES);
+        let message = format!("Invalid value: {}: {detail}", shown(value));
         Self::new(field, FieldErrorKind::Invalid, message)
     }
 
@@ -159,7 +162,56 @@ impl FieldError {
 
 /// A value as it stands in a message: texts in quotes, numbers bare, structures as JSON.
 fn shown(value: impl Serialize) -> String {
-    serde_json::to_string(&value).unwrap_or_else(|_| "null".to_owned())
+    let mut text = Clip::new(QUOTED_BYTES);
+    match serde_json::to_writer(&mut text, &value) {
+        Err(error) if !error.is_io() => "null".to_owned(),
+        _ => text.finish(),
+    }
+}
+
+/// The first `bytes` of a text, with an ellipsis where there was more. The rest is never made.
+#[must_use]
+pub fn clipped(text: impl fmt::Display, bytes: usize) -> String {
+    let mut clip = Clip::new(bytes);
+    // The only error is that it is full.
+    let _ = io::Write::write_fmt(&mut clip, format_args!("{text}"));
+    clip.finish()
+}
+
+/// A writer that takes one byte more than it keeps, and then fails.
+struct Clip {
+    written: Vec<u8>,
+    kept: usize,
+}
+
+impl Clip {
+    const fn new(kept: usize) -> Self {
+        Self {
+            written: Vec::new(),
+            kept,
+        }
+    }
+
+    fn finish(self) -> String {
+        let mut text = String::from_utf8_lossy(&self.written).into_owned();
+        if text.len() > self.kept {
+            text.truncate(text.floor_char_boundary(self.kept));
+            text.push('…');
+        }
+        text
+    }
+}
+
+impl io::Write for Clip {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let taken = bytes.len().min(self.kept + 1 - self.written.len());
+        self.written.extend_from_slice(&bytes[..taken]);
+        Ok(taken)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// What validation has found so far.
@@ -198,4 +250,18 @@ pub fn each(errors: &mut Errors, field: &Path<'_>, value: &str, problems: Vec<St
             .into_iter()
             .map(|problem| FieldError::invalid(field, value, problem)),
     );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_quotes_only_the_beginning_of_what_is_long() {
+        let long = "ä".repeat(100_000);
+        let error = FieldError::invalid(&Path::new("a").key(&long), [&long; 9], &long);
+        assert!(error.field.len() <= PATH_BYTES + 3 && error.field.ends_with("ä…"));
+        assert!(error.message.len() < 2 * QUOTED_BYTES + 30);
+        assert_eq!(clipped("abc", 3), "abc");
+    }
 }

@@ -92,8 +92,9 @@ pub const REDIRECTS_COUNT: usize = 10;
 /// Bytes of a log read at once.
 pub const LOG_CHUNK_BYTES: usize = 32 * 1024;
 
-/// Logs, execs and port-forwards open at once on one node.
-pub const TUNNELS_COUNT: usize = 256;
+/// Logs, execs and port-forwards open at once on one node. Servers share 448 out, with the
+/// reserves; the rest is for those that are still closing.
+pub const TUNNELS_COUNT: usize = 512;
 
 /// Frames in flight in one tunnel; at 32 KiB each it is 512 KiB.
 pub const TUNNEL_FRAMES_COUNT: usize = 16;
@@ -187,7 +188,8 @@ pub const RULES_RETRY_FIRST: Duration = Duration::from_millis(100);
 /// Longest wait after a change of rules that failed.
 pub const RULES_RETRY_MAX: Duration = Duration::from_secs(10);
 
-/// Connections to one health check port of a service. More wait in the kernel.
+/// Connections to one health check port of a service. One more pushes out the oldest of the address
+/// that has most.
 pub const HEALTH_CHECK_CLIENTS_COUNT: usize = 64;
 
 /// How long such a connection lasts. A load balancer sends its request at once.

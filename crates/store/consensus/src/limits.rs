@@ -104,9 +104,13 @@ pub const SNAPSHOT_FRAMES: usize = 2;
 /// refused as unavailable. Raft's own queue has the same order of size.
 pub const WAITING_PROPOSALS: usize = 65_536;
 
-/// Connections of replicas that may be in their handshake, or accepted and not yet served, at once.
-/// A cluster has five servers with three connections each.
+/// Connections of replicas that may be accepted and not yet served at once. A cluster has five
+/// servers with three connections each.
 pub const ACCEPTING: usize = 32;
+
+/// Connections that may be in their handshake at once. One more pushes out the oldest of the address
+/// that has most.
+pub const HANDSHAKES: usize = 256;
 
 /// Refused connections that are told in the log in each [`REFUSALS_PERIOD`]: enough to see who
 /// knocks, too few to fill a disk.

@@ -1,20 +1,22 @@
 //! The peer port: accepts connections of other replicas and serves `raft.v1` on them.
 
 use crate::limits::{
-    ACCEPTING, CONNECTION_WINDOW_BYTES, HANDSHAKE_TIMEOUT, KEEPALIVE, STREAM_WINDOW_BYTES,
+    ACCEPTING, CONNECTION_WINDOW_BYTES, HANDSHAKE_TIMEOUT, HANDSHAKES, KEEPALIVE,
+    STREAM_WINDOW_BYTES,
 };
 use crate::service::Service;
 use crate::tls::TlsParts;
 use crate::transport::{Acceptor, Stream};
+use pontoon_identity::strangers::Strangers;
 use pontoon_identity::{Caller, Member};
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::raft::v1::raft_server::RaftServer;
 use std::io;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::pin::Pin;
-use std::sync::Arc;
 use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::transport::Server;
@@ -70,11 +72,8 @@ async fn accept(
     served: watch::Receiver<()>,
 ) {
     // A peer that opens connections and says nothing holds up no other.
-    let handshakes = Arc::new(Semaphore::new(ACCEPTING));
+    let handshakes = Strangers::new(HANDSHAKES);
     loop {
-        let Ok(turn) = handshakes.clone().acquire_owned().await else {
-            return;
-        };
         let (stream, address) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
@@ -89,10 +88,18 @@ async fn accept(
             accepted.clone(),
             served.clone(),
         );
+        let from = address
+            .parse::<SocketAddr>()
+            .map_or(Ipv4Addr::UNSPECIFIED.into(), |from| from.ip());
+        let (stranger, evicted) = handshakes.enter(from);
         tokio::spawn(async move {
             let opened = open(stream, tls.clone(), &cluster, served);
-            let opened = tokio::time::timeout(HANDSHAKE_TIMEOUT, opened).await;
-            drop(turn);
+            let opened = tokio::select! {
+                biased;
+                opened = tokio::time::timeout(HANDSHAKE_TIMEOUT, opened) => opened,
+                () = evicted => return crate::metrics::refused("crowded"),
+            };
+            drop(stranger);
             match opened.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
                 // The server may have stopped.
                 Ok(connection) => drop(accepted.send(Ok(connection)).await),

@@ -2,7 +2,7 @@
 
 use super::{Attributes, denial, names};
 use crate::audit;
-use crate::authenticate::{ADMINISTRATORS, Identity};
+use crate::authenticate::{ACCOUNT_PREFIX, ADMINISTRATORS, Identity, NODES};
 use crate::error::VerbError;
 use crate::planner::Forecast;
 use crate::request::user_of;
@@ -141,6 +141,29 @@ impl Verbs {
             ..Request::default()
         };
         self.permit(identity, &request).await
+    }
+
+    /// Whether the user may do anything to any resource, beside asking about themselves.
+    pub(crate) fn has_any_right(&self, view: &View, identity: &Identity) -> bool {
+        if !self.authorizer.follows_roles()
+            || identity.in_group(ADMINISTRATORS)
+            || identity.in_group(NODES)
+        {
+            return true;
+        }
+        let (access, user) = (Access::of(view), user_of(identity));
+        let has_right_in = |namespace: &str| {
+            let roles = access.roles(&user, namespace);
+            let rules = roles.iter().flat_map(|role| &role.rules);
+            rules
+                .flat_map(|rule| &rule.resources)
+                .any(|resource| !resource.starts_with("selfsubject"))
+        };
+        let account = identity.user.strip_prefix(ACCOUNT_PREFIX).unwrap_or("");
+        has_right_in(account.split(':').next().unwrap_or(""))
+            || view
+                .list("namespaces", None)
+                .any(|namespace| has_right_in(&namespace.key.name))
     }
 
     /// Takes out of a forecast what is in namespaces where the user may not list pods.

@@ -1,9 +1,19 @@
-//! Who makes a call.
+//! Who makes a call, and what it may take of the server before a service sees it.
 
-use crate::authenticate::{Identity, impersonation};
+use super::messages::{self, Manner};
+use super::{OBJECTS, Services};
+use crate::authenticate::{Identity, NODES, impersonation};
 use crate::error::VerbError;
+use crate::gates::{Holder, Ticket, Visitor};
+use crate::respond;
 use crate::server::ApiServer;
-use http::{HeaderMap, Request};
+use axum::body::Body;
+use http::{HeaderMap, Request, Response};
+use pontoon_objects::access;
+use std::sync::Arc;
+
+const EXCHANGE: &str = "/pontoon.v1.Objects/Exchange";
+const REFLECTION: &str = "/grpc.reflection.";
 
 /// Services that know a caller only by certificate. They hand out a node's secrets and renew its
 /// certificate, which would outlast a token or the right to impersonate.
@@ -26,18 +36,94 @@ impl Shown {
     }
 }
 
+/// Answers a call within the shares of its caller.
+pub(crate) async fn pass(
+    server: &Arc<ApiServer>,
+    services: &Services,
+    mut request: Request<Body>,
+) -> Response<Body> {
+    let mut holder = Visitor::holder(request.extensions());
+    let answered = async {
+        enter(server, &mut request).await?;
+        holder = request.extensions().get().map_or(holder, Holder::of);
+        within_shares(server, services, request, holder).await
+    };
+    match answered.await {
+        Ok(response) => response,
+        Err(error) => {
+            if matches!(error, VerbError::TooManyRequests { .. }) {
+                server.gates.pause(holder).await;
+            }
+            respond::grpc(&error).into_http()
+        }
+    }
+}
+
+async fn within_shares(
+    server: &Arc<ApiServer>,
+    services: &Services,
+    mut request: Request<Body>,
+    holder: Holder,
+) -> Result<Response<Body>, VerbError> {
+    let (identity, path) = (request.extensions().get::<Identity>(), request.uri().path());
+    // Heartbeats and tunnels never wait.
+    if path.starts_with(OF_NODES[0]) && identity.is_some_and(|it| it.in_group(NODES)) {
+        return Ok(services.answer(request).await);
+    }
+    let gates = &server.gates;
+    let (places, manner) = match path {
+        _ if super::is_open(path) => (&gates.open_calls, Manner::Open),
+        _ if path.starts_with(REFLECTION) => (&gates.free_streams, Manner::Idling),
+        EXCHANGE => (&gates.calls, Manner::Idling),
+        _ if path.starts_with(OBJECTS) => (&gates.calls, Manner::Single),
+        _ => (&gates.calls, Manner::Streaming),
+    };
+    let place = (!holder.is_administrator())
+        .then(|| places.take(holder))
+        .transpose()?;
+    let ticket = match identity {
+        Some(identity) => Ticket::new(
+            server,
+            identity,
+            &access::Request {
+                verb: "create",
+                path,
+                ..access::Request::default()
+            },
+        ),
+        None => Ticket::of_stranger(gates, holder),
+    };
+    // `Objects` takes the seats of each call itself, when it has read the target.
+    let (is_objects, is_exchange) = (path.starts_with(OBJECTS), path == EXCHANGE);
+    // No other gate counts the streams of health and reflection.
+    let keeps_place = path.starts_with("/grpc.");
+    let identity = identity.filter(|_| !holder.is_administrator()).cloned();
+    request.extensions_mut().insert(ticket.clone());
+    let request = request.map(|body| messages::guarded(body, manner, server, identity, &ticket));
+    let response = if is_objects {
+        services.answer(request).await
+    } else {
+        let _admitted = ticket.admit()?;
+        ticket.run(Box::pin(services.answer(request))).await
+    };
+    if is_exchange {
+        return Ok(response);
+    }
+    Ok(response.map(|body| ticket.answer(body, place.filter(|_| keeps_place))))
+}
+
 /// Puts the caller's [`Identity`] into the extensions of a call.
 ///
 /// # Errors
-/// 400, 401, 403, 503.
-pub(crate) async fn enter<B: Send>(
-    server: &ApiServer,
-    request: &mut Request<B>,
-) -> Result<(), VerbError> {
+/// 400, 401, 403, 429, 503.
+async fn enter<B: Send>(server: &ApiServer, request: &mut Request<B>) -> Result<(), VerbError> {
     let (certified, path) = (request.extensions().get::<Identity>(), request.uri().path());
-    if (certified.is_some() && !impersonation::is_asked(request.headers())) || super::is_open(path)
-    {
+    if super::is_open(path) {
         return Ok(());
+    }
+    if let Some(identity) = certified.filter(|_| !impersonation::is_asked(request.headers())) {
+        let visitor = request.extensions().get::<Arc<Visitor>>();
+        return visitor.map_or(Ok(()), |it| it.recognize(&server.gates, identity));
     }
     if OF_NODES.iter().any(|service| path.starts_with(service)) {
         return Err(VerbError::Unauthorized);
@@ -46,7 +132,9 @@ pub(crate) async fn enter<B: Send>(
         certified: certified.cloned(),
         headers: request.headers().clone(),
     };
-    let identity = Box::pin(shown.sender(server)).await?;
+    let (extensions, mut headers) = (request.extensions(), shown.headers.clone());
+    let identity = Box::pin(server.identify(extensions, &mut headers)).await?;
+    let identity = identity.ok_or(VerbError::Unauthorized)?;
     request.extensions_mut().insert(identity);
     request.extensions_mut().insert(shown);
     Ok(())

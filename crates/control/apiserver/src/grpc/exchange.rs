@@ -13,6 +13,7 @@ use super::objects::ObjectsFront;
 use crate::audit;
 use crate::authenticate::Identity;
 use crate::error::VerbError;
+use crate::gates::Ticket;
 use crate::limits::{EXCHANGE_BYTES, EXCHANGE_CALLS};
 use crate::respond::STATUS_TRAILER;
 use crate::server::ApiServer;
@@ -24,6 +25,7 @@ use pontoon_telemetry::trace;
 use pontoon_wire::pontoon::v1 as wire;
 use prost::Message as _;
 use std::sync::Arc;
+use tokio::sync::OwnedSemaphorePermit;
 use tonic::{Status, Streaming};
 use tracing::Instrument as _;
 use wire::{answer::Said, call::Verb};
@@ -33,6 +35,7 @@ pub(super) fn serve(
     server: Arc<ApiServer>,
     identity: Identity,
     shown: Option<Shown>,
+    ticket: Option<Ticket>,
     mut calls: Streaming<wire::Calls>,
 ) -> impl Stream<Item = Result<wire::Answers, Status>> + Send + 'static {
     let stopping = server.stopping.clone().cancelled_owned();
@@ -42,7 +45,15 @@ pub(super) fn serve(
         tokio::pin!(stopping);
         let mut running = FuturesUnordered::new();
         let mut end: Option<Result<(), Status>> = None;
-        while end.is_none() || !running.is_empty() {
+        // The rest of the last message, and its part of the team's budget for bodies.
+        let (mut accepted, mut budget) = (Vec::new().into_iter(), None);
+        while end.is_none() || !running.is_empty() || accepted.len() > 0 {
+            for call in accepted.by_ref().take(EXCHANGE_CALLS - running.len()) {
+                running.push(start(&server, (&identity, &tool), audited.clone(), call, budget.clone()));
+            }
+            if accepted.len() == 0 {
+                (accepted, budget) = (Vec::new().into_iter(), None);
+            }
             tokio::select! {
                 biased;
                 Some(answer) = running.next(), if !running.is_empty() => {
@@ -56,9 +67,8 @@ pub(super) fn serve(
                         if let Some(shown) = &shown && let Err(error) = shown.sender(&server).await {
                             end = Some(Err(error.into()));
                         } else {
-                            for call in message.calls {
-                                running.push(start(&server, (&identity, &tool), audited.clone(), call));
-                            }
+                            accepted = message.calls.into_iter();
+                            budget = ticket.as_ref().and_then(Ticket::take_body).map(Arc::new);
                         }
                     }
                     Ok(None) => end = Some(Ok(())),
@@ -94,6 +104,7 @@ fn start(
     (identity, tool): (&Identity, &Tool),
     audited: Option<audit::Stream>,
     call: wire::Call,
+    budget: Option<Arc<OwnedSemaphorePermit>>,
 ) -> BoxFuture<'static, wire::Answer> {
     let span = if call.trace.is_empty() {
         tracing::Span::none()
@@ -108,33 +119,37 @@ fn start(
     let said: BoxFuture<'static, Result<Said, Status>> = match (caller, call.verb) {
         (Err(error), _) => futures::future::ready(Err(error.into())).boxed(),
         (Ok(caller), Some(Verb::Get(request))) => async move {
-            let found = front.run(&caller, front.read_one(&caller, request)).await?;
+            let found = front
+                .in_turn(&caller, request, ObjectsFront::read_one)
+                .await?;
             Ok(Said::Object(found))
         }
         .boxed(),
         (Ok(caller), Some(Verb::Create(request))) => async move {
             let made = front
-                .run(&caller, front.write_new(&caller, request))
+                .in_turn(&caller, request, ObjectsFront::write_new)
                 .await?;
             Ok(Said::Written(made))
         }
         .boxed(),
         (Ok(caller), Some(Verb::Update(request))) => async move {
             let changed = front
-                .run(&caller, front.write_over(&caller, request))
+                .in_turn(&caller, request, ObjectsFront::write_over)
                 .await?;
             Ok(Said::Written(changed))
         }
         .boxed(),
         (Ok(caller), Some(Verb::Patch(request))) => async move {
             let changed = front
-                .run(&caller, front.write_patch(&caller, request))
+                .in_turn(&caller, request, ObjectsFront::write_patch)
                 .await?;
             Ok(Said::Written(changed))
         }
         .boxed(),
         (Ok(caller), Some(Verb::Delete(request))) => async move {
-            let deleted = front.run(&caller, front.remove(&caller, request)).await?;
+            let deleted = front
+                .in_turn(&caller, request, ObjectsFront::remove)
+                .await?;
             Ok(Said::Deleted(deleted))
         }
         .boxed(),
@@ -154,9 +169,12 @@ fn start(
     tool.clone()
         .scope(said)
         .instrument(span)
-        .map(move |said| wire::Answer {
-            number,
-            said: Some(said.unwrap_or_else(|status| Said::Failure(failure(&status)))),
+        .map(move |said| {
+            drop(budget);
+            wire::Answer {
+                number,
+                said: Some(said.unwrap_or_else(|status| Said::Failure(failure(&status)))),
+            }
         })
         .boxed()
 }

@@ -85,7 +85,12 @@ impl ImageTransfers for ImagesFront {
             ));
         };
         let node = order.node.clone();
-        let tunnel = self.server.nodes.images(&node, for_node(order)?).await?;
+        let tunnel = self
+            .server
+            .nodes
+            .used_by(&identity)
+            .images(&node, for_node(order)?)
+            .await?;
         let updates = async_stream::try_stream! {
             let _permit = permit;
             let (send, mut receive, _open) = tunnel.split();

@@ -4,6 +4,7 @@
 use super::convert::named;
 use crate::error::VerbError;
 use crate::limits::{LISTENERS_BYTES, TUNNEL_OPEN};
+use crate::node_service::NodeService;
 use crate::request::{Caller, Freshness};
 use crate::rest::proxy::exchange;
 use crate::server::ApiServer;
@@ -30,7 +31,8 @@ pub(super) async fn get(
     let node = pod.meta.node.as_deref();
     let node = node.ok_or_else(|| VerbError::BadRequest("the pod has no node".into()))?;
     let _permit = server.gates.watch(&caller.identity)?;
-    let json = tokio::time::timeout(TUNNEL_OPEN, ask(server, node, &pod.meta.uid)).await;
+    let nodes = server.nodes.used_by(&caller.identity);
+    let json = tokio::time::timeout(TUNNEL_OPEN, ask(&nodes, node, &pod.meta.uid)).await;
     let json = json.unwrap_or_else(|_| Err(format!("node {node} did not answer in time")));
     Ok(wire::Object {
         // A client takes 503 for a fault of the server, and would ask the others in vain.
@@ -39,13 +41,13 @@ pub(super) async fn get(
     })
 }
 
-async fn ask(server: &ApiServer, node: &str, uid: &str) -> Result<Bytes, String> {
+async fn ask(nodes: &NodeService, node: &str, uid: &str) -> Result<Bytes, String> {
     let request = Request::get(format!("/listeners/{uid}")).header(HOST, "localhost");
     let request = request
         .body(Body::empty())
         .map_err(|error| error.to_string())?;
     let answer = async {
-        let tunnel = server.nodes.forward_to_node(node, AGENT_PORT).await?;
+        let tunnel = nodes.forward_to_node(node, AGENT_PORT).await?;
         exchange::send(tunnel, request, false).await
     };
     let (head, body) = answer

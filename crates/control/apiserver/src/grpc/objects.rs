@@ -3,8 +3,10 @@
 use super::convert::{
     caller, document, from_json, kind_info, manager, named, object, options, target,
 };
+use super::demand::{Call, Demand};
 use super::{exchange, listeners};
 use crate::error::VerbError;
+use crate::gates::Holder;
 use crate::metrics::Finished;
 use crate::planner::{Fate, PodForecast};
 use crate::request::{
@@ -17,6 +19,7 @@ use crate::selection::Selection;
 use crate::server::ApiServer;
 use crate::verbs::managed_by;
 use crate::verbs::{Action, Applied, Event, EventKind, Purpose};
+use futures::future::BoxFuture;
 use futures::{Stream, StreamExt as _};
 use pontoon_api::decode::Document;
 use pontoon_api::deletion::Propagation;
@@ -27,7 +30,7 @@ use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::objects_server::Objects;
 use std::pin::Pin;
 use std::sync::Arc;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Code, Request, Response, Status, Streaming};
 use wire::watch_event::Type;
 
 /// Bytes of one list's answer: the rest is on the next page, whatever limit was asked for.
@@ -50,14 +53,54 @@ impl ObjectsFront {
         F: Future<Output = Result<T, VerbError>> + Send,
     {
         let finished = Finished::start("grpc");
-        let _permit = self
-            .server
-            .gates
-            .request(&caller.identity)
-            .map_err(Status::from)?;
-        let result = work.await;
+        let result = match self.server.gates.request(&caller.identity) {
+            Ok(_place) => work.await,
+            Err(error) => Err(error),
+        };
         finished.with(result.as_ref().map_or_else(respond::http_code, |_| 200));
         result.map_err(Status::from)
+    }
+
+    /// Runs a call of this service on the seats of its flow. The door does that for other services.
+    pub(super) async fn in_turn<'a, M: Call + Send, T, F>(
+        &'a self,
+        caller: &'a Caller,
+        message: M,
+        work: impl FnOnce(&'a Self, &'a Caller, M) -> F + Send,
+    ) -> Result<T, Status>
+    where
+        F: Future<Output = Result<T, VerbError>> + Send,
+    {
+        let Demand { ticket, memory } = message.demand(&self.server, caller);
+        let holder = ticket.holder();
+        // Boxed, so that the futures around it do not each make room for it.
+        let seated: BoxFuture<'_, Result<T, VerbError>> = Box::pin(async move {
+            let _admitted = ticket.admit()?;
+            ticket.expect_decoded(memory).await;
+            ticket
+                .run(std::pin::pin!(work(self, caller, message)))
+                .await
+        });
+        let result = self.run(caller, seated).await;
+        if result
+            .as_ref()
+            .is_err_and(|status| status.code() == Code::ResourceExhausted)
+        {
+            self.server.gates.pause(holder).await;
+        }
+        result
+    }
+
+    /// The object of a call, decoded only for a caller who has the right.
+    async fn permitted(
+        &self,
+        caller: &Caller,
+        verb: Verb,
+        target: &Target,
+        json: &[u8],
+    ) -> Result<Document, VerbError> {
+        self.server.verbs.permit_verb(caller, verb, target).await?;
+        document(json)
     }
 
     pub(super) async fn read_one(
@@ -98,6 +141,7 @@ impl ObjectsFront {
         caller: &Caller,
         request: wire::ListRequest,
     ) -> Result<wire::ListResponse, VerbError> {
+        let _turn = self.server.gates.turn_to_list(&caller.identity).await;
         let target = target(&self.server.verbs, Purpose::Read, request.target).await?;
         let options = ListOptions {
             freshness: match request.at_revision {
@@ -131,7 +175,9 @@ impl ObjectsFront {
         let target = named(&self.server.verbs, Purpose::Write, request.target).await?;
         let manager = manager(request.options.as_ref());
         let options = options(request.options)?;
-        let sent = document(&request.patch)?;
+        let sent = self
+            .permitted(caller, Verb::Patch, &target, &request.patch)
+            .await?;
         let patch = match wire::patch_request::Type::try_from(request.r#type) {
             Ok(wire::patch_request::Type::Json) => PatchBody::Json(sent.value),
             Ok(wire::patch_request::Type::Merge) => PatchBody::Merge(sent.value),
@@ -179,7 +225,9 @@ impl ObjectsFront {
         let target = named(&self.server.verbs, Purpose::Write, request.target).await?;
         let manager = manager(request.options.as_ref());
         let options = options(request.options)?;
-        let body = document(&request.json)?;
+        let body = self
+            .permitted(caller, Verb::Update, &target, &request.json)
+            .await?;
         managed_by(
             manager,
             self.server.verbs.update(caller, &target, body, &options),
@@ -196,13 +244,16 @@ impl ObjectsFront {
         if let Some(sent) = &request.target
             && let Some(kind) = pontoon_api::reviews::by_plural(&sent.group, "v1", &sent.resource)
         {
-            let body = document(&request.json)?.value;
             // A RoleBinding must not open a review of the whole cluster.
             let namespace = if kind.scope == Scope::Cluster {
                 ""
             } else {
                 &sent.namespace
             };
+            self.server
+                .permit_review(&caller.identity, kind, namespace)
+                .await?;
+            let body = document(&request.json)?.value;
             let question = Question {
                 asker: &caller.identity,
                 kind,
@@ -215,10 +266,15 @@ impl ObjectsFront {
                 warnings: Vec::new(),
             });
         }
-        let target = target(&self.server.verbs, Purpose::Write, request.target).await?;
+        let mut target = target(&self.server.verbs, Purpose::Write, request.target).await?;
+        if target.subresource.is_empty() {
+            target.name.clear();
+        }
         let manager = manager(request.options.as_ref());
         let options = options(request.options)?;
-        let body = document(&request.json)?;
+        let body = self
+            .permitted(caller, Verb::Create, &target, &request.json)
+            .await?;
         match target.subresource.as_str() {
             "binding" => {
                 self.server
@@ -252,13 +308,9 @@ impl ObjectsFront {
                 target.resource()
             )));
         }
-        let mut collection = target;
-        collection.name.clear();
         managed_by(
             manager,
-            self.server
-                .verbs
-                .create(caller, &collection, body, &options),
+            self.server.verbs.create(caller, &target, body, &options),
         )
         .await
         .map(written)
@@ -451,18 +503,16 @@ fn event(target: &Target, event: Event) -> wire::WatchEvent {
 impl Objects for ObjectsFront {
     async fn get(&self, request: Request<wire::GetRequest>) -> Answer<wire::Object> {
         let caller = caller(&request)?;
-        self.run(&caller, self.read_one(&caller, request.into_inner()))
+        self.in_turn(&caller, request.into_inner(), Self::read_one)
             .await
             .map(Response::new)
     }
 
     async fn list(&self, request: Request<wire::ListRequest>) -> Answer<wire::ListResponse> {
         let caller = caller(&request)?;
-        let work = async {
-            let _turn = self.server.gates.turn_to_list(&caller.identity).await;
-            self.read_list(&caller, request.into_inner()).await
-        };
-        self.run(&caller, work).await.map(Response::new)
+        self.in_turn(&caller, request.into_inner(), Self::read_list)
+            .await
+            .map(Response::new)
     }
 
     type WatchStream = Pin<Box<dyn Stream<Item = Result<wire::WatchEvent, Status>> + Send>>;
@@ -516,40 +566,42 @@ impl Objects for ObjectsFront {
 
     async fn create(&self, request: Request<wire::CreateRequest>) -> Answer<wire::WriteResponse> {
         let caller = caller(&request)?;
-        self.run(&caller, self.write_new(&caller, request.into_inner()))
+        self.in_turn(&caller, request.into_inner(), Self::write_new)
             .await
             .map(Response::new)
     }
 
     async fn update(&self, request: Request<wire::UpdateRequest>) -> Answer<wire::WriteResponse> {
         let caller = caller(&request)?;
-        let work = self.write_over(&caller, request.into_inner());
-        self.run(&caller, work).await.map(Response::new)
+        self.in_turn(&caller, request.into_inner(), Self::write_over)
+            .await
+            .map(Response::new)
     }
 
     async fn patch(&self, request: Request<wire::PatchRequest>) -> Answer<wire::WriteResponse> {
         let caller = caller(&request)?;
-        let work = self.write_patch(&caller, request.into_inner());
-        self.run(&caller, work).await.map(Response::new)
+        self.in_turn(&caller, request.into_inner(), Self::write_patch)
+            .await
+            .map(Response::new)
     }
 
     async fn apply(&self, request: Request<wire::ApplyRequest>) -> Answer<wire::ApplyResponse> {
         let caller = caller(&request)?;
-        self.run(&caller, self.write_all(&caller, request.into_inner()))
+        self.in_turn(&caller, request.into_inner(), Self::write_all)
             .await
             .map(Response::new)
     }
 
     async fn plan(&self, request: Request<wire::ApplyRequest>) -> Answer<wire::PlanResponse> {
         let caller = caller(&request)?;
-        self.run(&caller, self.plan_all(&caller, request.into_inner()))
+        self.in_turn(&caller, request.into_inner(), Self::plan_all)
             .await
             .map(Response::new)
     }
 
     async fn delete(&self, request: Request<wire::DeleteRequest>) -> Answer<wire::DeleteResponse> {
         let caller = caller(&request)?;
-        self.run(&caller, self.remove(&caller, request.into_inner()))
+        self.in_turn(&caller, request.into_inner(), Self::remove)
             .await
             .map(Response::new)
     }
@@ -561,8 +613,18 @@ impl Objects for ObjectsFront {
         request: Request<Streaming<wire::Calls>>,
     ) -> Answer<Self::ExchangeStream> {
         let identity = caller(&request)?.identity;
-        let shown = request.extensions().get().cloned();
-        let answers = exchange::serve(self.server.clone(), identity, shown, request.into_inner());
+        let (gates, verbs) = (&self.server.gates, &self.server.verbs);
+        let places = if verbs.has_any_right(&verbs.replica.view(), &identity) {
+            (Some(gates.watch(&identity)?), None)
+        } else {
+            (None, Some(gates.free_streams.take(Holder::of(&identity))?))
+        };
+        let (_, mut extensions, calls) = request.into_parts();
+        let (shown, ticket) = (extensions.remove(), extensions.remove());
+        let answers = exchange::serve(self.server.clone(), identity, shown, ticket, calls);
+        let answers = answers.inspect(move |_| {
+            let _kept = &places;
+        });
         Ok(Response::new(Box::pin(answers)))
     }
 

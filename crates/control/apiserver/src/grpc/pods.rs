@@ -67,9 +67,10 @@ impl PodsFront {
             .verbs
             .admit_exec(&caller, &target, options)
             .await?;
+        let nodes = self.server.nodes.used_by(&caller.identity);
         let tunnel = match subresource {
-            "attach" => self.server.nodes.attach(&pod, options).await?,
-            _ => self.server.nodes.exec(&pod, options).await?,
+            "attach" => nodes.attach(&pod, options).await?,
+            _ => nodes.exec(&pod, options).await?,
         };
         let (sender, receiver) = mpsc::channel(TUNNEL_FRAMES);
         tokio::spawn(exec(tunnel, input, sender, permit));
@@ -152,7 +153,12 @@ impl Pods for PodsFront {
             since_time: Some(sent.since_time).filter(|time| !time.is_empty()),
             timestamps: sent.timestamps,
         };
-        let mut chunks = self.server.nodes.logs(&pod, options).await?;
+        let mut chunks = self
+            .server
+            .nodes
+            .used_by(&caller.identity)
+            .logs(&pod, options)
+            .await?;
         let stopping = self.server.stopping.clone();
         Ok(Response::new(Box::pin(async_stream::stream! {
             let _permit = permit;
@@ -215,7 +221,12 @@ impl Pods for PodsFront {
             .verbs
             .admit_connection(&caller, &target, options)
             .await?;
-        let tunnel = self.server.nodes.forward(&pod, start.port).await?;
+        let tunnel = self
+            .server
+            .nodes
+            .used_by(&caller.identity)
+            .forward(&pod, start.port)
+            .await?;
         let (sender, receiver) = mpsc::channel(TUNNEL_FRAMES);
         tokio::spawn(forward(tunnel, input, sender, permit));
         Ok(Response::new(ReceiverStream::new(receiver)))

@@ -7,6 +7,7 @@
 use super::tunnels::{TunnelPermit, lost};
 use super::{Inner, NodeService, Tunnel};
 use crate::error::VerbError;
+use crate::gates::Holder;
 use crate::limits::{LOCATE_DEADLINE, TUNNEL_FRAMES, TUNNEL_OPEN};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
@@ -21,6 +22,9 @@ use tonic::service::Routes;
 use tonic::{Code, Request, Response, Status, Streaming};
 use wire::open_tunnel::Request as Asked;
 use wire::relay_frame::Frame;
+
+/// The metadata in which a server says whom a tunnel counts for.
+const HOLDER: &str = "pontoon-tunnel-holder";
 
 /// What other servers may ask of this one. To be served on the peers' port alone.
 struct RelayFront(Arc<Inner>);
@@ -88,6 +92,10 @@ impl Relay for RelayFront {
         &self,
         request: Request<Streaming<wire::RelayFrame>>,
     ) -> Result<Response<Self::TunnelStream>, Status> {
+        let named = request.metadata().get(HOLDER);
+        let holder = named.and_then(|text| Holder::decode(text.to_str().ok()?));
+        // An older server names nobody, and has kept its own count.
+        let holder = holder.unwrap_or_else(|| Holder::system("relay"));
         let mut frames = request.into_inner();
         let first = tokio::time::timeout(TUNNEL_OPEN, frames.message()).await;
         let first = first.map_err(|_| Status::deadline_exceeded("no first frame came"))??;
@@ -104,7 +112,7 @@ impl Relay for RelayFront {
                 open.node
             )));
         }
-        let permit = self.0.tunnels.permit(&open.node)?;
+        let permit = self.0.tunnels.permit(&open.node, holder)?;
         let tunnel = self.0.open_here(&open.node, asked, permit).await?;
         let (out, answer) = mpsc::channel(TUNNEL_FRAMES);
         tokio::spawn(carry(tunnel, frames, out));
@@ -160,11 +168,13 @@ impl Inner {
         &self,
         node: &str,
         asked: Asked,
+        holder: Holder,
         permit: TunnelPermit,
     ) -> Result<Tunnel, VerbError> {
         let nowhere = || VerbError::Unavailable(format!("node {node} is not connected"));
         let member = self.locate(node).await.ok_or_else(nowhere)?;
-        let opened = tokio::time::timeout(2 * TUNNEL_OPEN, self.ask(member, node, asked)).await;
+        let opened =
+            tokio::time::timeout(2 * TUNNEL_OPEN, self.ask(member, node, asked, holder)).await;
         let opened = opened.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer")));
         let (to_member, from_member) = opened.map_err(|status| match status.code() {
             Code::NotFound => nowhere(),
@@ -221,6 +231,7 @@ impl Inner {
         member: u64,
         node: &str,
         asked: Asked,
+        holder: Holder,
     ) -> Result<(mpsc::Sender<wire::RelayFrame>, Streaming<wire::TunnelFrame>), Status> {
         let (to_member, frames) = mpsc::channel(TUNNEL_FRAMES);
         let open = Frame::Open(wire::RelayOpen {
@@ -233,9 +244,11 @@ impl Inner {
         // The channel is empty and has room.
         let _ = to_member.try_send(wire::RelayFrame { frame: Some(open) });
         let channel = self.others.channel(member).await?;
-        let answer = RelayClient::new(channel)
-            .tunnel(ReceiverStream::new(frames))
-            .await?;
+        let mut request = Request::new(ReceiverStream::new(frames));
+        if let Ok(holder) = holder.encode().parse() {
+            request.metadata_mut().insert(HOLDER, holder);
+        }
+        let answer = RelayClient::new(channel).tunnel(request).await?;
         Ok((to_member, answer.into_inner()))
     }
 }

@@ -85,7 +85,7 @@ impl NodeService {
         };
         let tunnel = self
             .inner
-            .open_tunnel(&node, Request::Logs(request))
+            .open_tunnel(&node, Request::Logs(request), self.holder)
             .await?;
         let (send, mut receive, permit) = tunnel.split();
         let first = match tokio::time::timeout(FIRST_FRAME, receive.recv()).await {
@@ -143,7 +143,9 @@ impl NodeService {
     /// # Errors
     /// 503 when the node is not connected.
     pub async fn images(&self, node: &str, order: wire::ImagesTunnel) -> Result<Tunnel, VerbError> {
-        self.inner.open_tunnel(node, Request::Images(order)).await
+        self.inner
+            .open_tunnel(node, Request::Images(order), self.holder)
+            .await
     }
 
     /// Runs a command in a container.
@@ -183,16 +185,31 @@ impl NodeService {
             tty: options.tty,
             attach,
         };
-        self.inner.open_tunnel(&node, Request::Exec(request)).await
+        self.inner
+            .open_tunnel(&node, Request::Exec(request), self.holder)
+            .await
     }
 
-    /// The error that [`NodeService::exec`] would give for the pod's sake. Nothing is run.
-    pub(crate) async fn check_entry(&self, pod: &Object, asked: &str) -> Result<(), VerbError> {
+    /// The error that [`NodeService::exec`] would give for the sake of the pod, its node, or a
+    /// container if one is asked for. Nothing is run.
+    pub(crate) async fn check_entry(
+        &self,
+        pod: &Object,
+        asked: Option<&str>,
+    ) -> Result<(), VerbError> {
         let (node, value) = placed(pod)?;
         running(&value, pod)?;
-        container(&value, asked)?;
+        asked.map(|asked| container(&value, asked)).transpose()?;
         let tunnel = self.forward_to_node(&node, pontoon_wire::AGENT_PORT).await;
         tunnel.map(drop)
+    }
+
+    /// The error that [`NodeService::forward`] would give for the sake of the pod, or of the streams
+    /// of its node. Nothing is opened.
+    pub(crate) fn check_forward(&self, pod: &Object) -> Result<(), VerbError> {
+        let (node, value) = placed(pod)?;
+        running(&value, pod)?;
+        self.inner.tunnels.permit(&node, self.holder).map(drop)
     }
 
     /// Connects to a port of a node.
@@ -205,7 +222,7 @@ impl NodeService {
             port,
         };
         self.inner
-            .open_tunnel(node, Request::Forward(request))
+            .open_tunnel(node, Request::Forward(request), self.holder)
             .await
     }
 
@@ -226,7 +243,7 @@ impl NodeService {
             port,
         };
         self.inner
-            .open_tunnel(&node, Request::Forward(request))
+            .open_tunnel(&node, Request::Forward(request), self.holder)
             .await
     }
 }

@@ -3,6 +3,7 @@
 
 use super::{Inner, down};
 use crate::error::VerbError;
+use crate::gates::{Holder, Place, Places, too_many};
 use crate::limits::{TUNNEL_FRAMES, TUNNEL_OPEN, TUNNELS_PER_NODE};
 use parking_lot::Mutex;
 use pontoon_wire::node::v1 as wire;
@@ -49,11 +50,11 @@ impl Tunnel {
     }
 }
 
-/// Tunnels that wait for their agent, and how many each node has.
+/// Tunnels that wait for their agent, and the places of each node.
 #[derive(Debug, Default)]
 pub(super) struct Registry {
     waiting: Mutex<HashMap<String, Waiting>>,
-    open: Arc<Mutex<HashMap<String, usize>>>,
+    open: Mutex<HashMap<String, Places>>,
 }
 
 #[derive(Debug)]
@@ -66,40 +67,20 @@ struct Waiting {
 }
 
 /// Permission for one more tunnel to a node; the tunnel counts as open until this is dropped.
-#[derive(Debug)]
-pub(super) struct TunnelPermit {
-    node: String,
-    open: Arc<Mutex<HashMap<String, usize>>>,
-}
-
-impl Drop for TunnelPermit {
-    fn drop(&mut self) {
-        let mut open = self.open.lock();
-        if let Some(count) = open.get_mut(&self.node) {
-            *count -= 1;
-            if *count == 0 {
-                open.remove(&self.node);
-            }
-        }
-    }
-}
+pub(super) type TunnelPermit = Place;
 
 impl Registry {
-    pub(super) fn permit(&self, node: &str) -> Result<TunnelPermit, VerbError> {
+    pub(super) fn permit(&self, node: &str, holder: Holder) -> Result<TunnelPermit, VerbError> {
         let mut open = self.open.lock();
-        let count = open.entry(node.to_owned()).or_insert(0);
-        if *count >= TUNNELS_PER_NODE {
-            return Err(VerbError::TooManyRequests {
-                message: format!(
-                    "node {node} has {TUNNELS_PER_NODE} streams open, please try again later"
-                ),
-                retry_after: crate::limits::RETRY_AFTER,
-            });
+        if open.len() == open.capacity() {
+            open.retain(|_, places| !places.is_empty());
         }
-        *count += 1;
-        Ok(TunnelPermit {
-            node: node.to_owned(),
-            open: self.open.clone(),
+        let new = || Places::new("streams", TUNNELS_PER_NODE);
+        let places = open.entry(node.to_owned()).or_insert_with(new);
+        places.try_take(holder).ok_or_else(|| {
+            too_many("tunnels", format!(
+                "node {node} has too many streams open (logs, exec, port-forward), and your share is used up: close some, or try again later"
+            ))
         })
     }
 }
@@ -108,18 +89,19 @@ impl Inner {
     /// Opens a tunnel to a node, wherever in the cluster it has its session.
     ///
     /// # Errors
-    /// 503 when the node has no session, 504 when its agent does not answer, 429 when it has too
-    /// many tunnels.
+    /// 503 when the node has no session, 504 when its agent does not answer, 429 when the holder
+    /// has its share of the node's tunnels.
     pub(super) async fn open_tunnel(
         &self,
         node: &str,
         request: Request,
+        holder: Holder,
     ) -> Result<Tunnel, VerbError> {
-        let permit = self.tunnels.permit(node)?;
+        let permit = self.tunnels.permit(node, holder)?;
         if self.sessions.lock().contains_key(node) || self.others.ids().is_empty() {
             self.open_here(node, request, permit).await
         } else {
-            self.open_elsewhere(node, request, permit).await
+            self.open_elsewhere(node, request, holder, permit).await
         }
     }
 

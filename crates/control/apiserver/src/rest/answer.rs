@@ -2,6 +2,7 @@
 
 use super::negotiate::Encoding;
 use crate::error::VerbError;
+use crate::limits::{WARNINGS_SENT, WARNINGS_SENT_BYTES};
 use crate::respond;
 use axum::body::Body;
 use bytes::Bytes;
@@ -9,6 +10,7 @@ use http::header::{
     CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, ETAG, LOCATION, RETRY_AFTER, VARY, WARNING,
 };
 use http::{HeaderMap, HeaderValue, Response, StatusCode};
+use pontoon_api::validation::clipped;
 use serde_json::Value;
 
 /// What is sent back.
@@ -166,7 +168,7 @@ impl Answer {
         {
             headers.insert(LOCATION, location);
         }
-        for warning in self.warnings.iter().filter_map(|text| warning(text)) {
+        for warning in fitting(&self.warnings) {
             headers.append(WARNING, warning);
         }
         if let Some(etag) = self
@@ -183,6 +185,28 @@ impl Answer {
         }
         response
     }
+}
+
+/// The headers of as many warnings as clients take, and one that counts the rest.
+fn fitting(warnings: &[String]) -> Vec<HeaderValue> {
+    let mut room = WARNINGS_SENT_BYTES;
+    let fits = |text: &String| {
+        let text = clipped(text, WARNINGS_SENT_BYTES / 4);
+        room = room.checked_sub(text.len())?;
+        Some(text)
+    };
+    let mut texts: Vec<String> = warnings
+        .iter()
+        .take(WARNINGS_SENT)
+        .map_while(fits)
+        .collect();
+    if texts.len() < warnings.len() {
+        texts.push(format!(
+            "and {} more warnings",
+            warnings.len() - texts.len()
+        ));
+    }
+    texts.iter().filter_map(|text| warning(text)).collect()
 }
 
 /// `299 - "text"` (RFC 7234, section 5.5), with quotes escaped and control characters left out.

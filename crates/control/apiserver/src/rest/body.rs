@@ -2,30 +2,107 @@
 
 use super::Asked;
 use crate::error::VerbError;
-use crate::limits::BODY_TIMEOUT;
+use crate::gates::memory_of_json;
+use crate::limits::{BODY_TIMEOUT, DECODED_PER_BYTE, DISCARD_TIMEOUT, SMALL_BODY_BYTES};
 use axum::body::Body;
 use bytes::Bytes;
-use http::HeaderMap;
 use http::header::CONTENT_TYPE;
-use http_body_util::{BodyExt as _, LengthLimitError, Limited};
+use http::{HeaderMap, Version};
+use http_body_util::{BodyExt as _, Limited};
+use hyper::body::{Body as _, Frame, SizeHint};
 use pontoon_api::decode::{self, Document};
 use pontoon_api::limits::BODY_BYTES;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use tokio::time::{Instant, timeout, timeout_at};
 
-/// Reads a body whole.
+/// Reads a body whole, within the budgets of the caller's team.
 ///
 /// # Errors
-/// 413 when it is too large, 400 when it breaks off, 504 when it does not come.
-pub(super) async fn read(body: Body) -> Result<Bytes, VerbError> {
-    let limited = Limited::new(body, BODY_BYTES);
-    match tokio::time::timeout(BODY_TIMEOUT, limited.collect()).await {
-        Ok(Ok(collected)) => Ok(collected.to_bytes()),
-        Ok(Err(error)) if error.downcast_ref::<LengthLimitError>().is_some() => Err(
-            VerbError::TooLarge(format!("Request entity too large: limit is {BODY_BYTES}")),
-        ),
-        Ok(Err(error)) => Err(VerbError::BadRequest(format!(
-            "the body broke off: {error}"
-        ))),
-        Err(_) => Err(VerbError::Timeout("the body did not arrive in time".into())),
+/// 413 when it is too large, 400 when it breaks off, 429, 504 when it does not come.
+pub(super) async fn read(asked: &mut Asked) -> Result<Bytes, VerbError> {
+    read_up_to(asked, BODY_BYTES).await
+}
+
+async fn read_up_to(asked: &mut Asked, most: usize) -> Result<Bytes, VerbError> {
+    let mut body = std::mem::take(&mut asked.body);
+    let too_large = || VerbError::TooLarge(format!("Request entity too large: limit is {most}"));
+    let announced = body
+        .size_hint()
+        .exact()
+        .and_then(|it| usize::try_from(it).ok());
+    if announced.is_some_and(|bytes| bytes > most) {
+        return Err(too_large());
+    }
+    let (mut bytes, mut deadline) = (Vec::new(), Instant::now() + BODY_TIMEOUT);
+    let late = |_| VerbError::Timeout("the body did not arrive in time".into());
+    while let Some(frame) = timeout_at(deadline, body.frame()).await.map_err(late)? {
+        let frame =
+            frame.map_err(|error| VerbError::BadRequest(format!("the body broke off: {error}")))?;
+        let data = frame.into_data().unwrap_or_default();
+        let length = bytes.len() + data.len();
+        if length > most {
+            return Err(too_large());
+        }
+        if length > SMALL_BODY_BYTES && bytes.len() <= SMALL_BODY_BYTES {
+            Box::pin(asked.ticket.expect_body(announced.unwrap_or(most))).await?;
+            deadline = Instant::now() + BODY_TIMEOUT;
+            bytes.reserve_exact(announced.unwrap_or(0).saturating_sub(bytes.len()));
+        }
+        bytes.extend_from_slice(&data);
+    }
+    let is_json = media_type(&asked.parts.headers).ends_with("json");
+    let memory = if is_json {
+        memory_of_json(&bytes)
+    } else {
+        bytes.len() * DECODED_PER_BYTE
+    };
+    asked.ticket.expect_decoded(memory).await;
+    Ok(bytes.into())
+}
+
+/// HTTP/1 cannot stop a body but by closing the connection, and that can destroy the answer on its
+/// way. So the rest of a body that nobody reads is thrown away as it comes.
+pub(super) fn discarded_if_unread(body: Body, version: Version) -> Body {
+    if version >= Version::HTTP_2 || body.is_end_stream() {
+        return body;
+    }
+    Body::new(Discarded(body))
+}
+
+struct Discarded(Body);
+
+impl hyper::body::Body for Discarded {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        Pin::new(&mut self.0).poll_frame(context)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.0.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.0.size_hint()
+    }
+}
+
+impl Drop for Discarded {
+    fn drop(&mut self) {
+        if !self.0.is_end_stream()
+            && let Ok(runtime) = tokio::runtime::Handle::try_current()
+        {
+            let mut rest = Limited::new(std::mem::take(&mut self.0), 2 * BODY_BYTES);
+            runtime.spawn(async move {
+                let discard = async { while let Some(Ok(_)) = rest.frame().await {} };
+                let _ = timeout(DISCARD_TIMEOUT, discard).await;
+            });
+        }
     }
 }
 
@@ -70,17 +147,25 @@ const READ: &str = "application/json, application/yaml, application/vnd.kubernet
 /// # Errors
 /// 400 when there is none or it cannot be read, 413, 415 for another media type.
 pub(super) async fn document(asked: &mut Asked) -> Result<Document, VerbError> {
-    let found = optional(asked).await?;
+    document_up_to(asked, BODY_BYTES).await
+}
+
+/// As [`document`], with a limit of its own.
+pub(super) async fn document_up_to(asked: &mut Asked, most: usize) -> Result<Document, VerbError> {
+    let found = optional(asked, most).await?;
     found.ok_or_else(|| VerbError::BadRequest("the body of the request is empty".into()))
 }
 
-/// As [`document`], `None` when the body is empty.
+/// As [`document_up_to`], `None` when the body is empty.
 ///
 /// # Errors
 /// 400 when it cannot be read, 413, 415 for another media type.
-pub(super) async fn optional(asked: &mut Asked) -> Result<Option<Document>, VerbError> {
+pub(super) async fn optional(
+    asked: &mut Asked,
+    most: usize,
+) -> Result<Option<Document>, VerbError> {
     let media = media_type(&asked.parts.headers);
-    let bytes = read(std::mem::take(&mut asked.body)).await?;
+    let bytes = read_up_to(asked, most).await?;
     if bytes.iter().all(u8::is_ascii_whitespace) {
         return Ok(None);
     }

@@ -149,8 +149,9 @@ pub(super) async fn answer(
         tty,
     };
     let options = server.verbs.admit_exec(&caller, target, options).await?;
+    let nodes = server.nodes.used_by(&caller.identity);
     if handshake.is_err() {
-        server.nodes.check_entry(&pod, &options.container).await?;
+        nodes.check_entry(&pod, Some(&options.container)).await?;
     }
     let handshake = handshake?;
     if !(wanted.stdin || wanted.stdout || wanted.stderr) {
@@ -160,9 +161,9 @@ pub(super) async fn answer(
     }
     let chosen = handshake.choose(&DIALECTS)?;
     let tunnel = if target.subresource == "attach" {
-        server.nodes.attach(&pod, options).await?
+        nodes.attach(&pod, options).await?
     } else {
-        server.nodes.exec(&pod, options).await?
+        nodes.exec(&pod, options).await?
     };
     let (name, dialect) = chosen.map_or((None, PLAIN), |(name, dialect)| (Some(name), dialect));
     Ok(handshake.accept(name.as_deref(), move |socket| {

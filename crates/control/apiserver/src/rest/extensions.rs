@@ -132,7 +132,12 @@ pub(super) async fn answer(
 }
 
 /// The right that a path below a group and version needs.
-fn right<'a>(group: &'a str, rest: &[&'a str], verb: Verb, is_watch: bool) -> access::Request<'a> {
+pub(super) fn right<'a>(
+    group: &'a str,
+    rest: &[&'a str],
+    verb: Verb,
+    is_watch: bool,
+) -> access::Request<'a> {
     let (namespace, rest) = match rest {
         ["namespaces", namespace, below @ ..] if !below.is_empty() => (*namespace, below),
         _ => ("", rest),

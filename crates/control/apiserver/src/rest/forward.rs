@@ -14,7 +14,7 @@ use super::spdy::{self, Decoder, Encoder, Frame};
 use super::websocket::{self, End, Socket};
 use crate::error::VerbError;
 use crate::limits::{TUNNEL_FRAMES, TUNNELS_PER_NODE};
-use crate::node_service::Tunnel;
+use crate::node_service::{NodeService, Tunnel};
 use crate::request::Target;
 use crate::server::ApiServer;
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
@@ -52,12 +52,17 @@ pub(super) async fn answer(
     target: &Target,
     query: &Query,
 ) -> Result<Answer, VerbError> {
+    let nodes = server.nodes.used_by(&asked.caller.identity);
     let Entered {
         permit,
         pod,
         handshake,
     } = enter(server, asked, target).await?;
+    if handshake.is_err() {
+        nodes.check_entry(&pod, None).await?;
+    }
     let handshake = handshake?;
+    nodes.check_forward(&pod)?;
     let chosen = handshake.choose(&DIALECTS)?;
     let (name, dialect) = match chosen {
         Some((name, dialect)) => (Some(name), dialect),
@@ -71,11 +76,7 @@ pub(super) async fn answer(
     Ok(handshake.accept(name.as_deref(), move |socket| async move {
         let _permit = permit;
         let (out, messages) = mpsc::channel(TUNNEL_FRAMES);
-        let client = Client {
-            server: server.clone(),
-            pod,
-            out,
-        };
+        let client = Client { nodes, pod, out };
         match dialect {
             Dialect::Spdy => talk(socket, &server, messages, SpdyStreams::new(client)).await,
             Dialect::Channels => {
@@ -152,7 +153,7 @@ async fn talk(
 /// Where connections lead, and where what they say goes.
 #[derive(Clone)]
 struct Client {
-    server: Arc<ApiServer>,
+    nodes: NodeService,
     pod: Arc<Object>,
     out: mpsc::Sender<Bytes>,
 }
@@ -348,7 +349,7 @@ impl Streams {
 /// Carries one connection to its end.
 async fn forward(client: Client, port: u16, streams: Streams, said: mpsc::Receiver<Bytes>) {
     client.send(streams.begin(port)).await;
-    let ended = match client.server.nodes.forward(&client.pod, port.into()).await {
+    let ended = match client.nodes.forward(&client.pod, port.into()).await {
         Ok(tunnel) => carry(&client, tunnel, streams, said).await,
         Err(error) => Err(error.to_string()),
     };

@@ -59,7 +59,10 @@ pub(super) async fn bind(
         &Query::parse(asked.parts.uri.query().unwrap_or(""))?,
         "CreateOptions",
     )?;
-    let binding = body::document(&mut asked).await?.value;
+    // The right is for a pod, which only the body names.
+    let binding = body::document_up_to(&mut asked, crate::limits::SMALL_BODY_BYTES)
+        .await?
+        .value;
     let pods = kinds::by_plural("", "v1", "pods").ok_or(VerbError::NoSuchResource)?;
     let target = Target::new(pods, namespace, meta_text(&binding, "name")).part("binding");
     server

@@ -8,6 +8,7 @@ mod links;
 
 use super::Asked;
 use super::query::decode;
+use crate::authenticate::Identity;
 use crate::authenticate::bearer;
 use crate::error::VerbError;
 use crate::node_service::Tunnel;
@@ -127,7 +128,7 @@ pub(super) async fn answer(
         .verbs
         .admit_connection(&asked.caller, &target, options)
         .await?;
-    let (tunnel, port) = open(server, &found, &way).await?;
+    let (tunnel, port) = open(server, &asked.caller.identity, &found, &way).await?;
     let (path, query) = (way.rest.as_deref().unwrap_or("/"), asked.parts.uri.query());
     let uri = query.map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
     let mut request = Request::from_parts(asked.parts, asked.body);
@@ -149,18 +150,20 @@ pub(super) async fn answer(
 /// A tunnel to the program behind a pod, a service or a node, and the program's port.
 async fn open(
     server: &ApiServer,
+    identity: &Identity,
     found: &Arc<Object>,
     way: &Way,
 ) -> Result<(Tunnel, u32), VerbError> {
+    let nodes = server.nodes.used_by(identity);
     let (pod, port) = match way.plural {
         "pods" => (found.clone(), port_of_pod(found, &way.port)?),
         "services" => endpoint(server, found, &way.port)?,
         _ => {
             let port = port_of_node(&way.port)?;
-            return Ok((server.nodes.forward_to_node(&way.name, port).await?, port));
+            return Ok((nodes.forward_to_node(&way.name, port).await?, port));
         }
     };
-    Ok((server.nodes.forward(&pod, port).await?, port))
+    Ok((nodes.forward(&pod, port).await?, port))
 }
 
 fn port_of_node(port: &str) -> Result<u32, VerbError> {

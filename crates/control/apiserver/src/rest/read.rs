@@ -64,7 +64,7 @@ pub(super) async fn answer(
         let options = options::list(&query, &target)?;
         let _turn = server.gates.turn_to_list(&asked.caller.identity).await;
         let listed = server.verbs.list(&asked.caller, &target, &options).await?;
-        return list(target.kind.clone(), listed, form, &maker).await;
+        return list(target.kind.clone(), listed, form, &maker);
     }
     let freshness = options::get(&query)?;
     if target.subresource == "scale" {
@@ -114,12 +114,7 @@ fn list_metadata(listed: &Listed) -> Value {
     metadata
 }
 
-async fn list(
-    kind: KindRef,
-    listed: Listed,
-    form: Form,
-    maker: &Maker,
-) -> Result<Answer, VerbError> {
+fn list(kind: KindRef, listed: Listed, form: Form, maker: &Maker) -> Result<Answer, VerbError> {
     let metadata = list_metadata(&listed);
     if form == Form::JSON {
         return Ok(Answer::new(
@@ -129,7 +124,6 @@ async fn list(
     }
     // Parsing and rendering thousands of objects takes long enough to hold up everybody else on
     // this thread.
-    let maker = maker.clone();
     let api_version = kind.descriptor().api_version();
     let render = move || -> Result<Answer, VerbError> {
         let values: Vec<Value> = listed
@@ -147,9 +141,7 @@ async fn list(
         };
         Answer::value(&document, form.encoding)
     };
-    tokio::task::spawn_blocking(render)
-        .await
-        .map_err(|error| VerbError::Internal(error.to_string()))?
+    crate::gates::aside(render)
 }
 
 /// A list as JSON, put together in chunks as the client takes them: never whole in memory a second

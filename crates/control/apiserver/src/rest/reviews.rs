@@ -5,11 +5,13 @@ use super::answer::Answer;
 use super::{Asked, body, negotiate};
 use crate::accounts::Wanted;
 use crate::error::VerbError;
+use crate::limits::SMALL_BODY_BYTES;
 use crate::request::{Target, Verb};
 use crate::reviews::Question;
 use crate::server::ApiServer;
 use http::{Method, StatusCode};
 use pontoon_api::Descriptor;
+use pontoon_api::limits::BODY_BYTES;
 use serde_json::Value;
 
 /// Answers a question.
@@ -35,7 +37,16 @@ pub(super) async fn answer(
         ));
     };
     let _permit = server.gates.request(&asked.caller.identity)?;
-    let sent = body::optional(&mut asked)
+    server
+        .permit_review(&asked.caller.identity, kind, namespace)
+        .await?;
+    // Every account may ask about itself.
+    let most = if kind.kind.starts_with("Self") {
+        SMALL_BODY_BYTES
+    } else {
+        BODY_BYTES
+    };
+    let sent = body::optional(&mut asked, most)
         .await?
         .map(|sent| sent.value)
         .unwrap_or_default();

@@ -178,7 +178,11 @@ pub(super) async fn logs(
         since_time: query.get("sinceTime").map(str::to_owned),
         timestamps: query.flag("timestamps"),
     };
-    let mut chunks = server.nodes.logs(&pod, options).await?;
+    let mut chunks = server
+        .nodes
+        .used_by(&asked.caller.identity)
+        .logs(&pod, options)
+        .await?;
     let stopping = server.stopping.clone();
     let pieces = async_stream::stream! {
         let _permit = permit;

@@ -7,12 +7,13 @@ use super::read::{as_item, written};
 use super::table::Maker;
 use super::{Asked, body, exec, forward, options, reviews};
 use crate::error::VerbError;
-use crate::request::{FieldValidation, PatchBody, Target, Written};
+use crate::request::{DeleteOptions, FieldValidation, PatchBody, Target, Verb, Written};
 use crate::respond;
 use crate::server::ApiServer;
 use crate::verbs::{Deleted, managed_by};
 use http::{Method, StatusCode};
 use pontoon_api::decode::{self, Document};
+use pontoon_api::limits::BODY_BYTES;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -63,6 +64,14 @@ struct Work<'a> {
 }
 
 impl Work<'_> {
+    /// The verb asks too. Asking first keeps the body of a caller without the right unread.
+    async fn permit(&mut self, verb: Verb) -> Result<(), VerbError> {
+        self.server
+            .verbs
+            .permit_verb(&self.asked.caller, verb, &self.target)
+            .await
+    }
+
     async fn post(mut self) -> Result<Answer, VerbError> {
         match (
             self.target.name.is_empty(),
@@ -86,6 +95,7 @@ impl Work<'_> {
         if self.target.is_namespaced() && self.target.namespace.is_empty() {
             return Err(VerbError::MethodNotAllowed);
         }
+        self.permit(Verb::Create).await?;
         let options = options::write(&self.query, "CreateOptions")?;
         let document = body::document(&mut self.asked).await?;
         let written = self
@@ -100,6 +110,7 @@ impl Work<'_> {
         if self.target.name.is_empty() {
             return Err(VerbError::MethodNotAllowed);
         }
+        self.permit(Verb::Update).await?;
         let options = options::write(&self.query, "UpdateOptions")?;
         let document = body::document(&mut self.asked).await?;
         if document.value["metadata"]["name"]
@@ -124,6 +135,7 @@ impl Work<'_> {
         if self.target.name.is_empty() {
             return Err(VerbError::MethodNotAllowed);
         }
+        self.permit(Verb::Patch).await?;
         let media = body::media_type(&self.asked.parts.headers);
         let make: fn(Value) -> PatchBody = match media.as_str() {
             "application/json-patch+json" => PatchBody::Json,
@@ -133,7 +145,7 @@ impl Work<'_> {
             _ => return Err(VerbError::UnsupportedMediaType(PATCHES.into())),
         };
         let options = options::write(&self.query, "PatchOptions")?;
-        let bytes = body::read(std::mem::take(&mut self.asked.body)).await?;
+        let bytes = body::read(&mut self.asked).await?;
         body::check_encoding(&bytes)?;
         let Document { value, duplicates } = decode::json(&bytes)
             .map_err(|error| VerbError::BadRequest(format!("the patch cannot be read: {error}")))?;
@@ -148,7 +160,7 @@ impl Work<'_> {
 
     async fn apply(mut self) -> Result<Answer, VerbError> {
         let (options, mode) = options::apply(&self.query)?;
-        let bytes = body::read(std::mem::take(&mut self.asked.body)).await?;
+        let bytes = body::read(&mut self.asked).await?;
         body::check_encoding(&bytes)?;
         // Most clients send JSON, which its own parser reads much faster.
         let sent = decode::json(&bytes).or_else(|_| decode::yaml(&bytes));
@@ -173,26 +185,12 @@ impl Work<'_> {
         if !self.target.subresource.is_empty() {
             return Err(VerbError::MethodNotAllowed);
         }
-        let sent = body::optional(&mut self.asked)
-            .await?
-            .map(|document| document.value);
-        let options = options::delete(&self.query, sent.as_ref())?;
-        let caller = &self.asked.caller;
         if self.target.name.is_empty() {
-            let verbs = self.target.descriptor().verbs;
-            if !verbs.contains(&pontoon_api::Verb::DeleteCollection)
-                || (self.target.is_namespaced() && self.target.namespace.is_empty())
-            {
-                return Err(VerbError::MethodNotAllowed);
-            }
-            let selected = options::list(&self.query, &self.target)?;
-            let deleted = self
-                .server
-                .verbs
-                .delete_collection(caller, &self.target, &selected, &options)
-                .await?;
-            return self.collection(&deleted);
+            return self.delete_collection().await;
         }
+        self.permit(Verb::Delete).await?;
+        let options = self.delete_options().await?;
+        let caller = &self.asked.caller;
         let deleted = self
             .server
             .verbs
@@ -201,7 +199,34 @@ impl Work<'_> {
         self.deleted(deleted)
     }
 
+    async fn delete_collection(mut self) -> Result<Answer, VerbError> {
+        let verb = Verb::DeleteCollection;
+        if !self.target.descriptor().verbs.contains(&verb)
+            || (self.target.is_namespaced() && self.target.namespace.is_empty())
+        {
+            return Err(VerbError::MethodNotAllowed);
+        }
+        let (verbs, selected) = (
+            &self.server.verbs,
+            options::list(&self.query, &self.target)?,
+        );
+        verbs
+            .permit_selected(&self.asked.caller, verb, &self.target, &selected.selection)
+            .await?;
+        let options = self.delete_options().await?;
+        let deleted = verbs
+            .delete_collection(&self.asked.caller, &self.target, &selected, &options)
+            .await?;
+        self.collection(&deleted)
+    }
+
+    async fn delete_options(&mut self) -> Result<DeleteOptions, VerbError> {
+        let sent = body::optional(&mut self.asked, BODY_BYTES).await?;
+        options::delete(&self.query, sent.as_ref().map(|document| &document.value))
+    }
+
     async fn bind(mut self) -> Result<Answer, VerbError> {
+        self.permit(Verb::Create).await?;
         let options = options::write(&self.query, "CreateOptions")?;
         let document = body::document(&mut self.asked).await?;
         self.server
@@ -212,6 +237,7 @@ impl Work<'_> {
     }
 
     async fn evict(mut self) -> Result<Answer, VerbError> {
+        self.permit(Verb::Create).await?;
         let document = body::document(&mut self.asked).await?;
         let options = options::delete(&self.query, Some(&document.value["deleteOptions"]))?;
         self.server

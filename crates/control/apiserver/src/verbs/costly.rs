@@ -6,7 +6,6 @@
 use crate::limits::{COSTLY_DRAFT, DRAFTS_ASIDE};
 use pontoon_world::Clock;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
-use tokio::runtime::{Handle, RuntimeFlavor};
 
 /// How many of the next drafts run aside.
 #[derive(Debug, Default)]
@@ -18,11 +17,9 @@ impl Costly {
         let is_aside = self
             .0
             .fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1))
-            .is_ok()
-            && Handle::try_current()
-                .is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
+            .is_ok();
         let drafted = if is_aside {
-            tokio::task::block_in_place(draft)
+            crate::gates::aside(draft)
         } else {
             draft()
         };

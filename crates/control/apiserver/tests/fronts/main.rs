@@ -14,6 +14,7 @@ mod node_restriction;
 mod once;
 mod rest_only;
 mod servers;
+mod sharing;
 mod streams;
 mod suite;
 mod tls;

@@ -36,7 +36,7 @@ fn frame(frame: Frame) -> wire::TunnelFrame {
 }
 
 /// Opens tunnels as an agent does; `speak` sends the frames of each.
-fn serving<F>(
+pub fn serving<F>(
     nodes: NodesClient<Channel>,
     mut opened: mpsc::Receiver<wire::OpenTunnel>,
     says_how: bool,
@@ -64,7 +64,7 @@ fn serving<F>(
 }
 
 /// Reads an agent's session: tunnels go to the receiver, and acknowledgements too.
-fn session(mut agent: Agent) -> (mpsc::Receiver<wire::OpenTunnel>, mpsc::Receiver<u64>) {
+pub fn session(mut agent: Agent) -> (mpsc::Receiver<wire::OpenTunnel>, mpsc::Receiver<u64>) {
     let (tunnels, opened) = mpsc::channel(64);
     let (acks, acked) = mpsc::channel(64);
     tokio::spawn(async move {

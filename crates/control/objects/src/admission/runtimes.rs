@@ -7,6 +7,7 @@ use crate::json::items;
 use crate::{Review, Stop};
 use pontoon_state::Key;
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
     if let Some(pod) = object.and_then(|object| pod_in(review, object))
@@ -15,9 +16,10 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         && let Some(runtime) = class["handler"].as_str()
     {
         let spec = &pod["spec"];
+        let devices = devices(spec);
         let lists = ["initContainers", "containers", "ephemeralContainers"];
         for container in lists.iter().flat_map(|list| items(&spec[list])) {
-            for (field, outcome) in unheeded(runtime, spec, container) {
+            for (field, outcome) in unheeded(runtime, spec, &devices, container) {
                 review.warn(format!(
                     "container {}: the {runtime} runtime cannot honour {field}; {outcome}",
                     container["name"]
@@ -32,11 +34,14 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
 fn unheeded(
     runtime: &str,
     spec: &Value,
+    devices: &BTreeSet<Option<&str>>,
     container: &Value,
-) -> impl Iterator<Item = (&'static str, &'static str)> {
+) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
     let (is_process, is_host) = (runtime == "process", container["image"] == "host");
     let is_daemon = matches!(runtime, "containerd" | "docker");
     let is_recursive = |mount: &Value| mount["recursiveReadOnly"] == "Enabled";
+    let is_read_only_device =
+        |mount: &Value| mount["readOnly"] == true && devices.contains(&mount["name"].as_str());
     [
         (
             is_host && is_daemon,
@@ -54,7 +59,7 @@ fn unheeded(
             "the container does not start. Use another runtime",
         ),
         (
-            is_process && is_host && has_read_only_device(spec, container),
+            is_process && is_host && items(&container["volumeMounts"]).any(is_read_only_device),
             "readOnly in the mount of a device",
             "the container can write to the device",
         ),
@@ -63,16 +68,14 @@ fn unheeded(
     .filter_map(|(applies, field, outcome)| applies.then_some((field, outcome)))
 }
 
-fn has_read_only_device(spec: &Value, container: &Value) -> bool {
+/// The names of the volumes that are devices.
+fn devices(spec: &Value) -> BTreeSet<Option<&str>> {
     let is_device = |volume: &&Value| {
         matches!(
             volume["hostPath"]["type"].as_str(),
             Some("CharDevice" | "BlockDevice")
         )
     };
-    let mut devices = items(&spec["volumes"]).filter(is_device);
-    devices.any(|device| {
-        items(&container["volumeMounts"])
-            .any(|mount| mount["name"] == device["name"] && mount["readOnly"] == true)
-    })
+    let devices = items(&spec["volumes"]).filter(is_device);
+    devices.map(|device| device["name"].as_str()).collect()
 }

@@ -7,6 +7,7 @@ use crate::{Review, Stop};
 use pontoon_api::volume::CLAIMS;
 use pontoon_state::Key;
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
     let is_deployment = review.writes("apps", "deployments");
@@ -37,12 +38,15 @@ fn overlaps(spec: &Value) -> bool {
 
 /// The claims that a container of the pod may write to.
 fn written_claims(pod: &Value) -> impl Iterator<Item = &str> {
+    let containers = items(&pod["initContainers"]).chain(items(&pod["containers"]));
+    let written: BTreeSet<Option<&str>> = containers
+        .flat_map(|it| items(&it["volumeMounts"]).chain(items(&it["volumeDevices"])))
+        .filter(|mount| mount["readOnly"] != true)
+        .map(|mount| mount["name"].as_str())
+        .collect();
     items(&pod["volumes"]).filter_map(move |volume| {
         let source = &volume["persistentVolumeClaim"];
-        let containers = items(&pod["initContainers"]).chain(items(&pod["containers"]));
-        let is_written = containers
-            .flat_map(|it| items(&it["volumeMounts"]).chain(items(&it["volumeDevices"])))
-            .any(|mount| mount["name"] == volume["name"] && mount["readOnly"] != true);
+        let is_written = written.contains(&volume["name"].as_str());
         source["claimName"]
             .as_str()
             .filter(|_| is_written && source["readOnly"] != true)

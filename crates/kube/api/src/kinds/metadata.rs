@@ -2,10 +2,10 @@
 
 use crate::deletion::{FOREGROUND, ORPHAN};
 use crate::kind::Scope;
-use crate::limits::ANNOTATIONS_BYTES;
+use crate::limits::{ANNOTATIONS_BYTES, FIELDS_NAMED};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, OwnerReference};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Clears what only the server sets.
 pub(super) fn prepare_create(metadata: &mut ObjectMeta, generation: bool) {
@@ -168,7 +168,9 @@ fn owner_references(owners: &[OwnerReference], field: &Path<'_>, errors: &mut Er
         }
     }
     let named = |owner: &OwnerReference| format!("{}/{}", owner.kind, owner.name);
-    for owner in owners.iter().filter(|owner| owner.controller == Some(true)) {
+    let controllers = owners.iter().filter(|owner| owner.controller == Some(true));
+    // Each error quotes all owners.
+    for owner in controllers.take(FIELDS_NAMED) {
         match controller {
             Some(first) => errors.push(FieldError::invalid(
                 field,
@@ -209,11 +211,12 @@ fn finalizers(names: &[String], field: &Path<'_>, errors: &mut Errors) {
 pub(super) fn validate_update(new: &ObjectMeta, old: &ObjectMeta, errors: &mut Errors) {
     let path = Path::new("metadata");
     if old.deletion_timestamp.is_some() {
+        let known: BTreeSet<&String> = old.finalizers.iter().flatten().collect();
         let added: Vec<&String> = new
             .finalizers
             .iter()
             .flatten()
-            .filter(|name| !old.finalizers.iter().flatten().any(|known| known == *name))
+            .filter(|name| !known.contains(name))
             .collect();
         if !added.is_empty() {
             errors.push(FieldError::forbidden(

@@ -9,6 +9,7 @@ use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, NodeSpec, NodeStatus, Taint};
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// Labels that name a node's roles.
 const ROLE_PREFIX: &str = "node-role.kubernetes.io/";
@@ -103,8 +104,9 @@ impl Definition for Nodes {
             .unwrap_or_default();
         let path = Path::new("status");
         let field = path.child("addresses");
+        let mut seen = BTreeSet::new();
         for (index, address) in addresses.iter().enumerate() {
-            if addresses[..index].contains(address) {
+            if !seen.insert((&address.type_, &address.address)) {
                 errors.push(FieldError::duplicate(&field.index(index), address));
             }
         }
@@ -180,6 +182,7 @@ fn amounts(object: &Node, errors: &mut Errors) {
 }
 
 fn taints(taints: &[Taint], path: &Path<'_>, errors: &mut Errors) {
+    let mut seen = BTreeSet::new();
     for (index, taint) in taints.iter().enumerate() {
         let path = path.index(index);
         validation::each(
@@ -204,8 +207,7 @@ fn taints(taints: &[Taint], path: &Path<'_>, errors: &mut Errors) {
                 &known,
             ));
         }
-        let same = |other: &Taint| other.key == taint.key && other.effect == taint.effect;
-        if taints[..index].iter().any(same) {
+        if !seen.insert((&taint.key, &taint.effect)) {
             errors.push(FieldError::duplicate(&path, taint));
         }
     }

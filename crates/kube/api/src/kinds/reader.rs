@@ -5,23 +5,54 @@
 //! Generic functions are compiled for each of several hundred types, so they leave their work to
 //! functions that are not generic.
 
+use crate::limits::{FIELDS_NAMED, PATH_BYTES, TYPED_BYTES};
 use crate::quantity::Quantity;
+use crate::validation::clipped;
 use serde::de::{self, DeserializeSeed, MapAccess, SeqAccess, Visitor, value::StrDeserializer};
 use serde_json::Value;
 use std::any::type_name;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::fmt;
 
 /// Decodes `value`; the second part lists the paths of unknown fields.
 pub(super) fn read<T: de::DeserializeOwned>(value: &Value) -> Result<(T, Vec<String>), String> {
-    let unknown = RefCell::new(Vec::new());
+    let notes = Notes {
+        unknown: RefCell::default(),
+        bytes_left: Cell::new(TYPED_BYTES),
+    };
     let reader = Reader {
         value,
         trail: Trail::Root,
-        unknown: &unknown,
+        notes: &notes,
     };
     let decoded = T::deserialize(reader).map_err(|error| error.0)?;
-    Ok((decoded, unknown.into_inner()))
+    Ok((decoded, notes.unknown.into_inner()))
+}
+
+/// What all readers of one value share.
+struct Notes {
+    unknown: RefCell<Vec<String>>,
+    bytes_left: Cell<usize>,
+}
+
+impl Notes {
+    #[inline(never)]
+    fn unknown(&self, trail: &Trail<'_>) {
+        let mut unknown = self.unknown.borrow_mut();
+        if unknown.len() < FIELDS_NAMED {
+            unknown.push(clipped(trail.path(), PATH_BYTES));
+        }
+    }
+
+    #[inline(never)]
+    fn spend(&self, bytes: usize, trail: &Trail<'_>) -> Result<(), ReadError> {
+        let left = self.bytes_left.get().checked_sub(bytes).ok_or_else(|| {
+            let path = clipped(trail.path(), PATH_BYTES);
+            ReadError(format!("{path}: the object has too many items"))
+        })?;
+        self.bytes_left.set(left);
+        Ok(())
+    }
 }
 
 /// How the reader came to where it is.
@@ -85,7 +116,7 @@ impl Trail<'_> {
 struct Reader<'de, 'a> {
     value: &'de Value,
     trail: Trail<'a>,
-    unknown: &'a RefCell<Vec<String>>,
+    notes: &'a Notes,
 }
 
 #[derive(Debug)]
@@ -409,7 +440,7 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
     }
 
     fn deserialize_ignored_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
-        self.unknown.borrow_mut().push(self.trail.path());
+        self.notes.unknown(&self.trail);
         visitor.visit_unit()
     }
 }
@@ -435,10 +466,11 @@ impl<'de> SeqAccess<'de> for Items<'de, '_> {
             index: self.next,
         };
         self.next += 1;
+        self.reader.notes.spend(size_of::<T::Value>(), &trail)?;
         seed.deserialize(Reader {
             value,
             trail,
-            unknown: self.reader.unknown,
+            notes: self.reader.notes,
         })
         .map(Some)
     }
@@ -494,7 +526,7 @@ impl<'de> Entries<'de, '_> {
         Reader {
             value,
             trail,
-            unknown: self.reader.unknown,
+            notes: self.reader.notes,
         }
     }
 }
@@ -640,5 +672,14 @@ mod tests {
             (limits["cpu"].0.as_str(), limits["memory"].0.as_str()),
             ("500m", "1Gi")
         );
+    }
+
+    #[test]
+    fn short_items_do_not_become_much_memory() {
+        let pod = |count| json!({"spec": {"containers": vec![json!({"x": 0}); count]}});
+        let (_, unknown) = read::<Pod>(&pod(10_000)).unwrap();
+        assert_eq!(unknown.len(), crate::limits::FIELDS_NAMED);
+        let error = read::<Pod>(&pod(100_000)).unwrap_err();
+        assert!(error.ends_with("too many items"), "{error}");
     }
 }

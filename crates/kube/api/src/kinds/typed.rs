@@ -11,6 +11,7 @@ use k8s_openapi::Metadata;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::schemars::JsonSchema;
 use serde_json::Value;
+use std::collections::HashSet;
 use std::marker::PhantomData;
 
 /// What one kind adds to the rules that all kinds share.
@@ -154,7 +155,8 @@ impl<D: Definition> Typed<D> {
     fn forgive(errors: &mut Errors, old: impl FnOnce() -> Errors) {
         if !errors.is_empty() {
             let known = old();
-            errors.retain(|error| !known.contains(error));
+            let known: HashSet<_> = known.iter().map(|it| (&it.field, &it.message)).collect();
+            errors.retain(|error| !known.contains(&(&error.field, &error.message)));
         }
     }
 

@@ -2,7 +2,7 @@
 //! copies may add.
 
 use super::PatchError;
-use crate::limits::{BODY_BYTES, DOCUMENT_DEPTH, PATCH_OPERATIONS};
+use crate::limits::{BODY_BYTES, DOCUMENT_DEPTH, PATCH_OPERATIONS, PATCH_SHIFTS};
 use json_patch::{AddOperation, Patch, PatchOperation};
 use serde_json::Value;
 
@@ -20,7 +20,7 @@ pub(super) fn apply(object: &Value, patch: &Value) -> Result<Value, PatchError> 
     let Patch(operations) = serde_json::from_value(patch.clone())
         .map_err(|error| PatchError::DoesNotApply(error.to_string()))?;
     let mut patched = object.clone();
-    let mut copied = 0;
+    let (mut copied, mut shifts) = (0, 0);
     for operation in operations {
         let operation = &upsert(&patched, operation);
         let source = source(&patched, operation);
@@ -29,6 +29,12 @@ pub(super) fn apply(object: &Value, patch: &Value) -> Result<Value, PatchError> 
             return Err(PatchError::TooLarge(format!(
                 "the patch copies more than {BODY_BYTES} bytes"
             )));
+        }
+        shifts += shifted(&patched, operation);
+        if shifts > PATCH_SHIFTS {
+            return Err(PatchError::TooLarge(
+                "the patch inserts into or removes from long lists too often: replace them".into(),
+            ));
         }
         if depth_reached(operation, source) >= DOCUMENT_DEPTH {
             return Err(PatchError::TooLarge(format!(
@@ -87,6 +93,23 @@ fn source<'a>(object: &'a Value, operation: &PatchOperation) -> Option<&'a Value
     }
 }
 
+/// The items that change their place in a list because an operation inserts or removes one.
+fn shifted(object: &Value, operation: &PatchOperation) -> usize {
+    let behind = |pointer: &str| {
+        let (parent, index) = pointer.rsplit_once('/')?;
+        let index = index.parse().ok()?;
+        object.pointer(parent)?.as_array()?.len().checked_sub(index)
+    };
+    let pointers = match operation {
+        PatchOperation::Add(add) => [add.path.as_str(), ""],
+        PatchOperation::Remove(remove) => [remove.path.as_str(), ""],
+        PatchOperation::Copy(copy) => [copy.path.as_str(), ""],
+        PatchOperation::Move(moved) => [moved.path.as_str(), moved.from.as_str()],
+        PatchOperation::Replace(_) | PatchOperation::Test(_) => return 0,
+    };
+    pointers.into_iter().filter_map(behind).sum()
+}
+
 /// How deep the value ends that an operation places. A copy of a value into itself doubles its
 /// depth, so a short patch could build what no stack can walk.
 fn depth_reached(operation: &PatchOperation, source: Option<&Value>) -> usize {
@@ -129,6 +152,17 @@ mod tests {
         assert!(matches!(
             apply(&object, &patch),
             Err(PatchError::DoesNotApply(_))
+        ));
+    }
+
+    #[test]
+    fn a_long_list_cannot_be_shifted_without_end() {
+        let object = json!({"a": vec![0; 100_000]});
+        let removals = |path: &str| json!(vec![json!({"op": "remove", "path": path}); 400]);
+        assert!(apply(&object, &removals("/a/99000")).is_ok());
+        assert!(matches!(
+            apply(&object, &removals("/a/0")),
+            Err(PatchError::TooLarge(_))
         ));
     }
 

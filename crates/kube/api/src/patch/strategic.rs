@@ -6,9 +6,10 @@
 //! tests.
 
 use super::PatchError;
+use crate::limits::PATCH_KEY_REPEATS;
 use crate::schema::{List, Schema};
 use serde_json::{Map, Value};
-use std::collections::{HashMap, HashSet};
+use std::collections::{HashMap, HashSet, VecDeque};
 
 /// How a field merges.
 #[derive(Debug, Clone, Copy)]
@@ -50,24 +51,34 @@ const ORDER: &str = "$setElementOrder/";
 const DELETE_PRIMITIVES: &str = "$deleteFromPrimitiveList/";
 
 fn merge_map(
-    mut current: Map<String, Value>,
+    current: Map<String, Value>,
     patch: &Map<String, Value>,
     shape: &Schema,
 ) -> Result<Map<String, Value>, PatchError> {
     match patch.get(PATCH) {
         None => {}
         Some(Value::String(directive)) if directive == "replace" => {
-            return merge_map(Map::new(), &without(patch, PATCH), shape);
+            return merge_members(Map::new(), patch, shape);
         }
         Some(Value::String(directive)) if directive == "delete" => return Ok(Map::new()),
         Some(Value::String(directive)) if directive == "merge" => {}
         Some(other) => return Err(PatchError::Malformed(format!("{PATCH} cannot be {other}"))),
     }
+    merge_members(current, patch, shape)
+}
+
+/// Merges a map, whatever its `$patch` says.
+fn merge_members(
+    mut current: Map<String, Value>,
+    patch: &Map<String, Value>,
+    shape: &Schema,
+) -> Result<Map<String, Value>, PatchError> {
     if let Some(keys) = patch.get(RETAIN_KEYS) {
         let keys = keys.as_array().ok_or_else(|| {
             PatchError::Malformed(format!("{RETAIN_KEYS} is a list of field names"))
         })?;
-        let kept = |name: &str| keys.iter().any(|key| key.as_str() == Some(name));
+        let keys: HashSet<&str> = keys.iter().filter_map(Value::as_str).collect();
+        let kept = |name: &str| keys.contains(name);
         let mut set = patch.iter().filter(|(_, value)| !value.is_null());
         if let Some((name, _)) = set.find(|(name, _)| !name.starts_with('$') && !kept(name)) {
             let detail = format!("{RETAIN_KEYS} does not name {name}, which the patch sets");
@@ -98,13 +109,6 @@ fn merge_map(
     Ok(current)
 }
 
-fn without(map: &Map<String, Value>, name: &str) -> Map<String, Value> {
-    map.iter()
-        .filter(|(found, _)| *found != name)
-        .map(|(name, value)| (name.clone(), value.clone()))
-        .collect()
-}
-
 fn delete_primitives(
     current: &mut Map<String, Value>,
     patch: &Map<String, Value>,
@@ -117,6 +121,7 @@ fn delete_primitives(
             .as_array()
             .ok_or_else(|| PatchError::Malformed(format!("{directive} is a list")))?;
         if let Some(Value::Array(list)) = current.get_mut(name) {
+            let values: HashSet<&Value> = values.iter().collect();
             list.retain(|value| !values.contains(value));
         }
     }
@@ -182,6 +187,15 @@ fn merge_list(
     {
         list.clear();
     }
+    let mut places: HashMap<Value, VecDeque<usize>> = HashMap::new();
+    for (place, item) in list.iter().enumerate() {
+        if let Some(id) = item.get(key) {
+            places.entry(id.clone()).or_default().push_back(place);
+        }
+    }
+    // A deleted item leaves a gap, so that the places stay right.
+    let mut list: Vec<Option<Value>> = list.into_iter().map(Some).collect();
+    let mut repeats: HashMap<&Value, usize> = HashMap::new();
     for item in patch {
         let Some(map) = item.as_object() else {
             return Err(PatchError::Malformed(format!(
@@ -197,24 +211,32 @@ fn merge_list(
                 "map: {item} does not contain declared merge key: {key}"
             ))
         })?;
-        let at = list.iter().position(|found| found.get(key) == Some(id));
-        match (directive.as_deref(), at) {
-            (Some("delete"), Some(at)) => {
-                list.remove(at);
+        let places = places.entry(id.clone()).or_default();
+        if directive.as_deref() == Some("delete") {
+            if let Some(at) = places.pop_front() {
+                list[at] = None;
             }
-            (Some("delete"), None) => {}
-            (_, Some(at)) => {
-                let before = list[at].as_object().cloned().unwrap_or_default();
-                list[at] = Value::Object(merge_map(before, &without(map, PATCH), shape)?);
-            }
-            (_, None) => list.push(Value::Object(merge_map(
-                Map::new(),
-                &without(map, PATCH),
-                shape,
-            )?)),
+            continue;
         }
+        let repeats = repeats.entry(id).or_default();
+        *repeats += 1;
+        if *repeats > PATCH_KEY_REPEATS {
+            return Err(PatchError::TooLarge(format!(
+                "a list of the patch names one {key} more than {PATCH_KEY_REPEATS} times"
+            )));
+        }
+        if places.is_empty() {
+            places.push_back(list.len());
+            list.push(None);
+        }
+        let place = &mut list[places[0]];
+        let before = match place.take() {
+            Some(Value::Object(before)) => before,
+            _ => Map::new(),
+        };
+        *place = Some(Value::Object(merge_members(before, map, shape)?));
     }
-    Ok(list)
+    Ok(list.into_iter().flatten().collect())
 }
 
 /// What tells a plain value from others in its list.
@@ -239,30 +261,39 @@ fn arranged(
     before: &[Value],
     id: impl Fn(&Value) -> Option<&Value>,
 ) -> Value {
-    let places = |list: &[Value]| -> HashMap<Value, usize> {
-        let ids = list.iter().enumerate().rev();
-        ids.filter_map(|(place, item)| Some((id(item)?.clone(), place)))
-            .collect()
-    };
+    let places = |list: &[Value]| first_places(list, |item| id(item).cloned());
     let (wanted, stood) = (places(order), places(before));
     let place = |places: &HashMap<Value, usize>, item: &Value| places.get(id(item)?).copied();
     let (mut named, others): (Vec<Value>, Vec<Value>) = merged
         .into_iter()
         .partition(|item| place(&wanted, item).is_some());
-    named.sort_by_key(|item| place(&wanted, item));
-    let mut others = others.into_iter().peekable();
+    named.sort_by_cached_key(|item| place(&wanted, item));
+    let others = others.into_iter().map(|item| (place(&stood, &item), item));
+    let mut others = others.peekable();
     let mut arranged = Vec::with_capacity(named.len() + others.len());
     for item in named {
         if let Some(at) = place(&stood, &item) {
-            let stood_before = |other: &Value| place(&stood, other).is_some_and(|other| other < at);
-            while let Some(other) = others.next_if(stood_before) {
+            let stood_before =
+                |(other, _): &(Option<usize>, Value)| other.is_some_and(|other| other < at);
+            while let Some((_, other)) = others.next_if(stood_before) {
                 arranged.push(other);
             }
         }
         arranged.push(item);
     }
-    arranged.extend(others);
+    arranged.extend(others.map(|(_, other)| other));
     Value::Array(arranged)
+}
+
+/// Where each id first stands in a list.
+pub(super) fn first_places(
+    list: &[Value],
+    id: impl Fn(&Value) -> Option<Value>,
+) -> HashMap<Value, usize> {
+    let items = list.iter().enumerate().rev();
+    items
+        .filter_map(|(place, item)| Some((id(item)?, place)))
+        .collect()
 }
 
 /// Puts the items that `order` names in its order, for the three-way merge. The others keep their
@@ -272,8 +303,8 @@ pub(super) fn ordered(
     order: &[Value],
     id: impl Fn(&Value) -> Option<Value>,
 ) -> Vec<Value> {
-    let order: Vec<Value> = order.iter().filter_map(&id).collect();
-    let place = |item: &Value| id(item).and_then(|id| order.iter().position(|found| *found == id));
+    let ranks = first_places(order, &id);
+    let place = |item: &Value| ranks.get(&id(item)?).copied();
     let mut named: Vec<(usize, usize)> = Vec::new();
     let mut others: Vec<usize> = Vec::new();
     for (at, item) in list.iter().enumerate() {
@@ -313,6 +344,22 @@ mod tests {
             apply("PodDisruptionBudget", &budget("a"), &budget("b")),
             Ok(budget("b"))
         );
+    }
+
+    #[test]
+    fn one_item_is_not_merged_again_without_end() {
+        let patched = |times| {
+            apply(
+                "Pod",
+                &pod(json!([])),
+                &pod(json!(vec![json!({"name": "a"}); times])),
+            )
+        };
+        assert_eq!(patched(PATCH_KEY_REPEATS), Ok(pod(json!([{"name": "a"}]))));
+        assert!(matches!(
+            patched(PATCH_KEY_REPEATS + 1),
+            Err(PatchError::TooLarge(_))
+        ));
     }
 
     fn pod(containers: Value) -> Value {

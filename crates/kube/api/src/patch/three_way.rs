@@ -5,9 +5,10 @@
 //! others set stays. Lists merge as in a [strategic merge patch](super::strategic), by the same
 //! keys, and take the order of the file.
 
-use super::strategic::{Merge, ordered};
+use super::strategic::{Merge, first_places, ordered};
 use crate::schema::{List, Schema};
 use serde_json::{Map, Value};
+use std::collections::HashMap;
 
 /// The stored object of `kind` with `sent` applied to it. `last` is what was applied before, or
 /// null.
@@ -82,25 +83,30 @@ fn list(
     id: impl Fn(&Value) -> Option<Value>,
     merge: impl Fn(&Value, &Value, &Value) -> Value,
 ) -> Value {
-    let items = |list: &Value| list.as_array().cloned().unwrap_or_default();
-    let (last, stored) = (items(last), items(stored));
-    let same = |list: &[Value], item: &Value| {
-        let wanted = id(item)?;
-        list.iter()
-            .position(|found| id(found).as_ref() == Some(&wanted))
-    };
-    let at = |list: &[Value], item: &Value| {
-        same(list, item).map_or(Value::Null, |index| list[index].clone())
-    };
+    let [last, stored] = [last, stored].map(|list| list.as_array().map_or(&[][..], Vec::as_slice));
+    let [in_last, in_sent, in_stored] = [last, sent, stored].map(|list| first_places(list, &id));
     // Others' items stay where they are, and those of the file take its order.
-    let mut merged: Vec<Value> = stored
-        .iter()
-        .filter(|item| same(sent, item).is_some() || same(&last, item).is_none())
-        .cloned()
+    let stays = |id: Value| in_sent.contains_key(&id) || !in_last.contains_key(&id);
+    let kept = stored.iter().filter(|item| id(item).is_none_or(stays));
+    let mut merged: Vec<Value> = kept.cloned().collect();
+    let mut in_merged = first_places(&merged, &id);
+    // Of the items with one id, the last counts.
+    let numbered = sent.iter().enumerate();
+    let latest: HashMap<Value, usize> = numbered
+        .filter_map(|(place, item)| Some((id(item)?, place)))
         .collect();
-    for item in sent {
-        let value = merge(&at(&last, item), item, &at(&stored, item));
-        match same(&merged, item) {
+    for (place, item) in sent.iter().enumerate() {
+        let Some(id) = id(item) else {
+            merged.push(merge(&Value::Null, item, &Value::Null));
+            continue;
+        };
+        if in_sent[&id] != place {
+            continue;
+        }
+        let [last, stored] = [(last, &in_last), (stored, &in_stored)]
+            .map(|(list, places)| places.get(&id).map_or(&Value::Null, |at| &list[*at]));
+        let value = merge(last, &sent[latest[&id]], stored);
+        match in_merged.remove(&id) {
             Some(index) => merged[index] = value,
             None => merged.push(value),
         }
@@ -123,10 +129,11 @@ fn retain_keys(value: &mut Value, sent: &Value) {
             value.retain(|name, _| sent.contains_key(name));
         }
         (Value::Array(items), Value::Array(sent)) => {
+            let name = |item: &Value| item["name"].clone();
+            let places = first_places(sent, |item| Some(name(item)));
             for item in items {
-                let same = |sent: &&Value| sent.get("name") == item.get("name");
-                if let Some(sent) = sent.iter().find(same) {
-                    retain_keys(item, sent);
+                if let Some(place) = places.get(&name(item)) {
+                    retain_keys(item, &sent[*place]);
                 }
             }
         }

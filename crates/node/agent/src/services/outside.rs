@@ -7,6 +7,7 @@ use crate::limits::{HEALTH_CHECK_CLIENTS_COUNT, HEALTH_CHECK_TIMEOUT, RULES_RETR
 use hyper::{Response, StatusCode, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use pontoon_api::pool::{self, Announcers};
+use pontoon_identity::strangers::Strangers;
 use pontoon_network::dataplane::ServiceKey;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -83,17 +84,23 @@ async fn keep_port(port: u16, balancers: watch::Receiver<Balancers>) {
 async fn serve(port: u16, balancers: &watch::Receiver<Balancers>) -> std::io::Result<()> {
     let listener = TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).await?;
     let mut clients = JoinSet::new();
+    let strangers = Strangers::new(HEALTH_CHECK_CLIENTS_COUNT);
     loop {
-        if clients.len() == HEALTH_CHECK_CLIENTS_COUNT {
-            clients.join_next().await;
-        }
-        let (stream, _) = listener.accept().await?;
+        let (stream, from) = listener.accept().await?;
+        while clients.try_join_next().is_some() {}
+        let (stranger, evicted) = strangers.enter(from.ip());
         let balancers = balancers.clone();
         let answer = service_fn(move |_| std::future::ready(health(port, &balancers.borrow())));
         let connection = http1::Builder::new()
             .keep_alive(false)
             .serve_connection(TokioIo::new(stream), answer);
-        clients.spawn(tokio::time::timeout(HEALTH_CHECK_TIMEOUT, connection));
+        clients.spawn(async move {
+            let _stranger = stranger;
+            tokio::select! {
+                _ = tokio::time::timeout(HEALTH_CHECK_TIMEOUT, connection) => {}
+                () = evicted => {}
+            }
+        });
     }
 }
 

@@ -1,5 +1,6 @@
 //! One volume on its way: the tunnels to its two nodes, joined. See `node/v1/moves.proto`.
 
+use crate::gates::Holder;
 use crate::limits::MOVE_SILENCE;
 use crate::node_service::{Inner, Tunnel};
 use bytes::Bytes;
@@ -51,7 +52,9 @@ impl End {
             pod_uid: MOVE_TUNNEL.to_owned(),
             port: 0,
         });
-        let tunnel = inner.open_tunnel(node, request).await;
+        let tunnel = inner
+            .open_tunnel(node, request, Holder::system("moves"))
+            .await;
         Ok(Self {
             node: node.to_owned(),
             tunnel: tunnel.map_err(|error| error.to_string())?,

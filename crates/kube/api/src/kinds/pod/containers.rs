@@ -1,5 +1,6 @@
 //! Containers and init containers.
 
+use super::volumes::Volumes;
 use super::{env, probes, resources, security, volumes};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
@@ -17,10 +18,10 @@ pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     if spec.containers.is_empty() {
         errors.push(FieldError::required(&field, ""));
     }
-    let mut names = BTreeSet::new();
+    let (mut names, volumes) = (BTreeSet::new(), volumes::by_name(spec));
     for (index, container) in spec.containers.iter().enumerate() {
         let path = field.index(index);
-        common(container, spec, &path, errors);
+        common(container, spec, &volumes, &path, errors);
         if !names.insert(container.name.as_str()) {
             errors.push(FieldError::duplicate(&path.child("name"), &container.name));
         }
@@ -31,7 +32,7 @@ pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("initContainers");
     for (index, container) in spec.init_containers.iter().flatten().enumerate() {
         let path = field.index(index);
-        common(container, spec, &path, errors);
+        common(container, spec, &volumes, &path, errors);
         restart(container, &path, errors);
         let fresh = container.name.is_empty() || names.insert(&container.name);
         if !fresh || (container.name.is_empty() && names.contains("")) {
@@ -144,7 +145,13 @@ fn init(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut Err
 }
 
 /// What every kind of container must keep to.
-pub(super) fn common(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+pub(super) fn common(
+    container: &Container,
+    spec: &PodSpec,
+    volumes: &Volumes<'_>,
+    path: &Path<'_>,
+    errors: &mut Errors,
+) {
     let field = path.child("name");
     let name = container.name.as_str();
     if name.is_empty() {
@@ -167,7 +174,7 @@ pub(super) fn common(container: &Container, spec: &PodSpec, path: &Path<'_>, err
         errors,
     );
     env::validate(container, path, errors);
-    volumes::mounts(container, spec, path, errors);
+    volumes::mounts(container, volumes, path, errors);
     choice(
         container.image_pull_policy.as_deref(),
         &["Always", "IfNotPresent", "Never"],

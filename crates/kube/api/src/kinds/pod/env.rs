@@ -1,5 +1,6 @@
 //! Environment variables and where their values come from.
 
+use super::volumes::{self, Volumes};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
     Container, EnvFromSource, EnvVar, EnvVarSource, FileKeySelector, ObjectFieldSelector, PodSpec,
@@ -139,6 +140,7 @@ fn file_reference(file: &FileKeySelector, path: &Path<'_>, errors: &mut Errors) 
 
 /// Files that variables come from are written by an init container, so they lie in an emptyDir.
 pub(super) fn files(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+    let volumes = volumes::by_name(spec);
     let init = spec.init_containers.as_deref().unwrap_or_default();
     for (name, list) in [
         ("initContainers", init),
@@ -153,17 +155,21 @@ pub(super) fn files(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
                 if let Some(file) = source.and_then(|source| source.file_key_ref.as_ref()) {
                     let path = field.index(index);
                     let path = path.child("valueFrom");
-                    file_volume(&file.volume_name, spec, &path.child("fileKeyRef"), errors);
+                    file_volume(
+                        &file.volume_name,
+                        &volumes,
+                        &path.child("fileKeyRef"),
+                        errors,
+                    );
                 }
             }
         }
     }
 }
 
-fn file_volume(name: &str, spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+fn file_volume(name: &str, volumes: &Volumes<'_>, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("volumeName");
-    let mut volumes = spec.volumes.iter().flatten();
-    match volumes.find(|volume| volume.name == name) {
+    match volumes.get(name) {
         None => errors.push(FieldError::not_found(&field, name)),
         Some(volume) if volume.empty_dir.is_none() => {
             let detail = "referenced volume must be of type emptyDir";

@@ -1,8 +1,10 @@
 //! Ephemeral containers: added to a running pod to look into it, and never taken away.
 
 use super::containers;
+use super::volumes;
 use crate::validation::{Errors, FieldError, Path};
 use k8s_openapi::api::core::v1::{Container, EphemeralContainer, PodSpec};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Runs `work` on the part that an ephemeral container has in common with the others.
 pub(super) fn as_container<T>(
@@ -33,24 +35,22 @@ const NOT_HERE: &str = "cannot be set for an Ephemeral Container";
 pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("ephemeralContainers");
     let all = spec.ephemeral_containers.as_deref().unwrap_or_default();
-    let others = || {
-        let init = spec.init_containers.iter().flatten();
-        spec.containers.iter().chain(init)
-    };
+    let init = spec.init_containers.iter().flatten();
+    let others = spec.containers.iter().chain(init);
+    let others: BTreeSet<&str> = others.map(|other| &*other.name).collect();
+    let (mut names, volumes) = (others.clone(), volumes::by_name(spec));
     for (index, ephemeral) in all.iter().enumerate() {
         let path = field.index(index);
         let name = ephemeral.name.as_str();
         as_container(&mut ephemeral.clone(), |container| {
-            containers::common(container, spec, &path, errors);
+            containers::common(container, spec, &volumes, &path, errors);
             containers::image(container, &path, errors);
         });
-        let taken = others().any(|other| other.name == name)
-            || all[..index].iter().any(|other| other.name == name);
-        if taken {
+        if !names.insert(name) {
             errors.push(FieldError::duplicate(&path.child("name"), name));
         }
         let target = ephemeral.target_container_name.as_deref().unwrap_or("");
-        if !target.is_empty() && others().all(|other| other.name != target) {
+        if !target.is_empty() && !others.contains(target) {
             let field = path.child("targetContainerName");
             errors.push(FieldError::not_found(&field, target));
         }
@@ -99,9 +99,10 @@ fn services(container: &EphemeralContainer, path: &Path<'_>, errors: &mut Errors
 pub(super) fn validate_update(new: &PodSpec, old: &PodSpec, errors: &mut Errors) {
     let path = Path::new("spec");
     let field = path.child("ephemeralContainers");
+    let all = new.ephemeral_containers.iter().flatten().rev();
+    let all: BTreeMap<_, _> = all.map(|new| (&new.name, new)).collect();
     for old in old.ephemeral_containers.iter().flatten() {
-        let mut all = new.ephemeral_containers.iter().flatten();
-        let what = match all.find(|new| new.name == old.name) {
+        let what = match all.get(&old.name).copied() {
             Some(new) if new == old => continue,
             Some(_) => "changed",
             None => "removed",

@@ -7,6 +7,7 @@ use k8s_openapi::api::core::v1::{
     PodAffinityTerm, PodSpec, Toleration, TopologySpreadConstraint, WeightedPodAffinityTerm,
 };
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Checks the labels a node must carry.
 pub(super) fn node_selector(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
@@ -250,6 +251,7 @@ fn label_keys(
         }
     }
     let field = path.child("matchLabelKeys");
+    let other: BTreeSet<&String> = other.iter().collect();
     for (index, key) in same
         .iter()
         .enumerate()
@@ -321,6 +323,10 @@ pub(super) fn spread(
     path: &Path<'_>,
     errors: &mut Errors,
 ) {
+    let numbered = constraints.iter().enumerate();
+    let last: BTreeMap<_, _> = numbered
+        .map(|(index, it)| ((&it.topology_key, it.when_unsatisfiable.as_str()), index))
+        .collect();
     for (index, constraint) in constraints.iter().enumerate() {
         let path = path.index(index);
         positive(constraint.max_skew, &path.child("maxSkew"), errors);
@@ -334,10 +340,7 @@ pub(super) fn spread(
             let field = path.child("whenUnsatisfiable");
             errors.push(FieldError::not_supported(&field, when, &known));
         }
-        let same = |other: &TopologySpreadConstraint| {
-            other.topology_key == constraint.topology_key && other.when_unsatisfiable == when
-        };
-        if constraints[index + 1..].iter().any(same) {
+        if last[&(&constraint.topology_key, when)] > index {
             let pair = format!("{{{}, {when}}}", constraint.topology_key);
             let field = path.child("{topologyKey, whenUnsatisfiable}");
             errors.push(FieldError::duplicate(&field, pair));

@@ -3,6 +3,7 @@
 use super::{containers, env, ephemeral, placement, resources, security, system, volumes};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{HostAlias, PodDNSConfig, PodSpec};
+use std::collections::BTreeSet;
 
 /// Finds what is wrong with a pod's spec, in a pod or in a template.
 pub(in crate::kinds) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
@@ -215,6 +216,7 @@ fn gates(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     }
     let field = path.child("schedulingGates");
     let gates = spec.scheduling_gates.as_deref().unwrap_or_default();
+    let mut seen = BTreeSet::new();
     for (index, gate) in gates.iter().enumerate() {
         let path = field.index(index);
         validation::each(
@@ -223,7 +225,7 @@ fn gates(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
             &gate.name,
             format::qualified_name(&gate.name),
         );
-        if gates[..index].iter().any(|other| other.name == gate.name) {
+        if !seen.insert(&gate.name) {
             errors.push(FieldError::duplicate(&path, &gate.name));
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 /// Conditions that Kubernetes itself names without a domain.
@@ -98,10 +99,12 @@ pub(super) fn validate_update(new: &Pod, old: &Pod, errors: &mut Errors) {
 pub(super) fn keep_generations(status: &mut PodStatus, old: &PodStatus) {
     let said = |generation: Option<i64>| generation.filter(|generation| *generation != 0);
     status.observed_generation = said(status.observed_generation).or(old.observed_generation);
+    let known = old.conditions.iter().flatten().rev();
+    let known: BTreeMap<_, _> = known
+        .map(|it| (&it.type_, it.observed_generation))
+        .collect();
     for condition in status.conditions.iter_mut().flatten() {
-        let mut known = old.conditions.iter().flatten();
-        let before = known.find(|known| known.type_ == condition.type_);
-        let before = before.and_then(|before| before.observed_generation);
+        let before = known.get(&condition.type_).copied().flatten();
         condition.observed_generation = said(condition.observed_generation).or(before);
     }
 }

@@ -4,6 +4,7 @@ use crate::kinds::duration;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodSpec, PodStatus};
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// The cells of one pod.
 pub(super) fn cells(pod: &Pod, now: Timestamp) -> Vec<Value> {
@@ -124,14 +125,9 @@ impl Summary {
         let reason = text(&status.reason)
             .or_else(|| text(&status.phase))
             .unwrap_or_default();
-        let sidecars = spec
-            .init_containers
-            .iter()
-            .flatten()
-            .filter(|container| is_sidecar(spec, &container.name));
         Self {
             ready: 0,
-            total: spec.containers.len() + sidecars.count(),
+            total: spec.containers.len() + sidecars(spec).len(),
             reason: if gated {
                 "SchedulingGated".to_owned()
             } else {
@@ -145,9 +141,10 @@ impl Summary {
 
     fn init_containers(&mut self, spec: &PodSpec, status: &PodStatus) {
         let total = spec.init_containers.as_ref().map_or(0, Vec::len);
+        let sidecars = sidecars(spec);
         for (index, container) in status.init_container_statuses.iter().flatten().enumerate() {
             self.restarts.add(container);
-            let sidecar = is_sidecar(spec, &container.name);
+            let sidecar = sidecars.contains(&container.name);
             if sidecar {
                 self.sidecar_restarts.add(container);
             }
@@ -227,13 +224,11 @@ fn ending(container: &ContainerStatus) -> String {
     }
 }
 
-fn is_sidecar(spec: &PodSpec, name: &str) -> bool {
-    let found = spec
-        .init_containers
-        .iter()
-        .flatten()
-        .find(|container| container.name == name);
-    found.is_some_and(|container| container.restart_policy.as_deref() == Some("Always"))
+fn sidecars(spec: &PodSpec) -> BTreeSet<&String> {
+    let init = spec.init_containers.iter().flatten();
+    init.filter(|container| container.restart_policy.as_deref() == Some("Always"))
+        .map(|container| &container.name)
+        .collect()
 }
 
 #[cfg(test)]

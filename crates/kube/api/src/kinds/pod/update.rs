@@ -2,6 +2,7 @@
 
 use crate::validation::{Errors, FieldError, Path};
 use k8s_openapi::api::core::v1::{Affinity, NodeAffinity, PodSpec, Toleration};
+use std::collections::BTreeSet;
 
 const DETAIL: &str = "pod updates may not change fields other than `spec.containers[*].image`,\
 `spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing \
@@ -66,9 +67,10 @@ fn deadline(new: &PodSpec, old: &PodSpec, path: &Path<'_>, errors: &mut Errors) 
 /// Gates may be taken away, not added.
 fn gates(new: &PodSpec, old: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("schedulingGates");
+    let known = old.scheduling_gates.iter().flatten();
+    let known: BTreeSet<&String> = known.map(|gate| &gate.name).collect();
     for (index, gate) in new.scheduling_gates.iter().flatten().enumerate() {
-        let mut known = old.scheduling_gates.iter().flatten();
-        if !known.any(|known| known.name == gate.name) {
+        if !known.contains(&gate.name) {
             let detail = format!(
                 "only deletion is allowed, but found new scheduling gate '{}'",
                 gate.name
@@ -81,12 +83,12 @@ fn gates(new: &PodSpec, old: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
 
 /// Tolerations may be added, and existing ones given another duration.
 fn tolerations(new: &PodSpec, old: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
-    let same = |a: &Toleration, b: &Toleration| {
-        (&a.key, &a.operator, &a.value, &a.effect) == (&b.key, &b.operator, &b.value, &b.effect)
-    };
-    let new = new.tolerations.as_deref().unwrap_or_default();
+    fn fixed(it: &Toleration) -> [&Option<String>; 4] {
+        [&it.key, &it.operator, &it.value, &it.effect]
+    }
+    let new: BTreeSet<_> = new.tolerations.iter().flatten().map(fixed).collect();
     let mut olds = old.tolerations.iter().flatten();
-    if !olds.all(|old| new.iter().any(|new| same(new, old))) {
+    if !olds.all(|old| new.contains(&fixed(old))) {
         let detail = "existing toleration can not be modified except its tolerationSeconds";
         errors.push(FieldError::forbidden(&path.child("tolerations"), detail));
     }

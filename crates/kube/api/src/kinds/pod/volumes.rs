@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{
     Container, DownwardAPIVolumeFile, KeyToPath, NFSVolumeSource, PodSpec, ProjectedVolumeSource,
     Volume, VolumeDevice, VolumeMount, VolumeProjection,
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Each volume type: the name of its field, and whether it is set.
 pub(super) fn sources(volume: &Volume) -> Vec<&'static str> {
@@ -359,9 +359,16 @@ pub(super) fn tokens(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
 }
 
 /// Finds what is wrong with a container's mounts and block devices.
-pub(super) fn mounts(container: &Container, spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+pub(super) fn mounts(
+    container: &Container,
+    volumes: &Volumes<'_>,
+    path: &Path<'_>,
+    errors: &mut Errors,
+) {
     let field = path.child("volumeMounts");
     let devices = container.volume_devices.as_deref().unwrap_or_default();
+    let device_names: BTreeSet<&String> = devices.iter().map(|it| &it.name).collect();
+    let device_paths: BTreeSet<&String> = devices.iter().map(|it| &it.device_path).collect();
     let mut places = BTreeSet::new();
     for (index, mount) in container.volume_mounts.iter().flatten().enumerate() {
         let path = field.index(index);
@@ -370,7 +377,7 @@ pub(super) fn mounts(container: &Container, spec: &PodSpec, path: &Path<'_>, err
         if mount.name.is_empty() {
             errors.push(FieldError::required(&name, ""));
         }
-        if volume(spec, &mount.name).is_none() {
+        if !volumes.contains_key(mount.name.as_str()) {
             errors.push(FieldError::not_found(&name, &mount.name));
         }
         if mount.mount_path.is_empty() {
@@ -380,14 +387,11 @@ pub(super) fn mounts(container: &Container, spec: &PodSpec, path: &Path<'_>, err
             let detail = "must be unique";
             errors.push(FieldError::invalid(&place, &mount.mount_path, detail));
         }
-        if devices.iter().any(|device| device.name == mount.name) {
+        if device_names.contains(&mount.name) {
             let detail = "must not already exist in volumeDevices";
             errors.push(FieldError::invalid(&name, &mount.name, detail));
         }
-        if devices
-            .iter()
-            .any(|device| device.device_path == mount.mount_path)
-        {
+        if device_paths.contains(&mount.mount_path) {
             let detail = "must not already exist as a path in volumeDevices";
             errors.push(FieldError::invalid(&place, &mount.mount_path, detail));
         }
@@ -399,12 +403,15 @@ pub(super) fn mounts(container: &Container, spec: &PodSpec, path: &Path<'_>, err
         }
         options(mount, container, &field, errors);
     }
-    self::devices(devices, spec, &path.child("volumeDevices"), errors);
+    self::devices(devices, volumes, &path.child("volumeDevices"), errors);
 }
 
-fn volume<'a>(spec: &'a PodSpec, name: &str) -> Option<&'a Volume> {
-    let mut volumes = spec.volumes.iter().flatten();
-    volumes.find(|volume| volume.name == name)
+/// The volumes of a pod by name. Of two with one name, the first counts.
+pub(super) type Volumes<'a> = BTreeMap<&'a str, &'a Volume>;
+
+pub(super) fn by_name(spec: &PodSpec) -> Volumes<'_> {
+    let volumes = spec.volumes.iter().flatten().rev();
+    volumes.map(|volume| (&*volume.name, volume)).collect()
 }
 
 /// Kubernetes leaves the index out of these paths.
@@ -452,18 +459,18 @@ fn options(mount: &VolumeMount, container: &Container, path: &Path<'_>, errors: 
     }
 }
 
-fn devices(devices: &[VolumeDevice], spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+fn devices(devices: &[VolumeDevice], volumes: &Volumes<'_>, path: &Path<'_>, errors: &mut Errors) {
+    let (mut names, mut places) = (BTreeSet::new(), BTreeSet::new());
     for (index, device) in devices.iter().enumerate() {
         let path = path.index(index);
         let name = path.child("name");
         let place = path.child("devicePath");
-        let others = &devices[..index];
         if device.name.is_empty() {
             errors.push(FieldError::required(&name, ""));
-        } else if others.iter().any(|other| other.name == device.name) {
+        } else if !names.insert(&device.name) {
             errors.push(FieldError::invalid(&name, &device.name, "must be unique"));
         }
-        match volume(spec, &device.name) {
+        match volumes.get(device.name.as_str()) {
             None => errors.push(FieldError::not_found(&name, &device.name)),
             Some(volume)
                 if volume.persistent_volume_claim.is_none() && volume.ephemeral.is_none() =>
@@ -477,7 +484,7 @@ fn devices(devices: &[VolumeDevice], spec: &PodSpec, path: &Path<'_>, errors: &m
         if text.is_empty() {
             errors.push(FieldError::required(&place, ""));
         }
-        if others.iter().any(|other| other.device_path == text) {
+        if !places.insert(text) {
             errors.push(FieldError::invalid(&place, text, "must be unique"));
         }
         if text.split('/').any(|part| part == "..") {

@@ -1,6 +1,7 @@
 //! What Kubernetes accepts of pods and templates, and tells their authors is probably a mistake (`pkg/api/pod/warnings.go`).
 
 use super::resources::amount;
+use crate::limits::PORT_CLASHES;
 use crate::validation::Path;
 use k8s_openapi::api::core::v1::{
     Affinity, Container, ContainerPort, PodAffinityTerm, PodSpec, WeightedPodAffinityTerm,
@@ -101,7 +102,7 @@ fn pull_secrets(spec: &PodSpec, field: &Path<'_>, found: &mut Vec<String>) {
 /// The ports seen so far, each with its place.
 #[derive(Default)]
 struct Ports<'a> {
-    all: Vec<(String, &'a ContainerPort)>,
+    by_number: BTreeMap<i32, Vec<(String, &'a ContainerPort)>>,
     names: BTreeMap<&'a str, String>,
 }
 
@@ -175,7 +176,8 @@ fn ports<'a>(
     let field = path.child("ports");
     for (index, port) in container.ports.iter().flatten().enumerate() {
         let at = field.index(index).to_string();
-        for (other_at, other) in &seen.all {
+        let earlier = seen.by_number.entry(port.container_port).or_default();
+        for (other_at, other) in earlier.iter().take(PORT_CLASHES) {
             if let Some(how) = clash(port, other) {
                 found.push(format!("{at}: {how} port definition with {other_at}"));
             }
@@ -190,7 +192,7 @@ fn ports<'a>(
                 }
             }
         }
-        seen.all.push((at, port));
+        earlier.push((at, port));
     }
 }
 

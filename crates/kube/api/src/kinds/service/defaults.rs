@@ -3,6 +3,7 @@
 use super::{has_cluster_ip, is_balanced, is_external, needs_health_check};
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a client stays with its pod: three hours.
 const AFFINITY_SECONDS: i32 = 10_800;
@@ -127,13 +128,14 @@ fn has_node_ports(spec: &ServiceSpec) -> bool {
 
 /// Ports are told apart by their names: everything else of them may have changed.
 fn keep_node_ports(ports: &mut [ServicePort], old: &[ServicePort]) {
-    let used: Vec<i32> = ports.iter().map(|new| port(new.node_port)).collect();
+    let used: BTreeSet<i32> = ports.iter().map(|new| port(new.node_port)).collect();
+    let name = |port: &ServicePort| port.name.clone().unwrap_or_default();
+    let old: BTreeMap<_, _> = old
+        .iter()
+        .map(|it| (name(it), port(it.node_port)))
+        .collect();
     for new in ports.iter_mut().filter(|new| port(new.node_port) == 0) {
-        let name = |port: &ServicePort| port.name.clone().unwrap_or_default();
-        let kept = old
-            .iter()
-            .rfind(|old| name(old) == name(new))
-            .map(|old| port(old.node_port));
+        let kept = old.get(&name(new)).copied();
         if let Some(kept) = kept.filter(|kept| *kept != 0 && !used.contains(kept)) {
             new.node_port = Some(kept);
         }
@@ -156,10 +158,8 @@ pub(super) fn drop_unused(spec: &mut ServiceSpec, old: &ServiceSpec) {
         }
     }
     if has_node_ports(old) && !has_node_ports(spec) {
-        let known = |number: Option<i32>| {
-            let mut old = old.ports.iter().flatten();
-            port(number) == 0 || old.any(|old| old.node_port == number)
-        };
+        let used: BTreeSet<_> = old.ports.iter().flatten().map(|it| it.node_port).collect();
+        let known = |number: Option<i32>| port(number) == 0 || used.contains(&number);
         let ports = spec.ports.as_deref_mut().unwrap_or_default();
         if ports.iter().all(|new| known(new.node_port)) {
             ports.iter_mut().for_each(|new| new.node_port = None);

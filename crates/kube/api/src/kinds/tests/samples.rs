@@ -22,6 +22,14 @@ pub(super) fn samples() -> Vec<(&'static str, Value)> {
                 "group": "example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
             }}),
         ),
+        (
+            "flowschemas",
+            json!({"spec": {"priorityLevelConfiguration": {"name": "a"}}}),
+        ),
+        (
+            "prioritylevelconfigurations",
+            json!({"spec": {"type": "Limited", "limited": {"limitResponse": {"type": "Reject"}}}}),
+        ),
         ("priorityclasses", json!({"value": 1})),
         (
             "poddisruptionbudgets",
