@@ -246,6 +246,18 @@ fn the_next_leader_finishes_an_order_and_a_foreign_secret_stays() {
     stage.ingress("mine", "dns", &["mine.shop.test"]);
     stage.ingress("all", "dns", &["*.shop.test", "shop.test"]);
     stage.shows("pontoon why ingress/mine", "leaves it alone");
+    stage.shows("pontoon create namespace other", "created");
+    let other = json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
+        "metadata": {"namespace": "other", "name": "taker", "annotations": {"acme.pontoon/authority": "dns"}},
+        "spec": {"tls": [{"secretName": "key", "hosts": ["shop.test"]}], "rules": [{"host": "other.test"}]},
+    });
+    stage.write("object.json", &other.to_string());
+    stage.shows("pontoon apply -f DIR/object.json", "created");
+    stage.shows(
+        "pontoon why ingress/taker -n other",
+        "is not ordered: host shop.test belongs to namespace default",
+    );
     stage.shows(
         "pontoon why ingress/all",
         "the TSIG key is wrong, or the clocks differ. The next attempt is at",

@@ -17,8 +17,9 @@ fn until(wanted: &str, mut look: impl FnMut() -> String) {
 }
 
 fn fetch(cluster: &Cluster, url: &str) -> String {
-    let words =
-        format!("-qs -m 5 --noproxy * -w exit=%{{exitcode}} --connect-to ::127.0.0.1: {url}");
+    let words = format!(
+        "-qs -m 5 --noproxy * -w exit=%{{exitcode}},status=%{{http_code}} --connect-to ::127.0.0.1: {url}"
+    );
     cluster.call("curl", words.split(' '), "").stdout
 }
 
@@ -88,6 +89,66 @@ fn ingresses_and_routes_are_served_and_explained() {
     run(&cluster, "delete gateway/web pod/web");
     says("why httproute/web", "Gateway default/web does not exist");
     says("why ingress/web", "Service late has no ready endpoint");
+}
+
+#[test]
+fn a_team_takes_no_host_port_or_guarded_service_of_another() {
+    let cluster = Cluster::start();
+    let says = |words: &str, wanted: &str| until(wanted, || run(&cluster, words));
+    let bob = |words: &str| cluster.kubectl(format!("--as=bob -n b {words}").split(' '));
+    let (own, foreign) = ("http://ingress.test/", "http://b.test/");
+    run(&cluster, "cluster enable-gateway-api");
+    run(&cluster, "create namespace b");
+    let _ = (cluster
+        .kubectl("-n b create rolebinding bob --clusterrole=edit --user=bob".split(' ')))
+    .ok();
+    let _ = bob("create service externalname alias --external-name=late.default.svc.cluster.local")
+        .ok();
+    let _ = bob("create ingress alias --rule=b.test/*=alias:8080").ok();
+    let _ = (cluster.kubectl(["apply", "-f", testdata("routes.yaml").to_str().unwrap()])).ok();
+    run(&cluster, "expose pod web --name late --port 8080");
+    for url in [own, foreign] {
+        until("hello", || fetch(&cluster, url));
+    }
+
+    let taken = bob("create ingress mine --rule=ingress.test/*=none:80").stderr;
+    assert!(taken.contains("belongs to namespace default"), "{taken}");
+    says("why ingress/mine -n b", "belongs to namespace default");
+    let _ = bob("create service loadbalancer mine --tcp=80").ok();
+    says(
+        "events -n b",
+        "port 80/TCP of the nodes belongs to the gateway",
+    );
+
+    let _ = cluster.apply(
+        "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: gate}\nspec: {podSelector: {}, \
+         ingress: [{from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: kube-system}}}]}]}",
+    );
+    says(
+        "why ingress/alias -n b",
+        "NetworkPolicy gate keeps namespace b out",
+    );
+    until("status=503", || fetch(&cluster, foreign));
+    for address in [
+        "pod/web -o jsonpath={.status.podIP}",
+        "service/late -o jsonpath={.spec.clusterIP}",
+    ] {
+        let address = run(&cluster, &format!("get {address}"));
+        let patch = json!({"spec": {"externalName": address.trim()}});
+        let _ = bob(&format!("patch service alias -p {patch}")).ok();
+        says(
+            "why service/alias -n b",
+            "has only addresses of pods, services or nodes",
+        );
+        until("status=503", || fetch(&cluster, foreign));
+    }
+    run(
+        &cluster,
+        "label namespace b pontoon/external-names=anywhere",
+    );
+    for url in [own, foreign] {
+        until("hello", || fetch(&cluster, url));
+    }
 }
 
 #[test]

@@ -1,7 +1,9 @@
 //! Ingresses, Gateways and routes: whether they are served, and what is in the way.
 
+mod external_names;
 mod ports;
 
+pub(crate) use external_names::unfollowed;
 pub(crate) use ports::{taken_ports, unopened_port};
 
 use crate::{

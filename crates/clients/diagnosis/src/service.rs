@@ -30,10 +30,11 @@ pub(crate) fn finding(look: &Look<'_>, service: &Value) -> Finding {
 
 pub(crate) fn story(look: &Look<'_>, service: &Value) -> Story {
     if fields::text(service, "/spec/type") == "ExternalName" {
-        return Story::unknown(format!(
+        let story = Story::unknown(format!(
             "is an alias: DNS answers with {}.",
             fields::text(service, "/spec/externalName")
         ));
+        return crate::routing::unfollowed(look, story, service);
     }
     let slices = look.labelled(
         ("discovery.k8s.io/v1", "EndpointSlice"),

@@ -96,6 +96,7 @@ impl Driver {
             &askers,
             &store.labelled(AUTHORITY),
             store.has_cert_manager(),
+            |asker, host| store.refusal(asker, host),
         );
         let failing = lines.iter().flatten().map(|_| 1).sum();
         let mut pass = Pass {

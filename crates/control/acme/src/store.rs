@@ -14,6 +14,11 @@ pub trait Store: Send + Sync + 'static {
     /// All Ingresses and Gateways for which [`may_ask`](crate::may_ask) holds.
     fn askers(&self) -> Vec<Value>;
 
+    /// Why one of the askers gets no certificate for a host, such as that another namespace owns it.
+    fn refusal(&self, _asker: &Value, _host: &str) -> Option<String> {
+        None
+    }
+
     /// One Secret.
     fn secret(&self, namespace: &str, name: &str) -> Option<Value>;
 

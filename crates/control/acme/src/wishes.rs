@@ -66,7 +66,12 @@ impl Wish {
 
 impl Wishes {
     /// Where objects disagree about the authority of a Secret, the first one wins.
-    pub(crate) fn of(askers: &[Value], authorities: &[Value], has_cert_manager: bool) -> Self {
+    pub(crate) fn of(
+        askers: &[Value],
+        authorities: &[Value],
+        has_cert_manager: bool,
+        refusal: impl Fn(&Value, &str) -> Option<String>,
+    ) -> Self {
         let authorities = authorities.iter().filter_map(|object| {
             let name = meta(object, "name").strip_prefix(PREFIX)?;
             Some((name.to_owned(), Settings::of(object).check().map(Arc::new)))
@@ -88,7 +93,10 @@ impl Wishes {
                 );
             }
             for entry in entries {
-                if let Err(why) = wishes.add(position, asker, authority, &entry) {
+                let refused = entry.hosts.iter().find_map(|host| refusal(asker, host));
+                let added =
+                    refused.map_or_else(|| wishes.add(position, asker, authority, &entry), Err);
+                if let Err(why) = added {
                     wishes.lines[position].push(format!(
                         "Certificate {} is not ordered: {why}.",
                         entry.secret
@@ -239,11 +247,13 @@ mod tests {
             asker("cert-manager.io/issuer", "internal", ingress(&["c.test"])),
             asker(AUTHORITY, "default", ingress(&[])),
             asker(AUTHORITY, "default", json!({})),
+            asker(AUTHORITY, "default", ingress(&["d.test", "bank.test"])),
         ];
         let wishes = Wishes::of(
             &askers,
             &["default", "second"].map(|name| settings.to_secret(name)),
             false,
+            |_, host| (host == "bank.test").then(|| "it is the bank's".to_owned()),
         );
         let hosts: Vec<_> = wishes
             .wanted
@@ -257,6 +267,7 @@ mod tests {
             "no authority",
             "`hosts`",
             "no `tls`",
+            "the bank's",
         ];
         for (lines, words) in wishes.lines[2..].iter().zip(told) {
             assert!(lines[0].contains(words), "{lines:?}");

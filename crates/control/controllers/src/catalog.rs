@@ -26,6 +26,7 @@ use crate::replica_set::{ReplicaSetController, ReplicationController};
 use crate::root_ca::RootCaPublisher;
 use crate::service_accounts::ServiceAccountController;
 use crate::successors::SuccessorController;
+use crate::traffic::TrafficController;
 use crate::volumes;
 
 /// The controllers of roles and credentials, which a server runs beside those of [`of_cluster`].
@@ -44,6 +45,7 @@ pub fn of_cluster(root_certificate: String) -> Vec<Box<dyn Controller>> {
     let mut controllers = all();
     controllers.push(Box::new(LocalApiServices));
     controllers.push(Box::new(FlowControl));
+    controllers.push(Box::new(TrafficController));
     controllers.push(Box::new(SuspicionController));
     controllers.push(Box::new(SilenceController));
     controllers.push(Box::new(RootCaPublisher::new(root_certificate)));

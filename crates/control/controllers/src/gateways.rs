@@ -43,7 +43,7 @@ impl Controller for GatewayController {
         let key = &change.object().key;
         let kind = Kind::of(&key.resource);
         let defines = &*key.resource == DEFINITIONS && Kind::of(&key.name).is_some();
-        if kind.is_none() && !defines && &*key.resource != NODES {
+        if !routing::may_touch(change) && !defines && &*key.resource != NODES {
             return;
         }
         let keys = all_keys(view);
@@ -53,7 +53,7 @@ impl Controller for GatewayController {
         let (before, after) = (change.before.as_deref(), change.after.as_deref());
         let matters = match kind {
             None if defines => true,
-            None => {
+            None if &*key.resource == NODES => {
                 let facts = |node: &Object| (routing::is_chosen(node), entrance(node));
                 before.map(facts) != after.map(facts)
             }
@@ -61,7 +61,7 @@ impl Controller for GatewayController {
                 wake(statuses_key(&key.namespace));
                 before.map(wish) != after.map(wish)
             }
-            Some(_) => {
+            _ => {
                 change.object().meta.labels.contains_key(GATEWAY_LABEL)
                     || routing::touches(change, &routing::compiled(view))
             }

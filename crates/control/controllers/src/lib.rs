@@ -48,6 +48,7 @@ pub mod service_accounts;
 pub mod service_ranges;
 pub mod stateful_set;
 pub mod successors;
+pub mod traffic;
 pub mod volumes;
 mod workload;
 

@@ -54,6 +54,13 @@ pub const PLAN_BYTES: usize = 2 << 20;
 /// Addresses in the status of a Gateway or an Ingress: the most that Gateway API allows.
 pub const GATEWAY_ADDRESSES: usize = 16;
 
+/// Records of host names and excuses that one plan writes. Each plan costs a compilation.
+pub const TRAFFIC_RECORDS_PER_PLAN: usize = 2_048;
+
+/// Uses from before an upgrade that `cluster check` lists. A line has at most about 1 KiB, and a
+/// ConfigMap 1 MiB.
+pub const EXCUSES_LISTED: usize = 500;
+
 /// Statuses of Ingresses, Gateways and routes that one plan writes. Each plan costs a compilation.
 pub const ROUTES_PER_PLAN: usize = 256;
 

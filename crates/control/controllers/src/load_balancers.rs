@@ -12,7 +12,9 @@ use crate::limits::{BALANCER_ADDRESSES, BALANCERS_PER_PLAN};
 use jiff::Timestamp;
 use pontoon_api::{Part, pool};
 use pontoon_objects::json::{items, set_condition, timestamp};
-use pontoon_objects::pools;
+use pontoon_objects::pools::{self, holds_for_gateway as is_gateway};
+use pontoon_objects::traffic::ports::{self as gateway_ports, GIVEN};
+use pontoon_routes::{Kind, tenancy};
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -23,9 +25,6 @@ const SERVICES: &str = "services";
 const NODES: &str = "nodes";
 const ENDPOINTS: &str = "endpoints";
 const TYPE: &str = "LoadBalancer";
-
-/// The annotation with the addresses that a service got from here, or with why it got none.
-const GIVEN: &str = "pontoon/load-balancer";
 
 /// Who has each port, by number and protocol.
 type Holders = BTreeMap<(u64, String), String>;
@@ -67,7 +66,12 @@ impl Controller for LoadBalancers {
                     || service
                         .is_some_and(|found| mentions(found, TYPE) && mentions(found, "Local"))
             }
-            _ => pools::is_source(key),
+            "namespaces" => {
+                let word = |it: &Object| it.meta.labels.get(gateway_ports::LABEL).cloned();
+                before.and_then(word) != after.and_then(word)
+            }
+            tenancy::RESOURCE => !key.name.starts_with("claim/"),
+            resource => pools::is_source(key) || resource == Kind::Gateway.resource(),
         };
         if matters {
             wake(only_key());
@@ -131,6 +135,7 @@ impl Controller for LoadBalancers {
                     of_nodes(&service, &nodes, &pods.transpose()?.unwrap_or_default()).and_then(
                         |addresses| {
                             if !addresses.is_empty() {
+                                gateway_ports::refusal(view, &service).map_or(Ok(()), Err)?;
                                 claim(key, &service, &mut holders)?;
                             }
                             Ok(Given::OfNodes(addresses))
@@ -168,13 +173,6 @@ fn ingress(service: &Value) -> impl Iterator<Item = &Value> {
 /// The addresses that a service has from a pool, with commas.
 fn from_pool(service: &Value) -> Option<&str> {
     items(&service["status"]["conditions"]).find(|found| found["type"] == pool::CONDITION)?["message"].as_str()
-}
-
-fn is_gateway(service: &Value) -> bool {
-    service["metadata"]["labels"][pool::GATEWAY].is_string()
-        && service["spec"]["selector"]
-            .as_object()
-            .is_none_or(|all| all.is_empty())
 }
 
 fn name_of(service: &Key) -> String {

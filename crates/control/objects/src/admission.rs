@@ -25,6 +25,7 @@ mod pod_security;
 mod pods;
 mod restart_period;
 mod runtimes;
+mod traffic;
 mod two_writers;
 
 use crate::limits::{WARNING_BYTES, WARNINGS};
@@ -75,6 +76,7 @@ const VALIDATIONS: &[Validation] = &[
     claims::validate,
     cluster_defaults::validate,
     restart_period::validate,
+    traffic::validate,
     pod_security::validate,
     host_image::validate,
     // These only warn.

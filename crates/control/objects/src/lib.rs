@@ -30,6 +30,7 @@ pub mod scale;
 pub mod services;
 pub mod show;
 mod target;
+pub mod traffic;
 pub mod volumes;
 mod webhooks;
 pub mod write;

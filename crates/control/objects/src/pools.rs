@@ -28,6 +28,29 @@ pub fn of(view: &View) -> BTreeMap<String, Pool> {
         .unwrap_or_default()
 }
 
+/// The name of the pool that a service asks for, which may not exist. `None` stands for the nodes.
+#[must_use]
+pub fn chosen<'a>(pools: &'a BTreeMap<String, Pool>, service: &'a Value) -> Option<&'a str> {
+    let asked = service["spec"]["loadBalancerIP"].as_str();
+    let named = service["metadata"]["annotations"][pool::ANNOTATION].as_str();
+    let name = named.or_else(|| match asked.and_then(|asked| asked.parse().ok()) {
+        Some(address) => {
+            let found = pools.iter().find(|(_, it)| it.ranges.contains(address));
+            found.map(|(name, _)| name.as_str())
+        }
+        None => pools.contains_key(pool::DEFAULT).then_some(pool::DEFAULT),
+    });
+    name.filter(|name| *name != pool::NODES)
+}
+
+/// Whether a service only holds an address for the gateway, and leads to no pods.
+#[must_use]
+pub fn holds_for_gateway(service: &Value) -> bool {
+    let selector = service["spec"]["selector"].as_object();
+    service["metadata"]["labels"][pool::GATEWAY].is_string()
+        && selector.is_none_or(|all| all.is_empty())
+}
+
 /// Refuses a wrong declaration, which would take the addresses from all services.
 pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
     let declares = |object: &&Value| {

@@ -1,11 +1,21 @@
 //! The table of routes for traffic from outside, as a view gives it.
 
-use crate::{Review, Stop};
+use crate::json::meta_text;
+use crate::{Origin, Review, Stop, traffic};
 use bytes::Bytes;
-use pontoon_routes::{Compiled, GATEWAY_LABEL, Kind, Query, Store};
+use pontoon_routes::tenancy::{self, Alias, Wish};
+use pontoon_routes::{Compiled, GATEWAY_LABEL, Kind, Name, Query, Store};
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::Value;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
+
+/// The resources that [`compiled`] is made from.
+pub static SOURCES: LazyLock<Vec<&str>> = LazyLock::new(|| {
+    let kinds = Kind::ALL.into_iter().map(Kind::resource);
+    kinds
+        .chain([tenancy::RESOURCE, pontoon_policy::RESOURCE])
+        .collect()
+});
 
 struct Objects<'a>(&'a View);
 
@@ -26,19 +36,34 @@ impl Store for Objects<'_> {
                 .collect(),
         }
     }
+
+    fn records(&self) -> Vec<Bytes> {
+        let records = self.0.list(tenancy::RESOURCE, None);
+        records.map(|record| record.json.clone()).collect()
+    }
+
+    fn isolation(&self, alias: &Alias) -> Option<String> {
+        traffic::isolation::of(self.0, alias)
+    }
 }
 
 /// The compiled Ingresses, Gateways and routes of a view. Sessions and the controller share it.
 #[must_use]
 pub fn compiled(view: &View) -> Arc<Compiled> {
     let shared = view.derived(
-        &Kind::ALL.map(Kind::resource),
+        &SOURCES,
         |view, other: Option<&Arc<Compiled>>| match other {
             Some(other) if other.is_current(&Objects(view)) => other.clone(),
             _ => Arc::new(Compiled::of(&Objects(view), other.map(Arc::as_ref))),
         },
     );
     Arc::clone(&shared)
+}
+
+/// Whether [`touches`] can hold. It needs no compilation.
+#[must_use]
+pub fn may_touch(change: &Change) -> bool {
+    SOURCES.contains(&&*change.object().key.resource)
 }
 
 /// Whether a change is of something that was read for `compiled`.
@@ -52,8 +77,27 @@ pub fn touches(change: &Change, compiled: &Compiled) -> bool {
             .chain(&change.after)
             .any(|object| object.meta.labels.contains_key(label))
     };
-    Kind::of(&key.resource)
-        .is_some_and(|kind| compiled.depends_on(kind, &key.namespace, &key.name, has_label))
+    match &*key.resource {
+        tenancy::RESOURCE => true,
+        pontoon_policy::RESOURCE | "services" if compiled.leads_into(&key.namespace) => true,
+        resource => Kind::of(resource)
+            .is_some_and(|kind| compiled.depends_on(kind, &key.namespace, &key.name, has_label)),
+    }
+}
+
+/// Why an Ingress or a Gateway gets no certificate for a host.
+#[must_use]
+pub fn certificate_refusal(view: &View, asker: &Value, host: &str) -> Option<String> {
+    let name = Name {
+        namespace: meta_text(asker, "namespace").to_owned(),
+        kind: if asker["kind"] == "Gateway" {
+            Kind::Gateway
+        } else {
+            Kind::Ingress
+        },
+        name: meta_text(asker, "name").to_owned(),
+    };
+    compiled(view).tenancy.certificate_refusal(&name, host)
 }
 
 /// Whether a node has the label that chooses it as a gateway.
@@ -73,12 +117,46 @@ pub fn all_serve(view: &View) -> bool {
         .is_none()
 }
 
-/// The step of admission that names the annotations of an Ingress that do not work.
+/// The step of admission that names hosts of others, and annotations of an Ingress that do not work.
 pub(crate) fn warn(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    if let Some(object) = object {
+        warn_of_hosts(review, object);
+    }
     if let Some(ingress) = object.filter(|_| review.writes("networking.k8s.io", "ingresses")) {
         for warning in pontoon_routes::ingress_warnings(&Objects(review.view), ingress) {
             review.warn(warning);
         }
     }
     Ok(())
+}
+
+fn warn_of_hosts(review: &Review<'_>, object: &Value) {
+    let (view, target) = (review.view, review.target);
+    let is_asked = review.request.origin == Origin::Client
+        && target.subresource.is_empty()
+        && target.descriptor().group.ends_with("networking.k8s.io");
+    let Some(kind) = is_asked.then(|| Kind::of(&target.key().resource)).flatten() else {
+        return;
+    };
+    // Most writes meet no claim of another namespace, and need no compilation.
+    let is_contested = |wish: &&Wish| {
+        wish.rivals().any(|prefix| {
+            let records = view.list_after(tenancy::RESOURCE, None, Some(&traffic::key(&prefix)));
+            let mut namespaces = records.map_while(|it| it.key.name.strip_prefix(&prefix));
+            namespaces.any(|namespace| namespace != wish.namespace())
+        })
+    };
+    let mut found = None;
+    for wish in Wish::of(&Objects(view), kind, object)
+        .iter()
+        .filter(is_contested)
+    {
+        if let Some(warning) = found
+            .get_or_insert_with(|| compiled(view))
+            .tenancy
+            .warning(wish)
+        {
+            review.warn(warning);
+        }
+    }
 }

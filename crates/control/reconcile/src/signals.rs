@@ -5,6 +5,7 @@
 //! nothing is found by looking again later.
 #![allow(clippy::unwrap_used)]
 
+mod traffic;
 mod trials;
 
 use crate::queue::Work;

@@ -5,7 +5,7 @@ use pontoon_controllers::Intent;
 use pontoon_objects::json::{bind, meta_text, timestamp};
 use pontoon_objects::services::{ServiceAddresses, ranges::CIDRS};
 use pontoon_objects::write::Current;
-use pontoon_objects::{Catalogue, Draft, Origin, Request, Stop, Target, User, VerbError};
+use pontoon_objects::{Catalogue, Draft, Origin, Request, Stop, Target, User, VerbError, traffic};
 use pontoon_state::{Key, Object, Transaction, View};
 use pontoon_world::World;
 use serde_json::Value;
@@ -75,6 +75,9 @@ pub(crate) fn draft(intents: &[Intent], request: &Request, view: &View) -> Resul
 pub(crate) fn step(draft: &mut Draft<'_>, intent: &Intent) -> Result<Key, Stop> {
     let view = draft.view;
     let drafted = match intent {
+        Intent::Create(object) if traffic::is_record(object) => {
+            return Ok(draft.put_traffic_record(object)?);
+        }
         Intent::Create(object) => draft.create(&target(view, object)?, object.clone())?,
         Intent::Update { base, object, part } => {
             let target = stored_target(view, base, object)?.part(part.subresource());

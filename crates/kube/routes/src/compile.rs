@@ -5,9 +5,10 @@ use crate::limits::{PROBLEM_BYTES, PROBLEMS};
 use crate::secrets::{CHALLENGE_LABEL, SYSTEM};
 use crate::sites::Sites;
 use crate::store::{Metadata, Reader, Reads};
+use crate::tenancy::Tenancy;
 use crate::{Entry, Kind, Query, Store, ingress};
 use serde_json::Value;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// The service in `kube-system` whose address stands for those of the nodes.
@@ -45,12 +46,17 @@ pub struct Compiled {
     pub reports: BTreeMap<Name, Report>,
     /// The address to publish instead of those of the nodes.
     pub shared_address: Option<IpAddr>,
+    /// The ports that Ingresses and listeners use at the addresses of the nodes.
+    pub shared_ports: BTreeSet<u16>,
+    /// Who owns which host name.
+    pub tenancy: Tenancy,
     reads: Reads,
 }
 
 pub(crate) struct Compiler<'a> {
     pub(crate) reader: Reader<'a>,
     pub(crate) sites: Sites,
+    pub(crate) tenancy: Tenancy,
     /// Certificates and challenges.
     pub(crate) entries: BTreeMap<String, Entry>,
     reports: BTreeMap<Name, Report>,
@@ -60,8 +66,10 @@ impl Compiled {
     /// Compiles all objects. It parses and checks only what `earlier` has not seen.
     #[must_use]
     pub fn of(store: &dyn Store, earlier: Option<&Self>) -> Self {
+        let mut reader = Reader::new(store, earlier.map(|earlier| &earlier.reads));
         let mut compiler = Compiler {
-            reader: Reader::new(store, earlier.map(|earlier| &earlier.reads)),
+            tenancy: Tenancy::read(&mut reader),
+            reader,
             sites: Sites::default(),
             entries: BTreeMap::new(),
             reports: BTreeMap::new(),
@@ -73,13 +81,19 @@ impl Compiled {
         gateways.attach(&mut compiler, Kind::HTTPRoute);
         gateways.attach(&mut compiler, Kind::GRPCRoute);
         gateways.report(&mut compiler);
+        for (name, problem) in compiler.sites.separate(&mut compiler.tenancy) {
+            compiler.complain(&name, problem);
+        }
         compiler.add_challenges();
+        let shared_ports = compiler.sites.shared_ports();
         let shared_address = compiler.address_of(SYSTEM, SHARED_SERVICE);
         compiler.entries.extend(compiler.sites.into_entries());
         Self {
             entries: compiler.entries,
             reports: compiler.reports,
             shared_address,
+            shared_ports,
+            tenancy: compiler.tenancy,
             reads: compiler.reader.reads,
         }
     }
@@ -88,13 +102,18 @@ impl Compiled {
     #[must_use]
     pub fn is_current(&self, store: &dyn Store) -> bool {
         let address = |json: &bytes::Bytes| json.as_ptr();
-        self.reads.answers.iter().all(|(query, answer)| {
-            store
-                .answer(query)
-                .iter()
-                .map(address)
-                .eq(answer.iter().map(address))
-        })
+        let same = |a: &[_], b: &[_]| a.iter().map(address).eq(b.iter().map(address));
+        let reads = &self.reads;
+        (reads.answers.iter()).all(|(query, answer)| same(&store.answer(query), answer))
+            && same(&store.records(), &reads.records)
+            && (reads.isolations.iter()).all(|(alias, policy)| store.isolation(alias) == *policy)
+    }
+
+    /// Whether the network policies and services of a namespace can change the result.
+    #[must_use]
+    pub fn leads_into(&self, namespace: &str) -> bool {
+        let mut aliases = self.reads.isolations.keys();
+        aliases.any(|alias| alias.namespace == namespace)
     }
 
     /// Whether a change of this object can change the result.

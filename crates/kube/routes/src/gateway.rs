@@ -9,6 +9,7 @@ mod listeners;
 mod routes;
 mod rules;
 mod spec;
+pub(crate) mod wishes;
 
 use crate::compile::Compiler;
 use crate::store::Object;
@@ -101,8 +102,7 @@ impl Gateway {
     ) -> Self {
         let name = Name::of(Kind::Gateway, &object.metadata);
         let refused = refusal(&object.spec, &class.spec);
-        let own = !object.spec.addresses.is_empty()
-            || class.metadata.annotation(OWN_ADDRESSES) == Some("true");
+        let own = wants_own_address(&object.spec, class);
         // A refused Gateway keeps its address, so that a mistake does not change it.
         let address = own
             .then(|| own_address(compiler, &name, &object))
@@ -155,6 +155,10 @@ impl Gateway {
         };
         json!({"addresses": addresses, "conditions": [accepted, programmed], "listeners": listeners})
     }
+}
+
+fn wants_own_address(spec: &GatewaySpec, class: &Object<ClassSpec>) -> bool {
+    !spec.addresses.is_empty() || class.metadata.annotation(OWN_ADDRESSES) == Some("true")
 }
 
 fn no_parameters() -> Fault {

@@ -1,19 +1,22 @@
-//! Ingresses become sites on the ports 80 and 443. All Ingresses with one host share it, and each
-//! path belongs to the oldest one that names it.
+//! Ingresses become sites on the ports 80 and 443. The Ingresses that may use a host share it,
+//! and each path belongs to the oldest one that names it.
 
 mod annotations;
 mod canary;
 mod hosts;
 mod spec;
+pub(crate) mod wishes;
 
 use crate::compile::Compiler;
 use crate::limits::PATHS;
-use crate::sites::{Rank, exact, segments};
+use crate::sites::{Rank, SiteAddress, exact, segments};
 use crate::store::Reader;
+use crate::tenancy::Author;
 use crate::{Backend, Filter, Kind, Name, Redirect, Store, Text, services};
 use annotations::Settings;
 use hosts::Hosts;
 use serde::Deserialize as _;
+use serde_json::json;
 use spec::{BackendRef, Classes, Ingress, PathRule};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -78,7 +81,12 @@ pub(crate) fn compile(compiler: &mut Compiler<'_>) {
             compiler.complain(&one.name, format!("it is not served: {problem}"));
             continue;
         }
-        let claims = one.claims(compiler);
+        let mut claims = one.claims(compiler);
+        claims.retain(|claim| {
+            // A path that an older Ingress has is not served today, so it needs no excuse.
+            let is_idle = !compiler.tenancy.is_enforced() && hosts.is_taken(claim);
+            is_idle || one.may_use(compiler, claim.host, &json!([claim.path]).to_string())
+        });
         hosts.secure(compiler, one, &claims);
         for claim in claims {
             if let Err(problem) = hosts.claim(claim) {
@@ -90,6 +98,25 @@ pub(crate) fn compile(compiler: &mut Compiler<'_>) {
 }
 
 impl Served {
+    /// Whether it may use a host. If not, it is told why.
+    fn may_use(&self, compiler: &mut Compiler<'_>, host: &str, detail: &str) -> bool {
+        let checked = self.check_host(compiler, host, detail);
+        (checked.map_err(|objection| compiler.complain(&self.name, objection))).is_ok()
+    }
+
+    fn check_host(
+        &self,
+        compiler: &mut Compiler<'_>,
+        host: &str,
+        detail: &str,
+    ) -> Result<(), String> {
+        let by = Author::of(&self.name);
+        [80, 443].into_iter().try_for_each(|port| {
+            let place = SiteAddress::shared(port, host);
+            compiler.tenancy.check(&by, &place, || detail.to_owned())
+        })
+    }
+
     fn check(&self, compiler: &mut Compiler<'_>) -> Result<(), String> {
         let rules = self.ingress.spec.rules.iter();
         let paths: usize = rules.map(|rule| rule.http.paths.len().max(1)).sum();
@@ -224,10 +251,17 @@ impl Served {
         };
         let namespace = &self.name.namespace;
         let found = compiler.backend(Kind::Ingress, namespace, &service.name, &service.port);
-        Action::Forward(found.unwrap_or_else(|problem| {
+        let backend = found.unwrap_or_else(|problem| {
             compiler.complain(&self.name, problem);
             // It has no endpoints, so the answer is 503.
             services::backend(namespace, &service.name, service.port.text())
-        }))
+        });
+        if let Some(target) = &backend.target
+            && let Err(objection) = compiler.check_external_name(&self.name, target)
+        {
+            compiler.complain(&self.name, objection);
+            return Action::Answer(Filter::Respond(503));
+        }
+        Action::Forward(backend)
     }
 }

@@ -13,6 +13,7 @@ mod sites;
 mod status;
 mod store;
 mod table;
+pub mod tenancy;
 
 pub use compile::{Compiled, Name, Report};
 pub use ingress::ingress_warnings;

@@ -24,3 +24,19 @@ pub(crate) const PROBLEMS: usize = 16;
 
 /// The text of one problem: the limit of an event's note.
 pub(crate) const PROBLEM_BYTES: usize = 1_024;
+
+/// How long a namespace keeps a host name that none of its objects has. That is enough to install a
+/// release again or to undo a deletion. Messages and docs say "an hour".
+pub(crate) const HOLD_SECONDS: i64 = 3_600;
+
+/// Such names of one namespace. Each is a record that no quota counts.
+pub(crate) const HELD_PER_NAMESPACE: usize = 4 * PATHS;
+
+/// Claims that one object asks for: a name, its `www` twin and its certificate for each of [`PATHS`].
+pub(crate) const WISHES: usize = 4 * PATHS;
+
+/// A host name (RFC 1035).
+pub(crate) const NAME_BYTES: usize = 253;
+
+/// One use in an excuse, such as a path. With [`PATHS`] of them a record stays far below 1 MiB.
+pub(crate) const USE_BYTES: usize = 384;

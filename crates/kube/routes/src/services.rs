@@ -24,6 +24,8 @@ struct Service {
 #[serde(default)]
 struct Spec {
     r#type: String,
+    #[serde(rename = "externalName")]
+    external_name: String,
     ports: Vec<Port>,
 }
 
@@ -102,13 +104,29 @@ impl Compiler<'_> {
         })
     }
 
+    /// The name and the port that a target leads to, if it is an ExternalName service.
+    pub(crate) fn external_name(&mut self, target: &Target) -> Option<(String, u16)> {
+        let service =
+            (self.reader).one::<Service>(Kind::Service, &target.namespace, &target.service);
+        let spec = &service
+            .as_ref()
+            .filter(|it| it.spec.r#type == "ExternalName")?
+            .spec;
+        let named = spec.ports.iter().find(|port| port.name == target.port);
+        let port = named.map_or(target.port.parse().ok(), |named| Some(named.port))?;
+        Some((spec.external_name.clone(), port))
+    }
+
     /// The address of a LoadBalancer service that holds one for gateways.
     pub(crate) fn address_of(&mut self, namespace: &str, name: &str) -> Option<IpAddr> {
         let service = self.reader.one::<Value>(Kind::Service, namespace, name)?;
         // Without the label it could have the address of a node, which all sites share.
         service["metadata"]["labels"].get(crate::GATEWAY_LABEL)?;
-        service["status"]["loadBalancer"]["ingress"][0]["ip"]
-            .as_str()?
+        let given = &service["status"]["loadBalancer"]["ingress"][0];
+        // Only the address of a node comes with ports. A selector can have brought it one.
+        given["ip"]
+            .as_str()
+            .filter(|_| given["ports"].is_null())?
             .parse()
             .ok()
     }

@@ -1,9 +1,12 @@
 //! Sites while they are built. Ingresses and Gateways with the same address share them.
 
+mod separate;
+
 use crate::limits::{OBJECT_BYTES, SITE_BYTES};
+use crate::tenancy::Author;
 use crate::{Entry, Name, Rule, Site, Text, Tls};
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// Where a site is.
@@ -30,6 +33,10 @@ struct Draft {
     tls: Tls,
     hosts: BTreeMap<String, Vec<(Rank, Rule)>>,
     bytes: usize,
+    /// All who opened it, each with the certificates that it brought.
+    openers: Vec<(Author, Vec<String>)>,
+    /// Who added the rules of each host.
+    authors: BTreeMap<String, BTreeSet<Author>>,
 }
 
 #[derive(Default)]
@@ -38,6 +45,19 @@ pub(crate) struct Sites {
     /// Whether a port has TLS, and who decided that.
     ports: BTreeMap<(Option<IpAddr>, u16), (bool, Name)>,
     bytes_by_source: BTreeMap<String, usize>,
+}
+
+impl Draft {
+    fn new(opener: &Name, tls: Tls) -> Self {
+        Self {
+            opener: opener.clone(),
+            tls,
+            hosts: BTreeMap::new(),
+            bytes: 0,
+            openers: Vec::new(),
+            authors: BTreeMap::new(),
+        }
+    }
 }
 
 impl Sites {
@@ -59,23 +79,32 @@ impl Sites {
     }
 
     /// Makes a site, or joins one that treats TLS in the same way.
-    pub(crate) fn open(&mut self, place: &SiteAddress, tls: Tls, by: &Name) -> Result<(), String> {
-        self.claim_port(place, tls != Tls::None, by)?;
-        let draft = self.drafts.entry(place.clone()).or_insert_with(|| Draft {
-            opener: by.clone(),
-            tls: tls.clone(),
-            hosts: BTreeMap::new(),
-            bytes: 0,
-        });
-        match (&mut draft.tls, tls) {
-            (Tls::Terminate(known), Tls::Terminate(mut more)) => {
+    pub(crate) fn open(
+        &mut self,
+        place: &SiteAddress,
+        tls: Tls,
+        by: &Author,
+    ) -> Result<(), String> {
+        self.claim_port(place, tls != Tls::None, &by.name)?;
+        let entry = self.drafts.entry(place.clone());
+        let draft = entry.or_insert_with(|| Draft::new(&by.name, tls.clone()));
+        let brought = match (&mut draft.tls, tls) {
+            (Tls::Terminate(known), Tls::Terminate(brought)) => {
+                let mut more = brought.clone();
                 more.retain(|key| !known.contains(key));
                 known.extend(more);
-                Ok(())
+                brought
             }
-            (known, tls) if *known == tls => Ok(()),
-            _ => Err(place.taken_by(&draft.opener)),
-        }
+            (known, tls) if *known == tls => Vec::new(),
+            _ => return Err(place.taken_by(&draft.opener)),
+        };
+        draft.openers.push((by.clone(), brought));
+        Ok(())
+    }
+
+    pub(crate) fn shared_ports(&self) -> BTreeSet<u16> {
+        let shared = self.ports.keys().filter(|(address, _)| address.is_none());
+        shared.map(|(_, port)| *port).collect()
     }
 
     pub(crate) fn opener(&self, place: &SiteAddress) -> Option<&Name> {
@@ -89,6 +118,7 @@ impl Sites {
         host: &str,
         rank: Rank,
         rule: &Rule,
+        by: &Author,
     ) -> Result<(), String> {
         let Some(draft) = self.drafts.get_mut(place) else {
             return Ok(());
@@ -107,6 +137,10 @@ impl Sites {
             ));
         }
         draft.bytes += bytes;
+        let authors = draft.authors.entry(host.to_owned()).or_default();
+        if !authors.contains(by) {
+            authors.insert(by.clone());
+        }
         draft
             .hosts
             .entry(host.to_owned())

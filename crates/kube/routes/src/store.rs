@@ -2,6 +2,7 @@
 //! matter, and it parses each version of an object once.
 
 use crate::limits::REGEX_BYTES;
+use crate::tenancy::Alias;
 use bytes::Bytes;
 use serde::{Deserialize, de::DeserializeOwned};
 use std::any::{Any, TypeId};
@@ -40,6 +41,16 @@ pub enum Query {
 pub trait Store {
     /// JSON in the order of namespace and name. An unchanged object should be the same allocation.
     fn answer(&self, query: &Query) -> Vec<Bytes>;
+
+    /// The JSON of all [records](crate::tenancy::Record). Without any, no name has an owner.
+    fn records(&self) -> Vec<Bytes> {
+        Vec::new()
+    }
+
+    /// The name of a NetworkPolicy that keeps the namespace of an alias from the service.
+    fn isolation(&self, _alias: &Alias) -> Option<String> {
+        None
+    }
 }
 
 #[derive(Default, Deserialize)]
@@ -49,6 +60,7 @@ pub(crate) struct Metadata {
     pub(crate) name: String,
     pub(crate) uid: String,
     pub(crate) generation: i64,
+    pub(crate) resource_version: String,
     pub(crate) creation_timestamp: String,
     pub(crate) labels: BTreeMap<String, String>,
     pub(crate) annotations: BTreeMap<String, String>,
@@ -61,12 +73,16 @@ pub(crate) struct Object<S> {
     pub(crate) spec: S,
 }
 
+/// By the address of the JSON, which [`Reads`] keeps from being used again.
+type Parsed = BTreeMap<(usize, TypeId), Arc<dyn Any + Send + Sync>>;
+
 /// What one compilation has read.
 #[derive(Default)]
 pub(crate) struct Reads {
     pub(crate) answers: BTreeMap<Query, Vec<Bytes>>,
-    /// By the address of the JSON, which `answers` keeps from being used again.
-    parsed: BTreeMap<(usize, TypeId), Arc<dyn Any + Send + Sync>>,
+    pub(crate) records: Vec<Bytes>,
+    pub(crate) isolations: BTreeMap<Alias, Option<String>>,
+    parsed: Parsed,
     patterns: BTreeMap<String, Result<(), String>>,
 }
 
@@ -155,16 +171,17 @@ impl<'a> Reader<'a> {
         let answer = answers
             .entry(query)
             .or_insert_with_key(|query| self.store.answer(query));
-        let objects = answer.iter().filter_map(|json| {
-            let key = (json.as_ptr().addr(), TypeId::of::<T>());
-            let object = match parsed.get(&key).or_else(|| self.earlier?.parsed.get(&key)) {
-                Some(known) => known.clone().downcast().ok()?,
-                None => Arc::new(serde_json::from_slice::<T>(json).ok()?),
-            };
-            parsed.insert(key, object.clone());
-            Some(object)
-        });
-        objects.collect()
+        parse(answer, parsed, self.earlier)
+    }
+
+    pub(crate) fn records<T: DeserializeOwned + Any + Send + Sync>(&mut self) -> Vec<Arc<T>> {
+        self.reads.records = self.store.records();
+        parse(&self.reads.records, &mut self.reads.parsed, self.earlier)
+    }
+
+    pub(crate) fn isolation(&mut self, alias: Alias) -> Option<String> {
+        let entry = self.reads.isolations.entry(alias);
+        (entry.or_insert_with_key(|alias| self.store.isolation(alias))).clone()
     }
 
     pub(crate) fn one<T: DeserializeOwned + Any + Send + Sync>(
@@ -211,4 +228,21 @@ impl<'a> Reader<'a> {
             .or_insert_with(|| known.cloned().unwrap_or_else(check))
             .clone()
     }
+}
+
+fn parse<T: DeserializeOwned + Any + Send + Sync>(
+    all: &[Bytes],
+    parsed: &mut Parsed,
+    earlier: Option<&Reads>,
+) -> Vec<Arc<T>> {
+    let objects = all.iter().filter_map(|json| {
+        let key = (json.as_ptr().addr(), TypeId::of::<T>());
+        let object = match parsed.get(&key).or_else(|| earlier?.parsed.get(&key)) {
+            Some(known) => known.clone().downcast().ok()?,
+            None => Arc::new(serde_json::from_slice::<T>(json).ok()?),
+        };
+        parsed.insert(key, object.clone());
+        Some(object)
+    });
+    objects.collect()
 }

@@ -3,6 +3,7 @@
 //! The gateway is a process of its own. It runs only while the table has entries.
 
 mod external;
+mod inside;
 mod told;
 
 use crate::context::Context;
@@ -35,6 +36,9 @@ pub(crate) fn start(
     tasks: &mut JoinSet<()>,
 ) {
     if let Some(supervisor) = context.options.gateway.clone() {
+        context
+            .topics
+            .follow(pontoon_routes::tenancy::EXTERNAL_NAMES_TOPIC);
         let feeder = Feeder {
             context: Arc::clone(context),
             supervisor,

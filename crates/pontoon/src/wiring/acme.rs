@@ -2,7 +2,9 @@
 
 use pontoon_acme::{NAMESPACE, Store, StoreError, may_ask};
 use pontoon_api::{Part, Term};
-use pontoon_objects::{Catalogue, Draft, Origin, Request, Start, Stop, Target, User, Writer};
+use pontoon_objects::{
+    Catalogue, Draft, Origin, Request, Start, Stop, Target, User, Writer, routing,
+};
 use pontoon_state::feed::Watch;
 use pontoon_state::{Change, Key, Replica};
 use pontoon_world::World;
@@ -89,10 +91,14 @@ impl Leading {
 fn matters(change: &Change) -> bool {
     let key = &change.object().key;
     if &*key.resource != SECRETS && !ASKERS.contains(&&*key.resource) {
-        return &*key.name == CERT_MANAGER;
+        // Routes, namespaces and records say who owns a host.
+        return &*key.name == CERT_MANAGER
+            || (&*key.resource != "services" && routing::may_touch(change));
     }
     // The labels of our Secrets pass the same test. Any Secret that goes may free a name.
     change.after.is_none()
+        // An Ingress that orders nothing may share its hosts.
+        || &*key.resource != SECRETS
         || change
             .before
             .iter()
@@ -107,6 +113,10 @@ impl Store for Leading {
         let all = ASKERS.iter().flat_map(|resource| view.list(resource, None));
         let asking = all.filter(|object| !object.meta.deleting && may_ask(&object.json));
         asking.filter_map(|object| object.value().ok()).collect()
+    }
+
+    fn refusal(&self, asker: &Value, host: &str) -> Option<String> {
+        routing::certificate_refusal(&self.replica.view(), asker, host)
     }
 
     fn secret(&self, namespace: &str, name: &str) -> Option<Value> {

@@ -2,7 +2,8 @@
 
 use super::topics::{Entries, Topic};
 use pontoon_objects::routing;
-use pontoon_routes::{Compiled, Kind};
+use pontoon_routes::Compiled;
+use pontoon_routes::tenancy::{EXTERNAL_NAMES_ENFORCED, Permit};
 use pontoon_state::{Change, ChangeSet, Key, View};
 use std::sync::Arc;
 
@@ -11,6 +12,9 @@ pub(super) struct Sites {
     /// `None` while the node does not serve.
     sent: Option<Arc<Compiled>>,
 }
+
+/// The topic `external-names`: which ExternalName services the node's gateway may follow.
+pub(super) struct ExternalNames(pub(super) Sites);
 
 /// The table as JSON, for all sessions.
 struct Encoded {
@@ -44,7 +48,7 @@ impl Topic for Sites {
             || view
                 .get(&self.node)
                 .is_some_and(|node| routing::is_chosen(node));
-        let encoded = serves.then(|| view.derived(&Kind::ALL.map(Kind::resource), Encoded::of));
+        let encoded = serves.then(|| view.derived(&routing::SOURCES, Encoded::of));
         self.sent = encoded.as_ref().map(|encoded| encoded.compiled.clone());
         encoded
             .map(|encoded| encoded.entries.clone())
@@ -56,6 +60,26 @@ impl Topic for Sites {
         changes
             .any(|change| self.is_touched(change))
             .then(|| self.present(view))
+    }
+}
+
+impl Topic for ExternalNames {
+    fn present(&mut self, view: &View) -> Entries {
+        self.0.present(view);
+        let mut entries = Entries::new();
+        let tenancy = self.0.sent.as_ref().map(|sent| &sent.tenancy);
+        if let Some(tenancy) = tenancy.filter(|it| it.is_enforced()) {
+            entries.insert(EXTERNAL_NAMES_ENFORCED.to_owned(), "true".into());
+            for (target, permit) in tenancy.permits() {
+                let json = serde_json::to_vec(permit).expect("plain data can always be written");
+                entries.insert(Permit::key(target), json.into());
+            }
+        }
+        entries
+    }
+
+    fn changed(&mut self, view: &View, sets: &[Arc<ChangeSet>]) -> Option<Entries> {
+        self.0.changed(view, sets).map(|_| self.present(view))
     }
 }
 

@@ -27,6 +27,9 @@ fn open(name: &str, node: &str) -> Option<Box<dyn Topic>> {
     match name {
         super::backups::TOPIC => Some(Box::new(super::backups::Jobs(node.to_owned()))),
         pontoon_routes::TOPIC => Some(Box::new(super::sites::Sites::new(node))),
+        pontoon_routes::tenancy::EXTERNAL_NAMES_TOPIC => Some(Box::new(
+            super::sites::ExternalNames(super::sites::Sites::new(node)),
+        )),
         pontoon_policy::TOPIC => Some(Box::new(super::policies::Policies::new(node))),
         pontoon_api::pool::NAME => Some(Box::<super::pools::Pools>::default()),
         pontoon_csi::local::TOPIC => Some(Box::new(super::volumes::topic::Volumes::new(node))),

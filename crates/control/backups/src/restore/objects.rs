@@ -66,7 +66,7 @@ pub(super) fn renew(
             }
         }
         "ingresses.networking.k8s.io" | "httproutes.gateway.networking.k8s.io" if is_renamed => {
-            notes.push("It has the same host names as the original.".into());
+            notes.push("Its host names stay with the original, unless that shares them.".into());
         }
         _ => {}
     }

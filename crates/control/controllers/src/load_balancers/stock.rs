@@ -7,6 +7,7 @@ use super::{ingress, is_gateway};
 use crate::limits::POOL_ADDRESSES;
 use pontoon_api::pool::{self, Pool};
 use pontoon_objects::json::items;
+use pontoon_objects::pools;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -69,15 +70,7 @@ impl<'a> Stock<'a> {
         name: &str,
     ) -> Result<Option<Vec<String>>, String> {
         let asked = asked(service)?;
-        let chosen = service["metadata"]["annotations"][pool::ANNOTATION].as_str();
-        let chosen = chosen.or_else(|| match asked {
-            Some(address) => self.pool_of(address),
-            None => self
-                .pools
-                .contains_key(pool::DEFAULT)
-                .then_some(pool::DEFAULT),
-        });
-        let Some(chosen) = chosen.filter(|chosen| *chosen != pool::NODES) else {
+        let Some(chosen) = pools::chosen(self.pools, service) else {
             return Ok(None);
         };
         let source = format!("ConfigMap {}/{}", pool::NAMESPACE, pool::NAME);

@@ -197,7 +197,7 @@ fn stored(object: &Object) -> Option<Value> {
     host_container(pod).map(|_| pod.clone())
 }
 
-fn pod_of<'a>(resource: &str, object: &'a Value) -> Option<&'a Value> {
+pub(super) fn pod_of<'a>(resource: &str, object: &'a Value) -> Option<&'a Value> {
     let (_, pointer) = HOLDERS.iter().find(|(holder, _)| *holder == resource)?;
     object.pointer(pointer)
 }

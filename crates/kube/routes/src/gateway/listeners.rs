@@ -7,6 +7,7 @@ use super::spec::{GROUP, GatewaySpec, ListenerSpec, Reference};
 use crate::compile::Compiler;
 use crate::sites::SiteAddress;
 use crate::store::Metadata;
+use crate::tenancy::Author;
 use crate::{Kind, Name, Tls};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -66,17 +67,10 @@ impl Listener {
             port: spec.port,
             host: spec.hostname.clone(),
         };
-        let opened = match &*spec.protocol {
-            "HTTP" => compiler.sites.open(&place, Tls::None, &gateway.name),
-            "HTTPS" => compiler
-                .sites
-                .open(&place, Tls::Terminate(certificates), &gateway.name),
-            // Each TLSRoute opens the sites of its hosts.
-            _ => compiler.sites.claim_port(&place, true, &gateway.name),
-        };
-        match opened {
+        let by = Author::at(&gateway.name, &gateway.name, &spec.name);
+        match open_site(compiler, &by, &place, &spec.protocol, certificates) {
             Ok(()) => listener.place = Some(place),
-            Err(problem) => listener.refused = Some(Fault::new("ProtocolConflict", problem)),
+            Err(fault) => listener.refused = Some(fault),
         }
         listener
     }
@@ -107,6 +101,28 @@ impl Listener {
     }
 }
 
+fn open_site(
+    compiler: &mut Compiler<'_>,
+    by: &Author,
+    place: &SiteAddress,
+    protocol: &str,
+    certificates: Vec<String>,
+) -> Result<(), Fault> {
+    let Compiler { tenancy, sites, .. } = compiler;
+    if !place.host.is_empty() {
+        let owned = tenancy.check(by, place, || protocol.to_owned());
+        owned.map_err(|problem| Fault::new("HostnameConflict", problem))?;
+    }
+    let usual = tenancy.check_protocol(&by.name, place, protocol != "HTTP");
+    let opened = usual.and_then(|()| match protocol {
+        "HTTP" => sites.open(place, Tls::None, by),
+        "HTTPS" => sites.open(place, Tls::Terminate(certificates), by),
+        // Each TLSRoute opens the sites of its hosts.
+        _ => sites.claim_port(place, true, &by.name),
+    });
+    opened.map_err(|problem| Fault::new("ProtocolConflict", problem))
+}
+
 fn possible_kinds(spec: &ListenerSpec) -> &'static [Kind] {
     match &*spec.protocol {
         "HTTP" | "HTTPS" => &[Kind::HTTPRoute, Kind::GRPCRoute],
@@ -115,7 +131,7 @@ fn possible_kinds(spec: &ListenerSpec) -> &'static [Kind] {
     }
 }
 
-fn kinds(spec: &ListenerSpec) -> (Vec<Kind>, Option<Fault>) {
+pub(super) fn kinds(spec: &ListenerSpec) -> (Vec<Kind>, Option<Fault>) {
     let named = &spec.allowed_routes.kinds;
     let mut kinds = possible_kinds(spec).to_vec();
     kinds.retain(|kind| named.is_empty() || named.iter().any(|named| named.is(GROUP, *kind)));

@@ -1,13 +1,15 @@
 //! Which routes attach to which listeners.
 
 use super::conditions::{Fault, condition};
+use super::listeners::Listener;
 use super::rules::Rules;
-use super::spec::{GROUP, Namespaces, Reference, RouteSpec};
+use super::spec::{GROUP, ListenerSpec, Namespaces, Reference, RouteSpec};
 use super::{Gateway, Gateways};
 use crate::compile::Compiler;
-use crate::sites::SiteAddress;
-use crate::store::Object;
-use crate::{CONTROLLER, Kind, Name, Tls};
+use crate::sites::{Rank, SiteAddress};
+use crate::store::{Object, Reader};
+use crate::tenancy::Author;
+use crate::{CONTROLLER, Kind, Name, Rule, Tls};
 use serde::de::IgnoredAny;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -89,20 +91,14 @@ impl Gateway {
             .iter()
             .zip(&mut self.listeners)
             .collect();
-        listeners.retain(|(spec, _)| {
-            parent
-                .section_name
-                .as_ref()
-                .is_none_or(|name| *name == spec.name)
-                && parent.port.is_none_or(|port| port == spec.port)
-        });
+        listeners.retain(|(spec, _)| parent.selects(spec));
         if listeners.is_empty() {
             return none("NoMatchingParent", "with this sectionName and port");
         }
         listeners.retain(|(spec, listener)| {
             listener.kinds.contains(kind)
                 && admits(
-                    compiler,
+                    &mut compiler.reader,
                     &spec.allowed_routes.namespaces,
                     &self.name,
                     namespace,
@@ -124,17 +120,53 @@ impl Gateway {
         if let Some(fault) = rules.dropped.as_ref().filter(|_| rules.ranked.is_empty()) {
             return Err(fault.clone());
         }
-        let mut lost = None;
-        for (spec, listener) in listeners {
-            if listener.routes.insert(rules.route.clone())
-                && let Some(place) = &listener.place
-            {
-                for host in common_hosts(&spec.hostname, &route.hostnames) {
-                    lost = lost.or(serve(compiler, &self.name, place, host, rules).err());
+        serve_all(compiler, &self.name, listeners, route, rules)
+    }
+}
+
+/// A route is refused if all of it is for hosts of others.
+fn serve_all(
+    compiler: &mut Compiler<'_>,
+    gateway: &Name,
+    listeners: Vec<(&ListenerSpec, &mut Listener)>,
+    route: &RouteSpec,
+    rules: &Rules<'_>,
+) -> Result<Option<Fault>, Fault> {
+    let (mut lost, mut foreign, mut is_wanted) = (None, None, false);
+    for (spec, listener) in listeners {
+        let is_new = listener.routes.insert(rules.route.clone());
+        let Some(place) = listener.place.as_ref().filter(|_| is_new) else {
+            continue;
+        };
+        let by = Author::at(rules.route, gateway, &spec.name);
+        for host in common_hosts(&spec.hostname, &route.hostnames) {
+            let own = place.with_host(host);
+            let mut allowed = Vec::new();
+            for ranked in &rules.ranked {
+                let detail = || json!(ranked.1.matches).to_string();
+                match compiler.tenancy.check(&by, &own, detail) {
+                    Ok(()) => allowed.push(ranked),
+                    Err(objection) => foreign = foreign.or(Some(objection)),
                 }
             }
+            // A TLSRoute without rules would still take the connections.
+            if rules.ranked.is_empty() {
+                let checked = compiler.tenancy.check(&by, &own, String::new);
+                if let Err(objection) = checked {
+                    foreign = foreign.or(Some(objection));
+                    continue;
+                }
+            } else if allowed.is_empty() {
+                continue;
+            }
+            is_wanted = true;
+            lost = lost.or(serve(compiler, gateway, place, host, &by, &allowed).err());
         }
-        Ok(lost.map(|problem| Fault::new("UnsupportedValue", format!("Dropped Rules: {problem}"))))
+    }
+    match foreign {
+        Some(objection) if !is_wanted => Err(Fault::new("HostnameConflict", objection)),
+        foreign => Ok((foreign.or(lost))
+            .map(|problem| Fault::new("UnsupportedValue", format!("Dropped Rules: {problem}")))),
     }
 }
 
@@ -143,17 +175,13 @@ fn serve(
     gateway: &Name,
     place: &SiteAddress,
     host: &str,
-    rules: &Rules<'_>,
+    by: &Author,
+    rules: &[&(Rank, Rule)],
 ) -> Result<(), String> {
     let own = place.with_host(host);
-    if rules.route.kind == Kind::TLSRoute {
-        let backends = rules
-            .ranked
-            .iter()
-            .flat_map(|(_, rule)| rule.backends.clone());
-        return compiler
-            .sites
-            .open(&own, Tls::Pass(backends.collect()), rules.route);
+    if by.name.kind == Kind::TLSRoute {
+        let backends = rules.iter().flat_map(|(_, rule)| rule.backends.clone());
+        return compiler.sites.open(&own, Tls::Pass(backends.collect()), by);
     }
     if own != *place
         && let Some(other) = compiler
@@ -164,13 +192,12 @@ fn serve(
         return Err(own.taken_by(other));
     }
     rules
-        .ranked
         .iter()
-        .try_for_each(|(rank, rule)| compiler.sites.add(place, host, *rank, rule))
+        .try_for_each(|(rank, rule)| compiler.sites.add(place, host, *rank, rule, by))
 }
 
-fn admits(
-    compiler: &mut Compiler<'_>,
+pub(super) fn admits(
+    reader: &mut Reader<'_>,
     allowed: &Namespaces,
     gateway: &Name,
     namespace: &str,
@@ -179,9 +206,7 @@ fn admits(
         ("All", _) => true,
         ("" | "Same", _) => gateway.namespace == namespace,
         ("Selector", Some(selector)) => {
-            let found = compiler
-                .reader
-                .one::<Object<IgnoredAny>>(Kind::Namespace, "", namespace);
+            let found = reader.one::<Object<IgnoredAny>>(Kind::Namespace, "", namespace);
             found.is_some_and(|found| selector.selects(&found.metadata.labels))
         }
         _ => false,
@@ -189,7 +214,7 @@ fn admits(
 }
 
 /// The patterns for the names that both a listener and a route accept.
-fn common_hosts<'a>(listener: &'a str, route: &'a [String]) -> BTreeSet<&'a str> {
+pub(super) fn common_hosts<'a>(listener: &'a str, route: &'a [String]) -> BTreeSet<&'a str> {
     if route.is_empty() {
         return [listener].into();
     }

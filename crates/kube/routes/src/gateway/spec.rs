@@ -227,6 +227,12 @@ pub(super) enum Method {
 }
 
 impl Reference {
+    /// Whether a reference to a parent means this listener of it.
+    pub(super) fn selects(&self, listener: &ListenerSpec) -> bool {
+        (self.section_name.as_ref()).is_none_or(|name| *name == listener.name)
+            && self.port.is_none_or(|port| port == listener.port)
+    }
+
     /// Whether it names this kind, which is also the default.
     pub(super) fn is(&self, group: &str, kind: crate::Kind) -> bool {
         self.group.as_ref().is_none_or(|named| named == group)

@@ -100,7 +100,7 @@ impl Settings {
             aliases: given
                 .take(
                     "server-alias",
-                    &format!("at most {ALIASES} host names"),
+                    &format!("at most {ALIASES} host names without ports"),
                     aliases,
                 )
                 .unwrap_or_default(),
@@ -361,6 +361,7 @@ fn aliases(text: &str) -> Option<Vec<String>> {
         host.len() <= 253 && made_of(host.strip_prefix("*.").unwrap_or(host), "-.").is_some()
     };
     let hosts: Option<Vec<_>> = list(text)
+        .map(|host| host.trim_end_matches('.'))
         .map(|host| is_host(host).then(|| host.to_ascii_lowercase()))
         .collect();
     hosts.filter(|hosts| hosts.len() <= ALIASES)

@@ -3,17 +3,21 @@
 use super::{Action, Claim, Served};
 use crate::compile::Compiler;
 use crate::sites::{Rank, SiteAddress};
+use crate::tenancy::Author;
 use crate::{Backend, Filter, Match, PathChange, Redirect, Rule, Text, Tls};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Another ACME client must be able to answer here before there is a certificate.
 const ACME_PATH: &str = "/.well-known/acme-challenge";
 
+/// The use of a host in `spec.tls`.
+const TLS: &str = "tls";
+
 #[derive(Default)]
 pub(super) struct Hosts<'a> {
     hosts: BTreeMap<&'a str, Host<'a>>,
-    /// The names in `spec.tls`, with the oldest certificate that can be used.
-    secured: BTreeMap<&'a str, Option<String>>,
+    /// The names in `spec.tls`, with each Ingress that has them and its certificate, the oldest first.
+    secured: BTreeMap<&'a str, Vec<(&'a Served, Option<String>)>>,
 }
 
 #[derive(Default)]
@@ -49,29 +53,30 @@ impl<'a> Hosts<'a> {
                     .map(String::as_str)
                     .collect(),
             };
-            for host in hosts {
-                let known = self.secured.entry(host).or_default();
-                *known = known.take().or_else(|| key.clone());
+            for host in BTreeSet::from_iter(hosts) {
+                // The certificate of a wildcard is checked for each host that would show it.
+                if host.starts_with('*') || by.may_use(compiler, host, TLS) {
+                    self.secured
+                        .entry(host)
+                        .or_default()
+                        .push((by, key.clone()));
+                }
             }
         }
     }
 
+    /// Whether an older Ingress has the path of this one.
+    pub(super) fn is_taken(&self, claim: &Claim<'a>) -> bool {
+        let host = self.hosts.get(claim.host);
+        claim.by.settings.canary.is_none()
+            && host.is_some_and(|host| host.index.contains_key(&claim.key()))
+    }
+
     pub(super) fn claim(&mut self, claim: Claim<'a>) -> Result<(), String> {
         let Claim {
-            by,
-            host,
-            written,
-            rank,
-            ..
+            by, host, written, ..
         } = claim;
-        let key = (
-            rank.exact,
-            if rank.exact {
-                written
-            } else {
-                written.trim_end_matches('/')
-            },
-        );
+        let key = claim.key();
         let Host { claims, index } = self.hosts.entry(host).or_default();
         let taken = |older: &Claim<'_>| {
             if older.by.name == by.name {
@@ -107,19 +112,18 @@ impl<'a> Hosts<'a> {
         self.hosts.retain(|_, host| !host.claims.is_empty());
         // A name that only `spec.tls` has is served by the rules that cover it.
         let mut only_named: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        for (name, key) in self
-            .secured
-            .iter()
-            .filter(|(name, _)| !self.hosts.contains_key(*name))
-        {
+        for name in (self.secured.keys()).filter(|name| !self.hosts.contains_key(*name)) {
             let covering = self
                 .hosts
                 .get_key_value(&*wildcard(name))
                 .map_or("", |(name, _)| name);
-            only_named.entry(covering).or_default().extend(key.clone());
+            if self.hosts.contains_key(covering) {
+                let key = self.key_of(compiler, name, covering);
+                only_named.entry(covering).or_default().extend(key);
+            }
         }
         for (name, host) in &self.hosts {
-            let mut certificates = self.certificate(name);
+            let mut certificates = self.certificate(compiler, name);
             certificates.extend(only_named.remove(name).unwrap_or_default());
             let oldest = &host.claims[0].0;
             let tls = match &oldest.action {
@@ -139,12 +143,16 @@ impl<'a> Hosts<'a> {
         }
     }
 
-    fn certificate(&self, host: &str) -> Vec<String> {
-        let of = |host: &str| self.secured.get(host).cloned().flatten();
-        of(host)
-            .or_else(|| of(&wildcard(host)))
-            .into_iter()
-            .collect()
+    fn certificate(&self, compiler: &mut Compiler<'_>, host: &str) -> Vec<String> {
+        let own = self.key_of(compiler, host, host);
+        Vec::from_iter(own.or_else(|| self.key_of(compiler, &wildcard(host), host)))
+    }
+
+    /// The oldest certificate for a name in `spec.tls` that the site of `host` may show.
+    fn key_of(&self, compiler: &mut Compiler<'_>, name: &str, host: &str) -> Option<String> {
+        self.secured.get(name)?.iter().find_map(|(by, key)| {
+            (key.clone()).filter(|_| by.check_host(compiler, host, TLS).is_ok())
+        })
     }
 
     fn publish_site(
@@ -156,10 +164,10 @@ impl<'a> Hosts<'a> {
     ) {
         let oldest = &host.claims[0].0.by.name;
         let (plain, passes) = (tls == Tls::None, matches!(tls, Tls::Pass(_)));
-        let opened = compiler.sites.open(place, tls, oldest);
+        let opened = compiler.sites.open(place, tls, &Author::of(oldest));
         for (claim, canary) in &host.claims {
             let added = opened.clone().and_then(|()| {
-                let mut rules = if plain && self.needs_tls(claim) {
+                let mut rules = if plain && self.needs_tls(compiler, claim) {
                     let to = Redirect {
                         status: 308,
                         scheme: Some("https".to_owned()),
@@ -172,9 +180,10 @@ impl<'a> Hosts<'a> {
                     claim.rules(canary.as_ref())
                 };
                 rules.retain(|_| !passes);
-                rules
-                    .iter()
-                    .try_for_each(|rule| compiler.sites.add(place, claim.host, claim.rank, rule))
+                let by = Author::of(&claim.by.name);
+                rules.iter().try_for_each(|rule| {
+                    compiler.sites.add(place, claim.host, claim.rank, rule, &by)
+                })
             });
             if let Err(problem) = added {
                 compiler.complain(&claim.by.name, problem);
@@ -182,13 +191,14 @@ impl<'a> Hosts<'a> {
         }
     }
 
-    fn needs_tls(&self, claim: &Claim<'_>) -> bool {
+    fn needs_tls(&self, compiler: &mut Compiler<'_>, claim: &Claim<'_>) -> bool {
         let Served {
             settings, ingress, ..
         } = claim.by;
         let wildcard = wildcard(claim.host);
+        let mut securers = self.secured.get(claim.host).into_iter().flatten();
         let has_tls = settings.passthrough
-            || self.secured.contains_key(claim.host)
+            || securers.any(|(by, _)| by.check_host(compiler, claim.host, TLS).is_ok())
             || ingress
                 .spec
                 .tls
@@ -203,12 +213,11 @@ impl<'a> Hosts<'a> {
 
     fn redirect_www(&self, compiler: &mut Compiler<'_>, claim: &Claim<'_>) -> Result<(), String> {
         let host = claim.host;
-        let other = host
-            .strip_prefix("www.")
-            .map_or_else(|| format!("www.{host}"), str::to_owned);
-        if host.is_empty() || host.starts_with('*') || self.hosts.contains_key(&*other) {
+        let Some(other) = www_twin(host).filter(|it| !self.hosts.contains_key(it.as_str())) else {
             return Ok(());
-        }
+        };
+        claim.by.check_host(compiler, &other, "www")?;
+        let by = Author::of(&claim.by.name);
         let to = Redirect {
             status: 308,
             host: Some(host.to_owned()),
@@ -220,17 +229,27 @@ impl<'a> Hosts<'a> {
         };
         for (port, tls) in [
             (80, Tls::None),
-            (443, Tls::Terminate(self.certificate(&other))),
+            (443, Tls::Terminate(self.certificate(compiler, &other))),
         ] {
             let place = SiteAddress::shared(port, &other);
-            compiler.sites.open(&place, tls, &claim.by.name)?;
-            compiler.sites.add(&place, &other, Rank::default(), &rule)?;
+            compiler.sites.open(&place, tls, &by)?;
+            compiler
+                .sites
+                .add(&place, &other, Rank::default(), &rule, &by)?;
         }
         Ok(())
     }
 }
 
-impl Claim<'_> {
+impl<'a> Claim<'a> {
+    fn key(&self) -> (bool, &'a str) {
+        if self.rank.exact {
+            (true, self.written)
+        } else {
+            (false, self.written.trim_end_matches('/'))
+        }
+    }
+
     fn rule(&self, filters: Vec<Filter>) -> Rule {
         Rule {
             source: self.by.name.source(),
@@ -288,6 +307,13 @@ impl Claim<'_> {
             _ => (!target.contains('$')).then_some(PathChange::Full(target)),
         }
     }
+}
+
+/// The name that `from-to-www-redirect` leads to a host.
+pub(super) fn www_twin(host: &str) -> Option<String> {
+    let twin = host.strip_prefix("www.");
+    (!host.is_empty() && !host.starts_with('*'))
+        .then(|| twin.map_or_else(|| format!("www.{host}"), str::to_owned))
 }
 
 /// The pattern that covers a host in an Ingress and in a certificate.

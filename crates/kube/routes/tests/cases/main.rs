@@ -7,6 +7,12 @@
 //! KIND NAME YAML             writes an object; YAML is its spec, with metadata, status or data
 //! certificate NAME HOST...   writes a TLS Secret that curl trusts; `mismatch` gives it another key
 //! delete KIND NAME
+//! define WORD YAML           later lines have the YAML in place of the word
+//! wait SECONDS
+//! before-upgrade             no rule about owners holds until `upgrade`
+//! excused => FACTS           what works only because it is older than the upgrade
+//! permits => FACTS           the ExternalName services that nodes may follow
+//! order KIND NAME HOST => FACTS   `allowed`, or why it gets no certificate
 //! at ADDRESS                 later requests go to this address
 //! status KIND NAME => FACTS  conditions, counts and problems
 //! METHOD URL HEADER... => FACTS
@@ -33,11 +39,15 @@ fn holds(fact: &str, lines: &[String]) -> bool {
 /// Gives the facts that do not hold.
 fn play_case(title: &str, steps: &str) -> Vec<String> {
     let (mut objects, mut traffic) = (Objects::default(), Traffic::start());
-    let mut failures = Vec::new();
+    objects.set_upgraded(true);
+    let (mut failures, mut defined) = (Vec::new(), Vec::<(String, String)>::new());
     for line in steps
         .lines()
         .filter(|line| !line.is_empty() && !line.starts_with('#'))
     {
+        let line = &(defined.iter()).fold(line.to_owned(), |line, (word, yaml)| {
+            line.replace(word, yaml)
+        });
         let (step, facts) = line.split_once(" => ").unwrap_or((line, ""));
         let words: Vec<&str> = step.split_whitespace().collect();
         let mut seen = Vec::new();
@@ -47,6 +57,13 @@ fn play_case(title: &str, steps: &str) -> Vec<String> {
                 objects.secret(name, (traffic.certify(hosts).0, traffic.certify(hosts).1))
             }
             ["delete", kind, name] => objects.delete(kind, name),
+            ["define", word, yaml @ ..] => defined.push((word.to_string(), yaml.join(" "))),
+            ["wait", seconds] => objects.now += seconds.parse::<i64>().unwrap(),
+            ["before-upgrade"] => objects.set_upgraded(false),
+            ["upgrade"] => objects.set_upgraded(true),
+            ["excused"] => seen.extend(objects.compile_changes().tenancy.notices().clone()),
+            ["permits"] => seen = objects.permits(),
+            ["order", kind, name, host] => seen.push(objects.order(kind, name, host)),
             ["at", address] => traffic.address = Some(address.parse().unwrap()),
             ["status", kind, name] => seen = objects.status(kind, name),
             ["shares", url] => seen = traffic.serve(objects.compile_changes()).shares(url),
@@ -62,6 +79,7 @@ fn play_case(title: &str, steps: &str) -> Vec<String> {
             }
             _ => panic!("{title}: {line}"),
         }
+        objects.keep_records();
         let wrong = facts
             .split(';')
             .map(str::trim)
@@ -96,6 +114,11 @@ fn the_core_tests_of_the_profile_gateway_http_hold() {
 #[test]
 fn gateways_do_more_than_the_core() {
     play("gateway.txt");
+}
+
+#[test]
+fn a_host_belongs_to_the_namespace_that_had_it_first() {
+    play("owners.txt");
 }
 
 #[test]

@@ -1,7 +1,8 @@
-//! A store in memory, with the work of the status controller.
+//! A store in memory, with the work of the controllers.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
+use pontoon_routes::tenancy::{Alias, Record};
 use pontoon_routes::{Compiled, Kind, Name, Query, Stated, Store};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -10,6 +11,9 @@ use std::collections::BTreeMap;
 pub struct Objects {
     all: BTreeMap<Name, Bytes>,
     writes: u32,
+    /// Empty until the rules about owners begin.
+    records: BTreeMap<String, Bytes>,
+    pub now: i64,
     compiled: Option<Compiled>,
 }
 
@@ -28,6 +32,14 @@ impl Store for Objects {
         });
         found.map(|(_, json)| json.clone()).collect()
     }
+
+    fn records(&self) -> Vec<Bytes> {
+        self.records.values().cloned().collect()
+    }
+
+    fn isolation(&self, alias: &Alias) -> Option<String> {
+        (alias.namespace == "closed").then(|| "shut".to_owned())
+    }
 }
 
 impl Objects {
@@ -37,9 +49,10 @@ impl Objects {
         self.writes += 1;
         if object.is_null() {
             let created = format!("{:05}", self.writes);
-            object["metadata"] = json!({"namespace": name.namespace, "name": name.name, "uid": "uid", "creationTimestamp": created});
+            object["metadata"] = json!({"namespace": name.namespace, "name": name.name, "uid": if name.kind == Kind::Gateway { "uid" } else { created.as_str() }, "creationTimestamp": created});
         }
         object["metadata"]["generation"] = self.writes.into();
+        object["metadata"]["resourceVersion"] = self.writes.to_string().into();
         for part in ["metadata", "status", "data"] {
             let given = spec
                 .as_object_mut()
@@ -70,6 +83,54 @@ impl Objects {
 
     pub fn delete(&mut self, kind: &str, name: &str) {
         self.all.remove(&named(kind, name)).unwrap();
+    }
+
+    pub fn set_upgraded(&mut self, is_upgraded: bool) {
+        self.records.clear();
+        if is_upgraded {
+            self.store_changes();
+            self.store(&Record::Enforced);
+        }
+    }
+
+    pub fn keep_records(&mut self) {
+        if !self.records.is_empty() {
+            assert!(
+                (0..4).any(|_| !self.store_changes()),
+                "records come to rest"
+            );
+        }
+    }
+
+    fn store_changes(&mut self) -> bool {
+        let changes = Compiled::of(self, self.compiled.as_ref())
+            .tenancy
+            .changes(self.now);
+        for (name, record) in &changes {
+            self.records.remove(name);
+            record.iter().for_each(|record| self.store(record));
+        }
+        !changes.is_empty()
+    }
+
+    fn store(&mut self, record: &Record) {
+        self.records
+            .insert(record.name(), record.object().to_string().into());
+    }
+
+    pub fn order(&mut self, kind: &str, name: &str, host: &str) -> String {
+        let tenancy = &self.compile_changes().tenancy;
+        let refusal = tenancy.certificate_refusal(&named(kind, name), host);
+        refusal.unwrap_or_else(|| "allowed".to_owned())
+    }
+
+    pub fn permits(&mut self) -> Vec<String> {
+        let permits = self.compile_changes().tenancy.permits().iter();
+        let told = permits.map(|(target, permit)| {
+            let inside = if permit.inside { " inside" } else { "" };
+            format!("{} {}{inside}", target.service, permit.name)
+        });
+        told.collect()
     }
 
     pub fn compile_changes(&mut self) -> &Compiled {

@@ -1,18 +1,40 @@
 //! The addresses behind an ExternalName service.
 
+use super::inside::is_inside;
 use crate::context::Context;
-use crate::limits::EXTERNAL_NAME_PERIOD;
+use crate::limits::{EXTERNAL_NAME_FIRST_MAX, EXTERNAL_NAME_PERIOD};
+use crate::topics::Known;
 use pontoon_network::dataplane::ServiceKey;
+use pontoon_routes::Target;
+use pontoon_routes::tenancy::{
+    EXTERNAL_NAMES_ENFORCED, EXTERNAL_NAMES_LABEL, EXTERNAL_NAMES_TOPIC, Permit,
+};
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
-type Found = Result<Vec<SocketAddr>, String>;
+type Found = Result<Vec<SocketAddr>, Failure>;
+
+#[derive(Clone)]
+enum Failure {
+    /// The addresses from before may still be right.
+    Unresolved(String),
+    Forbidden(String),
+}
+
+/// Where the servers let a name lead.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reach {
+    Nowhere,
+    Outside,
+    Anywhere,
+}
 
 /// Resolves a name again and again, until it is dropped.
 pub(super) struct Lookup {
+    name: String,
     found: watch::Receiver<Found>,
     _task: AbortOnDropHandle<()>,
     waited: bool,
@@ -20,16 +42,26 @@ pub(super) struct Lookup {
 }
 
 impl Lookup {
-    pub(super) fn start(context: Arc<Context>, name: String, port: u16) -> Self {
+    pub(super) fn start(context: Arc<Context>, target: &Target, name: String, port: u16) -> Self {
         let (sender, found) = watch::channel(Ok(Vec::new()));
+        let (key, own) = (Permit::key(target), name.clone());
         let task = tokio::spawn(async move {
+            let mut permits = context.topics.follow(EXTERNAL_NAMES_TOPIC);
+            let reach_in = |known: &Known| Reach::of(known, &key, &own);
+            // A changed service can arrive a moment before its permit.
+            let permitted = permits.wait_for(|it| reach_in(it) != Reach::Nowhere);
+            let _ = timeout(EXTERNAL_NAME_FIRST_MAX / 2, permitted)
+                .await
+                .map(drop);
             loop {
-                let found = resolve(&context, &name, port).await;
-                let _ = sender.send(found.map_err(|why| format!("externalName {name} {why}")));
-                sleep(EXTERNAL_NAME_PERIOD).await;
+                let reach = reach_in(&permits.borrow());
+                let _ = sender.send(resolve(&context, &own, port, reach).await);
+                let changed = permits.wait_for(|it| reach_in(it) != reach);
+                let _ = timeout(EXTERNAL_NAME_PERIOD, changed).await.map(drop);
             }
         });
         Self {
+            name,
             found,
             _task: AbortOnDropHandle::new(task),
             waited: false,
@@ -44,33 +76,59 @@ impl Lookup {
             return None;
         }
         timeout_at(due, self.found.changed()).await.ok()?.ok()?;
-        let found = self.found.borrow().clone().ok();
-        self.resolved |= found.is_some();
-        found.or((!self.resolved).then(Vec::new))
+        let found = self.found.borrow().clone();
+        if self.resolved && matches!(found, Err(Failure::Unresolved(_))) {
+            return None;
+        }
+        self.resolved = found.is_ok();
+        Some(found.unwrap_or_default())
     }
 
     pub(super) fn problem(&self) -> Option<String> {
-        self.found.borrow().as_ref().err().cloned()
+        let found = self.found.borrow();
+        let (Failure::Unresolved(why) | Failure::Forbidden(why)) = found.as_ref().err()?;
+        Some(format!("externalName {} {why}", self.name))
     }
 }
 
-async fn resolve(context: &Context, name: &str, port: u16) -> Found {
+impl Reach {
+    fn of(permits: &Known, key: &str, name: &str) -> Self {
+        if !permits.entries.contains_key(EXTERNAL_NAMES_ENFORCED) {
+            return Self::Anywhere;
+        }
+        let json = permits.entries.get(key);
+        match json.and_then(|json| serde_json::from_str::<Permit>(json).ok()) {
+            Some(permit) if permit.name == name && permit.inside => Self::Anywhere,
+            Some(permit) if permit.name == name => Self::Outside,
+            _ => Self::Nowhere,
+        }
+    }
+}
+
+async fn resolve(context: &Context, name: &str, port: u16, reach: Reach) -> Found {
+    if reach == Reach::Nowhere {
+        return Err(Failure::Forbidden("is not allowed by a server".into()));
+    }
+    // The servers have judged the name of a service.
     if let Some(key) = service_named(context, name) {
-        let address = context
-            .services
-            .cluster_ip(&key)
-            .ok_or("is not a service with a cluster IP")?;
-        return Ok(vec![(address, port).into()]);
+        let address = context.services.cluster_ip(&key);
+        let missing = || Failure::Forbidden("is not a service with a cluster IP".into());
+        return Ok(vec![(address.ok_or_else(missing)?, port).into()]);
     }
     let found = tokio::net::lookup_host((name, port)).await;
-    let found = found.map_err(|error| format!("cannot be resolved: {error}"))?;
-    let found: Vec<SocketAddr> = found
-        .filter(|found| !is_private_to_node(found.ip()))
-        .collect();
+    let found =
+        found.map_err(|error| Failure::Unresolved(format!("cannot be resolved: {error}")))?;
+    let mut found: Vec<SocketAddr> = found.filter(|it| !is_private_to_node(it.ip())).collect();
     if found.is_empty() {
-        return Err(
+        return Err(Failure::Forbidden(
             "has only loopback or link-local addresses, which routes may not lead to".into(),
-        );
+        ));
+    }
+    found.retain(|address| reach == Reach::Anywhere || !is_inside(context, *address));
+    if found.is_empty() {
+        return Err(Failure::Forbidden(format!(
+            "has only addresses of pods, services or nodes: name a service as NAME.NAMESPACE.svc.DOMAIN, or have an administrator label the namespace {EXTERNAL_NAMES_LABEL}=anywhere"
+        )));
     }
     Ok(found)
 }

@@ -76,8 +76,8 @@ impl Told {
                 None => change.endpoints.push((target, Vec::new())),
                 Some(Destination::Pods(pods)) => change.endpoints.push((target, pods)),
                 Some(Destination::Name(name, port)) => {
-                    self.external
-                        .insert(target, Lookup::start(Arc::clone(&self.context), name, port));
+                    let lookup = Lookup::start(Arc::clone(&self.context), &target, name, port);
+                    self.external.insert(target, lookup);
                 }
             }
         }

@@ -120,7 +120,7 @@ pub(super) fn exposure(
     }
 }
 
-fn ingress(service: &Service) -> impl Iterator<Item = &LoadBalancerIngress> {
+pub(super) fn ingress(service: &Service) -> impl Iterator<Item = &LoadBalancerIngress> {
     let balancer = service
         .status
         .iter()

@@ -1,7 +1,7 @@
 //! The gateway follows services beside the rules. Neither waits for the other, but the node has
 //! settled only as far as both are.
 
-use super::{Progress, Services, State, rule};
+use super::{Known, Progress, Services, State, balancer, rule};
 use pontoon_network::dataplane::ServiceKey;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -71,6 +71,16 @@ impl Services {
             .as_ref()?
             .parse()
             .ok()
+    }
+
+    /// Whether a service has this address, as its cluster IP or from a load balancer.
+    pub(crate) fn has_address(&self, address: IpAddr) -> bool {
+        let (state, address) = (self.state.lock(), address.to_string());
+        state.services.values().any(|Known { service, .. }| {
+            let own = service.spec.iter().filter_map(|it| it.cluster_ip.as_ref());
+            let given = balancer::ingress(service).filter_map(|it| it.ip.as_ref());
+            own.chain(given).any(|it| *it == address)
+        })
     }
 
     /// Notes progress of the rules or of the follower.

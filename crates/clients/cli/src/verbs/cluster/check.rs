@@ -7,6 +7,7 @@ mod machine;
 mod members;
 mod networks;
 mod server;
+mod traffic;
 
 pub(super) use machine::Machine;
 pub(super) use networks::Networks;

@@ -80,6 +80,7 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
     check_paths(&nodes, &mut findings);
     findings.otherwise("time", "No clock of a server or a node is known to differ.");
     admission::check(session, &mut findings).await;
+    super::traffic::check(session, &mut findings).await;
     super::backups::check(session, &mut findings).await;
     Ok(findings)
 }

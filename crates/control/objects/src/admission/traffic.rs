@@ -1,0 +1,97 @@
+//! Writes that would take the traffic of others (ADR 30).
+//!
+//! Only what a write adds is judged, so objects from before the rules can still be changed.
+
+mod addresses;
+#[cfg(test)]
+mod tests;
+
+pub(super) use addresses::has_right_everywhere;
+
+use super::host_image::pod_of;
+use crate::traffic::{self, ports};
+use crate::{Operation, Origin, Review, Stop};
+use pontoon_api::FieldError;
+use pontoon_api::kind::Refusal;
+use pontoon_api::validation::Path;
+use pontoon_routes::tenancy::{EXTERNAL_NAMES_LABEL, GRANT_ANNOTATION, is_grant};
+use serde_json::Value;
+
+/// Controllers only carry out templates and selectors, which passed this step.
+pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    let is_write = matches!(review.operation, Operation::Create | Operation::Update);
+    let Some(object) = object.filter(|_| is_write && review.request.origin == Origin::Client)
+    else {
+        return Ok(());
+    };
+    if review.target.is("", "namespaces") {
+        return namespace(review, object);
+    }
+    if review.writes("", "services") {
+        warn_of_ports(review, object);
+    }
+    match host_port(review, object).or_else(|| addresses::objection(review, object)) {
+        Some(why) if traffic::is_enforced(review.view) => Err(review.target.forbidden(why).into()),
+        _ => Ok(()),
+    }
+}
+
+/// The right to write a Namespace is not enough for an administrator's words on it.
+fn namespace(review: &Review<'_>, new: &Value) -> Result<(), Stop> {
+    let old = review.old.unwrap_or(&Value::Null);
+    for (map, key, expected) in [
+        ("labels", ports::LABEL, "allowed"),
+        ("labels", EXTERNAL_NAMES_LABEL, "anywhere or checked"),
+        (
+            "annotations",
+            GRANT_ANNOTATION,
+            "host names, patterns, _ or *, with commas",
+        ),
+    ] {
+        let value = &new["metadata"][map][key];
+        if *value == old["metadata"][map][key] {
+            continue;
+        }
+        if !ports::is_administrator(review.view, review.user) {
+            let why = format!("only a cluster administrator may change {key}");
+            return Err(review.target.forbidden(why).into());
+        }
+        let fits = |value: &&str| match key {
+            GRANT_ANNOTATION => is_grant(value),
+            _ => expected.split(" or ").any(|word| word == *value),
+        };
+        if let Some(wrong) = value.as_str().filter(|value| !fits(value)) {
+            let path = format!("metadata.{map}[{key}]");
+            let error =
+                FieldError::invalid(&Path::new(&path), wrong, format!("must be {expected}"));
+            return Err(review.target.refused(Refusal::Invalid(vec![error])).into());
+        }
+    }
+    Ok(())
+}
+
+/// The service is stored, because its cluster IP and its node ports work.
+fn warn_of_ports(review: &Review<'_>, service: &Value) {
+    if !ports::wanted(review.view, service).is_empty()
+        && !ports::is_administrator(review.view, review.user)
+        && let Some(why) = ports::refusal(review.view, service)
+    {
+        review.warn(format!("the service gets no external address: {why}"));
+    }
+}
+
+fn host_port(review: &Review<'_>, object: &Value) -> Option<String> {
+    let (view, key) = (review.view, review.target.key());
+    let ports_of = |object| pod_of(&key.resource, object).map(ports::of_pod);
+    let wanted = ports_of(object).filter(|ports| !ports.is_empty())?;
+    let before = review.old.and_then(ports_of).unwrap_or_default();
+    if ports::are_open_to(view, &key.namespace) || ports::is_administrator(view, review.user) {
+        return None;
+    }
+    let mut added = wanted.difference(&before);
+    let port = added.find(|port| ports::is_gateways(view, **port))?;
+    Some(format!(
+        "port {port}/TCP of the nodes belongs to the gateway: use an Ingress or another hostPort, or have an administrator run {}",
+        ports::advice(&key.namespace)
+    ))
+}

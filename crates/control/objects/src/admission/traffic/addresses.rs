@@ -1,0 +1,145 @@
+//! Addresses that nodes take on trust.
+//!
+//! Nodes send the traffic for the address in a service's status to its pods (CVE-2020-8554). They
+//! and the gateway send a service's traffic to whatever its endpoints name (CVE-2021-25740). The role
+//! `edit` can write neither, but a Role with `*` can. So a right in one namespace is not enough: the
+//! programs that write these for a living have theirs in the whole cluster.
+
+use crate::Review;
+use crate::access::{self, Access};
+use crate::json::items;
+use crate::services::ranges;
+use ipnet::IpNet;
+use pontoon_api::pool;
+use pontoon_state::View;
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+const SERVICES: &str = "services";
+
+/// The addresses of pods, services and nodes.
+struct Inside(Vec<IpNet>);
+
+pub(super) fn objection(review: &Review<'_>, new: &Value) -> Option<String> {
+    let (target, old) = (review.target, review.old.unwrap_or(&Value::Null));
+    let kind = target.descriptor();
+    let what = match (kind.group, kind.plural, &*target.subresource) {
+        ("", SERVICES, "status") if balances(old) != balances(new) => {
+            "the addresses of a load balancer"
+        }
+        ("", "pods", "status") if !review.user.in_group("system:nodes") => {
+            let differs = |member| old["status"][member] != new["status"][member];
+            (differs("podIP") || differs("podIPs")).then_some("the address of a pod")?
+        }
+        ("", "endpoints", "") | ("discovery.k8s.io", "endpointslices", "") => {
+            let address = (!has_right_everywhere(review)).then(|| foreign(review, old, new))??;
+            return Some(format!(
+                "{address} is an address of the cluster, and of no pod in this namespace. Such an endpoint needs the right to write {} in all namespaces",
+                kind.plural
+            ));
+        }
+        _ => return None,
+    };
+    (!has_right_everywhere(review)).then(|| {
+        let plural = kind.plural;
+        format!("to change {what}, you need the right to write {plural}/status in all namespaces")
+    })
+}
+
+/// Whether the user may make this write in every namespace.
+pub(in crate::admission) fn has_right_everywhere(review: &Review<'_>) -> bool {
+    let kind = review.target.descriptor();
+    let allows = |verb| {
+        let right = access::Request {
+            verb,
+            group: kind.group,
+            resource: kind.plural,
+            subresource: &review.target.subresource,
+            ..access::Request::default()
+        };
+        Access::of(review.view).allows(review.user, &right)
+    };
+    review.user.in_group("system:masters") || ["update", "patch", "create"].into_iter().any(allows)
+}
+
+/// The parts of a status by which nodes take traffic.
+fn balances(service: &Value) -> (Vec<&Value>, Option<&Value>) {
+    let status = &service["status"];
+    let addresses = items(&status["loadBalancer"]["ingress"]).filter(|it| it["ip"].is_string());
+    let of_pool = items(&status["conditions"]).find(|it| it["type"] == pool::CONDITION);
+    (addresses.collect(), of_pool.map(|it| &it["message"]))
+}
+
+/// An address that a write adds, or gives other ports, and that is somebody else's.
+fn foreign(review: &Review<'_>, old: &Value, new: &Value) -> Option<IpAddr> {
+    let ((before, old_ports), (mut added, ports)) = (endpoints(old), endpoints(new));
+    if ports.is_subset(&old_ports) {
+        added.retain(|address| !before.contains(address));
+    }
+    added.first()?;
+    for pod in review.view.list("pods", Some(&review.target.namespace)) {
+        let status = pod.value().ok().unwrap_or_default()["status"].take();
+        if !matches!(status["phase"].as_str(), Some("Succeeded" | "Failed"))
+            && let Some(own) = address(&status["podIP"])
+        {
+            added.remove(&own);
+        }
+    }
+    added.first()?;
+    let resources = ["nodes", SERVICES, ranges::CIDRS];
+    let inside = review.view.derived(&resources, |view, _| Inside::of(view));
+    added.into_iter().find(|address| inside.has(*address))
+}
+
+/// The addresses and the ports of Endpoints or of an EndpointSlice.
+fn endpoints(object: &Value) -> (BTreeSet<IpAddr>, BTreeSet<u64>) {
+    let subsets = || items(&object["subsets"]);
+    let listed =
+        subsets().flat_map(|it| items(&it["addresses"]).chain(items(&it["notReadyAddresses"])));
+    let sliced = items(&object["endpoints"]).flat_map(|it| items(&it["addresses"]));
+    let ports = subsets().chain([object]).flat_map(|it| items(&it["ports"]));
+    (
+        listed
+            .map(|it| &it["ip"])
+            .chain(sliced)
+            .filter_map(address)
+            .collect(),
+        ports.filter_map(|it| it["port"].as_u64()).collect(),
+    )
+}
+
+fn address(text: &Value) -> Option<IpAddr> {
+    Some(text.as_str()?.parse::<IpAddr>().ok()?.to_canonical())
+}
+
+impl Inside {
+    fn of(view: &View) -> Self {
+        let all = |resource| view.list(resource, None).filter_map(|it| it.value().ok());
+        let range = |text: &Value| text.as_str()?.parse::<IpNet>().ok();
+        let single = |text: &Value| address(text).map(IpNet::from);
+        let mut ranges = Vec::new();
+        for node in all("nodes") {
+            ranges.extend(range(&node["spec"]["podCIDR"]));
+            let addresses = items(&node["status"]["addresses"]);
+            ranges.extend(addresses.filter_map(|it| single(&it["address"])));
+        }
+        for cidr in all(ranges::CIDRS) {
+            ranges.extend(items(&cidr["spec"]["cidrs"]).filter_map(range));
+        }
+        for service in all(SERVICES) {
+            ranges.extend(single(&service["spec"]["clusterIP"]));
+            let given = items(&service["status"]["loadBalancer"]["ingress"]);
+            ranges.extend(given.filter_map(|it| single(&it["ip"])));
+        }
+        Self(IpNet::aggregate(&ranges))
+    }
+
+    /// Aggregated ranges are sorted and do not overlap.
+    fn has(&self, address: IpAddr) -> bool {
+        let after = self.0.partition_point(|range| range.network() <= address);
+        self.0[..after]
+            .last()
+            .is_some_and(|it| it.contains(&address))
+    }
+}

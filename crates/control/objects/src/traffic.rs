@@ -1,0 +1,48 @@
+//! Whose traffic is whose, as a view gives it (ADR 30). `pontoon_routes::tenancy` decides about
+//! host names. Here is what needs more than routes: ports of nodes, and network policies.
+
+pub(crate) mod isolation;
+pub mod ports;
+
+use crate::json::{encoded, meta_text};
+use crate::{Draft, VerbError};
+use pontoon_routes::tenancy::{RESOURCE, Record};
+use pontoon_state::{Key, Precondition, View, Write};
+use serde_json::Value;
+
+/// The key of the record with this name.
+#[must_use]
+pub fn key(name: &str) -> Key {
+    Key::new(RESOURCE, "", name)
+}
+
+/// Whether the rules are in force. They begin when the last server of an upgrade knows them.
+#[must_use]
+pub fn is_enforced(view: &View) -> bool {
+    view.get(&key(&Record::Enforced.name())).is_some()
+}
+
+/// Whether a value is the object of a record. No kind has it, so it passes no admission.
+#[must_use]
+pub fn is_record(object: &Value) -> bool {
+    Record::is_object(object)
+}
+
+impl Draft<'_> {
+    /// Stores the object of a record in place of the one that the view has.
+    ///
+    /// # Errors
+    /// 413.
+    pub fn put_traffic_record(&mut self, object: &Value) -> Result<Key, VerbError> {
+        let key = key(meta_text(object, "name"));
+        self.transaction
+            .preconditions
+            .push(match self.view.get(&key) {
+                Some(stored) => Precondition::Revision(key.clone(), stored.revision),
+                None => Precondition::Absent(key.clone()),
+            });
+        let write = Write::Put(key.clone(), encoded(object)?);
+        self.transaction.writes.push(write);
+        Ok(key)
+    }
+}

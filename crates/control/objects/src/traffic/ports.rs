@@ -1,0 +1,193 @@
+//! The gateway's ports at the addresses of the nodes. A service or a pod that has one of them gets
+//! the requests of all teams, so it needs an administrator's word.
+
+use crate::access::{self, Access};
+use crate::amounts::containers;
+use crate::json::{items, meta_text, namespace_key};
+use crate::{Draft, Origin, Target, User, VerbError, pools, routing};
+use pontoon_api::pool;
+use pontoon_routes::tenancy::{Excuse, Record};
+use pontoon_state::{View, level};
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+/// On a Namespace, from an administrator: with the value `allowed`, it may take these ports.
+pub const LABEL: &str = "pontoon/gateway-ports";
+
+/// The subject of the excuse of a service that had its ports before the rules began.
+pub const OLDER: &str = "ports";
+
+/// The subject of the excuse of a service whose ports an administrator wrote.
+const PERMITTED: &str = "permitted ports";
+
+/// The annotation with the addresses that a service got from Pontoon, or with why it got none.
+pub const GIVEN: &str = "pontoon/load-balancer";
+
+/// The gateway has these also before there is an Ingress.
+const USUAL: [u16; 2] = [80, 443];
+
+/// Whether a TCP port is the gateway's.
+#[must_use]
+pub fn is_gateways(view: &View, port: u16) -> bool {
+    USUAL.contains(&port) || routing::compiled(view).shared_ports.contains(&port)
+}
+
+/// Whether an administrator has opened the ports to a namespace.
+#[must_use]
+pub fn are_open_to(view: &View, namespace: &str) -> bool {
+    let stored = view.get(&namespace_key(namespace));
+    stored.is_some_and(|it| {
+        it.meta
+            .labels
+            .get(LABEL)
+            .is_some_and(|it| &**it == "allowed")
+    })
+}
+
+/// The command that opens the ports to a namespace.
+#[must_use]
+pub fn advice(namespace: &str) -> String {
+    format!("`kubectl label namespace {namespace} {LABEL}=allowed`")
+}
+
+/// The TCP ports that a service has at the addresses of the nodes.
+#[must_use]
+pub fn held(service: &Value) -> BTreeSet<u16> {
+    tcp(
+        &service["status"]["loadBalancer"]["ingress"][0]["ports"],
+        "port",
+    )
+    .collect()
+}
+
+/// Why a service does not get the addresses of the nodes.
+#[must_use]
+pub fn refusal(view: &View, service: &Value) -> Option<String> {
+    let namespace = meta_text(service, "namespace");
+    if !super::is_enforced(view) || are_open_to(view, namespace) {
+        return None;
+    }
+    let mut own = excused(view, service, OLDER);
+    own.extend(excused(view, service, PERMITTED));
+    // A listener that comes later does not take the port of a service.
+    own.extend(held(service).into_iter().filter(|it| !USUAL.contains(it)));
+    let mut wanted = tcp(&service["spec"]["ports"], "port");
+    let port = wanted.find(|port| !own.contains(port) && is_gateways(view, *port))?;
+    Some(format!(
+        "port {port}/TCP of the nodes belongs to the gateway: use an Ingress, another port or an address of a pool, or have an administrator run {}",
+        advice(namespace)
+    ))
+}
+
+/// The record that gives a service these ports.
+#[must_use]
+pub fn excuse(service: &Value, subject: &str, ports: &BTreeSet<u16>) -> Record {
+    let [namespace, name, uid] = ["namespace", "name", "uid"].map(|it| meta_text(service, it));
+    let uses = ports.iter().map(u16::to_string).collect();
+    Record::Excuse(Excuse::new(
+        ["services", namespace, name, uid],
+        subject,
+        uses,
+    ))
+}
+
+/// The ports that a record gives a service.
+#[must_use]
+pub fn excused(view: &View, service: &Value, subject: &str) -> BTreeSet<u16> {
+    let key = super::key(&Excuse::record_name(meta_text(service, "uid"), subject));
+    let excuse = view.get(&key).and_then(|it| Excuse::read(&it.json));
+    let uses = excuse.iter().flat_map(|excuse| &excuse.uses);
+    uses.filter_map(|port| port.parse().ok()).collect()
+}
+
+/// The TCP ports that a pod or its template takes on its node, for clients from outside.
+#[must_use]
+pub fn of_pod(pod: &Value) -> BTreeSet<u16> {
+    let member = match pod["spec"]["hostNetwork"].as_bool() {
+        Some(true) => "containerPort",
+        _ => "hostPort",
+    };
+    let all = containers(pod).flat_map(|container| items(&container["ports"]));
+    let open = all.filter(|port| member == "containerPort" || port["hostIP"] != "127.0.0.1");
+    open.filter_map(|port| number(port, member)).collect()
+}
+
+/// Whether a user has the right in the whole cluster. A RoleBinding does not give it.
+pub(crate) fn is_administrator(view: &View, user: &User) -> bool {
+    let right = access::Request {
+        verb: "administer",
+        group: "cluster.pontoon",
+        resource: "traffic",
+        ..access::Request::default()
+    };
+    user.in_group("system:masters") || Access::of(view).allows(user, &right)
+}
+
+/// The TCP ports that a service asks Pontoon for at the addresses of the nodes.
+pub(crate) fn wanted(view: &View, service: &Value) -> BTreeSet<u16> {
+    let spec = &service["spec"];
+    let is_on_nodes = spec["type"] == "LoadBalancer"
+        && spec["loadBalancerClass"].is_null()
+        && !pools::holds_for_gateway(service)
+        && pools::chosen(&pools::of(view), service).is_none();
+    let ports = tcp(&spec["ports"], "port");
+    ports.filter(|_| is_on_nodes).collect()
+}
+
+impl Draft<'_> {
+    /// Records the ports that an administrator gives a service by writing them. A change of something
+    /// else gives none.
+    pub(crate) fn permit_ports(
+        &mut self,
+        target: &Target,
+        service: &Value,
+        old: Option<&Value>,
+    ) -> Result<(), VerbError> {
+        let (view, request) = (self.view, self.request);
+        if !target.is("", "services") || request.origin != Origin::Client {
+            return Ok(());
+        }
+        let before = old.map(|old| wanted(view, old)).unwrap_or_default();
+        let mut ports = &wanted(view, service) - &before;
+        if ports.is_empty()
+            || level::of(view) < level::TENANTS
+            || !is_administrator(view, &request.user)
+            || (old.is_none() && was_elsewhere(view, service))
+        {
+            return Ok(());
+        }
+        ports.extend(excused(view, service, PERMITTED));
+        let record = excuse(service, PERMITTED, &ports);
+        self.put_traffic_record(&record.object()).map(drop)
+    }
+}
+
+/// Whether a service comes from an undo, a backup or an export, and was not on the nodes there. An
+/// administrator who brings back a namespace does not vouch for what was refused in it.
+fn was_elsewhere(view: &View, service: &Value) -> bool {
+    let Some(given) = service["metadata"]["annotations"][GIVEN].as_str() else {
+        return false;
+    };
+    let pools = pools::of(view);
+    let in_pool = |address| {
+        pools
+            .values()
+            .any(|it: &pool::Pool| it.ranges.contains(address))
+    };
+    given
+        .split(',')
+        .any(|it| it.parse().ok().is_none_or(in_pool))
+}
+
+fn tcp<'a>(ports: &'a Value, member: &'a str) -> impl Iterator<Item = u16> {
+    items(ports).filter_map(move |port| number(port, member))
+}
+
+fn number(port: &Value, member: &str) -> Option<u16> {
+    let is_tcp = port["protocol"].as_str().is_none_or(|it| it == "TCP");
+    port[member]
+        .as_u64()
+        .filter(|it| is_tcp && *it > 0)?
+        .try_into()
+        .ok()
+}
