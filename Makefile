@@ -36,6 +36,10 @@ test-guest: guest ## Runs the whole suites of the runtimes with control groups v
 test-doors: build clients ## Gives every port its largest inputs, and checks what they cost: some minutes, as root
 	PONTOON_VENV=$(abspath $(VENV)) PONTOON_DOORS=$(or $(DOORS),all) $(CARGO) test --workspace --test stories doors:: -- --nocapture
 
+.PHONY: test-authorities
+test-authorities: build clients ## Replaces the certificate authorities while servers die, as root
+	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test -p pontoon-tests --test authority_drills
+
 .PHONY: test-nfs
 test-nfs: packages build ## Mounts NFS shares in pods, in a user-mode Linux: some minutes
 	PONTOON=$(TARGET)/debug/pontoon tests/guest/nfs.sh $(TARGET)/nfs

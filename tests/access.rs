@@ -1,6 +1,6 @@
 //! People and programs that are not administrators: how they sign in, and what they may do.
 
-use pontoon_tests::{Cluster, Output, Servers, client_program, eventually, testdata};
+use pontoon_tests::{AgentProcess, Cluster, Output, Servers, client_program, eventually, testdata};
 use serde_json::{Value, json};
 
 fn kubectl(servers: &Servers, words: &str) -> Output {
@@ -115,6 +115,32 @@ fn a_person_gets_a_certificate_then_a_role_and_is_revoked() {
             _ => Ok(()),
         }
     });
+}
+
+#[test]
+fn a_node_has_the_address_of_a_server_only_when_it_connects_from_there() {
+    let mut servers = Servers::new();
+    for address in ["192.0.2.1", "192.0.2.2"] {
+        let add = format!("address add {address}/32 dev lo");
+        servers.namespace().run("ip", &add);
+    }
+    servers.start_at(1, "192.0.2.1:6443");
+    let (url, token) = ("https://192.0.2.1:6443", servers.token(1, "agent"));
+    let flags = ["--server", url, "--token", &token, "--node-ip", "192.0.2.1"];
+    let mut agent = AgentProcess::start(&servers, "n1", &flags);
+    let addresses = || kubectl(&servers, "get node n1 -o jsonpath={.status.addresses}").ok();
+    says(&addresses(), "192.0.2.1");
+
+    agent.kill();
+    run(&servers, "delete node n1");
+    let reroute = "route replace local 192.0.2.1 dev lo src 192.0.2.2 table local";
+    servers.namespace().run("ip", reroute);
+    agent.run(&servers, &flags[4..]);
+    assert!(!addresses().contains("192.0.2.1"));
+    says(
+        &servers.pontoon(1, ["why", "node/n1"]).stdout,
+        "that of server 1",
+    );
 }
 
 #[test]

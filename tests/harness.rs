@@ -25,6 +25,8 @@ mod postgres;
 mod processes;
 #[path = "harness/proxy.rs"]
 mod proxy;
+#[path = "harness/replacing.rs"]
+mod replacing;
 #[path = "harness/script.rs"]
 mod script;
 #[path = "harness/servers.rs"]
@@ -38,6 +40,7 @@ pub use netns::{NetworkNamespace, NetworkTraces};
 pub use postgres::{Postgres, Writer, shop_images};
 pub use processes::{Process, control_groups_of, mounts_below, processes_of};
 pub use proxy::{Caller, Following, ProxyProcess};
+pub use replacing::Replacing;
 pub use script::Script;
 pub use servers::Servers;
 

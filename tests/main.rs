@@ -7,6 +7,7 @@ mod addresses;
 mod admission;
 mod agents;
 mod apply;
+mod authorities;
 mod autoscaling;
 mod backup_hooks;
 mod backups;

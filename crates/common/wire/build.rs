@@ -12,6 +12,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "pontoon/v1/moves.proto",
         "pontoon/v1/cluster.proto",
         "pontoon/v1/join.proto",
+        "pontoon/v1/authorities.proto",
         "pontoon/v1/backups.proto",
         "pontoon/v1/recovery.proto",
         "node/v1/node.proto",

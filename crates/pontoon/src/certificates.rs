@@ -12,9 +12,9 @@ use metrics::{describe_gauge, gauge};
 use parking_lot::Mutex;
 use pontoon_api::NodeName;
 use pontoon_consensus::TlsParts;
+use pontoon_identity::authority::generations::{Generations, is_issued_by};
 use pontoon_identity::{
-    Authorities, CertificateSummary, Credentials, Member, Presented, Roots, ServerNames, Validity,
-    tls,
+    CertificateSummary, Credentials, Member, Presented, ServerNames, Validity, tls,
 };
 use pontoon_telemetry::Health;
 use pontoon_world::World;
@@ -32,7 +32,8 @@ const EXPIRY: &str = "pontoon_identity_expiry_timestamp_seconds";
 /// Whose certificate it is.
 #[derive(Debug, Clone)]
 enum Subject {
-    Server(ServerNames),
+    /// With the cluster's id, for the epoch.
+    Server(ServerNames, String),
     Member(Member),
     Node(NodeName),
 }
@@ -40,7 +41,7 @@ enum Subject {
 impl Subject {
     const fn as_str(&self) -> &'static str {
         match self {
-            Self::Server(_) => "server",
+            Self::Server(..) => "server",
             Self::Member(_) => "member",
             Self::Node(_) => "node",
         }
@@ -49,7 +50,7 @@ impl Subject {
 
 /// What a server shows.
 pub(crate) struct Certificates {
-    authorities: Arc<Authorities>,
+    pub(crate) generations: Arc<Generations>,
     world: World,
     shown: Mutex<Vec<(Subject, Arc<Presented>)>>,
     /// The machine's addresses that the API's certificate has beside its names.
@@ -57,13 +58,13 @@ pub(crate) struct Certificates {
 }
 
 impl Certificates {
-    pub(crate) fn new(authorities: Arc<Authorities>, world: World) -> Arc<Self> {
+    pub(crate) fn new(generations: Arc<Generations>, world: World) -> Arc<Self> {
         describe_gauge!(
             EXPIRY,
             "When a certificate of this server, or an authority, expires: seconds since 1970."
         );
         let certificates = Self {
-            authorities,
+            generations,
             world,
             shown: Mutex::default(),
             local: Mutex::default(),
@@ -75,11 +76,15 @@ impl Certificates {
     }
 
     /// The API's side of TLS, under these names.
-    pub(crate) fn of_server(&self, names: ServerNames) -> anyhow::Result<tls::Server> {
-        let presented = self.show(Subject::Server(names))?;
+    pub(crate) fn of_server(
+        &self,
+        names: ServerNames,
+        cluster: &str,
+    ) -> anyhow::Result<tls::Server> {
+        let presented = self.show(Subject::Server(names, cluster.to_owned()))?;
         Ok(tls::server(
             presented,
-            &Roots::new([self.authorities.cluster.certificate()])?,
+            self.generations.client_roots(),
             tls::ClientCertificate::Optional,
             tls::API_PROTOCOLS,
             &self.world,
@@ -92,16 +97,18 @@ impl Certificates {
             cluster: place.cluster.clone(),
             id: place.member,
         }))?;
-        let roots = Roots::new([self.authorities.peers.certificate()])?;
-        Ok(TlsParts::new(&presented, &roots, &self.world)?)
+        Ok(TlsParts::new(
+            &presented,
+            self.generations.peer_roots(),
+            &self.world,
+        )?)
     }
 
     /// What a node of this machine presents to the API.
     pub(crate) fn of_node(&self, name: &str) -> anyhow::Result<Arc<rustls::ClientConfig>> {
         let presented = self.show(Subject::Node(NodeName::new(name)))?;
-        let roots = Roots::new([self.authorities.cluster.certificate()])?;
         Ok(tls::client(
-            &roots,
+            self.generations.client_roots(),
             Some(presented),
             tls::GRPC_PROTOCOLS,
             &self.world,
@@ -116,26 +123,45 @@ impl Certificates {
     }
 
     fn issue(&self, subject: &Subject) -> anyhow::Result<Credentials> {
-        let now = self.world.now();
+        let (now, held) = (self.world.now(), self.generations.held());
         Ok(match subject {
-            Subject::Server(names) => {
+            Subject::Server(names, cluster) => {
+                let authority = &held.for_server().cluster;
                 let add = |names: ServerNames, ip: &IpAddr| names.with(&ip.to_string());
                 let names = self.local.lock().iter().fold(names.clone(), add);
-                self.authorities.cluster.server(&names, now)?
+                authority.server(&names.of_epoch(authority.epoch(cluster)?.as_ref()), now)?
             }
-            Subject::Member(member) => self.authorities.peers.member(member, now)?,
-            Subject::Node(name) => self.authorities.cluster.node(name, now)?,
+            Subject::Member(member) => held.for_peers().peers.member(member, now)?,
+            Subject::Node(name) => held.for_clients().cluster.node(name, now)?,
         })
     }
 
-    /// Renews what is due.
-    pub(crate) fn renew(&self) {
-        let shown = self.shown.lock().clone();
-        for (subject, presented) in shown {
-            if !presented.validity().needs_rotation(self.world.now()) {
+    /// Whether most of its life is over, or another authority is to sign it.
+    fn is_due(&self, subject: &Subject, presented: &Presented) -> bool {
+        let held = self.generations.held();
+        let authority = match subject {
+            Subject::Server(..) => held.for_server().cluster.certificate(),
+            Subject::Member(_) => held.for_peers().peers.certificate(),
+            Subject::Node(_) => held.for_clients().cluster.certificate(),
+        };
+        presented.validity().needs_rotation(self.world.now())
+            || !presented
+                .summary()
+                .is_some_and(|shown| is_issued_by(&shown, authority))
+    }
+
+    /// Renews what is due. Says whether that went well.
+    pub(crate) fn renew(&self) -> bool {
+        for (name, validity) in self.authorities() {
+            observe(name, validity);
+        }
+        let mut is_well = true;
+        // Held to the end, so that a certificate of the old authority never replaces a newer one.
+        for (subject, presented) in self.shown.lock().iter() {
+            if !self.is_due(subject, presented) {
                 continue;
             }
-            let renewed = self.issue(&subject);
+            let renewed = self.issue(subject);
             match renewed.and_then(|credentials| Ok(presented.replace(&credentials)?)) {
                 Ok(()) => {
                     observe(subject.as_str(), presented.validity());
@@ -143,13 +169,16 @@ impl Certificates {
                 }
                 Err(error) => {
                     tracing::error!(?subject, %error, until = %presented.validity().not_after, "a certificate cannot be renewed");
+                    is_well = false;
                 }
             }
         }
+        is_well
     }
 
     fn authorities(&self) -> impl Iterator<Item = (&'static str, Validity)> {
-        let named = self.authorities.certificates().map(|(name, certificate)| {
+        let held = self.generations.held();
+        let named = held.current().certificates().map(|(name, certificate)| {
             let name = match name {
                 "peers" => "peer-authority",
                 _ => "cluster-authority",
@@ -190,14 +219,15 @@ impl Certificates {
             {
                 tracing::warn!(
                     warning,
-                    "docs/deploying.md says what to do about an authority that expires"
+                    "`pontoon cluster replace-authorities` makes new ones"
                 );
                 warned = Some(now);
             }
             tokio::select! {
                 () = stop.cancelled() => return,
-                () = tokio::time::sleep(ROTATION_PERIOD) => self.renew(),
+                () = tokio::time::sleep(ROTATION_PERIOD) => {}
             }
+            self.renew();
         }
     }
 }

@@ -6,7 +6,7 @@ mod switches;
 use crate::config::{Config, settings};
 use crate::{agent, dev, restore, server};
 use clap::{Arg, ArgAction, ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
-use pontoon_cli::verbs::cluster::RecoverArgs;
+use pontoon_cli::verbs::cluster::{RecoverArgs, ReplaceAuthoritiesArgs};
 use pontoon_cli::{Console, Globals, Surroundings, Verb};
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -61,7 +61,8 @@ pub(crate) fn command() -> Command {
     let command = Verb::augment_subcommands(command)
         .mut_subcommand("cluster", |cluster| {
             let recover = RecoverArgs::augment_args(Command::new("recover"));
-            cluster.subcommand(restore::command()).subcommand(recover)
+            let replace = ReplaceAuthoritiesArgs::augment_args(Command::new("replace-authorities"));
+            cluster.subcommands([restore::command(), recover, replace])
         })
         .mut_subcommand("config", |config| config.subcommand(show));
     // Behind everything that brings a description of its own.
@@ -183,9 +184,12 @@ fn chain(error: &anyhow::Error) -> String {
 
 fn verb(matches: &ArgMatches) -> ExitCode {
     let cluster = matches.subcommand_matches("cluster");
-    let verb = match cluster.and_then(|given| given.subcommand_matches("recover")) {
-        Some(given) => RecoverArgs::from_arg_matches(given).map(Verb::Recover),
-        None => Verb::from_arg_matches(matches),
+    let verb = match cluster.and_then(ArgMatches::subcommand) {
+        Some(("recover", given)) => RecoverArgs::from_arg_matches(given).map(Verb::Recover),
+        Some(("replace-authorities", given)) => {
+            ReplaceAuthoritiesArgs::from_arg_matches(given).map(Verb::ReplaceAuthorities)
+        }
+        _ => Verb::from_arg_matches(matches),
     };
     let parsed = verb.and_then(|verb| Ok((verb, Globals::from_arg_matches(matches)?)));
     let (verb, globals) = match parsed {

@@ -2,9 +2,8 @@
 
 use crate::server_record::{self, ServerRecord};
 use anyhow::bail;
-use pontoon_identity::{Authorities, Epoch};
+use pontoon_identity::{Epoch, Roots};
 use std::path::Path;
-use std::sync::Arc;
 use tokio::sync::watch;
 
 /// The file that keeps a superseded server from starting. It has the newer cluster's id.
@@ -13,12 +12,12 @@ const SUPERSEDED: &str = "superseded";
 /// Knows whether this server's cluster is superseded.
 pub(crate) struct Fence {
     place: ServerRecord,
-    authorities: Arc<Authorities>,
+    authorities: Roots,
     newer: watch::Sender<Option<Epoch>>,
 }
 
 impl Fence {
-    pub(crate) fn new(place: ServerRecord, authorities: Arc<Authorities>) -> Self {
+    pub(crate) fn new(place: ServerRecord, authorities: Roots) -> Self {
         Self {
             place,
             authorities,
@@ -28,8 +27,7 @@ impl Fence {
 
     /// Takes what `from` shows as an epoch. Only a newer one that the authority signed counts.
     pub(crate) fn hear(&self, text: &str, from: &str) {
-        let authority = std::slice::from_ref(self.authorities.cluster.certificate());
-        let epoch = Epoch::verified(text, authority);
+        let epoch = Epoch::verified(text, &self.authorities.certificates());
         let Some(epoch) = epoch.filter(|epoch| epoch.supersedes(&self.place.cluster)) else {
             return;
         };
@@ -80,18 +78,22 @@ pub(crate) fn refusal(directory: &Path, newer: &str) -> String {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+    use pontoon_identity::Authorities;
     use pontoon_identity::epoch::cluster_id;
     use pontoon_world::World;
 
     #[test]
     fn only_a_newer_epoch_of_the_same_authority_stops_a_server_and_for_good() {
         let (root, world) = (tempfile::tempdir().unwrap(), World::real());
-        let open = |name| Arc::new(Authorities::open(&root.path().join(name), &world).unwrap());
+        let open = |name| Authorities::open(&root.path().join(name), &world).unwrap();
         let (ours, theirs) = (open("ours"), open("theirs"));
         let directory = root.path().join("server");
         let mut place = server_record::found(&directory, &world).unwrap();
         place.cluster = cluster_id(5, &world);
-        let fence = Fence::new(place.clone(), ours.clone());
+        let fence = Fence::new(
+            place.clone(),
+            Roots::new([ours.cluster.certificate()]).unwrap(),
+        );
         let signed =
             |by: &Authorities, id: &str| by.cluster.epoch(id).unwrap().unwrap().to_string();
         let newer = cluster_id(6, &world);

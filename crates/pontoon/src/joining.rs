@@ -9,7 +9,8 @@ use crate::server_record::{self, ServerRecord, Settings};
 use anyhow::{Context as _, anyhow, bail};
 use pontoon_client::{Transport, transport};
 use pontoon_identity::authority::Handed;
-use pontoon_identity::{Authorities, JoinToken, Role, Wrapping, tls};
+use pontoon_identity::authority::generations::Generations;
+use pontoon_identity::{JoinToken, Role, Wrapping, tls};
 use pontoon_state::level::LEVEL;
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::join_client::JoinClient;
@@ -127,7 +128,7 @@ pub(crate) fn keep(
         handed(answer.cluster_authority)?,
         handed(answer.peer_authority)?,
     );
-    Authorities::install(&directory.join("pki"), &cluster, &peers)?;
+    Generations::install(&directory.join("pki"), &cluster, &peers)?;
     sealing::take(directory, &answer.cluster_id, wrapping, &answer.keyring)?;
     let settings = Settings {
         service_cidr: answer.service_cidr,

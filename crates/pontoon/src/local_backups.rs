@@ -17,7 +17,8 @@ use parking_lot::Mutex;
 use pontoon_apiserver::registrar::Backup;
 use pontoon_archive::{Header, Reader};
 use pontoon_consensus::limits::ROOMY_BYTES;
-use pontoon_identity::{Authorities, Vault, Wrapping};
+use pontoon_identity::authority::generations::Generations;
+use pontoon_identity::{Vault, Wrapping};
 use pontoon_state::View;
 use pontoon_world::World;
 use std::fs::File;
@@ -34,7 +35,7 @@ pub(crate) const DIRECTORY: &str = "backups";
 pub(crate) struct Source {
     pub place: ServerRecord,
     pub settings: Settings,
-    pub authorities: Arc<Authorities>,
+    pub authorities: Arc<Generations>,
     /// The keys of its store.
     pub vault: Arc<Vault>,
     pub wrapping: Wrapping,
@@ -201,7 +202,7 @@ impl LocalBackups {
                 },
             };
             let room = (size_of_backup(&view), spare);
-            let backup = Backup::of(view, header, &self.source.authorities);
+            let backup = Backup::of_generations(view, header, &self.source.authorities.held());
             directory.add(backup, now, room, &self.source.vault)?;
         }
         self.current_at(now, LOCAL_BACKUP_PERIOD);

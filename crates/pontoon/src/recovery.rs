@@ -15,7 +15,8 @@ use crate::{lock, restore, sealing};
 use anyhow::{Context as _, bail};
 use pontoon_consensus::limits::RESERVED_BYTES;
 use pontoon_consensus::{Disk, Held, dial_peer, is_majority};
-use pontoon_identity::{Authorities, Member, Wrapping};
+use pontoon_identity::authority::generations::Generations;
+use pontoon_identity::{Member, Wrapping};
 use pontoon_storage::Identity;
 use pontoon_world::World;
 use serde::{Deserialize, Serialize};
@@ -52,7 +53,7 @@ impl Order {
     pub(crate) async fn check(
         &self,
         place: &ServerRecord,
-        authorities: &Arc<Authorities>,
+        authorities: &Arc<Generations>,
         world: &World,
     ) -> anyhow::Result<BTreeSet<u64>> {
         let tls = &Certificates::new(authorities.clone(), world.clone()).of_member(place)?;
@@ -138,7 +139,7 @@ async fn stage(
     let Found::Member(place) = server_record::look(directory)? else {
         bail!("{} is not the directory of a member", directory.display());
     };
-    let authorities = Arc::new(Authorities::open(&directory.join("pki"), world)?);
+    let authorities = Arc::new(Generations::open(&directory.join("pki"), world)?);
     // After a power cut the others may be back, and have taken writes since.
     order.check(&place, &authorities, world).await?;
     let staged = staged(directory);

@@ -19,7 +19,8 @@ use crate::server_record::{self, Repair, ServerRecord};
 use crate::wiring::{tell, waiting};
 use anyhow::{Context as _, anyhow};
 use pontoon_consensus::{TlsParts, dial_peer};
-use pontoon_identity::{Authorities, Member, Wrapping};
+use pontoon_identity::authority::generations::Generations;
+use pontoon_identity::{Member, Wrapping};
 use pontoon_state::level::LEVEL;
 use pontoon_storage::damage;
 use pontoon_wire::pontoon::v1 as wire;
@@ -69,7 +70,7 @@ pub(crate) async fn replace(
     // As its certificate has to say, though the new place may be on disk already.
     let mut me = place.clone();
     me.member = repair.member;
-    let authorities = Authorities::open(&directory.join("pki"), world)
+    let authorities = Generations::open(&directory.join("pki"), world)
         .context("the certificate authorities cannot be opened")?;
     let tls = Certificates::new(Arc::new(authorities), world.clone()).of_member(&me)?;
     let answer = ask(&me, repair, addresses, &tls).await?;

@@ -18,7 +18,8 @@ use pontoon_api::Revision;
 use pontoon_archive::{Header, Reader, Summary, seal};
 use pontoon_consensus::{Consensus, Tuning};
 use pontoon_identity::authority::Handed;
-use pontoon_identity::{Authorities, KeySource, Wrapping};
+use pontoon_identity::authority::generations::Generations;
+use pontoon_identity::{KeySource, Wrapping};
 use pontoon_objects::volumes::keep_for_good;
 use pontoon_state::level::LEVEL;
 use pontoon_state::records::{Member, Wish};
@@ -343,7 +344,7 @@ fn install_authorities(
         certificate: authority.certificate.clone(),
         key: authority.key.clone(),
     };
-    Authorities::install(
+    Generations::install(
         &directory.join("pki"),
         &handed(&authorities.cluster),
         &handed(&authorities.peers),

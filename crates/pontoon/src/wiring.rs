@@ -1,6 +1,7 @@
 //! The one place where services are joined.
 
 mod acme;
+mod authorities;
 mod backups;
 mod liveness;
 mod local_server;
@@ -19,6 +20,7 @@ use crate::limits::{HAND_OVER, REMEMBER_PERIOD, TELL_PERIOD, WAIT_PAUSE};
 use crate::sealing;
 use crate::server_record::ServerRecord;
 use anyhow::{Context as _, anyhow};
+use authorities::OwnAuthorities;
 use liveness::LeaderLiveness;
 use planner::Forecaster;
 use pontoon_apiserver::authorize::BuiltIn;
@@ -28,7 +30,8 @@ use pontoon_consensus::{Consensus, Standing, TlsParts, Tuning};
 use pontoon_controllers::autoscaler::Autoscaler;
 use pontoon_controllers::catalog;
 use pontoon_controllers::service_ranges::ServiceRanges;
-use pontoon_identity::{Authorities, ServerNames, tls};
+use pontoon_identity::authority::generations::Generations;
+use pontoon_identity::{ServerNames, tls};
 use pontoon_reconcile::Reconciler;
 use pontoon_state::level::{self, LEVEL};
 use pontoon_state::records::{Member, Record as _, Replacement, Wish};
@@ -146,7 +149,7 @@ pub(crate) struct ControlPlane {
     consensus: Arc<Consensus>,
     backups: pontoon_backups::Backups,
     api: Arc<ApiServer>,
-    authorities: Arc<Authorities>,
+    authorities: Arc<Generations>,
     certificates: Arc<Certificates>,
     local: Arc<ThisServer>,
     tls: tls::Server,
@@ -172,7 +175,7 @@ impl ControlPlane {
         let world = process.world.clone();
         let server_dir = data_dir.join("server");
         let vault = sealing::open(&server_dir, &place, &config.wrapping)?;
-        let authorities = Authorities::open(&server_dir.join("pki"), &world)
+        let authorities = Generations::open(&server_dir.join("pki"), &world)
             .context("the certificate authorities cannot be opened")?;
         let authorities = Arc::new(authorities);
         let certificates = Certificates::new(authorities.clone(), world.clone());
@@ -214,9 +217,9 @@ impl ControlPlane {
             &authorities,
             vault,
             &world,
-        )?;
-        let names = server_names(config, &reached).of_epoch(local.epoch.as_ref());
-        let tls = certificates.of_server(names)?;
+        );
+        let tls = certificates.of_server(server_names(config, &reached), &place.cluster)?;
+        let first = authorities.held().current().clone();
         let api = ApiServer::new(Parts {
             replica: replica.clone(),
             world: world.clone(),
@@ -237,7 +240,7 @@ impl ControlPlane {
             cluster_id: place.cluster.clone(),
             membership: consensus.clone(),
             keys: consensus.clone(),
-            authorities: Some(authorities.clone()),
+            authorities: Some(first.clone()),
             version: VERSION.to_owned(),
         })?;
         config.access.install(&api)?;
@@ -255,6 +258,16 @@ impl ControlPlane {
         if config.listen.ip().is_unspecified() {
             tasks.spawn(certificates.clone().follow_machine(stop.clone()));
         }
+        tasks.spawn(api.keep_authorities(Arc::new(OwnAuthorities {
+            certificates: certificates.clone(),
+            consensus: consensus.clone(),
+            local: local.clone(),
+            me: pontoon_identity::Member {
+                cluster: place.cluster.clone(),
+                id: place.member,
+            },
+            peer_tls: peer_tls.clone(),
+        })));
         tasks.spawn(local.clone().keep_backups(stop.clone()));
         tasks.spawn(api.nodes().clone().tell_leader());
         tasks.spawn(api.nodes().clone().share_usage());
@@ -269,7 +282,7 @@ impl ControlPlane {
         let backups = backups::join(&api, replica.clone(), others, world.clone(), cluster);
         let backing_up = (stop.clone()).run_until_cancelled_owned(Box::pin(backups.clone().run()));
         tasks.spawn(async move { backing_up.await.unwrap_or_default() });
-        let root = authorities.cluster.certificate_pem();
+        let root = first.cluster.certificate_pem();
         let mut controllers = catalog::of_cluster(root.to_owned());
         controllers.extend(catalog::of_access(api.clone(), root.to_owned()));
         let cidr = ipv4_network(&config.service_cidr)

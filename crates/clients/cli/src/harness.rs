@@ -191,6 +191,7 @@ impl Harness {
                 let done = Box::pin(args.run(&session, &mut console)).await;
                 return finish(done, &mut console);
             }
+            Verb::ReplaceAuthorities(_) => unreachable!("only the program parses it"),
             Verb::Rebalance(args) => {
                 let done = Box::pin(args.run(&session, &mut console)).await;
                 return finish(done, &mut console);

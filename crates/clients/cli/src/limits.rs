@@ -101,3 +101,13 @@ pub const RECOVER_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// How often it asks meanwhile: no watch outlives the server's restart.
 pub const RECOVER_PAUSE: Duration = Duration::from_millis(200);
+
+/// How often `cluster replace-authorities` asks. It must see the new certificates before the API
+/// shows them, which is three seconds later at the soonest.
+pub const AUTHORITIES_PAUSE: Duration = Duration::from_millis(250);
+
+/// How long it goes on asking without an answer: enough for a server to start again.
+pub const AUTHORITIES_SILENCE: Duration = Duration::from_secs(120);
+
+/// After this time with the same members and nodes missing, it says what to do.
+pub const AUTHORITIES_STALLED: Duration = Duration::from_secs(30);

@@ -75,6 +75,9 @@ pub enum Verb {
     /// `cluster recover`. The program adds it beside the closed list of [`cluster::Cluster`].
     #[command(skip)]
     Recover(cluster::RecoverArgs),
+    /// `cluster replace-authorities`, which the program adds in the same way.
+    #[command(skip)]
+    ReplaceAuthorities(cluster::ReplaceAuthoritiesArgs),
     /// Show or make the moves of pods that even out the load of nodes.
     Rebalance(rebalance::RebalanceArgs),
     /// List what people and their tools changed in the last seven days.
@@ -196,6 +199,9 @@ pub(crate) async fn dispatch(
         }
         Verb::Recover(args) => {
             return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+        }
+        Verb::ReplaceAuthorities(args) => {
+            return Box::pin(args.run(&globals, surroundings, console)).await;
         }
         Verb::Rebalance(args) => {
             return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;

@@ -13,6 +13,7 @@
 //! - every buffer has a limit: a reader that stops reading stops the sender.
 
 pub mod api;
+mod authorities;
 pub mod backups;
 mod cluster;
 mod epochs;

@@ -235,11 +235,24 @@ impl TokenKeys {
         serde_json::from_slice(&claims).map_err(|_| BadToken::Malformed)
     }
 
+    /// The id of the key that signs.
+    #[must_use]
+    pub fn signing_id(&self) -> Option<&str> {
+        self.0.last().map(|key| key.id.as_str())
+    }
+
     /// The public keys as a JSON Web Key Set (RFC 7517).
     #[must_use]
     pub fn public(&self) -> Value {
         json!({"keys": self.0.iter().map(TokenKey::public).collect::<Vec<_>>()})
     }
+}
+
+/// The id of the key that signed a token, as its own text says. Nothing is verified.
+#[must_use]
+pub fn key_id(token: &str) -> Option<String> {
+    let header = URL_SAFE_NO_PAD.decode(token.split('.').next()?).ok()?;
+    Some(serde_json::from_slice::<Header>(&header).ok()?.kid)
 }
 
 /// When a token was issued and when it expires, in seconds since 1970, as its own text says. Nothing is

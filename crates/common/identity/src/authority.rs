@@ -5,6 +5,7 @@
 //! an authority that was lost, and an error.
 
 pub mod front_proxy;
+pub mod generations;
 pub mod requested;
 
 use crate::{
@@ -32,6 +33,8 @@ use std::{
 
 /// The group whose members may do everything, as in Kubernetes.
 pub const ADMINISTRATORS: &str = "system:masters";
+/// The user of the kubeconfigs that servers write.
+pub const ADMINISTRATOR: &str = "pontoon-admin";
 /// The group of nodes, as in Kubernetes.
 pub const NODES: &str = "system:nodes";
 /// What a node's user name begins with, as in Kubernetes.
@@ -211,14 +214,19 @@ impl ClusterAuthority {
     /// # Errors
     /// See [`IssueError`].
     pub fn administrator(&self, now: Timestamp) -> Result<Credentials, IssueError> {
-        let mut params = leaf(
-            "pontoon-admin",
-            Some(ADMINISTRATORS),
-            lifetime::ADMINISTRATOR,
-            now,
-        );
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
-        self.0.sign(&params)
+        self.0.sign(&of_administrator(now))
+    }
+
+    /// The same for a key that stays with its owner: the certificate as PEM.
+    ///
+    /// # Errors
+    /// As [`ClusterAuthority::node_of_request`].
+    pub fn administrator_of_request(
+        &self,
+        request_pem: &str,
+        now: Timestamp,
+    ) -> Result<String, IssueError> {
+        self.0.sign_request(request_pem, &of_administrator(now))
     }
 
     /// For a node's agent.
@@ -240,10 +248,7 @@ impl ClusterAuthority {
         name: &NodeName,
         now: Timestamp,
     ) -> Result<String, IssueError> {
-        let request =
-            CertificateSigningRequestParams::from_pem(request_pem).map_err(IssueError::Request)?;
-        let certificate = of_node(name, now).signed_by(&request.public_key, &self.0.issuer)?;
-        Ok(certificate.pem())
+        self.0.sign_request(request_pem, &of_node(name, now))
     }
 
     /// The epoch of the cluster with this id. `None` for one that was never restored or recovered.
@@ -368,14 +373,37 @@ impl ServerNames {
 /// # Errors
 /// See [`IssueError`].
 pub fn node_request(name: &NodeName) -> Result<(String, String), IssueError> {
+    key_request(&format!("{NODE_PREFIX}{name}"))
+}
+
+/// A key, and the request for a certificate of this user made with it: both as PEM.
+///
+/// # Errors
+/// See [`IssueError`].
+pub fn key_request(user: &str) -> Result<(String, String), IssueError> {
     let key = KeyPair::generate()?;
     let mut params = CertificateParams::default();
     params.distinguished_name = rcgen::DistinguishedName::new();
-    params
-        .distinguished_name
-        .push(DnType::CommonName, format!("{NODE_PREFIX}{name}"));
+    params.distinguished_name.push(DnType::CommonName, user);
     let request = params.serialize_request(&key)?.pem()?;
     Ok((key.serialize_pem(), request))
+}
+
+fn of_administrator(now: Timestamp) -> CertificateParams {
+    let mut params = leaf(
+        ADMINISTRATOR,
+        Some(ADMINISTRATORS),
+        lifetime::ADMINISTRATOR,
+        now,
+    );
+    params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+    params
+}
+
+/// Two authorities of one name are told apart by the suffix, which makes "unknown issuer" of what
+/// would be "bad signature".
+fn title(name: &str, world: &World) -> String {
+    format!("pontoon-{name}-ca-{}", world.entropy().name_suffix())
 }
 
 fn of_node(name: &NodeName, now: Timestamp) -> CertificateParams {
@@ -407,10 +435,7 @@ impl Authority {
         let certificate_path = directory.join(format!("{name}-ca.crt"));
         let key_path = directory.join(format!("{name}-ca.key"));
         let Some(certificate) = files::read(&certificate_path)? else {
-            // Two authorities of one name are told apart by the suffix, which makes "unknown
-            // issuer" of what would be "bad signature".
-            let title = format!("pontoon-{name}-ca-{}", world.entropy().name_suffix());
-            let (certificate_pem, key) = create(&title, world.now())?;
+            let (certificate_pem, key) = create(&title(name, world), world.now())?;
             files::write(&key_path, key.serialize_pem().as_bytes(), Readers::Owner)?;
             files::write(
                 &certificate_path,
@@ -475,6 +500,16 @@ impl Authority {
 
     fn sign(&self, params: &CertificateParams) -> Result<Credentials, IssueError> {
         self.issue(params, "")
+    }
+
+    fn sign_request(
+        &self,
+        request_pem: &str,
+        params: &CertificateParams,
+    ) -> Result<String, IssueError> {
+        let request =
+            CertificateSigningRequestParams::from_pem(request_pem).map_err(IssueError::Request)?;
+        Ok(params.signed_by(&request.public_key, &self.issuer)?.pem())
     }
 
     fn sign_with_chain(&self, params: &CertificateParams) -> Result<Credentials, IssueError> {

@@ -6,6 +6,7 @@
 //! follow each other. An id of any other form is older than all of these. The epoch is this id with
 //! the signature of the cluster authority, whose key only servers have.
 
+use crate::Roots;
 use crate::files::{self, FileError, Readers};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -40,6 +41,8 @@ pub struct Epoch {
 pub struct EpochFile {
     path: PathBuf,
     authorities: Vec<CertificateDer<'static>>,
+    /// Where the authorities change while the file is open.
+    roots: Option<Roots>,
     /// With whether the file has it.
     newest: Mutex<Option<(Epoch, bool)>>,
 }
@@ -139,7 +142,20 @@ impl EpochFile {
         Ok(Self {
             path: path.to_owned(),
             authorities: authorities.to_vec(),
+            roots: None,
             newest: Mutex::new(newest.map(|epoch| (epoch, true))),
+        })
+    }
+
+    /// As [`EpochFile::open`], with authorities that may be replaced. An epoch stops counting with
+    /// the authority that signed it.
+    ///
+    /// # Errors
+    /// As [`EpochFile::open`].
+    pub fn following(path: &Path, roots: &Roots) -> Result<Self, FileError> {
+        Ok(Self {
+            roots: Some(roots.clone()),
+            ..Self::open(path, &roots.certificates())?
         })
     }
 
@@ -155,9 +171,12 @@ impl EpochFile {
     /// # Errors
     /// [`FileError`]: the server is not superseded, and its epoch is known only in memory.
     pub fn meet(&self, certificate: &CertificateDer<'_>) -> Result<Option<Epoch>, FileError> {
-        let shown = Epoch::of_certificate(certificate, &self.authorities);
+        let present = self.roots.as_ref().map(Roots::certificates);
+        let authorities = present.as_deref().unwrap_or(&self.authorities);
+        let shown = Epoch::of_certificate(certificate, authorities);
         let cluster = shown.as_ref().map_or("", Epoch::cluster);
         let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        newest.take_if(|(epoch, _)| Epoch::verified(&epoch.to_string(), authorities).is_none());
         match &*newest {
             Some((epoch, _)) if epoch.supersedes(cluster) => return Ok(Some(epoch.clone())),
             Some((epoch, true)) if epoch.cluster == cluster => return Ok(None),
@@ -212,6 +231,22 @@ mod tests {
                 assert_eq!(epoch.supersedes(other.cluster()), at > other_at);
             }
         }
+    }
+
+    #[test]
+    fn a_node_follows_its_cluster_to_a_new_authority_and_forgets_what_the_old_one_signed() {
+        let root = tempfile::tempdir().unwrap();
+        let (old, new) = (authorities(root.path(), "a"), authorities(root.path(), "b"));
+        let roots = Roots::new([old.cluster.certificate()]).unwrap();
+        let file = EpochFile::following(&root.path().join("epoch"), &roots).unwrap();
+        assert_eq!(
+            file.meet(&server(&old, Some(&epoch(&old, 9)))).unwrap(),
+            None
+        );
+        roots.replace([new.cluster.certificate()]).unwrap();
+        let ours = epoch(&new, 7);
+        assert_eq!(file.meet(&server(&new, Some(&ours))).unwrap(), None);
+        assert_eq!(file.meet(&server(&new, None)).unwrap(), Some(ours));
     }
 
     #[test]

@@ -39,6 +39,7 @@ pub mod peer;
 pub mod pem;
 pub mod refusal;
 pub mod revocation;
+pub mod roots;
 pub mod seal;
 pub mod strangers;
 pub mod tls;

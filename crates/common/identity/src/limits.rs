@@ -23,6 +23,13 @@ pub const KEY_COMMAND_TIMEOUT: Duration = Duration::from_secs(30);
 /// How often the command is looked at.
 pub const KEY_COMMAND_POLL: Duration = Duration::from_millis(10);
 
+/// A connection whose authority was withdrawn ends once it has been silent for this long. A request
+/// is answered sooner, so none is cut in the middle.
+pub const WITHDRAWN_QUIET: Duration = Duration::from_secs(1);
+
+/// It ends after this time however busy it is, because it may be that of whoever has the old keys.
+pub const WITHDRAWN_LINGER: Duration = Duration::from_secs(2);
+
 /// Bytes that are read of what the command prints, and of what it complains.
 pub const KEY_COMMAND_BYTES: u64 = 4_096;
 

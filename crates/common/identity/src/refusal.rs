@@ -372,7 +372,7 @@ fn refused_by_server(
         ),
         (A::UnknownCA, _) => told(
             "unknown-authority",
-            "no authority of its cluster signed it: it is another cluster's".into(),
+            "no authority of its cluster signed it: it is another cluster's, or the authorities were replaced".into(),
         ),
         (A::UnsupportedCertificate, _) => told(
             "wrong-purpose",

@@ -1,6 +1,7 @@
 //! TLS configurations: 1.3 only, ring, and certificates that can be replaced while
 //! connections live.
 
+use crate::roots::Guard;
 use crate::{CertificateSummary, Credentials, Pin, Port, Refusal, Revocations, Validity};
 use arc_swap::ArcSwap;
 use pontoon_world::World;
@@ -8,12 +9,14 @@ use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, RootCertStore,
     ServerConfig, SignatureScheme,
     client::{
-        ResolvesClientCert, Resumption, WebPkiServerVerifier,
+        ResolvesClientCert, Resumption,
         danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+        verify_server_cert_signed_by_trust_anchor, verify_server_name,
     },
     crypto::{CryptoProvider, ring},
     server::{
-        ClientHello, NoServerSessionStorage, ResolvesServerCert, WebPkiClientVerifier,
+        ClientHello, NoServerSessionStorage, ParsedCertificate, ResolvesServerCert,
+        WebPkiClientVerifier,
         danger::{ClientCertVerified, ClientCertVerifier},
     },
     sign::CertifiedKey,
@@ -25,6 +28,8 @@ use std::{
     sync::{Arc, OnceLock},
     time::Duration,
 };
+
+pub use crate::roots::Roots;
 
 /// What an API server speaks: gRPC and REST over HTTP/2, REST over HTTP/1.1.
 pub const API_PROTOCOLS: &[&[u8]] = &[b"h2", b"http/1.1"];
@@ -57,26 +62,6 @@ pub enum ClientCertificate {
     Optional,
     /// Without a good one there is no connection.
     Required,
-}
-
-/// The authorities to trust.
-#[derive(Debug, Clone)]
-pub struct Roots(Arc<RootCertStore>);
-
-impl Roots {
-    /// Trusts each of the certificates as an authority.
-    ///
-    /// # Errors
-    /// [`TlsError::Root`].
-    pub fn new<'a>(
-        certificates: impl IntoIterator<Item = &'a CertificateDer<'static>>,
-    ) -> Result<Self, TlsError> {
-        let mut store = RootCertStore::empty();
-        for certificate in certificates {
-            store.add(certificate.clone()).map_err(TlsError::Root)?;
-        }
-        Ok(Self(Arc::new(store)))
-    }
 }
 
 /// The certificate that one side shows. Replacing it touches no connection: those that are
@@ -159,14 +144,10 @@ pub fn server(
     protocols: &[&[u8]],
     world: &World,
 ) -> Result<Server, TlsError> {
-    let verifier = WebPkiClientVerifier::builder_with_provider(Arc::clone(&roots.0), provider());
-    let verifier = match demand {
-        ClientCertificate::Optional => verifier.allow_unauthenticated(),
-        ClientCertificate::Required => verifier,
-    };
     let server = Server {
         presented,
-        verifier: verifier.build().map_err(TlsError::NoRoots)?,
+        roots: roots.clone(),
+        demand,
         protocols: protocols.iter().map(|name| name.to_vec()).collect(),
         revocations: Revocations::default(),
         world: world.clone(),
@@ -180,7 +161,8 @@ pub fn server(
 #[derive(Debug, Clone)]
 pub struct Server {
     presented: Arc<Presented>,
-    verifier: Arc<dyn ClientCertVerifier>,
+    roots: Roots,
+    demand: ClientCertificate,
     protocols: Vec<Vec<u8>>,
     revocations: Revocations,
     world: World,
@@ -194,15 +176,22 @@ impl Server {
         self
     }
 
+    /// For a connection that this side dials and verifies by the same authorities.
+    #[must_use]
+    pub fn guard(&self) -> Guard {
+        self.roots.guard(&self.world)
+    }
+
     /// For one connection.
     #[must_use]
     pub fn handshake(&self) -> Handshake {
-        let shown = Arc::default();
+        let (guard, shown) = (self.guard(), Arc::default());
         let config = self
             .configured(Arc::clone(&shown))
             .expect("the same was configured when this was made");
         Handshake {
             config,
+            guard,
             shown,
             world: self.world.clone(),
         }
@@ -212,8 +201,13 @@ impl Server {
         &self,
         shown: Arc<OnceLock<CertificateSummary>>,
     ) -> Result<Arc<ServerConfig>, TlsError> {
+        let inner = WebPkiClientVerifier::builder_with_provider(self.roots.store(), provider());
+        let inner = match self.demand {
+            ClientCertificate::Optional => inner.allow_unauthenticated(),
+            ClientCertificate::Required => inner,
+        };
         let verifier = Verifier {
-            inner: Arc::clone(&self.verifier),
+            inner: inner.build().map_err(TlsError::NoRoots)?,
             revocations: self.revocations.clone(),
             shown,
         };
@@ -235,6 +229,8 @@ impl Server {
 pub struct Handshake {
     /// What to accept it with; good for this one.
     pub config: Arc<ServerConfig>,
+    /// Ends the connection when its authority is withdrawn.
+    pub guard: Guard,
     shown: Arc<OnceLock<CertificateSummary>>,
     world: World,
 }
@@ -338,7 +334,8 @@ pub fn client(
     let config = ClientConfig::builder_with_details(provider(), time(world))
         .with_protocol_versions(&[&rustls::version::TLS13])
         .map_err(TlsError::Configuration)?
-        .with_root_certificates(Arc::clone(&roots.0));
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(Anchor::Roots(roots.clone())));
     let mut config = match presented {
         Some(presented) => config.with_client_cert_resolver(presented),
         None => config.with_no_client_auth(),
@@ -369,41 +366,56 @@ pub fn pinned_client(
         .with_protocol_versions(&[&rustls::version::TLS13])
         .map_err(TlsError::Configuration)?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Pinned(pin)))
+        .with_custom_certificate_verifier(Arc::new(Anchor::Pinned(pin)))
         .with_no_client_auth();
     config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
     config.resumption = Resumption::disabled();
     Ok(Arc::new(config))
 }
 
-/// Trusts the one authority that hashes to the pin, and then everything is as usual.
+/// Finds the authorities at each handshake, and then everything is as usual.
 #[derive(Debug)]
-struct Pinned(Pin);
+enum Anchor {
+    Roots(Roots),
+    /// The one authority of the server's chain that hashes to the pin.
+    Pinned(Pin),
+}
 
-impl ServerCertVerifier for Pinned {
+impl Anchor {
+    fn store(&self, shown: &[CertificateDer<'_>]) -> Result<Arc<RootCertStore>, rustls::Error> {
+        let pin = match self {
+            Self::Roots(roots) => return Ok(roots.store()),
+            Self::Pinned(pin) => *pin,
+        };
+        let authority = shown.iter().find(|shown| Pin::of(shown) == pin).ok_or_else(|| {
+            rustls::Error::General(
+                "the server is not of the cluster that made the token: its authority is not the pinned one"
+                    .into(),
+            )
+        })?;
+        let mut roots = RootCertStore::empty();
+        roots.add(authority.clone().into_owned())?;
+        Ok(Arc::new(roots))
+    }
+}
+
+impl ServerCertVerifier for Anchor {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         server_name: &ServerName<'_>,
-        ocsp_response: &[u8],
+        _ocsp_response: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        let authority = intermediates
-            .iter()
-            .find(|shown| Pin::of(shown) == self.0)
-            .ok_or_else(|| {
-                rustls::Error::General(
-                    "the server is not of the cluster that made the token: its authority is not the pinned one"
-                        .into(),
-                )
-            })?;
-        let mut roots = RootCertStore::empty();
-        roots.add(authority.clone().into_owned())?;
-        WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider())
-            .build()
-            .map_err(|error| rustls::Error::General(error.to_string()))?
-            .verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
+        let (roots, shown) = (
+            self.store(intermediates)?,
+            ParsedCertificate::try_from(end_entity)?,
+        );
+        let algorithms = provider().signature_verification_algorithms.all;
+        verify_server_cert_signed_by_trust_anchor(&shown, &roots, intermediates, now, algorithms)?;
+        verify_server_name(&shown, server_name)?;
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -442,7 +454,7 @@ fn certified(credentials: &Credentials) -> Result<(Arc<CertifiedKey>, Validity),
     Ok((Arc::new(key), credentials.validity()))
 }
 
-fn provider() -> Arc<CryptoProvider> {
+pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())
 }
 

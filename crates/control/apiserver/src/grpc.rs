@@ -2,6 +2,7 @@
 //!
 //! It turns messages into the verb layer's requests and back, and nothing else.
 
+mod authorities;
 mod backup;
 mod cluster;
 mod convert;
@@ -23,12 +24,14 @@ use axum::body::Body;
 use http::{Request, Response};
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::node::v1::nodes_server::NodesServer;
+use pontoon_wire::pontoon::v1::authorities_server::AuthoritiesServer;
 use pontoon_wire::pontoon::v1::cluster_server::ClusterServer;
 use pontoon_wire::pontoon::v1::history_server::HistoryServer;
 use pontoon_wire::pontoon::v1::image_transfers_server::ImageTransfersServer;
 use pontoon_wire::pontoon::v1::images_server::ImagesServer;
 use pontoon_wire::pontoon::v1::join_server::JoinServer;
 use pontoon_wire::pontoon::v1::objects_server::ObjectsServer;
+use pontoon_wire::pontoon::v1::peer_authorities_server::PeerAuthoritiesServer;
 use pontoon_wire::pontoon::v1::peer_recovery_server::PeerRecoveryServer;
 use pontoon_wire::pontoon::v1::pods_server::PodsServer;
 use pontoon_wire::pontoon::v1::recovery_server::RecoveryServer;
@@ -61,6 +64,9 @@ pub fn peer_routes(server: &Arc<ApiServer>) -> Routes {
         .nodes
         .relay()
         .add_service(ReplacementServer::new(replacement))
+        .add_service(PeerAuthoritiesServer::new(authorities::AuthoritiesFront(
+            server.clone(),
+        )))
         .add_service(PeerRecoveryServer::new(recovery::RecoveryFront(
             server.clone(),
         )))
@@ -135,6 +141,9 @@ fn routes(server: &Arc<ApiServer>) -> Routes {
     )
     .add_service(VolumeMovesServer::new(moves::MovesFront(server.clone())))
     .add_service(HistoryServer::new(history::HistoryFront::new(
+        server.clone(),
+    )))
+    .add_service(AuthoritiesServer::new(authorities::AuthoritiesFront(
         server.clone(),
     )))
     .add_service(RecoveryServer::new(recovery::RecoveryFront(server.clone())))

@@ -476,6 +476,28 @@ pub const TOKEN_TTL_MAX: Duration = Duration::from_hours(7 * 24);
 /// Join tokens kept at once: a fleet's nodes may join on one day.
 pub const TOKENS: usize = 10_000;
 
+/// How often a server looks whether a replacement of the authorities has begun. It is rare.
+pub const AUTHORITIES_IDLE_PERIOD: Duration = Duration::from_secs(1);
+
+/// How often it looks during one. The old keys work until its end, so it should be short.
+pub const AUTHORITIES_PERIOD: Duration = Duration::from_millis(100);
+
+/// How long a member may take to reach a stage: a handshake, a read and a few synced files.
+pub const AUTHORITIES_ANSWER: Duration = Duration::from_secs(10);
+
+/// How long the leader waits after an authority was withdrawn, until all its connections have ended.
+pub const AUTHORITIES_SETTLE: Duration =
+    pontoon_identity::limits::WITHDRAWN_LINGER.saturating_add(Duration::from_secs(1));
+
+/// The longest grace: enough to restart every program of a large cluster.
+pub const AUTHORITIES_GRACE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
+
+/// Bytes of the caller's certificate request. One with an RSA key of 8192 bits has 3,000.
+pub const AUTHORITIES_REQUEST_BYTES: usize = 16 << 10;
+
+/// Nodes that a replacement names of those that it waits for.
+pub const AUTHORITIES_NAMED: usize = 8;
+
 /// Servers of a cluster at once: five survive two failures; two more leave room to replace some.
 pub const MEMBERS: usize = 7;
 

@@ -11,6 +11,7 @@
 //!   has the session;
 //! - any server reaches any connected node.
 
+mod authorities;
 mod backups;
 mod claims;
 mod clock;

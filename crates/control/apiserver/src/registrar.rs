@@ -5,6 +5,7 @@
 //! may repeat a request.
 
 mod agents;
+pub(crate) mod authorities;
 mod backup;
 mod certificates;
 mod members;
@@ -22,9 +23,10 @@ use pontoon_state::{
     Keys, KeysError, Membership, MembershipError, Outcome, Refusal, Replica, Transaction, View,
 };
 use pontoon_world::World;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 pub use agents::{AgentPlace, AgentRequest};
+pub use authorities::LocalAuthorities;
 pub use backup::Backup;
 pub use certificates::Revoke;
 pub(crate) use certificates::issue_time;
@@ -99,6 +101,10 @@ pub struct Registrar {
     pub(crate) membership: Arc<dyn Membership>,
     pub(crate) keys: Arc<dyn Keys>,
     authorities: Option<Arc<Authorities>>,
+    /// Where it is set, it has the authorities that count.
+    pub(crate) local: OnceLock<Arc<dyn LocalAuthorities>>,
+    /// The turn to take new authorities.
+    accepting: tokio::sync::Mutex<()>,
     world: World,
     cluster: String,
     settings: Settings,
@@ -129,14 +135,21 @@ impl Registrar {
             membership,
             keys,
             authorities,
+            local: OnceLock::new(),
+            accepting: tokio::sync::Mutex::const_new(()),
             world,
             cluster,
             settings,
         }
     }
 
-    pub(crate) fn authorities(&self) -> Result<&Authorities, RegistrarError> {
-        self.authorities.as_deref().ok_or_else(|| {
+    /// The authorities that stay until a replacement ends.
+    pub(crate) fn authorities(&self) -> Result<Arc<Authorities>, RegistrarError> {
+        Ok(self.held()?.current().clone())
+    }
+
+    fn first_authorities(&self) -> Result<&Arc<Authorities>, RegistrarError> {
+        self.authorities.as_ref().ok_or_else(|| {
             RegistrarError::Refused("this server has no certificate authorities".into())
         })
     }

@@ -4,6 +4,8 @@
 //! Every limit of the protocols is set here and comes from [`crate::limits`], none is left to a
 //! library's default.
 
+mod leaving;
+
 use crate::authenticate::Identity;
 use crate::gates::Visitor;
 use crate::limits::{
@@ -12,6 +14,7 @@ use crate::limits::{
     KEEP_ALIVE_TIMEOUT,
 };
 use crate::metrics::{Open, handshake_refused};
+use crate::node_service::Source;
 use crate::server::ApiServer;
 use crate::sessions::{self, Connection};
 use crate::tool::Tool;
@@ -25,6 +28,7 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
+use pontoon_identity::roots::Guarded;
 use pontoon_identity::{CertificateSummary, Port, tls, told};
 use pontoon_telemetry::trace;
 use std::convert::Infallible;
@@ -44,6 +48,8 @@ pub struct Service {
     services: grpc::Services,
     /// The client's address, in the copy that serves one connection.
     from: Option<std::net::IpAddr>,
+    /// Whether that is the address which the client has dialled, so that it runs on this machine.
+    is_from_here: bool,
     /// The client's certificate, in that copy.
     shown: Option<Arc<CertificateSummary>>,
     /// A random number of the connection, in that copy.
@@ -61,6 +67,7 @@ impl Service {
             server,
             services,
             from: None,
+            is_from_here: false,
             shown: None,
             connection: None,
             visitor: None,
@@ -109,9 +116,11 @@ impl Service {
         if let Some(from) = self.from
             && request.uri().path() == "/node.v1.Nodes/Session"
         {
-            request
-                .extensions_mut()
-                .insert(crate::node_service::Source(from));
+            let source = match self.is_from_here || from.to_canonical().is_loopback() {
+                true => Source::ThisMachine(from.to_canonical()),
+                false => Source::Address(from.to_canonical()),
+            };
+            request.extensions_mut().insert(source);
         }
         grpc::door::pass(&self.server, &self.services, request).await
     }
@@ -199,6 +208,7 @@ async fn accept(
         let (visitor, dismissed) = Visitor::arrive(&server.gates, address.ip());
         let (tls, mut service, watcher) = (tls.clone(), service.clone(), graceful.watcher());
         (service.from, service.visitor) = (Some(address.ip()), Some(visitor));
+        service.is_from_here = stream.local_addr().is_ok_and(|it| it.ip() == address.ip());
         tokio::spawn(async move {
             let _counted = Open::connection();
             tokio::select! {
@@ -234,9 +244,9 @@ async fn converse(
         let _ = visitor.recognize(&service.server.gates, identity);
     }
     service.shown = shown.map(Arc::new);
-    let builder = builder();
+    let (builder, server) = (builder(), service.server.clone());
     let connection = connection(&builder, stream, service, identity);
-    if let Err(error) = watcher.watch(connection.into_owned()).await {
+    if let Err(error) = leaving::serve(server, watcher, connection.into_owned()).await {
         tracing::debug!(%error, "a connection ended with an error");
     }
 }
@@ -247,7 +257,7 @@ async fn handshake(
     stream: TcpStream,
     address: SocketAddr,
 ) -> Option<(
-    Connection<TlsStream<TcpStream>>,
+    Connection<Guarded<TlsStream<TcpStream>>>,
     Option<Identity>,
     Option<CertificateSummary>,
 )> {
@@ -278,6 +288,13 @@ async fn handshake(
         .and_then(<[_]>::first);
     let identity = certificate.and_then(|certificate| Identity::of_certificate(certificate).ok());
     let summary = handshake.shown().cloned();
+    let chain = stream
+        .get_ref()
+        .1
+        .peer_certificates()
+        .unwrap_or_default()
+        .to_vec();
+    let stream = handshake.guard.around(stream, chain);
     let stream = server
         .sessions
         .open(stream, summary.clone(), &address.to_string());

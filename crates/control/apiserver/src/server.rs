@@ -10,11 +10,12 @@ use crate::local_server::LocalServer;
 use crate::node_service::{NodeLiveness, NodeService, Others};
 use crate::outbound::WebhookClient;
 use crate::planner::Planner;
-use crate::registrar::{Registrar, Settings};
+use crate::registrar::{LocalAuthorities, Registrar, Settings, authorities};
 use crate::rest::{Discovery, OpenApi};
 use crate::services::{RangeError, ServiceAddresses};
 use crate::sessions::Sessions;
 use crate::verbs::Verbs;
+use futures::future::BoxFuture;
 use pontoon_identity::{Authorities, Revocations};
 use pontoon_state::{Keys, Membership, Replica};
 use pontoon_telemetry::{Health, Metrics};
@@ -180,6 +181,18 @@ impl ApiServer {
     /// Serves `pontoon.v1.Recovery` from this process and disk. Only the first call counts.
     pub fn recover_with(&self, local: Arc<dyn LocalServer>) {
         self.local.get_or_init(|| local);
+    }
+
+    /// Takes the authorities from this process and disk, so that they can be replaced. The future
+    /// follows replacements until the server ends. Only the first call counts.
+    pub fn keep_authorities(
+        self: &Arc<Self>,
+        local: Arc<dyn LocalAuthorities>,
+    ) -> BoxFuture<'static, ()> {
+        match self.registrar.local.set(local) {
+            Ok(()) => Box::pin(authorities::keep(self.clone())),
+            Err(_) => Box::pin(async {}),
+        }
     }
 
     /// The verb layer, for what runs in the same process.

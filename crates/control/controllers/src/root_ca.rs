@@ -5,6 +5,8 @@
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use pontoon_api::Part;
+use pontoon_objects::access::trust_bundle::TrustBundle;
+use pontoon_state::records::Record as _;
 use pontoon_state::{Change, Key, View};
 use serde_json::{Value, json};
 
@@ -20,14 +22,14 @@ pub struct RootCaPublisher {
 }
 
 impl RootCaPublisher {
-    /// Publishes this certificate, in PEM.
+    /// Publishes this certificate, in PEM, until the authorities are replaced.
     #[must_use]
     pub const fn new(certificate: String) -> Self {
         Self { certificate }
     }
 
-    fn data(&self) -> Value {
-        json!({"ca.crt": self.certificate})
+    fn data(&self, view: &View) -> Value {
+        json!({"ca.crt": TrustBundle::or_first(view, &self.certificate).certificates})
     }
 }
 
@@ -40,11 +42,12 @@ impl Controller for RootCaPublisher {
         "root-ca-certificate-publisher-controller"
     }
 
-    fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
+    fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
         match &*key.resource {
             NAMESPACES => wake(key.clone()),
             RESOURCE if &*key.name == NAME => wake(Key::new(NAMESPACES, "", &key.namespace)),
+            TrustBundle::RESOURCE => self.keys(view).into_iter().for_each(wake),
             _ => {}
         }
     }
@@ -70,17 +73,17 @@ impl Controller for RootCaPublisher {
                 "metadata": {
                     "name": NAME, "namespace": &*key.name, "annotations": {DESCRIPTION: description()},
                 },
-                "data": self.data(),
+                "data": self.data(view),
             })));
             return Ok(plan);
         };
         let mut value = object.value()?;
         let told = value["metadata"]["annotations"][DESCRIPTION].as_str();
         let is_told = told.is_some_and(|told| !told.is_empty());
-        if object.meta.deleting || (value["data"] == self.data() && is_told) {
+        if object.meta.deleting || (value["data"] == self.data(view) && is_told) {
             return Ok(plan);
         }
-        value["data"] = self.data();
+        value["data"] = self.data(view);
         value["metadata"]["annotations"][DESCRIPTION] = description();
         plan.writes.push(Intent::Update {
             base: object.clone(),

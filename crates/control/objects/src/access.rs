@@ -16,6 +16,7 @@ mod issuer;
 pub mod nodes;
 mod roles;
 mod rule;
+pub mod trust_bundle;
 
 use crate::{Target, User};
 use bindings::{Binding, Bindings};

@@ -166,6 +166,7 @@ impl Agent {
         crate::devices::start(&context, &mut tasks);
         tasks.spawn_blocking(context.provisioner.volumes.unfinished_copies());
         crate::backups::start(&context, &pods, &dial, &mut tasks);
+        crate::authorities::start(&pods, &dial, &mut tasks);
         tasks.spawn(crate::overlap::watch(Arc::clone(&context)));
         let (sender, synced) = watch::channel(false);
         crate::gateway::start(&context, synced.clone(), &mut tasks);
@@ -265,6 +266,7 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
             .enforces_policies()
             .then(|| Policies::follow(&topics)),
         topics,
+        old_token_keys: watch::Sender::default(),
         others: OtherNodes::default(),
         provisioner: Arc::new(Provisioner::new(volumes)),
         csi: crate::csi::Csi::default(),

@@ -46,6 +46,8 @@ pub(crate) struct Context {
     pub(crate) services: Arc<Services>,
     pub(crate) nodes: Arc<Nodes>,
     pub(crate) topics: Arc<Topics>,
+    /// The ids of keys whose tokens are due, however young they are.
+    pub(crate) old_token_keys: watch::Sender<Vec<String>>,
     pub(crate) others: OtherNodes,
     pub(crate) provisioner: Arc<Provisioner>,
     pub(crate) csi: crate::csi::Csi,

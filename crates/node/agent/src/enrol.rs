@@ -10,12 +10,14 @@ use crate::limits::{
 use crate::metrics;
 use crate::session::{Connection, Dial};
 use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::Node;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use parking_lot::Mutex;
 use pontoon_api::name::NodeName;
 use pontoon_client::Transport;
 use pontoon_client::transport::{Config, ConfigError};
+use pontoon_identity::authority::generations::{Announcement, is_issued_by};
 use pontoon_identity::authority::{IssueError, node_request};
 use pontoon_identity::enrolment::{Attempt, Enrolment, EnrolmentError};
 use pontoon_identity::pem::{self, PemError};
@@ -106,6 +108,9 @@ pub struct Member {
     directory: PathBuf,
     enrolment: Mutex<Enrolment>,
     presented: Arc<Presented>,
+    roots: Roots,
+    /// The turn to ask for a certificate.
+    renewing: tokio::sync::Mutex<()>,
     transport: Transport,
     world: World,
     other_range: tokio::sync::Notify,
@@ -234,12 +239,14 @@ impl Applicant<'_> {
             user_agent: self.user_agent.to_owned(),
         })?;
         transport.learn(&enrolment.servers);
-        let epochs = EpochFile::open(&self.directory.join(EPOCH), &authority);
+        let epochs = EpochFile::following(&self.directory.join(EPOCH), &roots);
         transport.stop_superseded(epochs.map_err(EnrolmentError::from)?);
         Ok(Arc::new(Member {
             directory: self.directory.to_owned(),
             enrolment: Mutex::new(enrolment),
             presented,
+            roots,
+            renewing: tokio::sync::Mutex::default(),
             transport,
             world: self.world.clone(),
             other_range: tokio::sync::Notify::new(),
@@ -327,6 +334,7 @@ impl Member {
     /// show the new one.
     pub async fn stay_fresh(self: Arc<Self>) {
         loop {
+            let turn = self.renewing.lock().await;
             if self.presented.validity().needs_rotation(self.world.now()) {
                 match self.renew().await {
                     Ok(()) => tracing::info!("the node's certificate is renewed"),
@@ -336,8 +344,25 @@ impl Member {
                     }
                 }
             }
+            drop(turn);
             tokio::time::sleep(self.world.entropy().jitter(RENEW_PERIOD)).await;
         }
+    }
+
+    async fn trust(&self, certificates: &str) -> Result<(), EnrolError> {
+        let _turn = self.renewing.lock().await;
+        let authorities = pem::certificates("the cluster's authorities", certificates.as_bytes())?;
+        self.keep(|enrolment| certificates.clone_into(&mut enrolment.authority))?;
+        self.roots.replace(&authorities)?;
+        let (own, newest) = (self.presented.summary(), authorities.last());
+        if !own
+            .zip(newest)
+            .is_some_and(|(own, newest)| is_issued_by(&own, newest))
+        {
+            self.renew().await?;
+            tracing::info!("the node has a certificate of the new authority");
+        }
+        Ok(())
     }
 
     async fn renew(&self) -> Result<(), EnrolError> {
@@ -380,6 +405,11 @@ impl Dial for Member {
 
     fn refusal(&self) -> Option<String> {
         self.transport.refusal()
+    }
+
+    fn follow<'a>(&'a self, announced: &'a Announcement) -> BoxFuture<'a, Result<(), String>> {
+        let trusted = self.trust(&announced.certificates);
+        Box::pin(trusted.map(|trusted| trusted.map_err(|error| error.to_string())))
     }
 
     fn learn_range(&self, pod_cidr: &str) {

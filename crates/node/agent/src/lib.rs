@@ -21,6 +21,7 @@
 
 mod admission;
 pub mod agent;
+mod authorities;
 mod backups;
 mod bandwidth;
 mod clock;

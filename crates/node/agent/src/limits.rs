@@ -235,6 +235,16 @@ pub const TOKEN_LOOK_PERIOD: Duration = Duration::from_secs(60);
 /// to try again.
 pub const TOKEN_RETRY: Duration = Duration::from_secs(30);
 
+/// The pause after the node could not follow new authorities. The whole cluster waits for it.
+pub const AUTHORITIES_RETRY: Duration = Duration::from_secs(2);
+
+/// How long the node waits for the new tokens and `ca.crt` of its pods: two tries for each token. A
+/// pod whose volumes fail must not hold up the cluster for ever.
+pub const AUTHORITIES_PODS_WAIT: Duration = Duration::from_secs(90);
+
+/// How often it looks at a pod meanwhile.
+pub const AUTHORITIES_PODS_LOOK: Duration = Duration::from_millis(200);
+
 /// How often the certificate is looked at for renewal. It lives for months, and a third of its life
 /// is left when it is due.
 pub const RENEW_PERIOD: Duration = Duration::from_secs(3_600);

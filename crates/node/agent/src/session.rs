@@ -16,10 +16,12 @@ use crate::metrics;
 use crate::node;
 use crate::pods::Pods;
 use crate::tunnel::{Lines, Tunnels};
+use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::NodeCondition;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use pontoon_api::decode;
 use pontoon_client::Transport;
+use pontoon_identity::authority::generations::Announcement;
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::node::v1::nodes_client::NodesClient;
 use pontoon_wire::node::v1::{
@@ -50,6 +52,17 @@ pub trait Dial: Send + Sync {
 
     /// The range of pod addresses that the cluster gives the node, told at each greeting.
     fn learn_range(&self, _pod_cidr: &str) {}
+
+    /// The file with the epoch of the newest cluster that was reached (ADR 28).
+    fn epoch_file(&self) -> Option<std::path::PathBuf> {
+        None
+    }
+
+    /// Trusts the announced authorities, and gets a certificate of the newest. A dial whose owner
+    /// keeps its certificates has nothing to do.
+    fn follow<'a>(&'a self, _announced: &'a Announcement) -> BoxFuture<'a, Result<(), String>> {
+        Box::pin(async { Ok(()) })
+    }
 
     /// Why a server refused the node's certificate, if that is the last that was heard of any.
     fn refusal(&self) -> Option<String> {

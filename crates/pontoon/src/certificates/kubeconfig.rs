@@ -1,28 +1,26 @@
 //! The administrator's kubeconfig in the data directory: it names this server first, and the others
 //! for clients that can try several. It is written again when servers come and go, and with another
-//! certificate when its own is due or revoked: whoever has this machine's disk has the authority's
-//! key, so that nothing is given away.
+//! certificate when its own is due, revoked or of an old authority: whoever has this machine's disk
+//! has the authority's key, so that nothing is given away.
 
 use super::observe;
 use crate::limits::REMEMBER_PERIOD;
 use pontoon_apiserver::ApiServer;
-use pontoon_identity::authority::IssueError;
+use pontoon_identity::authority::generations::{Generations, is_issued_by};
+use pontoon_identity::authority::{ADMINISTRATOR, IssueError};
 use pontoon_identity::kubeconfig::Kubeconfig;
-use pontoon_identity::{Authorities, CertificateSummary, Credentials, FileError};
+use pontoon_identity::{CertificateSummary, Credentials, FileError};
 use pontoon_world::World;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 
-/// The user that it names.
-const ADMINISTRATOR: &str = "pontoon-admin";
-
 /// The administrator's kubeconfig.
 pub(crate) struct AdministratorsFile {
     path: PathBuf,
     server: String,
-    authorities: Arc<Authorities>,
+    generations: Arc<Generations>,
     world: World,
     credentials: Credentials,
 }
@@ -32,14 +30,18 @@ impl AdministratorsFile {
     pub(crate) fn new(
         path: PathBuf,
         server: String,
-        authorities: Arc<Authorities>,
+        generations: Arc<Generations>,
         world: World,
     ) -> Result<Self, IssueError> {
-        let credentials = authorities.cluster.administrator(world.now())?;
+        let credentials = generations
+            .held()
+            .for_clients()
+            .cluster
+            .administrator(world.now())?;
         Ok(Self {
             path,
             server,
-            authorities,
+            generations,
             world,
             credentials,
         })
@@ -59,7 +61,7 @@ impl AdministratorsFile {
             &self.path,
             &self.server,
             others,
-            self.authorities.cluster.certificate_pem(),
+            &self.generations.held().bundle(),
             ADMINISTRATOR,
             &self.credentials,
         )
@@ -67,8 +69,11 @@ impl AdministratorsFile {
 
     /// Takes another certificate if this one is due or revoked; says whether it did.
     fn renew(&mut self, api: &ApiServer) -> Result<bool, IssueError> {
-        let revoked = CertificateSummary::of(&self.credentials.chain()[0])
-            .is_ok_and(|summary| api.revocations().has(&summary));
+        let held = self.generations.held();
+        let authority = &held.for_clients().cluster;
+        let revoked = CertificateSummary::of(&self.credentials.chain()[0]).is_ok_and(|summary| {
+            api.revocations().has(&summary) || !is_issued_by(&summary, authority.certificate())
+        });
         let now = self.world.now();
         if !revoked && !self.credentials.validity().needs_rotation(now) {
             return Ok(false);
@@ -77,7 +82,7 @@ impl AdministratorsFile {
         // ahead of ours.
         let mut issued = now;
         loop {
-            let renewed = self.authorities.cluster.administrator(issued)?;
+            let renewed = authority.administrator(issued)?;
             let refused = CertificateSummary::of(&renewed.chain()[0])
                 .is_ok_and(|summary| api.revocations().has(&summary));
             if !refused || issued > now + Duration::from_secs(300) {
@@ -95,9 +100,12 @@ impl AdministratorsFile {
         mut written: Vec<String>,
         stop: CancellationToken,
     ) {
+        let mut changes = self.generations.changes();
+        let mut trusted = self.generations.held().bundle();
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,
+                Ok(()) = changes.changed() => {}
                 () = tokio::time::sleep(REMEMBER_PERIOD) => {}
             }
             let renewed = self.renew(&api).unwrap_or_else(|error| {
@@ -105,7 +113,9 @@ impl AdministratorsFile {
                 false
             });
             let others = self.others(&api);
-            if others == written && !renewed {
+            let is_trusted =
+                std::mem::replace(&mut trusted, self.generations.held().bundle()) == trusted;
+            if others == written && is_trusted && !renewed {
                 continue;
             }
             match self.write(&others) {

@@ -42,10 +42,9 @@ impl Certificates {
             return Ok(());
         }
         *self.local.lock() = addresses;
-        let shown = self.shown.lock().clone();
-        for (subject, presented) in shown {
-            if matches!(subject, Subject::Server(_)) {
-                presented.replace(&self.issue(&subject)?)?;
+        for (subject, presented) in self.shown.lock().iter() {
+            if matches!(subject, Subject::Server(..)) {
+                presented.replace(&self.issue(subject)?)?;
                 super::observe(subject.as_str(), presented.validity());
             }
         }

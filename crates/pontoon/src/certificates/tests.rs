@@ -14,7 +14,7 @@ fn at() -> At {
     let root = tempfile::tempdir().unwrap();
     let start = Timestamp::from_second(1_800_000_000).unwrap();
     let (world, clock) = pontoon_world::manual::world(start, 1);
-    let authorities = Arc::new(Authorities::open(root.path(), &world).unwrap());
+    let authorities = Arc::new(Generations::open(root.path(), &world).unwrap());
     At {
         certificates: Certificates::new(authorities, world.clone()),
         world,
@@ -27,7 +27,7 @@ fn at() -> At {
 fn certificates_are_renewed_before_they_expire_and_not_before_they_are_due() {
     let at = at();
     let names = ServerNames::of_cluster("c.local");
-    at.certificates.of_server(names).unwrap();
+    at.certificates.of_server(names, "c").unwrap();
     at.certificates.of_node("n1").unwrap();
     let shown: Vec<Arc<Presented>> = {
         let shown = at.certificates.shown.lock();

@@ -35,7 +35,7 @@ impl Server {
     }
 
     fn start(&self) -> LocalBackups {
-        let authorities = Authorities::open(&self.root.path().join("server/pki"), &self.world);
+        let authorities = Generations::open(&self.root.path().join("server/pki"), &self.world);
         let backups = LocalBackups::new(Source {
             place: self.place.clone(),
             settings: Settings {

@@ -29,7 +29,8 @@ fn written(count: usize) -> Arc<View> {
 
 /// A backup of `view` in `directory`, with real authorities.
 fn backup(directory: &Path, view: &View) -> PathBuf {
-    let authorities = Authorities::open(&directory.join("old-pki"), &World::real()).unwrap();
+    let authorities =
+        pontoon_identity::Authorities::open(&directory.join("old-pki"), &World::real()).unwrap();
     let authority = |handed: Handed| Authority {
         certificate: handed.certificate,
         key: handed.key,

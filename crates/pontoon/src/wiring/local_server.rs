@@ -13,7 +13,9 @@ use parking_lot::Mutex;
 use pontoon_apiserver::LocalServer;
 use pontoon_consensus::limits::{LEADERLESS, ROOMY_BYTES};
 use pontoon_consensus::{Consensus, Held};
-use pontoon_identity::{Authorities, Epoch, Vault};
+use pontoon_identity::Vault;
+use pontoon_identity::authority::generations::Generations;
+
 use pontoon_state::{Replica as _, View};
 use pontoon_storage::data_dir::available_bytes;
 use pontoon_wire::pontoon::v1 as wire;
@@ -29,11 +31,10 @@ use tonic::Status;
 pub(crate) struct ThisServer {
     place: ServerRecord,
     address: wire::ServerAddress,
-    pub(super) epoch: Option<Epoch>,
     /// What `--join` says.
     join: Option<String>,
     consensus: Arc<Consensus>,
-    authorities: Arc<Authorities>,
+    authorities: Arc<Generations>,
     world: World,
     /// By the monotonic clock.
     started: std::time::Duration,
@@ -53,10 +54,10 @@ impl ThisServer {
         place: &ServerRecord,
         reached: &Reached,
         consensus: &Arc<Consensus>,
-        authorities: &Arc<Authorities>,
+        authorities: &Arc<Generations>,
         vault: Arc<Vault>,
         world: &World,
-    ) -> anyhow::Result<Arc<Self>> {
+    ) -> Arc<Self> {
         let (peer, api) = reached
             .addresses
             .clone()
@@ -75,10 +76,9 @@ impl ThisServer {
             world: world.clone(),
         });
         let member = place.member;
-        Ok(Arc::new(Self {
+        Arc::new(Self {
             place: place.clone(),
             address: wire::ServerAddress { member, peer, api },
-            epoch: authorities.cluster.epoch(&place.cluster)?,
             join: config.join.clone(),
             consensus: consensus.clone(),
             authorities: authorities.clone(),
@@ -86,10 +86,10 @@ impl ThisServer {
             started: world.clock().monotonic(),
             met: Mutex::default(),
             backups: Arc::new(backups),
-            fence: Fence::new(place.clone(), authorities.clone()),
+            fence: Fence::new(place.clone(), authorities.client_roots().clone()),
             ordered: CancellationToken::new(),
             given_up: Mutex::default(),
-        }))
+        })
     }
 
     /// Makes the hourly backups until `stop`.

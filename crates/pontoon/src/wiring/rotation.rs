@@ -124,7 +124,8 @@ async fn start(process: &Process, directory: &Path, join: Option<(&str, &str)>) 
 }
 
 fn dial(at: &At, world: &World) -> ObjectsClient<transport::Connection> {
-    let authority = &at.control.authorities.cluster;
+    let held = at.control.authorities.held();
+    let authority = &held.current().cluster;
     let presented = Presented::new(&authority.administrator(world.now()).unwrap()).unwrap();
     let roots = Roots::new([authority.certificate()]).unwrap();
     let tls = tls::client(&roots, Some(presented), tls::GRPC_PROTOCOLS, world).unwrap();
@@ -148,8 +149,8 @@ fn configmaps() -> Option<Target> {
 
 /// The certificate that a server shows to whoever comes.
 async fn shown(at: &At, world: &World) -> CertificateSummary {
-    let roots = Roots::new([at.control.authorities.cluster.certificate()]).unwrap();
-    let config = tls::client(&roots, None, tls::GRPC_PROTOCOLS, world).unwrap();
+    let roots = at.control.authorities.client_roots();
+    let config = tls::client(roots, None, tls::GRPC_PROTOCOLS, world).unwrap();
     let stream = TcpStream::connect(&at.api).await.unwrap();
     let name = "127.0.0.1".try_into().unwrap();
     let stream = tokio_rustls::TlsConnector::from(config)

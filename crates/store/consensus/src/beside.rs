@@ -60,6 +60,11 @@ impl Consensus {
         self.peers.address(id)
     }
 
+    /// Makes new connections for all further calls, which show the certificates of that time.
+    pub fn redial(&self) {
+        self.peers.forget_all();
+    }
+
     /// Forgets the connection to a member that failed, so that the next use makes a new one.
     pub fn forget_peer(&self, id: u64) {
         self.peers.forget(id, Lane::Services);

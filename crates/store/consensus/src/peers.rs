@@ -245,6 +245,11 @@ impl Peers {
         self.lines.lock().remove(&(peer, lane));
     }
 
+    /// Forgets all connections. Calls that are on them go on.
+    pub(crate) fn forget_all(&self) {
+        self.lines.lock().clear();
+    }
+
     fn open(&self, peer: u64, address: &str, timeout: Duration) -> Opening {
         let unreachable = Unreachable {
             peer,

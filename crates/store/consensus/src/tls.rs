@@ -3,6 +3,7 @@
 use crate::limits::{REFUSALS_LOGGED, REFUSALS_PERIOD};
 use crate::metrics;
 use crate::transport::Stream;
+use pontoon_identity::roots::Guarded;
 use pontoon_identity::tls::{self, ClientCertificate, TlsError};
 use pontoon_identity::told::{Telling, farewell};
 use pontoon_identity::{Member, Port, Presented, Refusal, Roots, Told};
@@ -60,14 +61,21 @@ impl TlsParts {
         &self,
         stream: Stream,
         member: &Member,
-    ) -> io::Result<Told<client::TlsStream<Stream>>> {
+    ) -> io::Result<Guarded<Told<client::TlsStream<Stream>>>> {
         let name = ServerName::try_from(member.server_name()).map_err(io::Error::other)?;
+        let guard = self.server.guard();
         let connected = self.connector.connect(name, stream).await;
         let stream = connected.map_err(|error| self.telling.words(error))?;
         demand(stream.get_ref().1.peer_certificates(), |found| {
             found == member
         })?;
-        Ok(Told::new(stream, self.telling.clone()))
+        let chain = stream
+            .get_ref()
+            .1
+            .peer_certificates()
+            .unwrap_or_default()
+            .to_vec();
+        Ok(guard.around(Told::new(stream, self.telling.clone()), chain))
     }
 
     /// Accepts a member of `cluster`; says which.
@@ -75,7 +83,7 @@ impl TlsParts {
         &self,
         stream: Stream,
         cluster: &str,
-    ) -> io::Result<(server::TlsStream<Stream>, Member)> {
+    ) -> io::Result<(Guarded<server::TlsStream<Stream>>, Member)> {
         let handshake = self.server.handshake();
         let acceptor = TlsAcceptor::from(handshake.config.clone());
         let stream = match acceptor.accept(stream).into_fallible().await {
@@ -90,7 +98,13 @@ impl TlsParts {
         let member = demand(stream.get_ref().1.peer_certificates(), |found| {
             found.cluster == cluster
         })?;
-        Ok((stream, member))
+        let chain = stream
+            .get_ref()
+            .1
+            .peer_certificates()
+            .unwrap_or_default()
+            .to_vec();
+        Ok((handshake.guard.around(stream, chain), member))
     }
 
     /// Says in the log why a connection is refused, unless much of that is said already.

@@ -1,6 +1,7 @@
 //! `cluster`: the servers themselves: how they are doing, who they are, who may join.
 
 mod acme;
+mod authorities;
 mod backup;
 mod certificates;
 mod check;
@@ -12,6 +13,7 @@ mod recover;
 mod setup;
 mod token;
 
+pub use authorities::ReplaceAuthoritiesArgs;
 pub use recover::RecoverArgs;
 
 use crate::{console::Console, error::CliError, exit, session::Session};

@@ -5,7 +5,9 @@
 //! that Pontoon does not know stay.
 
 use super::{KubeconfigError, joined};
+use crate::Credentials;
 use crate::files::{self, Readers};
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use pontoon_api::decode;
 use pontoon_api::text;
 use serde_json::{Value, json};
@@ -88,7 +90,7 @@ impl Contexts {
     /// # Errors
     /// [`KubeconfigError`] when there is no such context, or the file cannot be written.
     pub fn switch(&mut self, context: &str) -> Result<(), KubeconfigError> {
-        self.find(context)?;
+        self.find("context", context)?;
         self.0[0].1["current-context"] = context.into();
         self.write(0)
     }
@@ -98,16 +100,46 @@ impl Contexts {
     /// # Errors
     /// As [`Contexts::switch`].
     pub fn set_namespace(&mut self, context: &str, namespace: &str) -> Result<(), KubeconfigError> {
-        let (file, entry) = self.find(context)?;
+        let (file, entry) = self.find("context", context)?;
         self.0[file].1["contexts"][entry]["context"]["namespace"] = namespace.into();
         self.write(file)
     }
 
-    /// The file that has a context, and its place in the list there.
-    fn find(&self, context: &str) -> Result<(usize, usize), KubeconfigError> {
+    /// Gives the cluster of a context other authorities, as PEM, and its user other credentials.
+    ///
+    /// # Errors
+    /// As [`Contexts::switch`].
+    pub fn renew(
+        &mut self,
+        context: &str,
+        authorities: &str,
+        credentials: Option<&Credentials>,
+    ) -> Result<(), KubeconfigError> {
+        let (file, entry) = self.find("context", context)?;
+        let names = self.0[file].1["contexts"][entry]["context"].clone();
+        let mut parts = vec![("cluster", "certificate-authority", authorities)];
+        if let Some(credentials) = credentials {
+            parts.push(("user", "client-certificate", credentials.certificate_pem()));
+            parts.push(("user", "client-key", credentials.key_pem()));
+        }
+        let mut changed = std::collections::BTreeSet::new();
+        for (what, field, pem) in parts {
+            let (file, entry) = self.find(what, names[what].as_str().unwrap_or_default())?;
+            if let Some(fields) = self.0[file].1[format!("{what}s")][entry][what].as_object_mut() {
+                // kubectl refuses a path beside the data.
+                fields.remove(field);
+                fields.insert(format!("{field}-data"), BASE64_STANDARD.encode(pem).into());
+                changed.insert(file);
+            }
+        }
+        changed.into_iter().try_for_each(|file| self.write(file))
+    }
+
+    /// The file that has a context, a cluster or a user, and its place in the list there.
+    fn find(&self, what: &'static str, name: &str) -> Result<(usize, usize), KubeconfigError> {
         let place = |(_, document): &(PathBuf, Value)| {
-            let mut entries = named(document, "contexts").iter();
-            entries.position(|entry| entry["name"] == context)
+            let mut entries = named(document, &format!("{what}s")).iter();
+            entries.position(|entry| entry["name"] == name)
         };
         let mut files = self.0.iter().enumerate();
         files
@@ -116,8 +148,8 @@ impl Contexts {
                 let paths: Vec<&Path> = self.0.iter().map(|(path, _)| path.as_path()).collect();
                 KubeconfigError::NotFound {
                     path: joined(&paths),
-                    what: "context",
-                    name: context.to_owned(),
+                    what,
+                    name: name.to_owned(),
                 }
             })
     }

@@ -310,7 +310,7 @@ async fn tls_1_2_is_refused() {
     let old = ClientConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS12])
         .unwrap()
-        .with_root_certificates(Arc::clone(&cluster.roots().0))
+        .with_root_certificates(cluster.roots().store())
         .with_no_client_auth();
     let met = meet(
         cluster.server(ClientCertificate::Optional),

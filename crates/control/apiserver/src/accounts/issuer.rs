@@ -2,6 +2,7 @@
 
 use super::request::{self, Wanted};
 
+use crate::registrar::authorities::not_while_replacing;
 use crate::registrar::issue_time;
 use crate::request::user_of;
 use crate::server::ApiServer;
@@ -40,7 +41,8 @@ impl Issuer for ApiServer {
         // A certificate that cannot be revoked by its user's name is not signed.
         let whose = Target::parse(&format!("user/{}", request.identity().user))
             .map_err(|_| "spec.request: the common name must be at most 253 printable bytes")?;
-        let (authorities, _) = self.registrar.known_authorities().map_err(text)?;
+        not_while_replacing(view, "no certificate is signed").map_err(text)?;
+        let authorities = self.registrar.authorities().map_err(text)?;
         authorities
             .cluster
             .client(&request, life, issue_time(view, &whose, now))

@@ -265,9 +265,9 @@ impl Cluster for ClusterFront {
         self.permitted(request, "certificates").await?;
         let registrar = &self.server.registrar;
         let revoked = registrar.list_revocations().await?;
-        let (authorities, now) = registrar.known_authorities()?;
+        let (authorities, now) = (registrar.authorities()?, self.server.verbs.world.now());
         Ok(Response::new(wire::ListCertificatesResponse {
-            authorities: known(authorities, now),
+            authorities: known(&authorities, now),
             revocations: revoked.into_iter().map(revocation).collect(),
         }))
     }

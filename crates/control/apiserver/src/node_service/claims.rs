@@ -19,9 +19,13 @@ const CONDITION: &str = "RegistrationRestricted";
 /// Refusals that the condition names.
 const NAMED: usize = 8;
 
-/// The address from which a client has connected, in the extensions of a request.
+/// From where a client has connected, in the extensions of a request.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Source(pub(crate) IpAddr);
+pub(crate) enum Source {
+    /// The machine of this server, with the address that the client used.
+    ThisMachine(IpAddr),
+    Address(IpAddr),
+}
 
 /// What a Node is created from. Labels and status follow by [`Inner::permitted`].
 pub(super) fn first_form(name: &str, sent: &Value) -> Value {
@@ -91,12 +95,14 @@ impl Inner {
 
     /// The addresses of the machine that a connection comes from.
     fn proven(&self, view: &View, source: Option<Source>) -> Vec<IpAddr> {
-        match source.map(|source| source.0.to_canonical()) {
-            Some(source) if source.is_loopback() => {
+        match source {
+            Some(Source::ThisMachine(own)) => {
                 let me = Member::find(view, &self.others.me().to_string());
-                me.map_or_else(Vec::new, |(member, _)| hosts(&member).collect())
+                let all = me.iter().flat_map(|(member, _)| hosts(member));
+                all.chain([own]).collect()
             }
-            source => Vec::from_iter(source),
+            Some(Source::Address(address)) => vec![address],
+            None => Vec::new(),
         }
     }
 

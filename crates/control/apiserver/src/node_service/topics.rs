@@ -5,6 +5,7 @@ use crate::limits::FACTS_BYTES;
 use bytes::Bytes;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
+use pontoon_identity::authority::generations::TOPIC as AUTHORITIES;
 use pontoon_state::{ChangeSet, View};
 use pontoon_wire::node::v1::{self as wire, Fact, Facts};
 use std::sync::Arc;
@@ -26,6 +27,7 @@ pub(super) trait Topic: Send {
 fn open(name: &str, node: &str) -> Option<Box<dyn Topic>> {
     match name {
         super::backups::TOPIC => Some(Box::new(super::backups::Jobs(node.to_owned()))),
+        AUTHORITIES => Some(Box::new(super::authorities::Announcements)),
         pontoon_routes::TOPIC => Some(Box::new(super::sites::Sites::new(node))),
         pontoon_routes::tenancy::EXTERNAL_NAMES_TOPIC => Some(Box::new(
             super::sites::ExternalNames(super::sites::Sites::new(node)),
@@ -42,6 +44,7 @@ impl Inner {
     pub(super) async fn take_note(&self, node: &str, note: &wire::Note) -> Result<Bytes, Status> {
         match note.topic.as_str() {
             "devices" => Ok(self.count_devices(node, &note.body).await?),
+            AUTHORITIES => self.take_trust_note(node, &note.body).await,
             "paths" => self.take_paths(node, &note.body).await,
             "clock" => self.compare_clocks(node, &note.body).await,
             pontoon_csi::notes::TOPIC => Box::pin(self.take_csi_note(node, &note.body)).await,

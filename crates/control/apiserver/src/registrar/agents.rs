@@ -1,12 +1,13 @@
 //! How a node gets its certificate, and another before that one expires.
 
+use super::authorities::not_while_replacing;
 use super::{ATTEMPTS, Registrar, RegistrarError, Settings, busy, certificates, succession};
 use crate::authenticate::Identity;
 use crate::error::VerbError;
 use jiff::Timestamp;
 use pontoon_api::NodeName;
 use pontoon_identity::authority::IssueError;
-use pontoon_identity::{CertificateSummary, Role, Target};
+use pontoon_identity::{Authorities, CertificateSummary, Role, Target};
 use pontoon_state::{Key, View};
 
 /// What an agent says that wants to join.
@@ -46,6 +47,8 @@ impl Registrar {
         let owner = format!("node/{}", request.node_name);
         for _ in 0..ATTEMPTS {
             let view = self.view().await?;
+            not_while_replacing(&view, "no node joins")?;
+            let signer = self.authorities()?;
             let shown = self.check_token(&view, &request.token, Role::Agent, &request.attempt)?;
             let bound = &shown.record.node_name;
             if !bound.is_empty() && *bound != request.node_name {
@@ -57,7 +60,12 @@ impl Registrar {
             let (name, now) = (&request.node_name, self.world.now());
             match shown.used_by() {
                 Some(used_by) if used_by == owner => {
-                    return self.agent_place(name, &request.csr, issue_time(&view, name, now));
+                    return self.agent_place(
+                        &signer,
+                        name,
+                        &request.csr,
+                        issue_time(&view, name, now),
+                    );
                 }
                 Some(used_by) => {
                     return Err(RegistrarError::Denied(format!(
@@ -79,7 +87,7 @@ impl Registrar {
                 )));
             }
             let (transaction, issued) = succession::take_name(&view, name, now)?;
-            let place = self.agent_place(name, &request.csr, issued)?;
+            let place = self.agent_place(&signer, name, &request.csr, issued)?;
             let transaction = shown.consume(&owner, &request.attempt, transaction);
             if self.commit(transaction).await?.is_some() {
                 tracing::info!(node = request.node_name, "a node joins");
@@ -94,7 +102,7 @@ impl Registrar {
     /// # Errors
     /// See [`RegistrarError`].
     pub fn renew(&self, identity: &Identity, csr: &str) -> Result<AgentPlace, RegistrarError> {
-        self.renewed(&self.replica.view(), identity, csr)
+        self.renewed(&*self.authorities()?, &self.replica.view(), identity, csr)
     }
 
     /// As [`Registrar::renew`], unless the newest view revokes the certificate that was shown. A
@@ -111,11 +119,18 @@ impl Registrar {
                 "the certificate of {shown} was revoked"
             )));
         }
-        self.renewed(&view, identity, csr)
+        let node = match identity.node() {
+            Some(node) if self.may_cross(&view, node.as_str())? => node,
+            _ => return self.renewed(&*self.authorities()?, &view, identity, csr),
+        };
+        let place = self.renewed(self.held()?.for_clients(), &view, identity, csr)?;
+        self.cross(&view, node.as_str(), &place.certificate).await?;
+        Ok(place)
     }
 
     fn renewed(
         &self,
+        signer: &Authorities,
         view: &View,
         identity: &Identity,
         csr: &str,
@@ -127,17 +142,18 @@ impl Registrar {
             ))
         })?;
         let name = node.as_str();
-        self.agent_place(name, csr, issue_time(view, name, self.world.now()))
+        self.agent_place(signer, name, csr, issue_time(view, name, self.world.now()))
     }
 
     fn agent_place(
         &self,
+        signer: &Authorities,
         name: &str,
         csr: &str,
         issued: Timestamp,
     ) -> Result<AgentPlace, RegistrarError> {
-        let authority = &self.authorities()?.cluster;
-        let certificate = authority
+        let certificate = signer
+            .cluster
             .node_of_request(csr, &NodeName::new(name), issued)
             .map_err(|error| match error {
                 IssueError::Request(_) => RegistrarError::Invalid(format!("csr: {error}")),
@@ -145,7 +161,7 @@ impl Registrar {
             })?;
         Ok(AgentPlace {
             certificate,
-            authority: authority.certificate_pem().to_owned(),
+            authority: self.held()?.bundle(),
             servers: self.servers(),
             settings: self.settings.clone(),
         })

@@ -2,11 +2,13 @@
 //!
 //! A view is immutable and shares its structure with the present: writers go on, and what is held of the backup is a piece.
 
+use super::authorities::not_while_replacing;
 use super::{Registrar, RegistrarError};
 use crate::error::VerbError;
 use bytes::Bytes;
 use pontoon_archive::{Authorities, Authority, Header, Settings, Writer};
 use pontoon_identity::authority::Handed;
+use pontoon_identity::authority::generations::Held;
 use pontoon_state::records;
 use pontoon_state::{Digest, Key, Object, View};
 use std::sync::Arc;
@@ -40,6 +42,7 @@ impl Registrar {
         view: Arc<View>,
         version: &str,
     ) -> Result<Backup, RegistrarError> {
+        not_while_replacing(&view, "no backup leaves a server")?;
         let in_raft = self.replica.members().into_iter().map(|member| member.id);
         let header = Header {
             cluster: self.cluster.clone(),
@@ -54,7 +57,7 @@ impl Registrar {
                 cluster_domain: self.settings.cluster_domain.clone(),
             },
         };
-        Ok(Backup::of(view, header, self.authorities()?))
+        Ok(Backup::of(view, header, &*self.authorities()?))
     }
 }
 
@@ -74,6 +77,16 @@ impl Backup {
         header: Header,
         authorities: &pontoon_identity::Authorities,
     ) -> Self {
+        Self::with_keys(view, header, authorities.hand_over())
+    }
+
+    /// As [`Backup::of`], with both generations while the authorities are replaced.
+    #[must_use]
+    pub fn of_generations(view: Arc<View>, header: Header, held: &Held) -> Self {
+        Self::with_keys(view, header, held.hand_over())
+    }
+
+    fn with_keys(view: Arc<View>, header: Header, (cluster, peers): (Handed, Handed)) -> Self {
         let recorded = records::members(&view).into_iter().map(|(id, _)| id);
         let header = Header {
             revision: view.revision().0,
@@ -81,7 +94,6 @@ impl Backup {
             last_member: recorded.fold(header.last_member, u64::max),
             ..header
         };
-        let (cluster, peers) = authorities.hand_over();
         let authorities = Authorities {
             cluster: authority(cluster),
             peers: authority(peers),

@@ -99,12 +99,12 @@ impl Registrar {
         Ok(listed(&view, now).collect())
     }
 
-    /// The authorities, and the time to judge them by.
+    /// The authorities with which the server started, and the time to judge them by.
     ///
     /// # Errors
     /// [`RegistrarError::Refused`] where there are none.
     pub fn known_authorities(&self) -> Result<(&Authorities, Timestamp), RegistrarError> {
-        Ok((self.authorities()?, self.world.now()))
+        Ok((&**self.first_authorities()?, self.world.now()))
     }
 }
 

@@ -4,6 +4,7 @@
 //! transaction removes the old member and adds the new one. So both never exist together, and a
 //! repeated request finds the new member.
 
+use super::authorities::not_while_replacing;
 use super::members::{check_majority, staying, still};
 use super::servers::{ServerPlace, check_address};
 use super::{ATTEMPTS, Registrar, RegistrarError, busy};
@@ -48,6 +49,7 @@ impl Registrar {
         token::check_attempt(&request.attempt).map_err(RegistrarError::Invalid)?;
         for _ in 0..ATTEMPTS {
             let view = self.view().await?;
+            not_while_replacing(&view, "no server is replaced")?;
             if let Some(id) = replaced_before(&view, request)? {
                 return self.place(&view, id);
             }

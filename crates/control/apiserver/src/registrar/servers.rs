@@ -1,5 +1,6 @@
 //! How a server gets its place.
 
+use super::authorities::not_while_replacing;
 use super::{ATTEMPTS, Registrar, RegistrarError, Settings, busy};
 use crate::limits::MEMBERS;
 use pontoon_identity::Role;
@@ -58,6 +59,7 @@ impl Registrar {
         }
         for _ in 0..ATTEMPTS {
             let view = self.view().await?;
+            not_while_replacing(&view, "no server joins")?;
             let shown = self.check_token(&view, &request.token, Role::Server, &request.attempt)?;
             if let Some(used_by) = shown.used_by() {
                 return self.same_place(&view, used_by);
@@ -135,6 +137,7 @@ impl Registrar {
     }
 
     pub(super) fn place(&self, view: &View, member: u64) -> Result<ServerPlace, RegistrarError> {
+        not_while_replacing(view, "no server joins")?;
         let (cluster_authority, peer_authority) = self.authorities()?.hand_over();
         let members = records::members(view)
             .into_iter()

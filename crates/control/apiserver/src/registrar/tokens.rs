@@ -1,5 +1,6 @@
 //! Join tokens: made, listed, revoked, and used once.
 
+use super::authorities::not_while_replacing;
 use super::{Registrar, RegistrarError, busy};
 use crate::error::VerbError;
 use crate::limits::{TOKEN_TTL, TOKEN_TTL_MAX, TOKENS};
@@ -78,6 +79,7 @@ impl Registrar {
             attempt: String::new(),
         };
         let view = self.view().await?;
+        not_while_replacing(&view, "no join token is made")?;
         let key = Token::key(&token.id);
         let mut transaction = Transaction::default()
             .require(Precondition::Absent(key.clone()))

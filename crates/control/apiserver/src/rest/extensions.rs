@@ -178,7 +178,8 @@ impl Extension {
         };
         let (_, credentials) = server
             .registrar
-            .authorities()?
+            .held()?
+            .for_server()
             .front_proxy(server.verbs.world.now())?;
         tls.client_auth_cert_resolver = Presented::new(&credentials)?;
         request

@@ -1,11 +1,13 @@
 //! A Secret of type `kubernetes.io/service-account-token` gets a token that lasts as long as the
-//! Secret. It waits for its account, and once it is filled it is deleted with that account.
+//! Secret. It waits for its account, and once it is filled it is deleted with that account. It
+//! follows a replacement of the cluster's authorities.
 
 use super::{delete, only, update};
 use crate::controller::{Context, Controller, Plan, PlanError};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use pontoon_api::Part;
 use pontoon_objects::access::Issuer;
+use pontoon_objects::access::trust_bundle::TrustBundle;
 use pontoon_state::records::{Member, Record as _, TokenKeys};
 use pontoon_state::{Change, Key, Object, View, level};
 use std::sync::Arc;
@@ -45,7 +47,9 @@ impl Controller for TokenSecrets {
             ACCOUNTS => candidates(view, Some(&key.namespace))
                 .into_iter()
                 .for_each(wake),
-            TokenKeys::RESOURCE | Member::RESOURCE => self.keys(view).into_iter().for_each(wake),
+            TokenKeys::RESOURCE | Member::RESOURCE | TrustBundle::RESOURCE => {
+                self.keys(view).into_iter().for_each(wake)
+            }
             _ => {}
         }
     }
@@ -71,31 +75,36 @@ impl Controller for TokenSecrets {
                 .unwrap_or("")
         };
         let (name, uid) = (annotation(ACCOUNT_NAME), annotation(ACCOUNT_UID));
-        let root = BASE64_STANDARD.encode(&self.root_certificate);
+        let bundle = TrustBundle::or_first(view, &self.root_certificate);
+        let root = BASE64_STANDARD.encode(&bundle.certificates);
+        let mut earlier = bundle.earlier.iter();
+        let age = earlier.position(|old| stored["data"]["ca.crt"] == BASE64_STANDARD.encode(old));
         let account = view.get(&Key::new(ACCOUNTS, &key.namespace, name));
         let Some(account) = account.filter(|account| uid.is_empty() || *account.meta.uid == *uid)
         else {
             // A Secret that was copied from another cluster is its user's data.
-            let is_ours = !uid.is_empty() && stored["data"]["ca.crt"] == root;
+            let is_ours = !uid.is_empty() && (stored["data"]["ca.crt"] == root || age.is_some());
             return Ok(if is_ours {
                 only(delete(base))
             } else {
                 Plan::default()
             });
         };
-        if stored["data"]["token"]
+        let has_token = stored["data"]["token"]
             .as_str()
-            .is_some_and(|token| !token.is_empty())
-        {
+            .is_some_and(|token| !token.is_empty());
+        if has_token && age.is_none() {
             return Ok(Plan::default());
         }
-        let token = self
-            .issuer
-            .token(view, name, key, context.now)
-            .map_err(PlanError::Impossible)?;
-        let mut object = stored;
+        let mut object = stored.clone();
+        // A Secret that has only the old authority has a token of an old key.
+        if !has_token || age == Some(0) {
+            let token = self.issuer.token(view, name, key, context.now);
+            object["data"]["token"] = BASE64_STANDARD
+                .encode(token.map_err(PlanError::Impossible)?)
+                .into();
+        }
         object["metadata"]["annotations"][ACCOUNT_UID] = (*account.meta.uid).into();
-        object["data"]["token"] = BASE64_STANDARD.encode(token).into();
         object["data"]["ca.crt"] = root.into();
         object["data"]["namespace"] = BASE64_STANDARD.encode(&*key.namespace).into();
         Ok(only(update(base, object, Part::Main)))

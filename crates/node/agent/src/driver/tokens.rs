@@ -5,6 +5,8 @@ use crate::limits::{TOKEN_LOOK_PERIOD, TOKEN_RETRY, TOKEN_TIMEOUT};
 use crate::volumes::VolumeError;
 use crate::volumes::tokens::{self, TokenFile, Tokens, Wanted};
 use k8s_openapi::api::core::v1::Pod;
+use pontoon_identity::account_token::key_id;
+use pontoon_identity::authority::generations::Announcement;
 use pontoon_lifecycle::Input;
 use pontoon_wire::node::v1::AccountTokenRequest;
 use pontoon_wire::node::v1::nodes_client::NodesClient;
@@ -45,8 +47,40 @@ impl Driver {
     }
 
     fn until_renewal(&self, place: &TokenFile, token: &str) -> Duration {
+        if self.is_of_old_key(token) {
+            return Duration::ZERO;
+        }
         let clock = self.context.world.clock();
         self.renewals.lock().left(place, token, clock)
+    }
+
+    fn is_of_old_key(&self, token: &str) -> bool {
+        let old = self.context.old_token_keys.borrow();
+        !old.is_empty() && key_id(token).is_some_and(|id| old.contains(&id))
+    }
+
+    /// Whether the pod has the announced `ca.crt`, and no token of an old key.
+    pub(crate) async fn follows(&self, announced: &Announcement) -> bool {
+        let references = self.snapshot().references;
+        let root = references.config_maps.get("kube-root-ca.crt");
+        let root = root.and_then(|map| map.data.as_ref()?.get("ca.crt"));
+        root.is_none_or(|root| *root == announced.certificates)
+            && !self
+                .present_tokens()
+                .await
+                .values()
+                .any(|token| self.is_of_old_key(token))
+    }
+
+    async fn present_tokens(&self) -> Tokens {
+        let (directory, pod) = (self.volumes_directory(), self.snapshot().pod);
+        let read = move || -> Tokens {
+            let places = tokens::wanted(&pod).into_iter().map(|wanted| wanted.place);
+            let token = |place| tokens::present(&directory, &place).map(|token| (place, token));
+            places.filter_map(token).collect()
+        };
+        // An error means that the function panicked. Then the next look decides.
+        tokio::task::spawn_blocking(read).await.unwrap_or_default()
     }
 
     /// Asks the server of the session. Waits at most `patience` for a session.
@@ -79,34 +113,27 @@ impl Driver {
 
     /// Renews the tokens of the pod whenever they are due. Never ends.
     pub(crate) async fn keep_tokens(&self) {
+        let mut old_keys = self.context.old_token_keys.subscribe();
         loop {
-            let (directory, pod) = (self.volumes_directory(), self.snapshot().pod);
-            let read = move || -> Tokens {
-                let places = tokens::wanted(&pod).into_iter().map(|wanted| wanted.place);
-                let token = |place| tokens::present(&directory, &place).map(|token| (place, token));
-                places.filter_map(token).collect()
-            };
-            // An error means that the function panicked. Then the next look decides.
-            let present = tokio::task::spawn_blocking(read).await.unwrap_or_default();
+            let present = self.present_tokens().await;
             let waits = present
                 .iter()
                 .map(|(place, token)| self.until_renewal(place, token));
             let next = waits.min();
-            match next {
+            let pause = match next {
                 // The pod has not come that far, or waits for its first token.
-                None => tokio::time::sleep(TOKEN_LOOK_PERIOD).await,
-                Some(left) if !left.is_zero() => {
-                    tokio::time::sleep(left.min(TOKEN_LOOK_PERIOD)).await;
-                }
+                None => TOKEN_LOOK_PERIOD,
+                Some(left) if !left.is_zero() => left.min(TOKEN_LOOK_PERIOD),
                 Some(_) => {
                     if let Input::VolumesFailed { volume, message } = self.prepare_volumes().await {
                         let pod = &self.view.pod;
                         tracing::warn!(pod = %pod.name, volume, message, "a volume cannot be renewed yet");
                     }
-                    let pause = self.context.world.entropy().jitter(TOKEN_RETRY);
-                    tokio::time::sleep(pause).await;
+                    self.context.world.entropy().jitter(TOKEN_RETRY)
                 }
-            }
+            };
+            // The context has the sender, so only a change ends the pause early.
+            let _ = tokio::time::timeout(pause, old_keys.changed()).await;
         }
     }
 }

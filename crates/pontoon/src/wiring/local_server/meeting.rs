@@ -7,7 +7,7 @@
 use super::ThisServer;
 use crate::limits::{MEET_LONG_PATIENCE, MEET_PATIENCE, MEET_PERIOD};
 use pontoon_client::{Transport, transport};
-use pontoon_identity::{Presented, Roots, tls};
+use pontoon_identity::{Presented, tls};
 use pontoon_state::Replica as _;
 use pontoon_state::records::{Member, Record as _};
 use pontoon_wire::pontoon::v1 as wire;
@@ -78,13 +78,14 @@ impl ThisServer {
     }
 
     async fn ask(&self, url: &str) -> anyhow::Result<wire::MeetResponse> {
-        let (authority, world) = (&self.authorities.cluster, &self.world);
+        let (held, world) = (self.authorities.held(), &self.world);
+        let authority = &held.for_clients().cluster;
         let presented = Presented::new(&authority.administrator(world.now())?)?;
-        let roots = Roots::new([authority.certificate()])?;
+        let roots = self.authorities.client_roots();
         let transport = Transport::new(&transport::Config {
             servers: vec![url.to_owned()],
             server_name: None,
-            tls: tls::client(&roots, Some(presented), tls::GRPC_PROTOCOLS, world)?,
+            tls: tls::client(roots, Some(presented), tls::GRPC_PROTOCOLS, world)?,
             user_agent: concat!("pontoon-server/", env!("CARGO_PKG_VERSION")).into(),
         })?;
         let request = wire::MeetRequest {
@@ -130,12 +131,19 @@ impl ThisServer {
             .others()
             .into_iter()
             .filter(|it| !silent.contains(&it.member));
+        // Signing fails only without random numbers. The caller then learns of the epoch later.
+        let epoch = self
+            .authorities
+            .held()
+            .for_server()
+            .cluster
+            .epoch(&self.place.cluster);
         wire::MeetResponse {
             cluster_id: self.place.cluster.clone(),
-            epoch: self
-                .epoch
-                .as_ref()
-                .map(ToString::to_string)
+            epoch: epoch
+                .ok()
+                .flatten()
+                .map(|it| it.to_string())
                 .unwrap_or_default(),
             servers: [self.address.clone()].into_iter().chain(reached).collect(),
         }

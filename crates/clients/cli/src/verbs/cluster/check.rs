@@ -1,6 +1,7 @@
 //! `cluster check`: what is wrong with this machine or with a cluster, and what to do about it.
 
 mod admission;
+mod authorities;
 mod backups;
 mod firewall;
 mod machine;

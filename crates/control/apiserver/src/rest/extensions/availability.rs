@@ -173,14 +173,16 @@ async fn report(server: &ApiServer, extension: &Extension, result: Checked) -> R
 }
 
 async fn publish(server: &ApiServer) -> Result<(), Failure> {
-    let authorities = server.registrar.authorities()?;
-    let (front, _) = authorities.front_proxy(server.verbs.world.now())?;
+    let (held, mut front) = (server.registrar.held()?, String::new());
+    for generation in held.announced() {
+        front += &generation.front_proxy(server.verbs.world.now())?.0;
+    }
     let list = |only: &str| json!([only]).to_string();
     let wanted = json!({
         "apiVersion": "v1", "kind": "ConfigMap",
         "metadata": {"name": AUTHENTICATION, "namespace": "kube-system"},
         "data": {
-            "client-ca-file": authorities.cluster.certificate_pem(),
+            "client-ca-file": held.bundle(),
             "requestheader-client-ca-file": front,
             "requestheader-allowed-names": list(front_proxy::NAME),
             "requestheader-username-headers": list("X-Remote-User"),

@@ -81,6 +81,7 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
     findings.otherwise("time", "No clock of a server or a node is known to differ.");
     admission::check(session, &mut findings).await;
     super::traffic::check(session, &mut findings).await;
+    super::authorities::check(session, &mut findings).await;
     super::backups::check(session, &mut findings).await;
     Ok(findings)
 }

@@ -1,0 +1,40 @@
+//! The topic `authorities`: whom a node is to trust, and its note that it does.
+
+use super::Inner;
+use super::topics::{Entries, Topic};
+use crate::registrar::authorities::{announcement, take_note};
+use bytes::Bytes;
+use pontoon_identity::authority::generations::TOPIC;
+use pontoon_objects::access::trust_bundle::TrustBundle;
+use pontoon_state::records::Record as _;
+use pontoon_state::{ChangeSet, View};
+use serde_json::json;
+use std::sync::Arc;
+use tonic::Status;
+
+pub(super) struct Announcements;
+
+impl Topic for Announcements {
+    fn present(&mut self, view: &View) -> Entries {
+        let json = announcement(view).map(|it| Bytes::from(json!(it).to_string()));
+        json.map(|json| (TOPIC.to_owned(), json))
+            .into_iter()
+            .collect()
+    }
+
+    fn changed(&mut self, view: &View, sets: &[Arc<ChangeSet>]) -> Option<Entries> {
+        let mut changes = sets.iter().flat_map(|set| &set.changes);
+        changes
+            .any(|change| &*change.object().key.resource == TrustBundle::RESOURCE)
+            .then(|| self.present(view))
+    }
+}
+
+impl Inner {
+    pub(super) async fn take_trust_note(&self, node: &str, note: &[u8]) -> Result<Bytes, Status> {
+        let digest: String = serde_json::from_slice(note)
+            .map_err(|error| Status::invalid_argument(error.to_string()))?;
+        take_note(&*self.verbs.replica, node, &digest).await?;
+        Ok(Bytes::from_static(b"null"))
+    }
+}

@@ -1,0 +1,142 @@
+//! The authorities are replaced while servers die. `make test-authorities` runs these drills.
+#![allow(clippy::unwrap_used)]
+
+use pontoon_tests::{AgentProcess, Replacing, Servers, eventually};
+use serde_json::Value;
+use std::fs;
+use std::path::PathBuf;
+
+/// Three servers, a node, and a copy of the administrator's kubeconfig that names all servers.
+fn cluster() -> (Servers, AgentProcess, PathBuf) {
+    let servers = Servers::of(3);
+    let (url, token) = (Servers::url(1), servers.token(1, "agent"));
+    let flags = ["--server", &url, "--token", &token, "--runtime", "hollow"];
+    let node = AgentProcess::start(&servers, "n1", &flags);
+    let own = servers.directory().join("own.kubeconfig");
+    eventually("all servers vote, and the kubeconfig names them", || {
+        let (text, status) = (
+            fs::read_to_string(servers.kubeconfig(1)).unwrap(),
+            servers.status(1).to_string(),
+        );
+        fs::write(&own, &text).unwrap();
+        let is_whole = text.contains(&Servers::url(3)) && !status.contains("learner");
+        is_whole.then_some(()).ok_or(status)
+    });
+    (servers, node, own)
+}
+
+fn authority(servers: &Servers, number: u8) -> String {
+    fs::read_to_string(servers.data_dir(number).join("server/pki/cluster-ca.crt")).unwrap()
+}
+
+/// The stage on a server's disk. Empty before the first and after the last.
+fn stage(servers: &Servers, number: u8) -> String {
+    let bytes = fs::read(servers.data_dir(number).join("server/pki/next.json")).unwrap_or_default();
+    let stored: Value = serde_json::from_slice(&bytes).unwrap_or_default();
+    stored["stage"].as_str().unwrap_or_default().to_owned()
+}
+
+/// Shows that the node has a session: only that makes a pod ready.
+#[track_caller]
+fn runs_a_pod(servers: &Servers, via: u8, name: &str) {
+    let _ = servers.kubectl(via, ["run", name, "--image=nginx"]).ok();
+    let wait = [
+        "wait",
+        "--for=condition=Ready",
+        "--timeout=50s",
+        "pod",
+        name,
+    ];
+    let _ = servers.kubectl(via, wait).ok();
+}
+
+#[test]
+fn all_servers_and_the_node_are_killed_in_every_stage() {
+    let (mut servers, mut node, own) = cluster();
+    let old = authority(&servers, 1);
+    let replacing = Replacing::start(&servers, &own, 0);
+    for wanted in [
+        "handing",
+        "peersSwitching",
+        "peersRedialling",
+        "peersRetiring",
+        "announcing",
+        "switching",
+        "",
+    ] {
+        // The first server to reach a stage decides, so the others die one stage behind or in it.
+        eventually(&format!("a server reaches the stage {wanted:?}"), || {
+            let stages = [1, 2, 3].map(|number| stage(&servers, number));
+            stages
+                .iter()
+                .any(|it| it == wanted)
+                .then_some(())
+                .ok_or(format!("{stages:?}"))
+        });
+        (1..=3).for_each(|number| servers.kill(number));
+        println!(
+            "killed in {:?}",
+            [1, 2, 3].map(|number| stage(&servers, number))
+        );
+        node.kill();
+        (1..=3).for_each(|number| servers.launch(number, &[]));
+        node.launch_on(servers.namespace(), &["--runtime", "hollow"]);
+    }
+    let said = replacing.ends();
+    assert!(
+        said.contains("Your kubeconfig is renewed") && !said.contains("- node"),
+        "{said}"
+    );
+    let new = authority(&servers, 1);
+    assert!(new != old && new == authority(&servers, 2) && new == authority(&servers, 3));
+    runs_a_pod(&servers, 2, "after");
+    // A second replacement begins where the first ended, and a server joins with the newest keys.
+    assert!(
+        !Replacing::start(&servers, &own, 0)
+            .ends()
+            .contains("- node")
+    );
+    servers.join(4);
+    assert!(authority(&servers, 4) != new && authority(&servers, 4) == authority(&servers, 1));
+    runs_a_pod(&servers, 4, "second");
+}
+
+#[test]
+fn the_last_server_recovers_in_the_middle_and_a_later_backup_has_the_new_authorities() {
+    let (mut servers, mut node, own) = cluster();
+    let replacing = Replacing::start(&servers, &own, 20);
+    replacing.says("programs to read their files again");
+    servers.kill(2);
+    servers.kill(3);
+    eventually("the last server recovers", || {
+        let answer = servers.pontoon(1, ["cluster", "recover", "--yes"]);
+        (answer.code == 0).then_some(()).ok_or(answer.stderr)
+    });
+    let said = replacing.ends();
+    assert!(!said.contains("- node"), "{said}");
+    runs_a_pod(&servers, 1, "recovered");
+
+    let file = servers
+        .directory()
+        .join("after.backup")
+        .display()
+        .to_string();
+    let _ = servers.pontoon(1, ["cluster", "backup", "-o", &file]).ok();
+    let (new, directory) = (authority(&servers, 1), servers.data_dir(1));
+    servers.kill(1);
+    node.kill();
+    fs::remove_dir_all(&directory).unwrap();
+    let restore = [
+        "cluster",
+        "restore",
+        "--from",
+        &file,
+        "--data-dir",
+        directory.to_str().unwrap(),
+    ];
+    let _ = servers.pontoon(1, restore).ok();
+    servers.start(1, &[]);
+    node.run(&servers, &["--runtime", "hollow"]);
+    assert_eq!(authority(&servers, 1), new);
+    runs_a_pod(&servers, 1, "restored");
+}
