@@ -40,6 +40,10 @@ test-doors: build clients ## Gives every port its largest inputs, and checks wha
 test-authorities: build clients ## Replaces the certificate authorities while servers die, as root
 	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test -p pontoon-tests --test authority_drills
 
+.PHONY: test-encryption
+test-encryption: guest build ## Captures what crosses between nodes that encrypt, in a guest with WireGuard: some minutes
+	$(CARGO) test --workspace --test wireguard in_a_guest -- --nocapture
+
 .PHONY: test-nfs
 test-nfs: packages build ## Mounts NFS shares in pods, in a user-mode Linux: some minutes
 	PONTOON=$(TARGET)/debug/pontoon tests/guest/nfs.sh $(TARGET)/nfs
@@ -79,7 +83,7 @@ fix: packages ## Formats the code, and applies the suggestions of clippy
 MEASURED := -p pontoon -p pontoon-campaign -p pontoon-dns -p pontoon-scheduler -p pontoon-state -p pontoon-tests
 
 .PHONY: bench
-bench: ## Measures speed and memory (docs/benchmarks.md). BENCH="writes --quick" measures a part
+bench: $(if $(findstring --guest,$(BENCH)),guest) ## Measures speed and memory (docs/benchmarks.md). BENCH="writes --quick" measures a part
 	@deploy/packages.sh --bench
 	$(CARGO) build --release $(MEASURED) --bin pontoon --bin chaos-nodes --bench throughput --bench apply --bench queries --bench cluster
 	$(CARGO) bench $(MEASURED) --bench throughput --bench apply --bench queries

@@ -21,6 +21,7 @@ packages=(
   e2fsprogs mount btrfs-progs       # volumes with a size, for tests
   docker-registry apache2-utils     # a registry with logins, for tests
   skopeo umoci busybox-static       # images, for tests
+  wireguard-tools                   # shows the peers of nodes, for tests
   restic                            # reads backups, for tests
 )
 # The runtimes, for tests. Debian's packages would replace those that came from Docker's repository.

@@ -192,6 +192,37 @@ fn pods_of_three_machines_reach_each_other_by_address_and_name() {
     eventually("another machine's pod answers again", reached);
 }
 
+/// `wireguard.rs` has the nodes that encrypt.
+#[test]
+fn a_node_takes_pods_in_a_cluster_that_encrypts_only_if_it_has_wireguard() {
+    let servers = Servers::of(1);
+    let mut probe = servers.namespace().command("ip");
+    let probe = probe.args(["link", "add", "probe", "type", "wireguard"]);
+    let has_wireguard = probe.output().unwrap().status.success();
+    let joining = [
+        "--server",
+        &Servers::url(1),
+        "--token",
+        &servers.token(1, "agent"),
+    ];
+    let _agent = AgentProcess::start(&servers, "one", &joining);
+    let pontoon = |words: &str| servers.pontoon(1, words.split(' '));
+    let ready = r#"{.status.conditions[?(@.type=="Ready")].status}"#;
+    let _ = pontoon("label namespace kube-system pontoon/node-encryption=wireguard").ok();
+    if has_wireguard {
+        eventually("the node encrypts", || {
+            let rules = servers.namespace().run("ip", "rule");
+            rules.contains("112:").then_some(()).ok_or(rules)
+        });
+        return shows(&servers, "node/one", ready, "True");
+    }
+    shows(&servers, "node/one", ready, "False");
+    let why = pontoon("why node/one").stdout;
+    assert!(why.contains("has no WireGuard"), "{why}");
+    let _ = pontoon("label namespace kube-system pontoon/node-encryption=off --overwrite").ok();
+    shows(&servers, "node/one", ready, "True");
+}
+
 fn shows(servers: &Servers, object: &str, template: &str, expected: &str) {
     eventually(&format!("{object} shows {expected}"), || {
         let shown = servers

@@ -14,6 +14,9 @@ trap 'rm -rf work' EXIT
 
 # The modules that the guest needs before it sees this machine's files, and those that tests use.
 modules=(virtio_pci virtio_blk 9pnet_virtio 9p crc32c_generic ext4 overlay loop veth tun)
+# Those of nodes. Loading takes seconds, so only a guest that asks for them gets them.
+node_modules=(wireguard vxlan bridge nf_tables nf_conntrack_netlink nft_chain_nat nft_ct nft_fib_inet nft_masq nft_nat
+  nft_numgen nft_reject_ipv4 sch_tbf)
 
 download() (
   # Linux 6.12 has id-mapped tmpfs. Debian 12 offers it beside its own 6.1.
@@ -63,6 +66,12 @@ add_module() {
   echo "$name" >>$root/modules/order
 }
 for module in "${modules[@]}"; do add_module "$module"; done
+mv $root/modules/order work/first
+for module in "${node_modules[@]}"; do add_module "$module"; done
+mkdir $root/added/node-modules
+for name in $(cat $root/modules/order); do mv "$root/modules/$name.ko" $root/added/node-modules; done
+mv $root/modules/order $root/added/node-modules
+mv work/first $root/modules/order
 
 dpkg-deb --extract work/apparmor/*.deb work/apparmor
 cp "$(find work/apparmor -type f -name apparmor_parser)" $root/added/usr/sbin

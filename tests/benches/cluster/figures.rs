@@ -4,6 +4,7 @@ pub mod backups;
 pub mod bind;
 pub mod dead_node;
 pub mod disk;
+pub mod encryption;
 pub mod etcd;
 pub mod footprint;
 pub mod gateway;
@@ -52,6 +53,7 @@ pub enum Figures {
     Pods,
     Services,
     Link,
+    Encryption,
     Pull,
     /// With this runtime.
     Node(&'static str),
@@ -84,6 +86,7 @@ pub const ALL: &[(&str, Figures)] = &[
     ("pods", Figures::Pods),
     ("services", Figures::Services),
     ("link", Figures::Link),
+    ("encryption", Figures::Encryption),
     ("pull", Figures::Pull),
     ("node-process", Figures::Node("process")),
     ("node-containerd", Figures::Node("containerd")),

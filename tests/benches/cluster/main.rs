@@ -1,6 +1,6 @@
 //! How fast a cluster is, and what it costs: the figures of docs/benchmarks.md.
 //!
-//! `cargo bench -p pontoon-tests --bench cluster -- [FILTER...] [--quick]`. Each figure warms up, is
+//! `cargo bench -p pontoon-tests --bench cluster -- [FILTER...] [--quick] [--guest]`. Each figure warms up, is
 //! repeated, and is printed with its spread; percentiles are over all samples. Nothing here judges
 //! by exit code: a slow machine is a number, not a failure.
 //!
@@ -32,6 +32,11 @@ fn main() -> Result<()> {
         .skip(1)
         .filter(|argument| argument != "--bench")
         .collect();
+    if given.iter().any(|argument| argument == "--guest") && !pontoon_test_guest::is_inside() {
+        println!("On an emulated machine, only the ratios of figures mean anything.");
+        println!("{}", pontoon_test_guest::run_again(&given));
+        return Ok(());
+    }
     let effort = if given.iter().any(|argument| argument == "--quick") {
         Effort::QUICK
     } else {
@@ -99,6 +104,7 @@ fn run(
             isolation::apart(async |_| figures::volume::measure(effort, report).await)
         }
         Figures::Link => figures::link::measure(effort, report),
+        Figures::Encryption => figures::encryption::measure(effort, report),
         Figures::Pull => isolation::apart(async |_| figures::pull::measure(effort, report).await),
         Figures::Node(name) => {
             isolation::apart(async |_| figures::node::measure(name, effort, report).await)

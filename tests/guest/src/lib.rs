@@ -1,5 +1,5 @@
 //! Runs the tests of the calling program again in a guest: an emulated machine whose kernel has
-//! only control groups v2, and AppArmor. `make guest` prepares it.
+//! only control groups v2, AppArmor and WireGuard. `make guest` prepares it.
 //!
 //! The guest sees this machine's files and cannot change them. It has no network device. Its
 //! `TMPDIR` is on an ext4 disk of its own. The calling test runs there too, so it has this form:
@@ -15,6 +15,7 @@
 //! `PONTOON_GUEST_CASES="limits:: descendants"` runs only the cases that have one of these words in
 //! their names. `PONTOON_GUEST_CASES=all` adds those that a caller leaves to a complete run.
 
+mod capture;
 mod cases;
 mod limits;
 mod machine;
@@ -23,7 +24,9 @@ mod report;
 use std::num::NonZero;
 use std::thread;
 
+pub use crate::capture::Capture;
 use crate::limits::GUESTS_COUNT;
+use crate::machine::Modules;
 
 /// Whether this process runs in a guest.
 #[must_use]
@@ -54,7 +57,7 @@ pub fn run(only_in_complete_run: &[&str]) {
         let start = |number| {
             let share = cases.iter().copied().skip(number).step_by(guests);
             let (program, share) = (&program, share.collect::<Vec<_>>());
-            scope.spawn(move || run_share(program, &share))
+            scope.spawn(move || run_share(program, &share, Modules::Basic))
         };
         let running: Vec<_> = (0..guests).map(start).collect();
         let ended = running.into_iter().map(|guest| guest.join());
@@ -65,8 +68,38 @@ pub fn run(only_in_complete_run: &[&str]) {
     assert!(failures.is_empty(), "{}", failures.join("\n"));
 }
 
-fn run_share(program: &std::path::Path, cases: &[&str]) -> Result<(), String> {
-    let output = machine::run(program, cases);
+/// Runs the cases that have `word` in their names in one guest, whose kernel has all that the network
+/// of nodes needs. `PONTOON_GUEST_CASES` chooses among them.
+///
+/// # Panics
+/// With the guest's output, unless every chosen case ran and passed.
+pub fn run_nodes(word: &str) {
+    let program = std::env::current_exe().expect("a test program knows its path");
+    let filter = std::env::var("PONTOON_GUEST_CASES").unwrap_or_default();
+    let mut listed = cases::list(&program);
+    listed.retain(|name| name.contains(word));
+    let cases = cases::choose(&listed, &filter, &[]);
+    assert!(!cases.is_empty(), "{filter:?} chooses none of {listed:?}");
+    if let Err(failure) = run_share(&program, &cases, Modules::OfNodes) {
+        panic!("{failure}");
+    }
+}
+
+/// Runs this program again in such a guest, with words that need no quotes. Returns all that it and
+/// the guest have printed.
+///
+/// # Panics
+/// When the guest cannot be started.
+#[must_use]
+pub fn run_again(words: &[String]) -> String {
+    let program = std::env::current_exe().expect("a program knows its path");
+    let output = machine::run(&program, &words.join(" "), Modules::OfNodes);
+    output.console + &output.report + &output.failure.unwrap_or_default()
+}
+
+fn run_share(program: &std::path::Path, cases: &[&str], modules: Modules) -> Result<(), String> {
+    let words = format!("--color never --test-threads 1 --exact {}", cases.join(" "));
+    let output = machine::run(program, &words, modules);
     let mut faults = Vec::from_iter(output.failure);
     faults.extend(report::faults(&output.report, cases));
     if faults.is_empty() {

@@ -18,3 +18,6 @@ pub const STEP_WAIT: Duration = Duration::from_secs(600);
 
 /// Pause between two looks at a guest's report.
 pub const LOOK_PAUSE: Duration = Duration::from_millis(100);
+
+/// Room for the frames that a capture has not looked at: those of a whole case.
+pub const CAPTURE_BYTES: usize = 128 << 20;

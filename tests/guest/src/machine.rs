@@ -44,13 +44,22 @@ pub struct Output {
     pub failure: Option<String>,
 }
 
-/// Boots a guest, lets it run these cases of a test program, and waits for its end.
-pub fn run(program: &Path, cases: &[&str]) -> Output {
+/// Which of the kernel's modules a guest has.
+#[derive(Debug, Clone, Copy)]
+pub enum Modules {
+    /// Those for containers.
+    Basic,
+    /// Also those for the network of nodes.
+    OfNodes,
+}
+
+/// Boots a guest, lets it run a program with words that need no quotes, and waits for its end.
+pub fn run(program: &Path, words: &str, modules: Modules) -> Output {
     let parts = parts(program);
     let directory = tempfile::Builder::new().prefix("pontoon-guest-").tempdir();
     let directory = directory.expect("TMPDIR is writable");
     let directory = directory.path();
-    make_disk(directory, program, cases);
+    make_disk(directory, program, words, modules);
     let errors = File::create(directory.join("errors")).expect("TMPDIR is writable");
     // QEMU also ends if the test is killed.
     let qemu = Command::new("setpriv")
@@ -85,12 +94,15 @@ fn parts(program: &Path) -> PathBuf {
 }
 
 /// Makes the scratch disk, with the script that `init.sh` runs.
-fn make_disk(directory: &Path, program: &Path, cases: &[&str]) {
+fn make_disk(directory: &Path, program: &Path, words: &str, modules: Modules) {
     let program = program.to_string_lossy().replace('\'', r"'\''");
-    let script = format!(
-        "exec '{program}' --color never --test-threads 1 --exact {}\n",
-        cases.join(" ")
-    );
+    let load = match modules {
+        Modules::Basic => "",
+        Modules::OfNodes => {
+            "for name in $(cat /node-modules/order); do busybox insmod /node-modules/$name.ko; done\n"
+        }
+    };
+    let script = format!("{load}exec '{program}' {words}\n");
     fs::create_dir(directory.join("files")).expect("TMPDIR is writable");
     fs::write(directory.join("files/tests"), script).expect("TMPDIR is writable");
     let made = Command::new("/sbin/mke2fs")

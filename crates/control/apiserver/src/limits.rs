@@ -71,6 +71,15 @@ pub const NODE_VOLUMES_FOR_ADOPTION: usize = 1_024;
 /// How often a node is told again of an order for a volume that is not done.
 pub const VOLUME_ORDER_PERIOD: Duration = Duration::from_secs(5);
 
+/// The note with a node's key, which every node gets. It has room for 10,000 host ports.
+pub const ANNOUNCEMENT_BYTES: usize = 64 << 10;
+
+/// How much of the annotation that asks for a new key is passed on. A date or a uuid fits.
+pub const ROTATION_BYTES: usize = 128;
+
+/// Keys of deleted nodes that are removed with each new one. So they go faster than they come.
+pub const STALE_KEYS: usize = 16;
+
 /// The largest report of usage: room for 10,000 containers on a node.
 pub const USAGE_BYTES: usize = 1 << 20;
 
@@ -484,6 +493,9 @@ pub const AUTHORITIES_PERIOD: Duration = Duration::from_millis(100);
 
 /// How long a member may take to reach a stage: a handshake, a read and a few synced files.
 pub const AUTHORITIES_ANSWER: Duration = Duration::from_secs(10);
+
+/// No replacement begins while a member was not heard for so long, because none can be taken back.
+pub const AUTHORITIES_SILENT_MS: u64 = 2_000;
 
 /// How long the leader waits after an authority was withdrawn, until all its connections have ended.
 pub const AUTHORITIES_SETTLE: Duration =

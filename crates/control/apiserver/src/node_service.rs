@@ -16,6 +16,7 @@ mod backups;
 mod claims;
 mod clock;
 mod csi;
+mod encryption;
 mod events;
 mod feed;
 mod liveness;

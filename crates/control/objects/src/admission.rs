@@ -17,6 +17,8 @@ pub mod claims;
 mod classes;
 pub mod cluster_defaults;
 mod configured;
+mod critical;
+pub mod encryption;
 mod host_image;
 mod lifecycle;
 mod limit_ranges;
@@ -54,6 +56,7 @@ const MUTATIONS: &[Mutation] = &[
     crate::access::certificates::mutate,
     // The default storage class.
     claims::mutate,
+    encryption::mutate,
     cluster_defaults::mutate,
 ];
 
@@ -77,6 +80,8 @@ const VALIDATIONS: &[Validation] = &[
     cluster_defaults::validate,
     restart_period::validate,
     traffic::validate,
+    critical::validate,
+    encryption::validate,
     pod_security::validate,
     host_image::validate,
     // These only warn.

@@ -5,6 +5,10 @@
 //!
 //! The name server and the HTTP gateway are parts of the agent. For policies they are pods of
 //! `kube-system`, where Kubernetes has them.
+//!
+//! [`encryption`] has what servers and nodes tell each other to encrypt between nodes.
+
+pub mod encryption;
 
 mod compile;
 mod endpoint;

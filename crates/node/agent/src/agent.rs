@@ -155,6 +155,7 @@ impl Agent {
         }
         tasks.spawn(Arc::clone(&context.nodes).run(Arc::clone(&dataplane)));
         tasks.spawn(Arc::clone(&context.services).run(dataplane, world));
+        tasks.spawn(crate::encryption::run(Arc::clone(&context)));
         crate::csi::start(&context, &mut tasks);
         let pods = Pods::begin(Arc::clone(&context)).await;
         pods.restore(contents.pods);
@@ -254,7 +255,9 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
     let pods = config.pods.unwrap_or(PODS_DEFAULT_COUNT);
     let topics = Arc::new(Topics::new(Arc::clone(&ledger)));
     let capacity = Capacity::measure(&config.directory, pods, reserve);
-    let volumes = LocalVolumes::leaving(&config.directory, options.housekeeping.thresholds.clone());
+    let thresholds = options.housekeeping.thresholds.clone();
+    let mut volumes = LocalVolumes::leaving(&config.directory, thresholds);
+    volumes.epoch_file = config.dial.epoch_file();
     Ok(Context {
         capacity,
         admission: Admission::new(&capacity, &options),
@@ -265,6 +268,7 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
             .dataplane
             .enforces_policies()
             .then(|| Policies::follow(&topics)),
+        encryption: crate::encryption::Encryption::follow(&topics),
         topics,
         old_token_keys: watch::Sender::default(),
         others: OtherNodes::default(),

@@ -41,6 +41,7 @@ pub(crate) struct Context {
     pub(crate) dataplane: Arc<dyn Dataplane>,
     /// `None` where the data plane cannot enforce them.
     pub(crate) policies: Option<Arc<Policies>>,
+    pub(crate) encryption: crate::encryption::Encryption,
     pub(crate) ledger: Arc<Ledger>,
     pub(crate) reporter: Arc<Reporter>,
     pub(crate) services: Arc<Services>,

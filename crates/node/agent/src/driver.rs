@@ -717,6 +717,7 @@ impl Driver {
                 host: true,
             });
         }
+        self.context.encryption.settled().await;
         let attached = self.context.dataplane.attach(&self.attachment(pod)).await;
         let attached = attached.map_err(|error| {
             let cause = std::error::Error::source(&error).map(|s| format!(": {s}"));

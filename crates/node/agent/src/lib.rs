@@ -30,6 +30,7 @@ mod context;
 mod csi;
 mod devices;
 mod driver;
+mod encryption;
 pub mod enrol;
 pub mod environment;
 mod gateway;

@@ -71,6 +71,16 @@ pub const OVERLAP_LOOK_PERIOD: Duration = Duration::from_secs(10);
 /// How often the node says that it lives until the server tells.
 pub const HEARTBEAT_DEFAULT: Duration = Duration::from_secs(5);
 
+/// How often the node compares its key and its host ports with what the cluster has. Other nodes
+/// reach a new host port after this time.
+pub const ANNOUNCE_PERIOD: Duration = Duration::from_secs(1);
+
+/// How long a server may take to store them: an election and a write.
+pub const ANNOUNCE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How often the age of that key is looked at. It lives for a month.
+pub const KEY_AGE_PERIOD: Duration = Duration::from_secs(3_600);
+
 /// How often runtimes are listed for truth: events only say when to look sooner.
 pub const RELIST_PERIOD: Duration = Duration::from_secs(30);
 

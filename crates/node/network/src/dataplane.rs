@@ -9,6 +9,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::encryption::Mesh;
 use crate::exposure::{BoundPort, ServiceChange};
 use crate::floating::Claims;
 use crate::upkeep::{Faults, Upkeep};
@@ -16,6 +17,7 @@ use async_trait::async_trait;
 use ipnet::Ipv4Net;
 use pontoon_api::name::PodUid;
 use pontoon_policy::Fact;
+use pontoon_policy::encryption::Announcement;
 use serde::{Deserialize, Serialize};
 
 /// A transport protocol that a service or a host port may carry.
@@ -408,6 +410,22 @@ pub trait Dataplane: Send + Sync + fmt::Debug + 'static {
     async fn connect_nodes(&self, nodes: Vec<RemoteNode>) -> Result<(), DataplaneError> {
         drop(nodes);
         Ok(())
+    }
+
+    /// Has all that pods exchange with other nodes encrypted, or with `None` ends that. It stays so
+    /// for the next process. A node that cannot encrypt cuts its pods off from other nodes, attaches
+    /// no new pod, and says so in [`Dataplane::faults`]. A data plane that routes nothing itself does
+    /// nothing.
+    ///
+    /// # Errors
+    /// What the kernel said. [`Dataplane::keep`] tries again.
+    async fn encrypt(&self, _mesh: Option<Mesh>) -> Result<(), DataplaneError> {
+        Ok(())
+    }
+
+    /// What the other nodes must know to encrypt for this one. `None` while it does not encrypt.
+    fn announcement(&self) -> Option<Announcement> {
+        None
     }
 
     /// The node's address as pods and services see it: `status.hostIP` and the endpoint of what

@@ -172,10 +172,12 @@ impl Interfaces {
 
 /// Whether it is named as the link of a pod or the tunnel of a node, of any cluster.
 pub(crate) fn is_ours(link: &str) -> bool {
-    [("p", 14), ("vx", 6)].into_iter().any(|(prefix, count)| {
-        let digits = link.strip_prefix(prefix).unwrap_or_default();
-        digits.len() == count && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
-    })
+    [("p", 14), ("vx", 6), ("wg", 6)]
+        .into_iter()
+        .any(|(prefix, count)| {
+            let digits = link.strip_prefix(prefix).unwrap_or_default();
+            digits.len() == count && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
+        })
 }
 
 fn is_routable(address: IpAddr) -> bool {

@@ -6,7 +6,8 @@
 //! for pods that share the machine's network, for a node without any, for hollow nodes, and for
 //! tests.
 //!
-//! The Linux implementation also makes the routes to the pods of other nodes.
+//! The Linux implementation also makes the routes to the pods of other nodes, and encrypts what
+//! takes them if the cluster wants that.
 //!
 //! This crate does not read the cluster's objects, start containers or answer DNS queries.
 //!
@@ -21,6 +22,7 @@
 
 pub mod conformance;
 pub mod dataplane;
+pub mod encryption;
 pub mod exposure;
 pub mod fake;
 pub mod floating;

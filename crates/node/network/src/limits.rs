@@ -84,6 +84,28 @@ pub const NOTICE_BYTES: usize = 32 << 10;
 /// Such datagrams that are read at once: many times what a socket holds.
 pub const NOTICES_COUNT: usize = 16_384;
 
+/// How long a node uses one key for WireGuard: 30 days. The keys of its sessions change every two
+/// minutes anyway.
+pub const KEY_LIFETIME_SECONDS: u64 = 30 * 86_400;
+
+/// How often an idle node sends to each other one. A NAT may forget a UDP flow after 30 s.
+pub const KEEPALIVE_SECONDS: u16 = 25;
+
+/// How long one endpoint of a silent peer is tried. WireGuard repeats a handshake every 5 s.
+pub const ENDPOINT_TRIAL: Duration = Duration::from_secs(8);
+
+/// How long a peer that was heard may be silent. An idle one makes a handshake every two minutes.
+pub const ENDPOINT_SILENCE: Duration = Duration::from_secs(180);
+
+/// WireGuard announces no change, so its peers are listed in one of so many rounds.
+pub const WIREGUARD_ROUNDS_COUNT: u64 = 3;
+
+/// Peers in one message to the kernel. An attribute holds 64 KiB, and a peer takes 150 bytes.
+pub const PEER_CHANGES_COUNT: usize = 256;
+
+/// Changes of routes in one message. The answers to all of them must fit into the socket's buffer.
+pub const ROUTE_CHANGES_COUNT: usize = 64;
+
 /// The step of the elections for floating addresses.
 pub const FLOAT_TICK: Duration = Duration::from_millis(100);
 

@@ -12,6 +12,7 @@
 //! - Chains of other programs that drop by default accept pods' packets by rules of ours
 //!   (`openings.rs`).
 //! - A pod sends only from its own address, and VXLAN takes packets only from nodes (`guard.rs`).
+//! - WireGuard takes the place of plain routes and VXLAN when the cluster wants it (`encryption.rs`).
 //! - All of it is wanted state: `keeper.rs` repairs what other programs change.
 //! - Names carry the instance. Two clusters on one machine need distinct pod and service networks.
 //!
@@ -19,7 +20,9 @@
 //! and the files it mounts all belong to those of the thread that called [`LinuxDataplane::start`].
 
 mod conntrack;
+mod encryption;
 mod filter;
+mod forwarding;
 mod guard;
 mod journal;
 mod keeper;
@@ -39,6 +42,7 @@ mod sysctls;
 mod table;
 mod trial;
 mod turns;
+mod wireguard;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -49,7 +53,9 @@ use std::time::Instant;
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use pontoon_api::name::PodUid;
+use pontoon_policy::encryption::Announcement;
 
+use self::encryption::{Encryption, Outcome};
 use self::filter::Filter;
 use self::guard::{Guard, Rules};
 use self::journal::{Journal, Part};
@@ -58,7 +64,7 @@ pub(crate) use self::names::hash;
 use self::names::{Names, TABLE_PREFIX};
 use self::netlink::{Netlink, Notices};
 use self::openings::{Firewall, Opened, Openings};
-use self::plumbing::{LOOPBACK, Plan, failed, refused, write_sysctl};
+use self::plumbing::{LOOPBACK, Plan, failed, refused};
 use self::programs::Nft;
 pub(crate) use self::programs::find as find_program;
 use self::remote::{Here, Remotes};
@@ -71,6 +77,7 @@ use crate::dataplane::{
     ServiceDelta, ServiceKey, ServiceRule, check_limits, within,
 };
 use crate::dataplane::{Enforced, PolicyDelta};
+use crate::encryption::Mesh;
 use crate::exposure::{BoundPort, ServiceChange};
 use crate::floating::{Announcer, Claims, Tenure};
 use crate::ledger::{Lease, Ledger};
@@ -122,6 +129,8 @@ pub struct LinuxDataplane {
     nft: Nft,
     openings: Openings,
     remotes: Mutex<Remotes>,
+    encryption: tokio::sync::Mutex<Encryption>,
+    outcome: Mutex<Outcome>,
     mtu: u32,
     opened: Mutex<BTreeMap<Firewall, Opened>>,
     /// The pods whose network was complete and is still wanted. Only theirs is repaired.
@@ -132,13 +141,8 @@ pub struct LinuxDataplane {
     faults: Mutex<Option<Faults>>,
 }
 
-/// How a file in the state directory remembers that forwarding was off before us, and in which
-/// kernel instance that was.
-const FORWARDING_MARK: &str = "forwarding-was-off";
 const LEDGER: &str = "addresses.json";
-const FORWARDING: &str = "/proc/sys/net/ipv4/ip_forward";
 const IPV6: &str = "/proc/sys/net/ipv6";
-const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 
 impl LinuxDataplane {
     /// Takes hold of the namespace it is called in: finds what an earlier process left, sweeps what
@@ -207,6 +211,8 @@ impl LinuxDataplane {
             nft,
             openings,
             remotes,
+            encryption: tokio::sync::Mutex::default(),
+            outcome: Mutex::default(),
             mtu,
             opened: Mutex::default(),
             built: Arc::default(),
@@ -222,6 +228,7 @@ impl LinuxDataplane {
         self.meet_others().await?;
         std::fs::create_dir_all(self.names.netns_dir())
             .map_err(|error| failed("make the state directory", error))?;
+        self.recall_encryption().await?;
         self.post_guard().await?;
         self.prepare_node()?;
         self.turn_forwarding_on()?;
@@ -229,6 +236,7 @@ impl LinuxDataplane {
         self.table.lock().await.prepare(host_ports).await?;
         // What fails from here on keeps nothing else from working. The keeper tries again and tells.
         let _ = keeper::keep_tracking();
+        let _ = self.keep_encryption().await;
         self.open(Firewall::Nftables).await;
         self.open(Firewall::Legacy).await;
         let (ledger, links) = (self.ledger.lock(), self.own_links()?);
@@ -279,6 +287,7 @@ impl LinuxDataplane {
         }
         let steps = vec![
             netlink::delete_link(&self.names.tunnel()),
+            netlink::delete_link(&self.names.wireguard()),
             netlink::delete_address(LOOPBACK, first_host(range)),
             netlink::delete_address(LOOPBACK, range.network()),
         ];
@@ -306,30 +315,6 @@ impl LinuxDataplane {
             self.node_end(),
         ));
         node.change(steps).map_err(refused)
-    }
-
-    /// Turns forwarding on and remembers it. What is remembered from before the machine was
-    /// restarted is forgotten: forwarding that is on since then is somebody else's, and stays on at
-    /// the end. Returns whether it was off.
-    fn turn_forwarding_on(&self) -> Result<bool, DataplaneError> {
-        let forwarding = std::fs::read_to_string(FORWARDING)
-            .map_err(|error| failed("read the forwarding setting", error))?;
-        let boot = std::fs::read_to_string(BOOT_ID)
-            .map_err(|error| failed("read the kernel's boot id", error))?;
-        let mark = self.config.state_dir.join(FORWARDING_MARK);
-        if forwarding.trim() == "0" {
-            // A full disk must not keep pods apart.
-            if let Err(error) = std::fs::write(mark, boot) {
-                tracing::warn!(%error, "forwarding cannot be noted as ours; it stays on at the end");
-            }
-            return write_sysctl(FORWARDING, "1").map(|()| true);
-        }
-        match std::fs::read_to_string(&mark) {
-            Ok(marked) if marked != boot => std::fs::remove_file(mark)
-                .map(|()| false)
-                .map_err(|error| failed("forget the forwarding setting", error)),
-            _ => Ok(false),
-        }
     }
 
     /// Removes links and namespaces of ours that no lease explains.
@@ -588,6 +573,10 @@ impl Dataplane for LinuxDataplane {
         let (lease, fresh, pods) = {
             let mut ledger = self.ledger.lock();
             let fresh = ledger.get(uid).is_none();
+            if let Some(detail) = self.outcome.lock().refusal().filter(|_| fresh) {
+                let operation = "attach the pod".to_owned();
+                return Err(DataplaneError::Kernel { operation, detail });
+            }
             ledger.lease(uid, &pod.namespace, &pod.name, &pod.host_ports)?;
             (
                 ledger.get(uid).cloned().expect("the lease was made above"),
@@ -767,6 +756,14 @@ impl Dataplane for LinuxDataplane {
         self.connect(nodes).await
     }
 
+    async fn encrypt(&self, mesh: Option<Mesh>) -> Result<(), DataplaneError> {
+        self.want_encryption(mesh).await
+    }
+
+    fn announcement(&self) -> Option<Announcement> {
+        self.own_announcement()
+    }
+
     async fn lead_dns_to(&self, port: u16) -> Result<(), DataplaneError> {
         self.table.lock().await.lead_dns_to(port).await
     }
@@ -782,7 +779,15 @@ impl Dataplane for LinuxDataplane {
     }
 
     fn faults(&self) -> Option<Faults> {
-        self.faults.lock().clone()
+        let (faults, outcome) = (self.faults.lock().clone(), self.outcome.lock().clone());
+        match outcome {
+            // Unlike a failed repair, this is certain at once.
+            Outcome::NoWireGuard => Some(Faults {
+                unavailable: outcome.refusal(),
+                ..faults.unwrap_or_default()
+            }),
+            _ => faults,
+        }
     }
 
     async fn tend(&self) {
@@ -807,6 +812,7 @@ impl Dataplane for LinuxDataplane {
             .lock()
             .change(vec![netlink::delete_group(self.names.link_group())])
             .map_err(refused)?;
+        self.forget_encryption().await?;
         for file in self.own_namespaces()? {
             plumbing::unname(&file)?;
         }
@@ -822,25 +828,5 @@ impl Dataplane for LinuxDataplane {
             .map_err(refused)?;
         self.ledger.lock().clear()?;
         self.restore_forwarding(&rules).await
-    }
-}
-
-impl LinuxDataplane {
-    /// Turns forwarding off again if we turned it on and no other instance on this machine relies
-    /// on it.
-    async fn restore_forwarding(&self, table: &Table) -> Result<(), DataplaneError> {
-        let mark = self.config.state_dir.join(FORWARDING_MARK);
-        if !mark.exists() {
-            return Ok(());
-        }
-        let others = table
-            .all()
-            .await?
-            .iter()
-            .any(|name| name.starts_with(TABLE_PREFIX));
-        if !others {
-            write_sysctl(FORWARDING, "0")?;
-        }
-        std::fs::remove_file(mark).map_err(|error| failed("forget the forwarding setting", error))
     }
 }

@@ -16,6 +16,8 @@ pub enum Route {
     Plain,
     /// No route leads to that node.
     Missing,
+    /// Through WireGuard.
+    Encrypted,
 }
 
 /// Sends ICMP echo requests. The other node's kernel answers them, so an answer does not depend on

@@ -7,12 +7,16 @@
 
 #[path = "linux/bandwidth.rs"]
 mod bandwidth;
+#[path = "linux/encryption.rs"]
+mod encryption;
 #[path = "linux/foreign.rs"]
 mod foreign;
 #[path = "linux/guard.rs"]
 mod guard;
 #[path = "linux/isolation.rs"]
 mod isolation;
+#[path = "linux/machine.rs"]
+mod machine;
 #[path = "linux/nodes.rs"]
 mod nodes;
 #[path = "linux/openings.rs"]

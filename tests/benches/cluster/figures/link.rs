@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 /// The share of the link's throughput that pods are to get.
-const AIM: f64 = 0.95;
+pub(super) const AIM: f64 = 0.95;
 
 const POLICY: &str = "
 apiVersion: networking.k8s.io/v1
@@ -25,19 +25,10 @@ spec:
 ";
 
 /// A network namespace, and an address in it.
-struct Host(PathBuf, IpAddr);
+pub(super) struct Host(pub(super) PathBuf, pub(super) IpAddr);
 
 pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    ensure!(nix::unistd::Uid::effective().is_root(), "it needs root");
-    let (mut servers, other) = (Servers::new(), NetworkNamespace::new());
-    servers.namespace().run(
-        "ip",
-        &format!(
-            "link add uplink type veth peer name uplink netns {}",
-            other.path().display()
-        ),
-    );
-    let hosts = [shape(servers.namespace(), 1), shape(&other, 2)];
+    let (mut servers, other, hosts) = linked()?;
     let bare = between("bare link of 1 Gbit/s", &hosts, None, effort, report)?;
     let aim = Some(bare * AIM);
     // As a cloud does that knows only the addresses of its machines.
@@ -73,6 +64,21 @@ pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     .map(drop)
 }
 
+/// The machine of the servers and another one, with a link of 1 Gbit/s between them.
+pub(super) fn linked() -> Result<(Servers, NetworkNamespace, [Host; 2])> {
+    ensure!(nix::unistd::Uid::effective().is_root(), "it needs root");
+    let (servers, other) = (Servers::new(), NetworkNamespace::new());
+    servers.namespace().run(
+        "ip",
+        &format!(
+            "link add uplink type veth peer name uplink netns {}",
+            other.path().display()
+        ),
+    );
+    let hosts = [shape(servers.namespace(), 1), shape(&other, 2)];
+    Ok((servers, other, hosts))
+}
+
 fn shape(machine: &NetworkNamespace, number: u8) -> Host {
     let address = IpAddr::from([192, 168, 77, number]);
     machine.run("ip", &format!("address add {address}/24 dev uplink"));
@@ -92,14 +98,14 @@ fn apply(servers: &Servers, manifest: &str) -> Result<()> {
     Ok(())
 }
 
-fn shows(machine: &NetworkNamespace, program: &str, words: &str, expected: &str) {
+pub(super) fn shows(machine: &NetworkNamespace, program: &str, words: &str, expected: &str) {
     pontoon_tests::eventually_within(Duration::from_secs(90), expected, || {
         let shown = machine.run(program, words);
         shown.contains(expected).then_some(()).ok_or(shown)
     });
 }
 
-fn node_with_pod(
+pub(super) fn node_with_pod(
     servers: &Servers,
     machine: &NetworkNamespace,
     name: &str,
@@ -132,7 +138,7 @@ fn node_with_pod(
 }
 
 /// Returns the throughput.
-fn between(
+pub(super) fn between(
     name: &str,
     places: &[Host; 2],
     aim: Option<f64>,

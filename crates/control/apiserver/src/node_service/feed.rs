@@ -23,6 +23,7 @@ pub(super) struct Wishes {
     pub(super) routes: bool,
     /// It fills the tokens of service accounts into volumes.
     pub(super) tokens: bool,
+    pub(super) encryption: super::encryption::Standing,
 }
 
 /// What a session has told its agent, as far as the next message depends on it.
@@ -160,6 +161,9 @@ impl NodeFeed {
 
     fn assign(&mut self, view: &View, pod: &Object, trace: &str) -> Option<wire::Down> {
         let mut value = pod.value().ok()?;
+        if self.wishes.encryption.withholds(&value) {
+            return None;
+        }
         let mut keys = references::of(&value);
         let volumes: Vec<Key> = keys
             .iter()

@@ -41,7 +41,7 @@ pub(super) fn changed(change: &Change, own: &str) -> Option<wire::NodeRoutes> {
 }
 
 /// A node's route; `None` until it has both an address and a range for its pods.
-fn of(node: &Object) -> Option<wire::NodeRoute> {
+pub(super) fn of(node: &Object) -> Option<wire::NodeRoute> {
     let value = node.value().ok()?;
     let addresses = value["status"]["addresses"].as_array()?;
     let mut internal = addresses

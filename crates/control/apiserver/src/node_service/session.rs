@@ -1,5 +1,6 @@
 //! One agent's session, from Hello to its end.
 
+use super::encryption::Standing;
 use super::feed::{NodeFeed, Wishes};
 use super::topics::Topics;
 use super::{Handle, Inner, NodeService, down};
@@ -32,6 +33,7 @@ struct Told {
 
 /// What it has said last.
 struct Said {
+    encryption: Standing,
     conditions: Bytes,
     settled: watch::Sender<u64>,
 }
@@ -75,7 +77,7 @@ impl Nodes for NodeService {
                 hello.node_name
             )));
         }
-        let sent: Value = serde_json::from_slice(&hello.node).map_err(|error| {
+        let mut sent: Value = serde_json::from_slice(&hello.node).map_err(|error| {
             Status::invalid_argument(format!("Hello's Node cannot be read: {error}"))
         })?;
         if *self.inner.cut_off.borrow() {
@@ -83,6 +85,8 @@ impl Nodes for NodeService {
                 "this server does not reach the cluster's leader",
             ));
         }
+        let encryption = Standing::of(&self.inner.verbs.replica.view(), &hello.topics);
+        encryption.correct(sent.pointer_mut("/status/conditions"));
         let pod_cidr = self.inner.register(&node, source, &sent).await?;
         let (sender, receiver) = mpsc::channel(SESSION_MESSAGES);
         let welcome = self.inner.welcome(pod_cidr);
@@ -96,6 +100,7 @@ impl Nodes for NodeService {
             wishes: Wishes {
                 routes: hello.routes,
                 tokens: hello.tokens,
+                encryption,
             },
             settles: hello.settles,
             topics: Topics::new(&node, hello.topics),
@@ -175,6 +180,7 @@ impl Inner {
             settled: told.settles.then_some(receiver),
         };
         let mut said = Said {
+            encryption: told.wishes.encryption,
             conditions: told.conditions,
             settled,
         };
@@ -243,7 +249,7 @@ impl Inner {
                 // Without any nothing changed for the agent; but who took the node for silent is
                 // told that it is not.
                 if !heartbeat.conditions.is_empty() {
-                    said.conditions = heartbeat.conditions;
+                    said.conditions = said.encryption.corrected(heartbeat.conditions);
                 }
                 self.conditions(node, &said.conditions).await?;
             }
@@ -293,6 +299,10 @@ impl Inner {
             Ok(watch) => watch,
             Err(error) => return Status::unavailable(error.to_string()),
         };
+        let switched = || Status::aborted("encryption between nodes was switched");
+        if wishes.encryption.is_outdated(&view) {
+            return switched();
+        }
         let mut feed = NodeFeed::new(node, wishes);
         let mut messages = topics.present(&view);
         messages.extend(feed.present(&view));
@@ -318,6 +328,9 @@ impl Inner {
                 Err(error) => return Status::out_of_range(error.to_string()),
             };
             let view = self.verbs.replica.view();
+            if wishes.encryption.is_outdated(&view) {
+                return switched();
+            }
             messages.extend(topics.changes(&view, &sets));
             for set in sets {
                 messages.extend(feed.changes(&view, &set));

@@ -138,7 +138,7 @@ impl Peers {
             let is_known = peers.iter().all(|peer| peer.pods_have_answered);
             return is_known.then(|| seen(false, "PodNetworksAnswer", message));
         };
-        let (reason, explanation) = cause.words(own, &peer.node);
+        let (reason, explanation) = cause.words(own, &peer.node, prober.route(&peer.node));
         let all = names(causes.iter().map(|(peer, _)| *peer));
         let message = format!("Node {own} does not reach the pod network of {all}. {explanation}");
         Some(seen(true, reason, message))
@@ -156,15 +156,19 @@ enum Cause {
 }
 
 impl Cause {
-    fn words(self, own: &str, node: &RemoteNode) -> (&'static str, String) {
+    fn words(self, own: &str, node: &RemoteNode, route: Route) -> (&'static str, String) {
+        let (tunnel, port) = match route {
+            Route::Encrypted => ("WireGuard", pontoon_policy::encryption::PORT),
+            _ => ("VXLAN", 4_789),
+        };
         let (name, address, pods) = (&node.name, node.address, node.pods);
         match self {
             Self::Tunnel => (
                 "TunnelBlocked",
                 format!(
-                    "The machine of {name} answers at {address}, but not through VXLAN: a firewall \
-                     probably drops UDP port 4789, or its agent has not set the network up. \
-                     Next: allow UDP port 4789 between {own} and {name}, in both directions"
+                    "The machine of {name} answers at {address}, but not through {tunnel}: a firewall \
+                     probably drops UDP port {port}, or its agent has not set the network up. \
+                     Next: allow UDP port {port} between {own} and {name}, in both directions"
                 ),
             ),
             Self::Link => (
@@ -188,7 +192,7 @@ impl Cause {
                 format!(
                     "The machine of {name} has never answered at {address} either: it is off, or a \
                      firewall is between them. \
-                     Next: allow ICMP echo and UDP port 4789 between {own} and {name}"
+                     Next: allow ICMP echo and UDP port {port} between {own} and {name}"
                 ),
             ),
             Self::Silent => (
@@ -222,7 +226,7 @@ impl Peer {
             return Cause::Silent;
         }
         match prober.route(&self.node) {
-            Route::Tunnel => Cause::Tunnel,
+            Route::Tunnel | Route::Encrypted => Cause::Tunnel,
             Route::Plain => Cause::Link,
             _ => Cause::NoRoute,
         }

@@ -3,8 +3,10 @@
 //! It is small, so each change replaces all of it in one transaction.
 
 mod rules;
+mod sealed;
 
 pub(super) use self::rules::Rules;
+pub(super) use self::sealed::{ENCRYPT_MARK, Sealed};
 use super::journal::Changed;
 use super::programs::Nft;
 use crate::dataplane::DataplaneError;

@@ -14,7 +14,9 @@ use super::netlink::Notices;
 use super::openings::{Firewall, Opened};
 use super::sysctls::Sysctl;
 use crate::dataplane::DataplaneError;
-use crate::limits::{FAILED_ROUNDS_COUNT, LEGACY_ROUNDS_COUNT, UNTOLD_REPAIRS_COUNT};
+use crate::limits::{
+    FAILED_ROUNDS_COUNT, LEGACY_ROUNDS_COUNT, UNTOLD_REPAIRS_COUNT, WIREGUARD_ROUNDS_COUNT,
+};
 use crate::metrics;
 use crate::upkeep::{Faults, Upkeep};
 use std::collections::BTreeMap;
@@ -47,12 +49,14 @@ enum Area {
     Forwarding,
     Addresses,
     Guard,
+    Encryption,
     Policies,
     Services,
     Survey,
     Pods,
     Routes,
     Tracking,
+    Keys,
     Detours,
     Firewall(Firewall),
 }
@@ -71,6 +75,8 @@ impl Area {
             Self::Forwarding => "Forwarding",
             Self::Addresses => "The node's address for pods and services",
             Self::Guard => "The table that checks the sources of packets",
+            Self::Encryption => "Encryption between nodes",
+            Self::Keys => "The file with the node's key",
             Self::Policies => "The table of network policies",
             Self::Services => "The table of service rules",
             Self::Survey => "The machine's network",
@@ -165,7 +171,9 @@ impl LinuxDataplane {
             depth
         };
         keeper.note(Area::Forwarding, self.keep_forwarding());
-        self.keep_links(keeper, depth).await;
+        let is_announced = keeper.notices.take() || depth == Depth::Full;
+        self.keep_wireguard(keeper, is_announced).await;
+        self.keep_links(keeper, is_announced).await;
         let firewalls = self.keep_tables(keeper, depth).await;
         keeper.note(Area::Tracking, keep_tracking());
         // Legacy iptables announces nothing.
@@ -199,6 +207,16 @@ impl LinuxDataplane {
         let opened = self.openings.ensure(firewall, &self.nft).await;
         self.opened.lock().insert(firewall, opened.clone());
         opened
+    }
+
+    async fn keep_wireguard(&self, keeper: &mut Keeper, is_announced: bool) {
+        let is_failing = keeper.failed_rounds(Area::Encryption) > 0;
+        if is_announced || is_failing || keeper.rounds.is_multiple_of(WIREGUARD_ROUNDS_COUNT) {
+            let sentence = "The WireGuard interface, its peers or its routes were changed or removed. They are set again.";
+            let told = |repaired: bool| Vec::from_iter(repaired.then(|| sentence.to_owned()));
+            keeper.note(Area::Encryption, self.keep_encryption().await.map(told));
+            keeper.note(Area::Keys, self.keep_keys().await.map(|()| Vec::new()));
+        }
     }
 
     fn keep_forwarding(&self) -> Repaired {

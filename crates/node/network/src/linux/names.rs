@@ -72,6 +72,16 @@ impl Names {
         self.link_prefix.replacen('p', "vx", 1)
     }
 
+    /// The interface that does so while the cluster encrypts.
+    pub(super) fn wireguard(&self) -> String {
+        self.link_prefix.replacen('p', "wg", 1)
+    }
+
+    /// The routing table that leads to it. Its number is far from those that people choose.
+    pub(super) fn route_table(&self) -> u32 {
+        0x7000_0000 | (self.link_group() & 0xff_ffff)
+    }
+
     /// The directory of the files that name pods' namespaces.
     pub(super) fn netns_dir(&self) -> &Path {
         &self.netns_dir

@@ -5,6 +5,7 @@
 //! [`super::plumbing`]), so an event loop would only get in the way: a batch of requests is written
 //! with one system call and answered within microseconds.
 
+mod diversion;
 mod leases;
 mod remote;
 mod routes;
@@ -16,8 +17,8 @@ use std::net::Ipv4Addr;
 use std::os::fd::{AsRawFd, BorrowedFd};
 
 use rtnetlink::packet_core::{
-    NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL, NLM_F_REPLACE, NLM_F_REQUEST, NetlinkMessage,
-    NetlinkPayload,
+    NLM_F_ACK, NLM_F_CREATE, NLM_F_DUMP, NLM_F_EXCL, NLM_F_REPLACE, NLM_F_REQUEST,
+    NetlinkDeserializable, NetlinkMessage, NetlinkPayload,
 };
 use rtnetlink::packet_route::address::AddressMessage;
 use rtnetlink::packet_route::link::{InfoData, InfoVeth, LinkAttribute, LinkMessage, State};
@@ -34,6 +35,7 @@ use rtnetlink::{
 
 use ipnet::Ipv4Net;
 
+pub(crate) use diversion::{Diversion, MAIN_TABLE, add_wireguard, start_wireguard};
 pub(crate) use leases::{Assigned, end_lease, lease_address};
 pub(crate) use remote::{
     NodeRoute, Vxlan, Way, add_node_route, add_tunnel, add_vxlan, delete_node_route, delete_tunnel,
@@ -226,20 +228,27 @@ impl Netlink {
     }
 
     fn receive(&self) -> io::Result<Vec<NetlinkMessage<RouteNetlinkMessage>>> {
-        let (bytes, _) = self.socket.recv_from_full()?;
-        let mut messages = Vec::new();
-        let mut rest = bytes.as_slice();
-        while !rest.is_empty() {
-            let message = NetlinkMessage::deserialize(rest)
-                .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))?;
-            // Messages are aligned to four bytes; the length in the header counts at least the
-            // header itself.
-            let length = (message.header.length as usize).max(16).next_multiple_of(4);
-            rest = rest.get(length..).unwrap_or_default();
-            messages.push(message);
-        }
-        Ok(messages)
+        receive(&self.socket)
     }
+}
+
+/// The messages of the next datagram.
+pub(super) fn receive<M: NetlinkDeserializable>(
+    socket: &Socket,
+) -> io::Result<Vec<NetlinkMessage<M>>> {
+    let (bytes, _) = socket.recv_from_full()?;
+    let mut messages = Vec::new();
+    let mut rest = bytes.as_slice();
+    while !rest.is_empty() {
+        let message = NetlinkMessage::deserialize(rest)
+            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))?;
+        // Messages are aligned to four bytes; the length in the header counts at least the
+        // header itself.
+        let length = (message.header.length as usize).max(16).next_multiple_of(4);
+        rest = rest.get(length..).unwrap_or_default();
+        messages.push(message);
+    }
+    Ok(messages)
 }
 
 fn append(bytes: &mut Vec<u8>, message: RouteNetlinkMessage, flags: u16, sequence: u32) {

@@ -1,6 +1,7 @@
 //! Accept rules for pods in the chains of other programs that drop by default: Docker's, a
 //! firewall's. They admit what is forwarded from and to pods, what pods send to the node's name
-//! server, and what the node sends to pods. The node's other ports stay as the firewall has them.
+//! server, and what the node sends to pods. While the cluster encrypts, they admit WireGuard.
+//! The node's other ports stay as the firewall has them.
 //!
 //! A base chain of ours cannot overrule another one: a packet has to be accepted by each. So the
 //! rules go where the dropping is done, first in the chain; with Docker into `DOCKER-USER`, which
@@ -16,6 +17,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;
 use std::slice;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::Value;
 
@@ -24,6 +26,7 @@ use super::names::TABLE_PREFIX;
 use super::programs::Nft;
 use crate::dataplane::DataplaneError;
 use ipnet::Ipv4Net;
+use pontoon_policy::encryption::PORT;
 
 mod drops;
 mod firewalld;
@@ -67,6 +70,10 @@ enum Pass {
     /// Our own table refuses all ports but 53 at that address. The rule names none, because older
     /// versions of `iptables` cannot list a table that has such a rule.
     Dns,
+    /// These name a port, so they are left out of the table that `iptables` keeps in nftables. Two
+    /// nodes that both send pass such a firewall as a connection that it knows.
+    ToWireGuard,
+    FromWireGuard,
 }
 
 /// The chains where rules of ours are or belong.
@@ -92,6 +99,7 @@ pub(super) struct Openings {
     instance: String,
     pods: Ipv4Net,
     dns: Ipv4Addr,
+    has_wireguard: AtomicBool,
 }
 
 /// One rule more or less in a chain.
@@ -110,7 +118,13 @@ impl Openings {
             instance,
             pods,
             dns,
+            has_wireguard: AtomicBool::new(false),
         }
+    }
+
+    /// Says whether the next [`Openings::ensure`] opens the port of WireGuard or closes it.
+    pub(super) fn admit_wireguard(&self, is_wanted: bool) {
+        self.has_wireguard.store(is_wanted, Ordering::Relaxed);
     }
 
     /// Sees to it that every chain which drops by default accepts pods' packets. Does nothing where
@@ -243,11 +257,18 @@ impl Openings {
             Pass::FromPods => (Some(self.pods), None),
             Pass::ToPods => (None, Some(self.pods)),
             Pass::Dns => (Some(self.pods), Some(self.dns.into())),
+            Pass::ToWireGuard | Pass::FromWireGuard => (None, None),
         }
     }
 
     /// The same in a program's words, with a space at the end.
     fn matches(&self, pass: Pass, (source, destination): (&str, &str)) -> String {
+        let port = if source == "-s" { "-p udp --" } else { "udp " };
+        match pass {
+            Pass::ToWireGuard => return format!("{port}dport {PORT} "),
+            Pass::FromWireGuard => return format!("{port}sport {PORT} "),
+            Pass::FromPods | Pass::ToPods | Pass::Dns => {}
+        }
         let (from, to) = self.ends(pass);
         let word = |(name, network): (&str, Option<Ipv4Net>)| Some(format!("{name} {} ", network?));
         [(source, from), (destination, to)]
@@ -265,8 +286,11 @@ impl Openings {
     /// `wanted`.
     fn steps<'a>(&self, gate: &'a Gate, wanted: bool) -> Vec<Step<'a>> {
         let own = format!("{} ", self.instance);
+        let has_wireguard = self.has_wireguard.load(Ordering::Relaxed);
         let mut missing = match gate.hook {
             _ if !wanted => Vec::new(),
+            Hook::Input if has_wireguard => vec![Pass::Dns, Pass::ToWireGuard],
+            Hook::Output if has_wireguard => vec![Pass::ToPods, Pass::FromWireGuard],
             Hook::Forward => vec![Pass::FromPods, Pass::ToPods],
             Hook::Input => vec![Pass::Dns],
             Hook::Output => vec![Pass::ToPods],
@@ -294,6 +318,11 @@ impl Openings {
             for step in self.steps(gate, targets.contains(chain)) {
                 let written = match step {
                     Step::Delete(handle) => writeln!(script, "delete rule {chain} handle {handle}"),
+                    Step::Accept(Pass::ToWireGuard | Pass::FromWireGuard)
+                        if chain.starts_with("ip filter ") =>
+                    {
+                        Ok(())
+                    }
                     Step::Accept(pass) => writeln!(
                         script,
                         "insert rule {chain} {}counter accept comment \"{}\"",

@@ -1,5 +1,6 @@
 //! What the data plane does when it learns of other nodes, and while it knows them.
 
+use super::guard::Rules;
 use super::netlink::Survey;
 use super::plumbing::failed;
 use super::{LinuxDataplane, mtu, remote, trial};
@@ -15,8 +16,12 @@ impl LinuxDataplane {
         let tunnel = survey.links.get(&self.names.tunnel()).map(|it| it.index);
         let entered = survey.tunnels.iter().filter(|it| Some(it.0) == tunnel);
         let nodes = entered.map(|(_, node)| *node).collect();
-        let mut guard = self.guard.lock().await;
-        guard.change(|rules| rules.nodes = nodes).await
+        let encryption = self.encryption.lock().await;
+        let first = |rules: &mut Rules| {
+            rules.nodes = nodes;
+            encryption.seal(rules);
+        };
+        self.guard.lock().await.change(first).await
     }
 
     /// See [`crate::dataplane::Dataplane::connect_nodes`].

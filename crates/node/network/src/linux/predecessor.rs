@@ -18,7 +18,9 @@ pub(super) fn refuse(
     has_table: bool,
 ) -> Result<(), DataplaneError> {
     let survey = Survey::take().map_err(|error| failed("list links and routes", error))?;
-    let is_own = |link: &str| link.starts_with(names.link_prefix()) || link == names.tunnel();
+    let is_own = |link: &str| {
+        link.starts_with(names.link_prefix()) || link == names.tunnel() || link == names.wireguard()
+    };
     let leads_to_pod = |index: u32| {
         let mut routes = survey.routes.iter();
         routes.any(|(link, to)| *link == index && config.pods.contains(to))

@@ -1,10 +1,11 @@
 //! [`Prober`] over one raw socket that stays open. An answer counts whenever it is read, so an agent
 //! that is short of CPU loses none.
 
+use super::LinuxDataplane;
+use super::forwarding::FORWARDING;
 use super::netlink::Netlink;
 use super::remote::Here;
 use super::trial::{answer, request};
-use super::{FORWARDING, LinuxDataplane};
 use crate::dataplane::RemoteNode;
 use crate::limits::PROBE_PACKETS_COUNT;
 use crate::probing::{Prober, Route, pod_side};
@@ -60,7 +61,14 @@ impl Prober for Echoes {
     }
 
     fn route(&self, node: &RemoteNode) -> Route {
-        let way = self.netlink.lock().way_to(pod_side(node));
+        let mut netlink = self.netlink.lock();
+        let way = netlink.way_to(pod_side(node));
+        // The pods of a node without a key lie in a black hole.
+        if let Ok(index) = netlink.link_index(&self.here.names.wireguard())
+            && way.as_ref().ok().is_none_or(|way| way.index == index)
+        {
+            return Route::Encrypted;
+        }
         match way.ok().and_then(|way| way.gateway) {
             Some(gateway) if gateway == node.pods.network() => Route::Tunnel,
             Some(gateway) if gateway == node.address => Route::Plain,

@@ -51,6 +51,10 @@ pub(super) struct Remotes {
     here: Here,
     netlink: Arc<Mutex<Netlink>>,
     nodes: Vec<RemoteNode>,
+    /// What [`Remotes::set`] was given last.
+    named: Vec<RemoteNode>,
+    /// WireGuard has the routes. `nodes` are then its peers, and only their MTU is looked after.
+    is_suspended: bool,
     /// The place in `nodes` at which the next check of MTUs begins.
     next_measured: usize,
     /// Why the last call of [`Remotes::set`] failed.
@@ -84,6 +88,8 @@ impl Remotes {
             here,
             netlink,
             nodes: Vec::new(),
+            named: Vec::new(),
+            is_suspended: false,
             next_measured: 0,
             refusal: None,
         }
@@ -91,9 +97,25 @@ impl Remotes {
 
     /// Has exactly these nodes' pods reached. A node that is reached already keeps its way.
     pub(super) fn set(&mut self, nodes: Vec<RemoteNode>) -> Result<(), DataplaneError> {
+        self.named.clone_from(&nodes);
+        if self.is_suspended {
+            return Ok(());
+        }
         let result = self.connect(nodes);
         self.refusal = result.as_ref().err().map(ToString::to_string);
         result
+    }
+
+    /// Leaves the routes to WireGuard, which has these peers.
+    pub(super) fn suspend(&mut self, peers: Vec<RemoteNode>) {
+        (self.is_suspended, self.nodes, self.refusal) = (true, peers, None);
+    }
+
+    /// Makes the routes in the clear again. The keeper repeats what fails of that.
+    pub(super) fn resume(&mut self) -> Result<(), DataplaneError> {
+        let named = self.named.iter().filter(|node| self.here.reaches(node));
+        (self.is_suspended, self.nodes) = (false, named.cloned().collect());
+        self.repair()
     }
 
     pub(super) fn refusal(&self) -> Option<&str> {
@@ -102,7 +124,8 @@ impl Remotes {
 
     /// Whether the kernel has all that leads to the nodes.
     pub(super) fn is_whole(&self, survey: &Survey) -> Result<bool, DataplaneError> {
-        let Some(address) = self.here.address.filter(|_| !self.nodes.is_empty()) else {
+        let has_routes = !self.is_suspended && !self.nodes.is_empty();
+        let Some(address) = self.here.address.filter(|_| has_routes) else {
             return Ok(self.refusal.is_none());
         };
         let name = self.here.names.tunnel();
@@ -200,7 +223,7 @@ impl Remotes {
         let source = self.here.pods.network();
         let mut near = Vec::new();
         let mut steps = Vec::new();
-        for node in &self.nodes {
+        for node in self.nodes.iter().filter(|_| !self.is_suspended) {
             // Without a way to the node there is none to its pods.
             let Ok(way) = self.netlink.lock().way_to(node.address) else {
                 continue;
@@ -225,6 +248,9 @@ impl Remotes {
         near: &[Near],
         answered: &BTreeSet<Ipv4Addr>,
     ) -> Result<BTreeSet<Ipv4Addr>, DataplaneError> {
+        if self.is_suspended {
+            return Ok(BTreeSet::new());
+        }
         let present = self.routes()?;
         let tunnel = self.tunnel_index()?;
         let mut steps = Vec::new();
@@ -395,7 +421,7 @@ fn tunnel_mtu(uplink: Option<&Link>) -> u32 {
 }
 
 /// A node may send through the tunnel while the plain way is used in the other direction.
-fn tunnel_settings(name: &str) -> [Sysctl; 2] {
+pub(super) fn tunnel_settings(name: &str) -> [Sysctl; 2] {
     [Sysctl::loose_paths(name), Sysctl::forwarding(name)]
 }
 

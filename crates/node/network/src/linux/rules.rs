@@ -25,7 +25,7 @@ const MASQUERADE_MARK: &str = "0x00100000";
 
 /// The bit of the mark on the gateway's connections to pods. They come from the last address of the
 /// node's pod network, by which network policies know them.
-const GATEWAY_MARK: &str = "0x00800000";
+pub(super) const GATEWAY_MARK: &str = "0x00800000";
 
 /// The networks that base rules speak of.
 #[derive(Debug, Clone)]

@@ -23,7 +23,7 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// Runs `body` in a copy of this test binary that `unshare` has put into fresh namespaces. `name`
 /// is the test's own path.
 pub fn isolated<F: Future<Output = ()>>(name: &str, body: impl FnOnce(PathBuf) -> F) {
-    let name = name.strip_prefix("linux::").unwrap_or(name);
+    let name = name.split_once("::").map_or(name, |(_program, name)| name);
     if std::env::var_os(INSIDE).is_some() {
         let dir = tempfile::tempdir().unwrap();
         let runtime = tokio::runtime::Builder::new_current_thread()

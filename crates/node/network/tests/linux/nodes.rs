@@ -1,115 +1,12 @@
 //! Pods of several nodes that share a link. Each node is a thread in a network namespace of its
 //! own.
 
-use super::isolation::{
-    attach, call, config, greeting, inside, isolated, output_of, serve_tcp, serve_udp, test_name,
-    udp_to,
-};
-use nix::sched::{CloneFlags, unshare};
-use pontoon_network::dataplane::{Attached, Dataplane, RemoteNode};
-use pontoon_network::linux::{Config, LinuxDataplane};
+use super::isolation::{call, greeting, inside, isolated, serve_tcp, serve_udp, test_name, udp_to};
+pub use super::machine::{Node, ip};
+use pontoon_network::dataplane::{Attached, Dataplane};
 use std::io::{Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
-use std::path::Path;
-use std::sync::mpsc;
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::time::Duration;
-use tokio::runtime::Runtime;
-
-type Work = Box<dyn FnOnce(&Runtime, &LinuxDataplane) + Send>;
-
-/// A node whose work is done in its own thread.
-pub struct Node {
-    number: u8,
-    work: mpsc::Sender<Work>,
-}
-
-pub fn ip(words: &str) {
-    output_of("ip", &words.split(' ').collect::<Vec<_>>());
-}
-
-impl Node {
-    /// Makes a node at 192.168.77.`number` with the pods 10.244.`number`.0/24, on the bridge of the
-    /// calling thread's namespace.
-    pub fn start(number: u8, state_dir: &Path) -> Self {
-        let (ready, is_ready) = mpsc::channel();
-        let (linked, is_linked) = mpsc::channel::<()>();
-        let (work, todo) = mpsc::channel::<Work>();
-        let state_dir = state_dir.join(number.to_string());
-        std::thread::spawn(move || {
-            unshare(CloneFlags::CLONE_NEWNET).unwrap();
-            ready.send(nix::unistd::gettid()).unwrap();
-            is_linked.recv().unwrap();
-            ip("link set lo up");
-            ip(&format!("address add 192.168.77.{number}/24 dev uplink"));
-            ip("link set uplink up");
-            let runtime = tokio::runtime::Builder::new_current_thread()
-                .enable_all()
-                .build()
-                .unwrap();
-            let config = Config {
-                instance: format!("node{number}"),
-                pods: format!("10.244.{number}.0/24").parse().unwrap(),
-                node_address: Some(Ipv4Addr::new(192, 168, 77, number)),
-                mtu: None,
-                ..config(&state_dir)
-            };
-            let plane = runtime.block_on(LinuxDataplane::start(config)).unwrap();
-            for work in todo {
-                work(&runtime, &plane);
-            }
-        });
-        let thread = is_ready.recv().unwrap();
-        ip(&format!(
-            "link add port{number} type veth peer name uplink netns {thread}"
-        ));
-        ip(&format!("link set port{number} master switch up"));
-        linked.send(()).unwrap();
-        Self { number, work }
-    }
-
-    pub fn on<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&Runtime, &LinuxDataplane) -> T + Send + 'static,
-    ) -> T {
-        let (answer, answered) = mpsc::channel();
-        let work: Work = Box::new(move |runtime, plane| {
-            let _ = answer.send(work(runtime, plane));
-        });
-        self.work.send(work).unwrap();
-        answered.recv().unwrap()
-    }
-
-    pub fn pod(&self, name: &'static str) -> Attached {
-        self.on(move |runtime, plane| runtime.block_on(attach(plane, name)))
-    }
-
-    pub fn connect(&self, others: &[u8]) {
-        let remote = |number: &u8| RemoteNode {
-            name: format!("node{number}"),
-            address: Ipv4Addr::new(192, 168, 77, *number),
-            pods: format!("10.244.{number}.0/24").parse().unwrap(),
-        };
-        let nodes = others.iter().map(remote).collect();
-        self.on(|runtime, plane| runtime.block_on(plane.connect_nodes(nodes)))
-            .unwrap();
-    }
-
-    pub fn tend(&self) {
-        self.on(|runtime, plane| runtime.block_on(plane.tend()));
-    }
-
-    pub fn run(&self, program: &'static str, words: &'static str) -> String {
-        self.on(move |_, _| output_of(program, &words.split(' ').collect::<Vec<_>>()))
-    }
-
-    /// The interface by which a packet to an address leaves the node.
-    pub fn way_to(&self, address: &'static str) -> String {
-        let route = self.on(move |_, _| output_of("ip", &["-o", "route", "get", address]));
-        let words: Vec<&str> = route.split_whitespace().collect();
-        let at = words.iter().position(|word| *word == "dev").unwrap();
-        words[at + 1].to_owned()
-    }
-}
 
 fn is_open(stream: &mut TcpStream) -> bool {
     let mut echo = [0; 1];

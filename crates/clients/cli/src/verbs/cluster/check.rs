@@ -3,6 +3,7 @@
 mod admission;
 mod authorities;
 mod backups;
+mod encryption;
 mod firewall;
 mod machine;
 mod members;

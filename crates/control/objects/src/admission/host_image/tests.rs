@@ -457,6 +457,29 @@ fn a_cluster_without_the_default_is_open_until_it_gets_one_and_then_cannot_lose_
 }
 
 #[test]
+fn only_an_administrator_switches_encryption_and_no_manifest_does_so_by_omission() {
+    use pontoon_policy::encryption::LABEL;
+    let cluster = Cluster::new();
+    let set = |who, name, value: Value| {
+        cluster.change(who, &namespace(name, &json!({})), |stored| {
+            stored["metadata"]["labels"] = value;
+        })
+    };
+    let is_on = || crate::admission::encryption::is_on(&cluster.0.view());
+    let (system, on) = ("kube-system", json!({LABEL: "wireguard"}));
+    refused(set(Ann, system, on.clone()), "cluster administrator");
+    refused(set(Administrator, "shop", on.clone()), system);
+    refused(set(Administrator, system, json!({LABEL: "yes"})), "one of");
+    assert!(!is_on());
+    set(Administrator, system, on).unwrap();
+    set(Administrator, system, json!({})).unwrap();
+    refused(set(Ann, system, json!({LABEL: "off"})), "administrator");
+    assert!(is_on());
+    set(Administrator, system, json!({LABEL: "off"})).unwrap();
+    assert!(!is_on());
+}
+
+#[test]
 fn a_label_that_would_have_no_effect_is_refused() {
     let cluster = Cluster::new();
     for (name, key, value, words) in [

@@ -7,6 +7,7 @@
 //!   would not do: with segmentation offload a rule sees only the first of many datagrams.
 //! - A node passes on nothing to another node's VXLAN port that it could masquerade as its own.
 
+use super::Sealed;
 use crate::linux::names::Names;
 use crate::linux::remote::{self, Here, VXLAN_PORT};
 use ipnet::Ipv4Net;
@@ -23,6 +24,8 @@ pub(in crate::linux) struct Rules {
     has_ipv6: bool,
     /// The addresses of the other nodes.
     pub(in crate::linux) nodes: BTreeSet<Ipv4Addr>,
+    /// What counts in their place while the cluster encrypts.
+    pub(in crate::linux) sealed: Option<Sealed>,
 }
 
 impl Rules {
@@ -32,6 +35,7 @@ impl Rules {
             here,
             has_ipv6,
             nodes: BTreeSet::new(),
+            sealed: None,
         }
     }
 
@@ -49,17 +53,21 @@ impl Rules {
 
     /// Replaces the tables.
     pub(super) fn script(&self) -> String {
-        let mut script = self.removal() + &self.common() + &self.clear();
+        let (nodes, rest) = match &self.sealed {
+            Some(sealed) => (&sealed.nodes, sealed.script(&self.here)),
+            None => (&self.nodes, self.clear()),
+        };
+        let mut script = self.removal() + &self.common(nodes) + &rest;
         if self.has_ipv6 {
             script += &no_ipv6(&self.here.names);
         }
         script
     }
 
-    fn common(&self) -> String {
+    fn common(&self, nodes: &BTreeSet<Ipv4Addr>) -> String {
         let (table, links) = (self.table(), self.here.names.link_prefix());
         let pods: Ipv4Net = self.here.pods.trunc();
-        let (nodes, network) = (elements(&self.nodes), remote::number(self.here.cluster));
+        let (nodes, network) = (elements(nodes), remote::number(self.here.cluster));
         format!(
             "table ip {table} {{
   set nodes {{ type ipv4_addr; {nodes}}}
@@ -126,7 +134,7 @@ fn no_ipv6(names: &Names) -> String {
 }
 
 /// The end of a set's declaration. `nft` takes no empty list.
-fn elements(all: impl IntoIterator<Item = impl ToString>) -> String {
+pub(super) fn elements(all: impl IntoIterator<Item = impl ToString>) -> String {
     let all: Vec<String> = all.into_iter().map(|it| it.to_string()).collect();
     match all.is_empty() {
         true => String::new(),

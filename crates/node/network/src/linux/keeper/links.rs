@@ -2,7 +2,7 @@
 //!
 //! What a pod does inside its namespace is its own affair, and is not looked at.
 
-use super::{Area, Depth, Keeper, Repaired};
+use super::{Area, Keeper, Repaired};
 use crate::dataplane::DataplaneError;
 use crate::ledger::Lease;
 use crate::limits::NAMED_PODS_COUNT;
@@ -66,11 +66,11 @@ impl Damage {
 }
 
 impl LinuxDataplane {
-    pub(super) async fn keep_links(&self, keeper: &mut Keeper, depth: Depth) {
+    pub(super) async fn keep_links(&self, keeper: &mut Keeper, is_announced: bool) {
         let mut areas = AREAS.into_iter().chain([Area::Detours]);
         let is_failing = areas.any(|area| keeper.failed_rounds(area) > 0);
         let has_repaired = std::mem::take(&mut keeper.has_repaired);
-        let is_due = keeper.notices.take() || is_failing || has_repaired || depth == Depth::Full;
+        let is_due = is_announced || is_failing || has_repaired;
         let is_refused = self.remotes.lock().refusal().is_some();
         if !is_due && !is_refused && !self.has_unannounced_damage() {
             return;

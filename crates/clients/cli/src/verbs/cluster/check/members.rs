@@ -78,6 +78,7 @@ pub(super) async fn check(session: &Session, now: fn() -> Timestamp) -> Result<F
     }
     findings.otherwise("nodes", format!("{0} of {0} are ready.", nodes.len()));
     check_paths(&nodes, &mut findings);
+    super::encryption::check(session, &nodes, &mut findings).await;
     findings.otherwise("time", "No clock of a server or a node is known to differ.");
     admission::check(session, &mut findings).await;
     super::traffic::check(session, &mut findings).await;

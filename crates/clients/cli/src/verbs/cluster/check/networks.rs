@@ -109,7 +109,7 @@ fn addresses(machine: &Machine, interfaces: &Interfaces, findings: &mut Findings
         2.. if !is_chosen => findings.warning(
             "addresses",
             format!(
-                "This machine has several: {listed}. Without {flag}, the cluster uses that of {way}. Traffic between pods is not encrypted."
+                "This machine has several: {listed}. Without {flag}, the cluster uses that of {way}. Traffic between pods is not encrypted by default."
             ),
         ),
         _ => findings.ok("addresses", format!("This machine has {listed}.")),

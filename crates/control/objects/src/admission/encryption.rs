@@ -1,0 +1,83 @@
+//! The setting that encrypts the traffic between nodes: a label of the namespace `kube-system`.
+
+use super::cluster_defaults::{self, NAMESPACE};
+use super::host_image;
+use crate::json::meta_mut;
+use crate::{Review, Stop};
+use pontoon_api::FieldError;
+use pontoon_api::kind::Refusal;
+use pontoon_api::validation::Path;
+use pontoon_policy::encryption::{self, ENDPOINT, LABEL, OFF, ON};
+use pontoon_state::{View, level};
+use serde_json::Value;
+
+/// Whether nodes are to encrypt.
+#[must_use]
+pub fn is_on(view: &View) -> bool {
+    cluster_defaults::get(view, LABEL) == Some(ON) && level::of(view) >= level::TENANTS
+}
+
+/// Keeps encryption on when the namespace is replaced by a manifest without the label.
+pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
+    if review.target.is("", "namespaces")
+        && review.target.name == NAMESPACE
+        && review.old.is_some_and(|old| *setting(old) == ON)
+        && setting(object).is_null()
+    {
+        let labels = meta_mut(object)?.entry("labels").or_insert(Value::Null);
+        if labels.is_null() || labels.is_object() {
+            labels[LABEL] = ON.into();
+            review.warn(format!(
+                "the label {LABEL}={ON} stays: set it to {OFF} to end the encryption"
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Checks changes of the setting, and of a node's endpoint.
+pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    let (Some(new), old) = (object, review.old.unwrap_or(&Value::Null)) else {
+        return Ok(());
+    };
+    let mistake = if review.target.is("", "nodes") {
+        wrong_endpoint(old, new)
+    } else if review.target.is("", "namespaces") && setting(old) != setting(new) {
+        if !host_image::is_administrator(review) {
+            let why = format!("only a cluster administrator may change the label {LABEL}");
+            return Err(review.target.forbidden(why).into());
+        }
+        setting(new).as_str().and_then(|it| wrong_value(review, it))
+    } else {
+        None
+    };
+    mistake.map_or(Ok(()), |error| {
+        Err(review.target.refused(Refusal::Invalid(vec![error])).into())
+    })
+}
+
+fn setting(namespace: &Value) -> &Value {
+    &namespace["metadata"]["labels"][LABEL]
+}
+
+fn wrong_value(review: &Review<'_>, value: &str) -> Option<FieldError> {
+    let detail = if review.target.name != NAMESPACE {
+        format!("encryption is set for the whole cluster, on the namespace {NAMESPACE}")
+    } else if value != ON && value != OFF {
+        format!("must be one of {ON}, {OFF}")
+    } else if value == ON && level::of(review.view) < level::TENANTS {
+        "a server of the cluster is too old for encryption: upgrade all servers first".to_owned()
+    } else {
+        return None;
+    };
+    let path = format!("metadata.labels[{LABEL}]");
+    Some(FieldError::invalid(&Path::new(&path), value, detail))
+}
+
+fn wrong_endpoint(old: &Value, new: &Value) -> Option<FieldError> {
+    let [old, new] = [old, new].map(|node| node["metadata"]["annotations"][ENDPOINT].as_str());
+    let value = new.filter(|it| new != old && encryption::endpoint(it).is_none())?;
+    let path = format!("metadata.annotations[{ENDPOINT}]");
+    let detail = "must be an IP address, with or without a port".to_owned();
+    Some(FieldError::invalid(&Path::new(&path), value, detail))
+}

@@ -1,0 +1,124 @@
+//! A node of a test: a thread in a network namespace of its own.
+
+use super::isolation::{attach, config, output_of};
+use nix::sched::{CloneFlags, unshare};
+use pontoon_network::dataplane::{Attached, Dataplane, RemoteNode};
+use pontoon_network::linux::{Config, LinuxDataplane};
+use std::net::Ipv4Addr;
+use std::path::Path;
+use std::sync::mpsc;
+use tokio::runtime::Runtime;
+
+type Work = Box<dyn FnOnce(&Runtime, &LinuxDataplane) + Send>;
+
+/// A node whose work is done in its own thread.
+pub struct Node {
+    pub number: u8,
+    /// `None` starts the data plane again.
+    work: mpsc::Sender<Option<Work>>,
+}
+
+pub fn ip(words: &str) {
+    output_of("ip", &words.split(' ').collect::<Vec<_>>());
+}
+
+impl Node {
+    /// Makes a node at 192.168.77.`number` with the pods 10.244.`number`.0/24, on the bridge of the
+    /// calling thread's namespace.
+    pub fn start(number: u8, state_dir: &Path) -> Self {
+        Self::start_at(number, Ipv4Addr::new(192, 168, 77, number), state_dir)
+    }
+
+    /// The same at another address.
+    pub fn start_at(number: u8, address: Ipv4Addr, state_dir: &Path) -> Self {
+        let (ready, is_ready) = mpsc::channel();
+        let (linked, is_linked) = mpsc::channel::<()>();
+        let (work, todo) = mpsc::channel::<Option<Work>>();
+        let state_dir = state_dir.join(number.to_string());
+        std::thread::spawn(move || {
+            unshare(CloneFlags::CLONE_NEWNET).unwrap();
+            ready.send(nix::unistd::gettid()).unwrap();
+            is_linked.recv().unwrap();
+            ip("link set lo up");
+            ip(&format!("address add {address}/24 dev uplink"));
+            ip("link set uplink up");
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()
+                .unwrap();
+            let config = Config {
+                instance: format!("node{number}"),
+                pods: format!("10.244.{number}.0/24").parse().unwrap(),
+                node_address: Some(address),
+                mtu: None,
+                ..config(&state_dir)
+            };
+            let start = || {
+                runtime
+                    .block_on(LinuxDataplane::start(config.clone()))
+                    .unwrap()
+            };
+            let mut plane = start();
+            for work in todo {
+                match work {
+                    Some(work) => work(&runtime, &plane),
+                    None => plane = start(),
+                }
+            }
+        });
+        let thread = is_ready.recv().unwrap();
+        ip(&format!(
+            "link add port{number} type veth peer name uplink netns {thread}"
+        ));
+        ip(&format!("link set port{number} master switch up"));
+        linked.send(()).unwrap();
+        Self { number, work }
+    }
+
+    pub fn on<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Runtime, &LinuxDataplane) -> T + Send + 'static,
+    ) -> T {
+        let (answer, answered) = mpsc::channel();
+        let work: Work = Box::new(move |runtime, plane| {
+            let _ = answer.send(work(runtime, plane));
+        });
+        self.work.send(Some(work)).unwrap();
+        answered.recv().unwrap()
+    }
+
+    pub fn restart(&self) {
+        self.work.send(None).unwrap();
+    }
+
+    pub fn pod(&self, name: &'static str) -> Attached {
+        self.on(move |runtime, plane| runtime.block_on(attach(plane, name)))
+    }
+
+    pub fn connect(&self, others: &[u8]) {
+        let remote = |number: &u8| RemoteNode {
+            name: format!("node{number}"),
+            address: Ipv4Addr::new(192, 168, 77, *number),
+            pods: format!("10.244.{number}.0/24").parse().unwrap(),
+        };
+        let nodes = others.iter().map(remote).collect();
+        self.on(|runtime, plane| runtime.block_on(plane.connect_nodes(nodes)))
+            .unwrap();
+    }
+
+    pub fn tend(&self) {
+        self.on(|runtime, plane| runtime.block_on(plane.tend()));
+    }
+
+    pub fn run(&self, program: &'static str, words: &'static str) -> String {
+        self.on(move |_, _| output_of(program, &words.split(' ').collect::<Vec<_>>()))
+    }
+
+    /// The interface by which a packet to an address leaves the node.
+    pub fn way_to(&self, address: &'static str) -> String {
+        let route = self.on(move |_, _| output_of("ip", &["-o", "route", "get", address]));
+        let words: Vec<&str> = route.split_whitespace().collect();
+        let at = words.iter().position(|word| *word == "dev").unwrap();
+        words[at + 1].to_owned()
+    }
+}
