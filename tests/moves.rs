@@ -153,6 +153,8 @@ fn a_move_outlives_cuts_at_each_stage_and_one_that_is_abandoned_leaves_the_sourc
     lan.apply(&COUNTER.replace("HERE", here.to_str().unwrap()));
     counts_on(&here);
     join(&mut lan, 2);
+    let backup = here.join("before.backup").display().to_string();
+    run(&lan, &format!("cluster backup -o {backup}"));
 
     // The destination is killed with half a copy, while the budget keeps the pod.
     begin(&lan);
@@ -191,4 +193,20 @@ fn a_move_outlives_cuts_at_each_stage_and_one_that_is_abandoned_leaves_the_sourc
     let seal = lan.agents[0].data_dir().join("agent/volumes").join(source);
     assert!(seal.join("seal").is_symlink());
     assert_eq!(volumes(&lan, 1).len(), 1);
+
+    // A cluster from before the move starts no pod on the source, and names the newer data.
+    for number in lan.servers.running() {
+        lan.servers.kill(number);
+    }
+    let directory = lan.servers.data_dir(1);
+    fs::remove_dir_all(&directory).unwrap();
+    let restore = format!(
+        "cluster restore --from {backup} --data-dir {}",
+        directory.display()
+    );
+    let _ = lan.servers.pontoon(1, restore.split(' ')).ok();
+    lan.servers.start(1, &[]);
+    until(&lan, "why pod/counter-0", "before the cluster was restored");
+    until(&lan, WHY, "may have newer data in volume pvc-moved-");
+    assert!(seal.join("seal").is_symlink());
 }

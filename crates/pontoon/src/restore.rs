@@ -143,7 +143,7 @@ pub(crate) fn run(mut options: Options) -> anyhow::Result<()> {
     let Summary {
         header, objects, ..
     } = &restored.summary;
-    println!(
+    let mut report = format!(
         "Restored cluster {} as of revision {} ({}): {objects} objects.\n\
          It is cluster {} from now on, and {} its member {}; its history begins at revision {}.\n\
          Start it with `pontoon server --data-dir {}`; further servers join it with tokens: `pontoon cluster token create --role server`.",
@@ -157,8 +157,10 @@ pub(crate) fn run(mut options: Options) -> anyhow::Result<()> {
         options.data_dir.display(),
     );
     if let Some(fetched) = &options.fetched {
-        println!("{}", fetched.advice());
+        report = format!("{report}\n{}", fetched.advice());
     }
+    // The restore is done, also if nobody reads this.
+    let _ = std::io::Write::write_all(&mut std::io::stdout(), (report + "\n").as_bytes());
     Ok(())
 }
 

@@ -29,7 +29,7 @@ pub(crate) fn story(look: &Look<'_>, claim: &Value) -> Story {
             let story = [DAMAGED, UNRESERVED]
                 .into_iter()
                 .fold(story, |story, fault| with_fault(story, claim, fault));
-            let story = moving::story(story, claim);
+            let story = with_found_volume(look, moving::story(story, claim), claim);
             place(look, growth(story, claim), claim).because(repair(look, claim))
         }
         "Lost" => Story::ill(format!("has lost its volume {volume}."))
@@ -105,6 +105,34 @@ fn with_fault(story: Story, claim: &Value, (kind, headline): (&str, &str)) -> St
         .next(next)
 }
 
+/// A restored cluster does not know that the claim got another volume after the backup.
+fn with_found_volume(look: &Look<'_>, story: Story, claim: &Value) -> Story {
+    let found = look.labelled(("v1", "PersistentVolume"), "", (local::FOUND, "true"));
+    let found = found.into_iter().flatten().find(|volume| {
+        let reference = &volume["spec"]["claimRef"];
+        reference["namespace"] == fields::namespace(claim)
+            && reference["name"] == fields::name(claim)
+            && reference["uid"] != claim["metadata"]["uid"]
+    });
+    let Some(found) = found else {
+        return story;
+    };
+    let (name, label) = (fields::name(found), local::FOUND);
+    let node = found["metadata"]["labels"][local::NODE].as_str();
+    story
+        .but(format!("may have newer data in volume {name}."))
+        .because(format!(
+            "Node {} has that volume for this claim, and the cluster had forgotten it, as after a restore.",
+            node.unwrap_or_default()
+        ))
+        .because(format!(
+            "To use it, stop the claim's pods, delete the claim, and create it again with spec.volumeName: {name}."
+        ))
+        .because(format!(
+            "To stay with the present data, run `pontoon label pv {name} {label}-`."
+        ))
+}
+
 /// The recent repair of a claim's volume, or nothing.
 fn repair(look: &Look<'_>, claim: &Value) -> String {
     let mut all = look.events(claim).into_iter();
@@ -128,6 +156,12 @@ pub(crate) fn under(look: &Look<'_>, mut story: Story, pod: &Value) -> Story {
                     .because(format!("Claim {name} {}", own.in_short()))
                     .next(verb("why", claim));
             }
+        }
+        let older = with_found_volume(look, Story::well(""), claim);
+        if older.is_ill() {
+            story = story
+                .because(format!("Claim {name} {}", older.in_short()))
+                .next(verb("why", claim));
         }
         // Without a reservation it works, as long as the disk has room.
         if holds(claim, DAMAGED.0).is_some() {

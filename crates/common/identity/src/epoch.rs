@@ -55,6 +55,15 @@ pub fn cluster_id(begin: u64, world: &World) -> String {
     format!("{high:08x}-{middle:04x}-8{low:03x}{}", &random[18..])
 }
 
+/// The first revision of the history of the cluster whose epoch has this text. The signature is not
+/// looked at.
+#[must_use]
+pub fn first_revision(epoch: &str) -> Option<u64> {
+    let cluster = rank(epoch.split_once('.')?.0)?;
+    let digits = [cluster.get(..8)?, cluster.get(9..13)?, cluster.get(15..18)?];
+    u64::from_str_radix(&digits.concat(), 16).ok()
+}
+
 /// What clusters are ordered by. `None` for one that was never restored, which is the oldest.
 pub(crate) fn rank(cluster: &str) -> Option<&str> {
     (cluster.len() == 36 && cluster.get(13..15) == Some("-8")).then_some(cluster)

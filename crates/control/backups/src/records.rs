@@ -39,6 +39,8 @@ pub(crate) struct State {
     pub(crate) check: Task,
     /// The share of the data that the next requested check reads.
     pub(crate) check_percent: u8,
+    /// Whether the next check frees room at once.
+    pub(crate) must_free: bool,
     /// When the last scheduled check, which also prunes, began.
     pub(crate) pruned: i64,
     pub(crate) must_thin: bool,
@@ -72,6 +74,8 @@ pub(crate) struct Run {
     pub(crate) percent: u8,
     pub(crate) prunes: bool,
     pub(crate) cursor: Option<String>,
+    /// Its prunes delete at once.
+    pub(crate) frees: bool,
 }
 
 /// A backup whose objects are in the target. Its name is its id; later ones sort last.

@@ -25,13 +25,14 @@ pub(crate) fn of(
     let namespace = Some(asked.namespace.as_str()).filter(|it| !it.is_empty());
     let claims = view.list(CLAIMS, namespace);
     let last = records::backups(view).pop();
+    let newest = last.as_ref().map(|(id, _)| id.clone()).unwrap_or_default();
     wire::BackupStatus {
         target: setting.as_ref().map(info),
         last: last.map(|(id, backup)| catalog::summary(&id, &backup, cluster)),
         problems: (setting.iter())
             .flat_map(|setting| problems(view, setting, cluster, now))
             .collect(),
-        claims: claims.filter_map(|it| claim(view, it)).collect(),
+        claims: claims.filter_map(|it| claim(view, it, &newest)).collect(),
     }
 }
 
@@ -66,13 +67,17 @@ pub(crate) fn problems(
         return vec![problem(summary.into(), "pontoon backup target --take-over")];
     }
     let (state, mut found) = (records::state(view), Vec::new());
+    let has_made_one = (state.backup.last.as_ref()).is_some_and(|run| run.error.is_empty());
     if let Some(run) = state.backup.last.filter(|run| !run.error.is_empty()) {
         let summary = format!("failed {} ago: {}.", human(now - run.started), run.error);
         found.push(problem(summary, "pontoon backup now --wait"));
     }
     let newest = records::backups(view).pop().map(|(_, backup)| backup.time);
     let every = i64::try_from(setting.every_seconds).unwrap_or(i64::MAX / 4);
-    if now - newest.unwrap_or(0).max(setting.since) > 2 * every + LATE_SLACK_SECONDS {
+    if has_made_one && newest.is_none() {
+        let summary = "is missing: all backups were removed.".to_owned();
+        found.push(problem(summary, "pontoon backup now --wait"));
+    } else if now - newest.unwrap_or(0).max(setting.since) > 2 * every + LATE_SLACK_SECONDS {
         let last = newest.map_or("none has finished".into(), |time| {
             format!("the last one is {} old", human(now - time))
         });
@@ -91,7 +96,8 @@ pub(crate) fn problems(
     found
 }
 
-fn claim(view: &View, object: &Object) -> Option<wire::ClaimBackup> {
+/// `newest` is the id of the newest backup.
+fn claim(view: &View, object: &Object, newest: &str) -> Option<wire::ClaimBackup> {
     let (path, uid) = (object.key.path(), &*object.meta.uid);
     let restore = records::get::<Restore>(view, &path).filter(|it| it.claim_uid == uid);
     let subject = claims::subject(view, object);
@@ -104,7 +110,7 @@ fn claim(view: &View, object: &Object) -> Option<wire::ClaimBackup> {
         is_covered: true,
         ..wire::ClaimBackup::default()
     };
-    let series: Series = records::get(view, &path).unwrap_or_default();
+    let mut series: Series = records::get(view, &path).unwrap_or_default();
     let last = series.entries.last().filter(|it| it.claim_uid == uid);
     if let Some(Err(Outcome::NotCovered(why))) = subject.map(|it| it.place) {
         status.is_covered = false;
@@ -113,6 +119,8 @@ fn claim(view: &View, object: &Object) -> Option<wire::ClaimBackup> {
         let summary = format!("was not copied by the last backup: {why}.");
         status.problem = Some(problem(summary, "pontoon backup now --wait"));
     }
+    // A restore finds a copy through its own backup or a later one.
+    series.entries.retain(|it| *it.backup <= *newest);
     match series.newest_copy(uid) {
         Some((backup, copy)) => {
             let notes = &mut status.notes;

@@ -399,6 +399,10 @@ impl Dial for Member {
         self.transport.separate()
     }
 
+    fn epoch_file(&self) -> Option<PathBuf> {
+        Some(self.directory.join(EPOCH))
+    }
+
     fn turn_away(&self) {
         self.transport.turn_away();
     }

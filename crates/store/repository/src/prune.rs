@@ -24,7 +24,16 @@ impl Repository {
         self.prune_marked_before(Span::new().hours(MARKED_PACK_HOURS), progress)
     }
 
-    pub(crate) fn prune_marked_before(&self, age: Span, progress: &Progress) -> Result<(), Error> {
+    /// A prune that deletes all packs which are marked. No backup may run meanwhile, and a restore
+    /// that began before the packs were marked can fail.
+    ///
+    /// # Errors
+    /// As [`Self::prune`].
+    pub fn delete_marked(&self, progress: &Progress) -> Result<(), Error> {
+        self.prune_marked_before(Span::new(), progress)
+    }
+
+    fn prune_marked_before(&self, age: Span, progress: &Progress) -> Result<(), Error> {
         let options = PruneOptions::default()
             .keep_delete(age)
             .max_unused(LimitOption::Percentage(UNUSED_PERCENT))

@@ -142,7 +142,7 @@ impl Rig {
 
     /// A prune that deletes what the last one has marked.
     fn prune(&self) -> Result<(), Error> {
-        (self.repository).prune_marked_before(jiff::Span::new(), &Progress::default())
+        self.repository.delete_marked(&Progress::default())
     }
 
     fn names(&self, kind: FileKind) -> Vec<String> {

@@ -30,6 +30,8 @@ pub enum Backup {
     Check(CheckArgs),
     /// Remove one backup from the target.
     Remove(RemoveArgs),
+    /// Free the room of removed and failed backups now.
+    Prune,
 }
 
 /// Arguments of `backup now`.
@@ -77,18 +79,16 @@ impl Backup {
             Self::Now(args) => now(&args, session, console).await,
             Self::List(args) => list(args, session, console).await,
             Self::Check(args) => {
-                let ticket = start(session, Some(args.read_data)).await?;
-                let done = wait(session, console, ticket, "repositories", |it| {
-                    it.check.clone()
-                })
-                .await?;
-                if !done.error.is_empty() {
-                    return Err(CliError::usage(format!("the check failed: {}", done.error)));
-                }
+                check(session, console, args.read_data, false).await?;
                 console.line(&format!(
                     "No damage was found. {} % of the data was read.",
                     args.read_data
                 ))?;
+                Ok(exit::OK)
+            }
+            Self::Prune => {
+                check(session, console, 0, true).await?;
+                console.line("The data that no backup needs is deleted.")?;
                 Ok(exit::OK)
             }
             Self::Remove(RemoveArgs { id }) => {
@@ -101,9 +101,26 @@ impl Backup {
     }
 }
 
-async fn start(session: &Session, check_percent: Option<u32>) -> Result<u64, CliError> {
-    let request = wire::StartBackupTaskRequest { check_percent };
-    Ok(session.client.start_backup_task(request).await?.ticket)
+async fn check(
+    session: &Session,
+    console: &Console,
+    percent: u32,
+    prune: bool,
+) -> Result<(), CliError> {
+    let request = wire::StartBackupTaskRequest {
+        check_percent: Some(percent),
+        prune,
+    };
+    let ticket = session.client.start_backup_task(request).await?.ticket;
+    let done = wait(session, console, ticket, "repositories", |it| {
+        it.check.clone()
+    })
+    .await?;
+    let task = if prune { "prune" } else { "check" };
+    match done.error.as_str() {
+        "" => Ok(()),
+        error => Err(CliError::usage(format!("the {task} failed: {error}"))),
+    }
 }
 
 /// Waits until a task has served a ticket.
@@ -132,7 +149,8 @@ async fn wait(
 }
 
 async fn now(args: &NowArgs, session: &Session, console: &mut Console) -> Result<u8, CliError> {
-    let ticket = start(session, None).await?;
+    let request = wire::StartBackupTaskRequest::default();
+    let ticket = session.client.start_backup_task(request).await?.ticket;
     if !args.wait {
         console.line("A backup begins. `pontoon backup list` shows it when it is made.")?;
         return Ok(exit::OK);

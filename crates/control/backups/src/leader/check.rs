@@ -42,6 +42,7 @@ impl Leader<'_> {
             records::change(draft, ONLY, |state: &mut State| {
                 let prunes = schedule::is_prune_due(state, self.setting.since, started);
                 let asked = std::mem::take(&mut state.check_percent);
+                let frees = std::mem::take(&mut state.must_free);
                 if prunes {
                     state.pruned = started;
                 }
@@ -50,7 +51,8 @@ impl Leader<'_> {
                     started,
                     total,
                     percent: asked.max(if prunes { UPKEEP_PERCENT } else { 0 }),
-                    prunes,
+                    prunes: prunes || frees,
+                    frees,
                     ..Run::default()
                 });
             });
@@ -70,21 +72,26 @@ impl Leader<'_> {
         let (target, prefix) = (self.setting.target.clone(), self.job_prefix());
         let checked = blocking(move |progress| {
             if order.master_key.is_empty() {
-                return Ok(String::new());
+                return Ok((String::new(), None));
             }
             let opened = catalog::open(&target, &order.name, &order.master_key);
             let repository = match opened.and_then(|it| verify(it, &order, progress)) {
                 Ok(repository) => repository,
                 Err(error) if error.is_general() => return Err(error),
-                Err(error) => return Ok(stored(error)),
+                Err(error) => return Ok((stored(error), None)),
             };
             if order.prunes {
                 remove_strays(&repository, &order.needed, &prefix)?;
                 repository.prune(progress)?;
             }
-            Ok(String::new())
+            Ok((String::new(), order.prunes.then_some(repository)))
         });
-        let damage = checked.await?;
+        let (damage, pruned) = checked.await?;
+        if let Some(repository) = pruned.filter(|_| run.frees) {
+            // Another leader's backup could have begun to rely on the marked packs.
+            self.confirmed_view().await?;
+            blocking(move |progress| Ok(repository.delete_marked(progress)?)).await?;
+        }
         if !damage.is_empty() {
             tracing::error!(claim = path, damage, "a repository is damaged");
         }

@@ -254,7 +254,7 @@ impl Contents {
             return;
         }
         let volume = item.body["spec"]["volumeName"].as_str().map(str::to_owned);
-        let Some(volume) = volume.filter(|_| !self.fill(claim, item)) else {
+        let Some(volume) = volume else {
             return;
         };
         let present = claims::volume_named(destination.view, &volume);
@@ -264,6 +264,12 @@ impl Contents {
                 && reference.namespace.as_deref() == Some(destination.to)
                 && reference.name.as_deref() == Some(&**name)
         });
+        if self.fill(claim, item) {
+            item.notes.extend(is_ours.then(|| {
+                format!("Volume {volume} still has its data, which may be newer. `pontoon undo` of the deletion gets that back.")
+            }));
+            return;
+        }
         item.lacks_data = !is_ours;
         item.rebinds = is_ours.then(|| Key::new(VOLUMES, "", &volume));
         item.notes.push(match is_ours {

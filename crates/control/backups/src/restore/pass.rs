@@ -141,16 +141,20 @@ impl<'a> Pass<'a> {
         };
         match placed.find(|pod| awaited.iter().any(|uid| **uid == *pod.meta.uid)) {
             None => Step::Confirm,
-            Some(pod) => Step::Wait(format!(
-                "pod {} on node {} has the former volume and must {}",
-                pod.key.name,
-                pod.meta.node.as_deref().unwrap_or_default(),
-                if pod.meta.deleting {
-                    "end"
-                } else {
-                    "be deleted"
-                }
-            )),
+            Some(pod) => {
+                let (name, node) = (&pod.key.name, pod.meta.node.as_deref().unwrap_or_default());
+                let what = match pod.meta.deleting {
+                    true if (self.is_silent)(node) => format!(
+                        "end. If that machine is off, run `pontoon delete pod {name} -n {} --force`",
+                        pod.key.namespace
+                    ),
+                    true => "end".to_owned(),
+                    false => "be deleted".to_owned(),
+                };
+                Step::Wait(format!(
+                    "pod {name} on node {node} has the former volume and must {what}"
+                ))
+            }
         }
     }
 

@@ -90,12 +90,7 @@ impl Placement {
 
     /// Chooses a node that suits the pods of the claim, or says what the restore waits for.
     pub(super) fn choose(&mut self, restore: &Restore, pods: &[&Pod]) -> Result<String, String> {
-        let rules = pods.iter().map(|pod| {
-            let mut pod = (*pod).clone();
-            pod.spec.get_or_insert_default().node_name = None;
-            NodeRules::of(&pod)
-        });
-        let rules: Vec<NodeRules> = rules.collect();
+        let rules: Vec<NodeRules> = pods.iter().copied().map(rules_of).collect();
         let former = &restore.former_node;
         let heirs = self.heirs.entry(former.clone()).or_default();
         let suited = self.candidates.iter_mut().filter(|it| {
@@ -130,6 +125,19 @@ impl Placement {
         best.room = best.room.map(|room| room.saturating_sub(wanted));
         Ok(name)
     }
+}
+
+/// Where the successor of a pod may run.
+fn rules_of(pod: &Pod) -> NodeRules {
+    let mut pod = pod.clone();
+    pod.spec.get_or_insert_default().node_name = None;
+    NodeRules::of(&pod)
+}
+
+pub(super) fn suits(node: &Object, pod: &Pod) -> bool {
+    let spec = node.decode::<Node>().ok().and_then(|it| it.spec);
+    let taints = spec.and_then(|it| it.taints).unwrap_or_default();
+    rules_of(pod).judge(&node.key.name, &node.meta.labels, &taints) == Suitability::Suited
 }
 
 fn reserved(restore: &Restore) -> i64 {

@@ -58,6 +58,7 @@ pub(crate) async fn begin(
     for restore in items.iter_mut().filter_map(|item| item.restore.as_mut()) {
         restore.wished_node.clone_from(&asked.node);
     }
+    check_node(&view, &asked.node, destination.to, &items)?;
     let kept = items.iter().filter_map(|item| {
         let present = view.get(&item.target.as_ref()?.key())?;
         Some((item.uid.clone(), present.meta.uid.to_string()))
@@ -104,6 +105,25 @@ fn check(view: &View, asked: &wire::RestoreRequest) -> Result<(), Error> {
         )));
     }
     Ok(())
+}
+
+/// Refuses a node where a pod of a claim could not follow its volume.
+fn check_node(view: &View, name: &str, namespace: &str, items: &[Item]) -> Result<(), Error> {
+    let Some(node) = view.get(&claims::node_key(name)) else {
+        return Ok(());
+    };
+    let users = super::users(view, namespace);
+    let filled = items.iter().filter(|item| item.restore.is_some());
+    let mut pods = filled
+        .filter_map(|item| users.get(meta_text(&item.body, "name")))
+        .flatten();
+    match pods.find(|(_, pod)| !placement::suits(node, pod)) {
+        None => Ok(()),
+        Some((pod, _)) => Err(Error::Refused(format!(
+            "pod {} could not run on node {name}: its taints or labels do not suit the pod",
+            pod.key.name
+        ))),
+    }
 }
 
 fn wanted(asked: &wire::RestoreRequest) -> Key {

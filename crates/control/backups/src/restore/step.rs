@@ -2,7 +2,7 @@
 
 use crate::claims;
 use crate::error::conflict;
-use crate::records::{self, Fill, Job, Restore, Stage};
+use crate::records::{self, Fill, Job, ONLY, Restore, Series, Stage, State};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use pontoon_api::deletion::Options;
 use pontoon_api::volume::{self, VOLUMES, local};
@@ -48,6 +48,9 @@ impl Step {
             Self::Reopen => restore.stage = Stage::Open,
             Self::Fail(error) | Self::GiveUp(error) => {
                 tracing::warn!(claim = path, error, "a restore has failed");
+                if restore.failures == 0 && pontoon_repository::Error::tells_of_damage(error) {
+                    report_damage(draft, &restore.source.series, error);
+                }
                 restore.error.clone_from(error);
                 restore.failures = restore.failures.saturating_add(1);
                 restore.failed = draft.request.now.as_second();
@@ -77,6 +80,14 @@ impl Step {
         }
         records::put(draft, path, &restore);
         Ok(())
+    }
+}
+
+/// A node's word raises the alarm. The check that follows reads everything, and confirms or ends it.
+fn report_damage(draft: &mut Draft<'_>, series: &str, error: &str) {
+    if records::get::<Series>(draft.view, series).is_some() {
+        records::change(draft, series, |it: &mut Series| it.damage = error.into());
+        records::change(draft, ONLY, |it: &mut State| it.check.requested += 1);
     }
 }
 

@@ -113,7 +113,8 @@ impl Backups for ForClients {
             target::require(draft, Some(&setting))?;
             Ok(records::change(draft, ONLY, |state: &mut State| {
                 state.check_percent = state.check_percent.max(percent.unwrap_or(0));
-                let task = if percent.is_some() {
+                state.must_free |= asked.prune;
+                let task = if percent.is_some() || asked.prune {
                     &mut state.check
                 } else {
                     &mut state.backup

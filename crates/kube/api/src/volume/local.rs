@@ -10,6 +10,10 @@ pub const DRIVER: &str = "local.pontoon";
 pub const NODE_KEEPS: &str = "pontoon/local-volumes";
 /// The label of a volume that names its node.
 pub const NODE: &str = "pontoon/node";
+/// The label of a volume that a node had and the cluster did not know.
+pub const FOUND: &str = "pontoon/found";
+/// The annotation that lets a claim of a restored cluster use a volume which was moved away later.
+pub const USE_OLDER_DATA: &str = "pontoon/use-older-data";
 /// The annotation of a volume with the size in bytes that its node has confirmed.
 pub const BYTES: &str = "pontoon/bytes";
 /// The annotation of a volume with its directory on the node.

@@ -22,9 +22,11 @@ pub(super) struct Repairs {
 
 impl Repairs {
     pub(super) fn begin(&mut self, pods: &Arc<Pods>, listed: &Listed, seen: &Seen) {
-        for name in &seen.repaired {
-            let message = "had errors in its file system. It was checked, and takes writes again. Writes that were not synced before the error may be lost";
-            tell(pods, listed, name, "VolumeRepaired", message);
+        for (name, said) in &seen.repaired {
+            let message = format!(
+                "had errors in its file system. It was checked, and takes writes again. Writes that were not synced before the error may be lost, and so may files that e2fsck names: {said}"
+            );
+            tell(pods, listed, name, "VolumeRepaired", &message);
         }
         for name in &seen.damaged {
             if self.names.insert(name.clone()) {

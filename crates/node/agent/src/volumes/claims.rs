@@ -142,7 +142,7 @@ fn attach_one(
         .transpose()
         .map_err(disk(name))?;
     if let Some(home) = &home {
-        home.admit(found).map_err(disk(name))?;
+        own.admit(home, found).map_err(disk(name))?;
     }
     let path = match (&home, &spec.host_path, &spec.local) {
         (Some(home), ..) => home.attach().map_err(disk(name))?,

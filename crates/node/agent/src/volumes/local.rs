@@ -40,6 +40,8 @@ pub(crate) struct LocalVolumes {
     volumes: PathBuf,
     pods: PathBuf,
     pub(crate) room: Arc<Room>,
+    /// It tells whether a seal is from before a restore of the cluster.
+    pub(crate) epoch_file: Option<PathBuf>,
 }
 
 /// The directory of one volume, locked for as long as this lives.
@@ -63,6 +65,7 @@ impl LocalVolumes {
             volumes: directory.join("volumes"),
             pods: directory.join("pods"),
             room: Arc::new(Room::new(directory.join("volumes"), thresholds)),
+            epoch_file: None,
         }
     }
 

@@ -116,7 +116,7 @@ pub(super) fn volume(
         "kind": "PersistentVolume",
         "metadata": {
             "name": name,
-            "labels": {local::NODE: node},
+            "labels": {local::NODE: node, local::FOUND: "true"},
             "annotations": {
                 volume::PROVISIONED_BY: local::DRIVER,
                 local::BYTES: bytes.to_string(),

@@ -139,10 +139,9 @@ fn a_file_system_with_errors_is_checked_and_takes_writes_again() {
     fs::write(data.join("more"), "").unwrap();
     assert_eq!(fs::read_to_string(data.join("row")).unwrap(), "1\n");
     let seen = node.look();
-    assert!(
-        seen.damaged.is_empty() && seen.repaired == ["a"],
-        "{seen:?}"
-    );
+    let is_told =
+        matches!(&seen.repaired[..], [(name, said)] if name == "a" && said.contains(" files "));
+    assert!(seen.damaged.is_empty() && is_told, "{seen:?}");
 }
 
 #[test]

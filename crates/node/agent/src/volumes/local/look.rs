@@ -24,8 +24,8 @@ pub(crate) struct Seen {
     pub(crate) faults: Faults,
     /// Volumes that are mounted with errors.
     pub(crate) damaged: Vec<String>,
-    /// Volumes that were repaired since the last look.
-    pub(crate) repaired: Vec<String>,
+    /// Volumes that were repaired since the last look, with the words of e2fsck.
+    pub(crate) repaired: Vec<(String, String)>,
     /// Volumes that are not listed.
     pub(crate) unlisted: Vec<String>,
     /// Volumes that are not listed, and have a draft.
@@ -150,8 +150,8 @@ fn name_of(path: &Path) -> Option<&str> {
 
 impl Seen {
     fn inspect(&mut self, name: &str, image: &Image<'_>, is_used: bool) {
-        if image.take_repaired() {
-            self.repaired.push(name.to_owned());
+        if let Some(said) = image.take_repaired() {
+            self.repaired.push((name.to_owned(), said));
         }
         // Containers keep a file system that the node has unmounted.
         let device = (is_used || image.is_mounted()).then(|| image.device().ok().flatten());

@@ -10,7 +10,7 @@ use std::io;
 
 /// Beside the image until a whole check has passed. It has the words of a check that has not.
 const DAMAGED: &str = "damaged";
-/// Beside the image after a repair, until an event has told of it.
+/// Beside the image after a repair, until an event has told of it. It has the words of e2fsck.
 const REPAIRED: &str = "repaired";
 
 impl Image<'_> {
@@ -58,12 +58,12 @@ impl Image<'_> {
         let flags = if is_forced { "-fp" } else { "-p" };
         let output = self.0.output("e2fsck", &[flags, FILE])?;
         let said = one_line(&[output.stdout, output.stderr].concat());
+        let brief: String = said.chars().take(400).collect();
         let damaged = self.0.path.join(DAMAGED);
         // 1 and 2 say that errors were corrected (e2fsck(8)).
         let Some(code @ 0..=3) = output.status.code() else {
             let message = format!(
-                "its file system has errors that no safe repair mends ({}). Next: copy {image} on the node, then run `e2fsck -f {image}`",
-                said.chars().take(400).collect::<String>(),
+                "its file system has errors that no safe repair mends ({brief}). Next: copy {image} on the node, then run `e2fsck -f {image}`",
                 image = self.file().display(),
             );
             let _ = fs::write(damaged, &message);
@@ -72,7 +72,7 @@ impl Image<'_> {
         let was_damaged = fs::remove_file(damaged).is_ok() || said.contains("with errors");
         if was_damaged || code > 0 {
             tracing::warn!(image = %self.file().display(), said, "a file system with errors was checked");
-            let _ = fs::write(self.0.path.join(REPAIRED), "");
+            let _ = fs::write(self.0.path.join(REPAIRED), brief);
         }
         Ok(())
     }
@@ -83,9 +83,10 @@ impl Image<'_> {
         words.filter(|words| !words.is_empty())
     }
 
-    /// Whether it was repaired since the last call.
-    pub(super) fn take_repaired(&self) -> bool {
+    /// What e2fsck said, if it has repaired the image since the last call.
+    pub(super) fn take_repaired(&self) -> Option<String> {
         let mark = self.0.path.join(REPAIRED);
-        mark.exists() && fs::remove_file(mark).is_ok()
+        let said = fs::read_to_string(&mark).ok()?;
+        fs::remove_file(mark).ok().map(|()| said)
     }
 }

@@ -5,6 +5,7 @@
 
 use super::{Home, LocalVolumes};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use pontoon_api::volume::{self, local::USE_OLDER_DATA};
 use std::fs;
 use std::io;
 use std::os::unix::fs::symlink;
@@ -64,11 +65,29 @@ impl Home {
             }
         }
     }
+}
+
+impl LocalVolumes {
+    /// Whether the cluster was restored or recovered after this revision.
+    fn is_of_an_earlier_cluster(&self, revision: u64) -> io::Result<bool> {
+        let Some(file) = &self.epoch_file else {
+            return Ok(false);
+        };
+        match fs::read_to_string(file) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(false),
+            epoch => Ok(pontoon_identity::epoch::first_revision(&epoch?) > Some(revision)),
+        }
+    }
 
     /// Lets the pod of a claim in. A claim that is newer than the seal, names this volume and does
-    /// not stop its pods proves that the move was abandoned.
-    pub(in crate::volumes) fn admit(&self, claim: &PersistentVolumeClaim) -> io::Result<()> {
-        let Some(sealed) = self.sealed_at()? else {
+    /// not stop its pods proves that the move was abandoned. That of a restored cluster proves
+    /// nothing: its backup may be older than the move.
+    pub(in crate::volumes) fn admit(
+        &self,
+        home: &Home,
+        claim: &PersistentVolumeClaim,
+    ) -> io::Result<()> {
+        let Some(sealed) = home.sealed_at()? else {
             return Ok(());
         };
         let revision = claim.metadata.resource_version.as_deref();
@@ -81,7 +100,15 @@ impl Home {
                 "the volume is handed over to another node",
             ));
         }
-        fs::remove_file(self.path.join(SEAL))
+        let is_wanted = volume::annotation(&claim.metadata, USE_OLDER_DATA) == Some("true");
+        if !is_wanted && self.is_of_an_earlier_cluster(sealed)? {
+            return Err(io::Error::other(format!(
+                "the volume was handed over to another node before the cluster was restored, so newer \
+                 data may be there: see `pontoon why` of the claim. To use this volume anyway, give \
+                 the claim the annotation {USE_OLDER_DATA}=true"
+            )));
+        }
+        fs::remove_file(home.path.join(SEAL))
     }
 }
 
@@ -97,7 +124,7 @@ mod tests {
             "status": {"conditions": [{"type": "Moving", "status": "True", "reason": reason}]},
         });
         let claim = serde_json::from_value(claim).unwrap();
-        volumes.open("a").unwrap().admit(&claim).is_ok()
+        volumes.admit(&volumes.open("a").unwrap(), &claim).is_ok()
     }
 
     #[test]
@@ -119,6 +146,28 @@ mod tests {
         assert!(!admits(&restarted, 21, "Stopped"));
         assert!(admits(&restarted, 22, "Copying"));
         assert!(admits(&restarted, 23, "Stopped"), "its pod has it again");
+    }
+
+    #[test]
+    fn a_restored_cluster_opens_a_volume_that_was_moved_away_only_when_it_is_told_to() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut volumes = LocalVolumes::new(directory.path());
+        volumes.epoch_file = Some(directory.path().join("epoch"));
+        volumes.make("a", None).unwrap();
+        assert!(volumes.seal("a", 20).unwrap());
+        let (world, _) = pontoon_world::manual::world(jiff::Timestamp::UNIX_EPOCH, 1);
+        let begin = 0x0123_4567_89ab;
+        let cluster = pontoon_identity::epoch::cluster_id(begin, &world);
+        fs::write(directory.path().join("epoch"), cluster + ".signature").unwrap();
+        assert!(!admits(&volumes, begin + 1, "Copying"));
+        let claim = json!({"metadata": {
+            "resourceVersion": (begin + 2).to_string(), "annotations": {USE_OLDER_DATA: "true"},
+        }});
+        let claim = serde_json::from_value(claim).unwrap();
+        volumes.admit(&volumes.open("a").unwrap(), &claim).unwrap();
+
+        assert!(volumes.seal("a", begin).unwrap());
+        assert!(admits(&volumes, begin + 1, "Copying"), "its own move");
     }
 
     #[test]

@@ -1,0 +1,124 @@
+//! Removed and damaged backups, a full target, and restores that would do harm.
+
+use super::only_last;
+use super::stage::{Stage, as_admin};
+use crate::records::{self, Restore};
+use pontoon_repository::FileKind;
+use pontoon_wire::node::v1 as node;
+use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::pontoon::v1::backups_server::Backups as _;
+use serde_json::json;
+use std::path::Path;
+
+/// A cluster with one backup of the claim `a`.
+async fn backed_up(directory: &Path) -> Stage {
+    let stage = Stage::new("one", directory);
+    stage.add_claim("a", "n1");
+    let asked = only_last(&stage.location());
+    stage.set_target(asked).await.unwrap();
+    stage.finish_backup().await;
+    stage
+}
+
+async fn remove_newest(stage: &Stage) {
+    let (backup, _) = records::backups(&stage.view()).pop().unwrap();
+    let asked = as_admin(wire::RemoveBackupRequest { backup });
+    stage.api().remove(asked).await.unwrap();
+    let is_done = |view: &_| (!records::state(view).must_thin).then_some(());
+    stage.until(is_done).await;
+}
+
+/// Waits for the checks that were asked for, and gives the error of the last.
+async fn checked(stage: &Stage) -> String {
+    let done = stage.until(|view| {
+        let check = records::state(view).check;
+        check.last.filter(|_| check.served == check.requested)
+    });
+    done.await.error
+}
+
+#[tokio::test]
+async fn a_removed_backup_is_not_named_as_a_copy_and_a_prune_frees_its_room_at_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    remove_newest(&stage).await;
+    let status = stage.status().await;
+    assert_eq!(status.claims[0].notes, ["No backup has a copy of it."]);
+    assert!(status.problems[0].summary.contains("were removed"));
+
+    let store = stage.target().store("cluster").unwrap();
+    let packs = || store.list(FileKind::Pack).unwrap().len();
+    let before = packs();
+    let asked = wire::StartBackupTaskRequest {
+        prune: true,
+        ..Default::default()
+    };
+    stage.api().start(as_admin(asked)).await.unwrap();
+    assert_eq!(checked(&stage).await, "");
+    assert!(packs() < before, "{before} packs stay");
+}
+
+#[tokio::test]
+async fn damage_that_a_restore_meets_is_a_problem_until_a_check_finds_none() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    let store = stage.target().store("volumes/shop/a").unwrap();
+    for is_true in [false, true] {
+        if is_true {
+            let (pack, _) = store.list(FileKind::Pack).unwrap().remove(0);
+            store.remove(FileKind::Pack, &pack).unwrap();
+        }
+        stage.restore("a", "", false).await.unwrap();
+        let (id, job) = stage.job().await;
+        let result = node::BackupJobResult {
+            error: "the repository is damaged: a pack is missing".into(),
+            ..Default::default()
+        };
+        stage.report(&id, &job, result).await;
+        let failed =
+            |view: &_| records::get::<Restore>(view, "shop/a").filter(|it| it.failures > 0);
+        stage.until(failed).await;
+        assert_eq!(checked(&stage).await.contains("is damaged"), is_true);
+        assert_eq!(stage.status().await.claims[0].problem.is_some(), is_true);
+    }
+}
+
+#[tokio::test]
+async fn a_volume_is_not_restored_where_its_pod_cannot_follow() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    stage.add_node("n2");
+    let mut node = stage.get("nodes", "", "n2");
+    node["spec"] = json!({"taints": [{"key": "gpu", "effect": "NoSchedule"}]});
+    stage.put("nodes", node);
+    stage.put("pods", json!({
+        "apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "shop", "name": "p", "uid": "p"},
+        "spec": {"containers": [], "volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "a"}}]},
+    }));
+    let onto = async |node: &str| {
+        let asked = wire::RestoreRequest {
+            namespace: "shop".into(),
+            claim: "a".into(),
+            node: node.into(),
+            dry_run: true,
+            ..Default::default()
+        };
+        stage.api().restore(as_admin(asked)).await
+    };
+    onto("n1").await.unwrap();
+    let refusal = onto("n2").await.unwrap_err();
+    assert!(refusal.message().contains("could not run"), "{refusal}");
+}
+
+#[tokio::test]
+async fn the_restore_of_a_namespace_tells_of_a_kept_volume_with_newer_data() {
+    let directory = tempfile::tempdir().unwrap();
+    let stage = backed_up(directory.path()).await;
+    stage.remove("persistentvolumeclaims", "shop", "a");
+    let mut volume = stage.get("persistentvolumes", "", "pv-a");
+    volume["spec"]["claimRef"] = json!({"namespace": "shop", "name": "a", "uid": "a"});
+    stage.put("persistentvolumes", volume);
+    let plan = stage.restore("", "", true).await.unwrap();
+    let claim = plan.items.iter().find(|it| it.name == "a").unwrap();
+    assert!(claim.notes[0].contains("`pontoon undo`"), "{claim:?}");
+}
