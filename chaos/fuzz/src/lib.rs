@@ -2,6 +2,8 @@
 //!
 //! To add a parser, write a check that panics when a property breaks, and a function that gives valid
 //! inputs. List both in [`TARGETS`]. An input that has found a fault becomes a test beside the parser.
+// It includes a file of the API server, whose tests need that crate.
+#![cfg(not(test))]
 
 mod bodies;
 mod cel;
