@@ -32,6 +32,7 @@ if [ "${1:-}" != --in-root ]; then
   mount -t cgroup2 -o nsdelegate,memory_recursiveprot cgroup2 /new/sys/fs/cgroup
   mount --move /proc /new/proc
   ip link set lo up
+  hostname guest
   # Not chroot: pivot_root and user namespaces need the root of the mount namespace.
   exec switch_root /new /init --in-root
 fi
