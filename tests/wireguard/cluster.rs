@@ -163,8 +163,13 @@ fn a_capture_shows_no_marker_while_keys_change_and_agents_restart_behind_nat() {
         agent.run_on(machine, &[]);
         talk(&pods);
     }
-    let checked = check();
-    assert!(checked.contains("Nodes encrypt"), "{checked}");
+    eventually("both nodes confirm the encryption", || {
+        let checked = check();
+        checked
+            .contains("Nodes encrypt")
+            .then_some(())
+            .ok_or(checked)
+    });
     assert!(!capture.shows(MARKER));
     router.run("nft", "flush ruleset");
     switch("off");

@@ -47,6 +47,10 @@ pub(crate) fn observe(context: &Context) -> bool {
     let seen = match (other_range, faults.map(|it| it.unavailable)) {
         (Some(message), _) => wrong("PodRangeChanged", message),
         (None, Some(Some(message))) => wrong("NoPodNetwork", message),
+        (None, Some(None)) if context.dataplane.announcement().is_some() => well(
+            "Encrypted",
+            "the node can give pods their network, and encrypts with WireGuard",
+        ),
         (None, Some(None)) => well("NetworkReady", "the node can give pods their network"),
         (None, None) => return true,
     };

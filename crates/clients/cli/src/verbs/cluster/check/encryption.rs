@@ -4,6 +4,7 @@ use super::Findings;
 use crate::fields;
 use crate::session::{Found, Session};
 use pontoon_client::Selection;
+use pontoon_diagnosis::node::{Harm, faults};
 use pontoon_policy::SYSTEM_NAMESPACE;
 use pontoon_policy::encryption::{LABEL, ON, PORT};
 use serde_json::Value;
@@ -26,17 +27,17 @@ pub(super) async fn check(session: &Session, nodes: &[Found], findings: &mut Fin
 }
 
 fn judge(is_on: bool, nodes: &[&Value], findings: &mut Findings) {
-    let is_ready =
-        |it: &Value| fields::condition(it, "Ready").is_some_and(|it| it["status"] == "True");
     let public: Vec<_> = nodes.iter().filter_map(|it| public_address(it)).collect();
     if is_on {
-        match nodes.iter().filter(|it| !is_ready(it)).count() {
-            0 => findings.ok(
+        let mut unconfirmed = nodes.iter().filter(|it| !encrypts(it));
+        match unconfirmed.next().map(|it| fields::name(it)) {
+            None => findings.ok(
                 SUBJECT,
                 "Nodes encrypt the packets of pods, apart from those between pods with hostNetwork.",
             ),
-            count => findings.warning(SUBJECT, format!(
-                "Encryption between nodes is on. {count} of {} nodes are not ready, and may not take part.",
+            Some(first) => findings.warning(SUBJECT, format!(
+                "Encryption between nodes is on. {} of {} nodes do not confirm it, and may send in the clear. The first is {first}.",
+                1 + unconfirmed.count(),
                 nodes.len()
             )),
         }
@@ -57,6 +58,13 @@ fn judge(is_on: bool, nodes: &[&Value], findings: &mut Findings) {
     }
 }
 
+/// Whether a node says so, and is still heard.
+fn encrypts(node: &Value) -> bool {
+    let network = fields::condition(node, "NetworkUnavailable");
+    network.is_some_and(|it| it["reason"] == "Encrypted")
+        && faults(node).iter().all(|it| it.harm != Harm::Down)
+}
+
 /// The node's name and the address at which other nodes reach it, if that is public.
 fn public_address(node: &Value) -> Option<(&str, Ipv4Addr)> {
     let addresses = fields::list(node, "/status/addresses").iter();
@@ -74,11 +82,15 @@ mod tests {
     use super::*;
     use serde_json::json;
 
-    fn verdict(is_on: bool, addresses: &[&str], ready: &str) -> Option<Verdict> {
+    fn verdict(is_on: bool, addresses: &[&str], (reason, silent): (&str, &str)) -> Option<Verdict> {
         let node = |address| {
             json!({"status": {
                 "addresses": [{"type": "InternalIP", "address": address}],
-                "conditions": [{"type": "Ready", "status": ready}],
+                "conditions": [
+                    {"type": "Ready", "status": "True"},
+                    {"type": "AgentSilent", "status": silent},
+                    {"type": "NetworkUnavailable", "status": "False", "reason": reason},
+                ],
             }})
         };
         let nodes: Vec<Value> = addresses.iter().map(node).collect();
@@ -90,10 +102,20 @@ mod tests {
     #[test]
     fn only_nodes_that_talk_in_the_clear_at_a_public_address_are_warned_of() {
         let (public, private) = (["10.0.0.1", "203.0.113.7"], ["10.0.0.1", "100.64.0.1"]);
-        assert_eq!(verdict(false, &public, "True"), Some(Verdict::Warning));
-        assert_eq!(verdict(false, &public[1..], "True"), None);
-        assert_eq!(verdict(false, &private, "True"), Some(Verdict::Ok));
-        assert_eq!(verdict(true, &public, "True"), Some(Verdict::Ok));
-        assert_eq!(verdict(true, &public, "False"), Some(Verdict::Warning));
+        let clear = ("NetworkReady", "False");
+        assert_eq!(verdict(false, &public, clear), Some(Verdict::Warning));
+        assert_eq!(verdict(false, &public[1..], clear), None);
+        assert_eq!(verdict(false, &private, clear), Some(Verdict::Ok));
+    }
+
+    #[test]
+    fn encryption_is_well_only_when_every_node_confirms_it_and_is_heard() {
+        for (node, wanted) in [
+            (("Encrypted", "False"), Verdict::Ok),
+            (("Encrypted", "True"), Verdict::Warning),
+            (("NetworkReady", "False"), Verdict::Warning),
+        ] {
+            assert_eq!(verdict(true, &["10.0.0.1"], node), Some(wanted));
+        }
     }
 }
