@@ -191,7 +191,4 @@ fn a_capture_shows_no_marker_while_keys_change_and_agents_restart_behind_nat() {
     for agent in &mut agents {
         agent.kill();
     }
-    drop(agents);
-    // The agents of a machine share this group, and the guest must be left without any.
-    std::fs::remove_dir("/sys/fs/cgroup/pontoon").unwrap();
 }

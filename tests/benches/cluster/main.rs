@@ -32,6 +32,14 @@ fn main() -> Result<()> {
         .skip(1)
         .filter(|argument| argument != "--bench")
         .collect();
+    // Groups that use the harness of the tests must measure the same program as the others.
+    if let Some(program) = std::env::var_os("PONTOON")
+        && std::env::var_os("PONTOON_BIN").as_ref() != Some(&program)
+    {
+        let mut again = std::process::Command::new(std::env::current_exe()?);
+        let again = again.args(&given).env("PONTOON_BIN", program);
+        return Err(std::os::unix::process::CommandExt::exec(again).into());
+    }
     if given.iter().any(|argument| argument == "--guest") && !pontoon_test_guest::is_inside() {
         println!("On an emulated machine, only the ratios of figures mean anything.");
         println!("{}", pontoon_test_guest::run_again(&given));

@@ -96,13 +96,14 @@ fn parts(program: &Path) -> PathBuf {
 /// Makes the scratch disk, with the script that `init.sh` runs.
 fn make_disk(directory: &Path, program: &Path, words: &str, modules: Modules) {
     let program = program.to_string_lossy().replace('\'', r"'\''");
-    let load = match modules {
-        Modules::Basic => "",
-        Modules::OfNodes => {
-            "for name in $(cat /node-modules/order); do busybox insmod /node-modules/$name.ko; done\n"
-        }
+    let script = match modules {
+        Modules::Basic => format!("exec '{program}' {words}\n"),
+        // The agents of a machine share one control group, and leave it there when it is empty.
+        Modules::OfNodes => format!(
+            "for name in $(cat /node-modules/order); do busybox insmod /node-modules/$name.ko; done\n\
+             '{program}' {words}; code=$?\nrmdir /sys/fs/cgroup/pontoon 2>/dev/null\nexit $code\n"
+        ),
     };
-    let script = format!("{load}exec '{program}' {words}\n");
     fs::create_dir(directory.join("files")).expect("TMPDIR is writable");
     fs::write(directory.join("files/tests"), script).expect("TMPDIR is writable");
     let made = Command::new("/sbin/mke2fs")
