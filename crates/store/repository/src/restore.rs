@@ -36,8 +36,8 @@ struct Restore<'a> {
 }
 
 impl Repository {
-    /// Fills an empty directory with `/data` of a snapshot. Owners are numbers, and blocks of zeros
-    /// become holes. The caller makes the result durable.
+    /// Fills an empty directory with `/data` of a snapshot. Owners are numbers. Long runs of zeros
+    /// become holes, and short ones too where room is tight. The caller makes the result durable.
     ///
     /// # Errors
     /// After an error, the destination holds a part of the files.
@@ -51,6 +51,7 @@ impl Repository {
         let session = &self.session(progress);
         let snapshot = session.named_snapshot(snapshot)?;
         progress.set_total(Snapshot::of(&snapshot).bytes);
+        let is_tight = !has_room_for_zeros(&root, &Snapshot::of(&snapshot));
         let indexed = &session.indexed()?;
         let top = session.call(|| indexed.get_tree(&snapshot.tree))?;
         let node = (top.into_iter())
@@ -62,7 +63,7 @@ impl Repository {
         let runs = Mutex::new(runs);
         std::thread::scope(|scope| {
             for _ in 0..RESTORE_THREADS_COUNT {
-                scope.spawn(|| contents::work(session, indexed, &runs));
+                scope.spawn(|| contents::work(session, indexed, &runs, is_tight));
             }
             let mut restore = Restore {
                 session,
@@ -82,6 +83,20 @@ impl Repository {
 
 pub(crate) fn is_name(name: &OsStr) -> bool {
     !matches!(name.as_bytes(), b"" | b"." | b"..") && !name.as_bytes().contains(&b'/')
+}
+
+/// Whether the files leave a tenth of the free space even without any hole. A file system writes a
+/// file with many small holes much more slowly.
+fn has_room_for_zeros(root: &File, snapshot: &Snapshot) -> bool {
+    // btrfs does not count a subvolume's quota in what it calls free.
+    const BTRFS: u32 = 0x9123_683e;
+    let knows_room = rustix::fs::fstatfs(root).is_ok_and(|it| it.f_type as u32 != BTRFS);
+    knows_room
+        && rustix::fs::fstatvfs(root).is_ok_and(|disk| {
+            let tails = snapshot.files.saturating_mul(disk.f_frsize);
+            snapshot.bytes.saturating_add(tails)
+                <= disk.f_bavail.saturating_mul(disk.f_frsize) / 10 * 9
+        })
 }
 
 fn open_empty(path: &Path) -> io::Result<File> {

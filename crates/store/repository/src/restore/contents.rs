@@ -20,6 +20,9 @@ use std::sync::{Arc, LazyLock};
 
 /// The unit of holes in the usual file systems.
 const BLOCK: usize = 4096;
+/// A hole of this size saves more than it costs.
+const LONG_HOLE: usize = 16 * BLOCK;
+
 /// restic's chunker cuts a run of zeros into blobs of its smallest size.
 const ZEROS: usize = 512 << 10;
 static ZEROS_BLOB: LazyLock<Id> = LazyLock::new(|| hash(&vec![0; ZEROS]));
@@ -119,17 +122,29 @@ impl<'a> Batch<'a> {
     }
 }
 
-/// Takes runs until there are no more. After a failure it drops them.
-pub(super) fn work(session: &Session, indexed: &Indexed, runs: &Mutex<Receiver<Vec<Piece>>>) {
+/// Takes runs until there are no more. After a failure it drops them. With `is_tight`, every block
+/// of zeros becomes a hole.
+pub(super) fn work(
+    session: &Session,
+    indexed: &Indexed,
+    runs: &Mutex<Receiver<Vec<Piece>>>,
+    is_tight: bool,
+) {
+    let hole = if is_tight { BLOCK } else { LONG_HOLE };
     let next = || runs.lock().recv().ok();
     while let Some(run) = next() {
-        if let Err(error) = write_run(session, indexed, run) {
+        if let Err(error) = write_run(session, indexed, run, hole) {
             session.backend.fail(error);
         }
     }
 }
 
-fn write_run(session: &Session, indexed: &Indexed, run: Vec<Piece>) -> Result<(), Error> {
+fn write_run(
+    session: &Session,
+    indexed: &Indexed,
+    run: Vec<Piece>,
+    hole: usize,
+) -> Result<(), Error> {
     let end = run.iter().map(|it| it.range.end).max().unwrap_or(0);
     let _window = (session.backend).window(run[0].pack, Some(run[0].range.start..end))?;
     for piece in run {
@@ -142,7 +157,7 @@ fn write_run(session: &Session, indexed: &Indexed, run: Vec<Piece>) -> Result<()
             )),
             other => other,
         })?;
-        write_sparse(file, piece.at, &bytes).map_err(|error| Error::writing(path, error))?;
+        write_sparse(file, piece.at, &bytes, hole).map_err(|error| Error::writing(path, error))?;
         // This starts the writeback. A flood of dirty pages would delay the syncs of other programs.
         if bytes.len() >= ZEROS {
             let length = NonZeroU64::new(bytes.len() as u64);
@@ -160,16 +175,46 @@ fn release(output: Arc<Output>) -> Result<(), Error> {
     })
 }
 
-/// Skips blocks of zeros, so that a sparse file fits where it did before.
-fn write_sparse(file: &File, at: u64, bytes: &[u8]) -> io::Result<()> {
-    let (mut written, mut start) = (0, 0);
+/// Skips blocks of zeros at both ends, and between them runs of at least `hole` bytes.
+fn write_sparse(file: &File, at: u64, bytes: &[u8], hole: usize) -> io::Result<()> {
+    let write =
+        |part: Range<usize>| file.write_all_at(&bytes[part.clone()], at + part.start as u64);
+    let (mut pending, mut start) = (0..0, 0);
     while start < bytes.len() {
         let end = (start + BLOCK - ((at + start as u64) % BLOCK as u64) as usize).min(bytes.len());
-        if bytes[start..end] == [0; BLOCK][..end - start] {
-            file.write_all_at(&bytes[written..start], at + written as u64)?;
-            written = end;
+        if bytes[start..end] != [0; BLOCK][..end - start] {
+            if pending.is_empty() || start - pending.end >= hole {
+                write(std::mem::replace(&mut pending, start..end))?;
+            }
+            pending.end = end;
         }
         start = end;
     }
-    file.write_all_at(&bytes[written..], at + written as u64)
+    write(pending)
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use std::os::unix::fs::MetadataExt as _;
+
+    #[test]
+    fn short_runs_of_zeros_are_holes_only_with_the_small_unit() {
+        let bytes = [[1; BLOCK], [0; BLOCK]].concat().repeat(64);
+        let used = [BLOCK, LONG_HOLE].map(|hole| {
+            let file = tempfile::tempfile().unwrap();
+            file.set_len(bytes.len() as u64).unwrap();
+            write_sparse(&file, 0, &bytes, hole).unwrap();
+            let mut read = vec![9; bytes.len()];
+            file.read_exact_at(&mut read, 0).unwrap();
+            assert!(read == bytes);
+            file.metadata().unwrap().blocks() * 512
+        });
+        let length = bytes.len() as u64;
+        assert!(
+            used[0] < length * 3 / 4 && used[1] > length * 9 / 10,
+            "{used:?}"
+        );
+    }
 }
