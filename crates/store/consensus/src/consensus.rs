@@ -570,6 +570,9 @@ mod tests {
         assert!(reason.contains("the state is closed"), "{reason}");
         assert!(replica.propose(write).await.is_err());
         assert!(replica.read().await.is_err());
+        let call = async { panic!("a stopped Raft is asked") };
+        let asked: Result<(), _> = crate::stopped::unless_stopped(&replica.raft, call).await;
+        assert_eq!(asked, Err(reason));
         replica.shutdown().await;
     }
 

@@ -50,6 +50,7 @@ mod server;
 mod service;
 mod space;
 mod state_machine;
+mod stopped;
 #[cfg(test)]
 mod suite;
 mod timing;

@@ -12,6 +12,7 @@ use crate::limits::{PROPOSE_DEADLINE, RETRY_PAUSE};
 use crate::messages::{Answer, Forward, Forwarded, Request};
 use crate::metrics;
 use crate::peers::Lane;
+use crate::stopped::unless_stopped;
 use crate::types::{Proposal, Raft};
 use crate::waiters::Waiter;
 use bytes::Bytes;
@@ -47,9 +48,9 @@ pub(crate) enum LeadError {
 pub(crate) async fn lead(raft: &Raft, proposal: Proposal, term: u64) -> Result<Led, LeadError> {
     let (responder, answered) = ProgressResponder::complete_only();
     let write = raft.write(proposal).with_leader(term).responder(responder);
-    if let Err(fatal) = write.await {
-        return Err(LeadError::Unknown(fatal.to_string()));
-    }
+    let sent = unless_stopped(raft, write).await;
+    sent.and_then(|sent| sent.map_err(|fatal| fatal.to_string()))
+        .map_err(LeadError::Unknown)?;
     match answered.await {
         Ok(Ok(done)) => Ok(Led {
             term: done.log_id.leader_id.term,

@@ -8,6 +8,7 @@ use crate::limits::{CONFIRM_TIMEOUT, READ_DEADLINE, READS_PER_ROUND, RETRY_PAUSE
 use crate::messages::{Answer, Request};
 use crate::metrics;
 use crate::propose::AskError;
+use crate::stopped::unless_stopped;
 use crate::types::Raft;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::{LinearizerOption, ReadPolicy};
@@ -24,7 +25,7 @@ pub(crate) async fn index(raft: &Raft) -> Result<u64, String> {
         return Ok(applied.map_or(0, |at| at.index));
     }
     let policy = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(CONFIRM_TIMEOUT);
-    match raft.get_read_linearizer(policy).await {
+    match unless_stopped(raft, raft.get_read_linearizer(policy)).await? {
         Ok(linearizer) => Ok(linearizer.read_log_id().index()),
         Err(error) => Err(error.to_string()),
     }
