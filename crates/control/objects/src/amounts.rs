@@ -1,11 +1,11 @@
 //! Exact amounts of resources by name, as quotas and limit ranges compare them.
 
 use crate::json::items;
-use pontoon_api::quantity::Quantity;
+use pontoon_api::pod;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-pub(crate) type Amounts = BTreeMap<String, Quantity>;
+pub(crate) use pontoon_api::pod::{Amounts, add, raise};
 
 /// Reads a `ResourceList` that has passed validation.
 pub(crate) fn read(list: &Value) -> Amounts {
@@ -13,22 +13,6 @@ pub(crate) fn read(list: &Value) -> Amounts {
     entries
         .filter_map(|(name, amount)| Some((name.clone(), amount.as_str()?.parse().ok()?)))
         .collect()
-}
-
-pub(crate) fn add(sum: &mut Amounts, more: &Amounts) {
-    for (name, amount) in more {
-        sum.entry(name.clone())
-            .and_modify(|sum| *sum = sum.plus(amount))
-            .or_insert(*amount);
-    }
-}
-
-pub(crate) fn raise(most: &mut Amounts, other: Amounts) {
-    for (name, amount) in other {
-        most.entry(name)
-            .and_modify(|most| *most = amount.max(*most))
-            .or_insert(amount);
-    }
 }
 
 /// The containers and init containers of a pod.
@@ -58,25 +42,8 @@ pub(crate) fn held_by_pod(pod: &Value, side: &str) -> Amounts {
 }
 
 fn at_one_time(pod: &Value, own: impl Fn(&Value) -> Amounts) -> Amounts {
-    let (mut running, mut starting) = (Amounts::new(), Amounts::new());
-    for container in items(&pod["spec"]["initContainers"]) {
-        let mut beside = own(container);
-        if container["restartPolicy"] == "Always" {
-            add(&mut running, &beside);
-            continue;
-        }
-        // What only sidecars ask for is in `running` at the end too.
-        for (name, amount) in &mut beside {
-            if let Some(more) = running.get(name) {
-                *amount = amount.plus(more);
-            }
-        }
-        raise(&mut starting, beside);
-    }
-    for container in items(&pod["spec"]["containers"]) {
-        add(&mut running, &own(container));
-    }
-    raise(&mut running, starting);
-    running.extend(own(&pod["spec"]));
-    running
+    let init = items(&pod["spec"]["initContainers"]);
+    let init = init.map(|it| (own(it), it["restartPolicy"] == "Always"));
+    let containers = items(&pod["spec"]["containers"]).map(&own);
+    pod::at_one_time(init, containers, own(&pod["spec"]))
 }

@@ -22,6 +22,14 @@
 //! - a placement never uses more than a node has;
 //! - a pod waits only if every node was checked and refused;
 //! - the same inputs with the same seed give the same placements.
+#![cfg_attr(
+    not(test),
+    deny(
+        clippy::disallowed_macros,
+        clippy::disallowed_methods,
+        clippy::disallowed_types
+    )
+)]
 
 pub mod cluster;
 pub mod explain;

@@ -3,8 +3,9 @@
 //! Source: `k8s.io/component-helpers/resource` (`PodRequests`) and kube-scheduler's
 //! `NonMissingContainerRequests` for what scoring assumes of containers that ask for nothing.
 
-use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, PodStatus, ResourceRequirements};
+use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, PodStatus};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use pontoon_api::pod;
 use pontoon_api::quantity::Quantity as Exact;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -58,14 +59,6 @@ impl Amounts {
             self.add(name, *amount);
         }
     }
-
-    fn raise_to(&mut self, other: &Self) {
-        for (name, amount) in &other.0 {
-            if self.get(name) < *amount {
-                self.set(name, *amount);
-            }
-        }
-    }
 }
 
 /// What a pod takes from a node, and what scoring takes it for.
@@ -89,10 +82,8 @@ impl Requests {
         let spec = &*held(spec, pod.status.as_ref());
         let own = spec.overhead.as_ref().map(|list| Amounts::read(Some(list)));
         let overhead = own.as_ref().or(overhead);
-        let mut amounts = effective(spec, overhead, &|resources| {
-            Amounts::read(resources.and_then(|resources| resources.requests.as_ref()))
-        });
-        let scored = effective(spec, overhead, &assumed);
+        let mut amounts = effective(spec, overhead, |it| pod::requested(it.resources.as_ref()));
+        let scored = effective(spec, overhead, assumed);
         amounts.set(PODS, 1);
         Self {
             amounts,
@@ -159,69 +150,40 @@ fn held<'a>(spec: &'a PodSpec, status: Option<&PodStatus>) -> Cow<'a, PodSpec> {
     held
 }
 
-/// The largest of what runs at one time: all containers and sidecars, or one init container
-/// beside the sidecars started before it; then the overhead.
+/// The most that runs at one time, and the overhead.
 fn effective(
     spec: &PodSpec,
     overhead: Option<&Amounts>,
-    read: &dyn Fn(Option<&ResourceRequirements>) -> Amounts,
+    own: impl Fn(&Container) -> pod::Amounts,
 ) -> Amounts {
-    let mut running = Amounts::default();
-    for container in &spec.containers {
-        running.add_all(&read(container.resources.as_ref()));
-    }
-    let mut sidecars = Amounts::default();
-    let mut starting = Amounts::default();
-    for container in spec.init_containers.iter().flatten() {
-        let own = read(container.resources.as_ref());
-        if is_sidecar(container) {
-            running.add_all(&own);
-            sidecars.add_all(&own);
-            starting.raise_to(&sidecars);
-        } else {
-            let mut beside = sidecars.clone();
-            beside.add_all(&own);
-            starting.raise_to(&beside);
-        }
-    }
-    running.raise_to(&starting);
-    // A request of the pod as a whole stands in place of its containers' (KEP-2837).
-    let whole = Amounts::read(
-        spec.resources
-            .as_ref()
-            .and_then(|resources| resources.requests.as_ref()),
-    );
-    for (name, amount) in &whole.0 {
-        running.set(name, *amount);
-    }
-    if let Some(overhead) = overhead {
-        running.add_all(overhead);
-    }
-    running
-}
-
-/// Whether an init container keeps running beside the others (KEP-753).
-pub(crate) fn is_sidecar(container: &Container) -> bool {
-    container.restart_policy.as_deref() == Some("Always")
-}
-
-fn assumed(resources: Option<&ResourceRequirements>) -> Amounts {
-    let requests = resources.and_then(|resources| resources.requests.as_ref());
-    let read = |name: &str, otherwise| {
-        requests
-            .and_then(|list| list.get(name))
-            .map_or(otherwise, |quantity| amount(name, quantity))
+    let mut amounts = overhead.cloned().unwrap_or_default();
+    let own = |container: &Container| {
+        let mut amounts = own(container);
+        amounts.retain(|_, amount| !amount.is_negative());
+        amounts
     };
-    let mut amounts = Amounts::default();
-    amounts.add("cpu", read("cpu", ASSUMED_CPU_MILLIS));
-    amounts.add("memory", read("memory", ASSUMED_MEMORY_BYTES));
+    for (name, exact) in pod::demand(spec, own, pod::requested(spec.resources.as_ref())) {
+        amounts.add(&name, rounded(&name, exact));
+    }
+    amounts
+}
+
+fn assumed(container: &Container) -> pod::Amounts {
+    let mut amounts = pod::Amounts::from([
+        ("cpu".into(), Exact::from_millis(ASSUMED_CPU_MILLIS)),
+        ("memory".into(), Exact::from_bytes(ASSUMED_MEMORY_BYTES)),
+    ]);
+    amounts.extend(pod::requested(container.resources.as_ref()));
     amounts
 }
 
 /// Rounded up. What cannot be read, or is below zero, counts as nothing: validation refuses it
 /// before it is stored.
 fn amount(name: &str, quantity: &Quantity) -> i64 {
-    let exact: Exact = quantity.0.parse().unwrap_or(Exact::ZERO);
+    rounded(name, quantity.0.parse().unwrap_or(Exact::ZERO))
+}
+
+fn rounded(name: &str, exact: Exact) -> i64 {
     let amount = if name == "cpu" {
         exact.millis()
     } else {

@@ -3,7 +3,7 @@
 //! Pods made from one template have equal shapes, so that a shape is compiled and compared
 //! once per template and counted, not copied, per pod.
 
-use crate::requests::{Amounts, Requests, is_sidecar};
+use crate::requests::{Amounts, Requests};
 use crate::selector::{NodeTerm, Requirement, Selector};
 use crate::volumes::Needs;
 use k8s_openapi::api::core::v1::{
@@ -11,6 +11,7 @@ use k8s_openapi::api::core::v1::{
     Toleration as ApiToleration, TopologySpreadConstraint, WeightedPodAffinityTerm,
 };
 use k8s_openapi::api::node::v1::RuntimeClass;
+use pontoon_api::pod::is_sidecar;
 use std::collections::BTreeMap;
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;

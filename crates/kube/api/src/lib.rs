@@ -9,6 +9,14 @@
 //!   kinds there;
 //! - setting defaults twice gives the same result as once;
 //! - validation reports all errors at once.
+#![cfg_attr(
+    not(test),
+    deny(
+        clippy::disallowed_macros,
+        clippy::disallowed_methods,
+        clippy::disallowed_types
+    )
+)]
 
 pub mod admission;
 pub mod batch;
@@ -23,6 +31,7 @@ pub mod kinds;
 pub mod limits;
 pub mod name;
 pub mod patch;
+pub mod pod;
 pub mod pod_metadata;
 pub mod pool;
 pub mod pretty;

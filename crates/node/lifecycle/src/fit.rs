@@ -2,8 +2,8 @@
 //! itself or is resized. Reasons and messages are kubelet's.
 
 use crate::resize::Pending;
-use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, ResourceRequirements};
-use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
+use k8s_openapi::api::core::v1::{Pod, PodSpec};
+use pontoon_api::pod::{is_sidecar, requests};
 use pontoon_api::quantity::Quantity;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -171,32 +171,9 @@ fn uid(pod: &Pod) -> &str {
     pod.metadata.uid.as_deref().unwrap_or_default()
 }
 
-pub(crate) fn is_sidecar(container: &Container) -> bool {
-    container.restart_policy.as_deref() == Some("Always")
-}
-
-/// The most that runs at one time, and the overhead: the scheduler's rule.
+/// What a pod requests of one resource.
 pub(crate) fn request(spec: &PodSpec, name: &str) -> Quantity {
-    let read = |list: &Option<BTreeMap<String, Text>>| {
-        list.as_ref()?.get(name)?.0.parse::<Quantity>().ok()
-    };
-    let asked = |resources: &Option<ResourceRequirements>| read(&resources.as_ref()?.requests);
-    let init = spec
-        .init_containers
-        .iter()
-        .flatten()
-        .map(|c| (c, is_sidecar(c)));
-    let (mut running, mut most) = (Quantity::ZERO, Quantity::ZERO);
-    for (container, stays) in init.chain(spec.containers.iter().map(|c| (c, true))) {
-        let together = running.plus(&asked(&container.resources).unwrap_or(Quantity::ZERO));
-        most = most.max(together);
-        if stays {
-            running = together;
-        }
-    }
-    asked(&spec.resources)
-        .unwrap_or(most)
-        .plus(&read(&spec.overhead).unwrap_or(Quantity::ZERO))
+    requests(spec).remove(name).unwrap_or(Quantity::ZERO)
 }
 
 #[cfg(test)]

@@ -17,6 +17,14 @@
 //!   attempt;
 //! - only a running container is ready, and a pod is ready only if its containers are;
 //! - a pod is given up only when no part of it can be alive.
+#![cfg_attr(
+    not(test),
+    deny(
+        clippy::disallowed_macros,
+        clippy::disallowed_methods,
+        clippy::disallowed_types
+    )
+)]
 
 pub mod action;
 mod bring_up;

@@ -88,7 +88,7 @@ impl Definition for Pods {
     }
 
     fn prepare_create(object: &mut Pod) {
-        let quality = object.spec.as_ref().map(resources::quality);
+        let quality = object.spec.as_ref().map(crate::pod::qos_class);
         let gates = object
             .spec
             .as_ref()

@@ -1,9 +1,9 @@
 //! A pod's own limits on files: `ephemeral-storage`, and `sizeLimit` of an emptyDir.
 
 use super::{Resource, is_critical};
-use crate::fit::is_sidecar;
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, Volume};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
+use pontoon_api::pod::is_sidecar;
 use pontoon_api::quantity::Quantity;
 use std::collections::BTreeMap;
 

@@ -3,7 +3,8 @@
 use super::{Related, Sheet, annotations, lines, map, moment};
 use crate::fields;
 use jiff::Timestamp;
-use pontoon_api::{kinds::duration::since, quantity::Quantity};
+use k8s_openapi::api::core::v1::Pod;
+use pontoon_api::{decode, kinds::duration::since, pod, quantity::Quantity};
 use serde_json::Value;
 
 pub(super) fn describe(sheet: &mut Sheet, node: &Value, related: &Related, now: Timestamp) {
@@ -164,15 +165,18 @@ fn pods(sheet: &mut Sheet, node: &Value, pods: &[Value], now: Timestamp) {
     }
 }
 
-/// What pods' containers ask for together.
+/// What pods ask for together, as the scheduler counts it.
 fn total<'p>(
     pods: impl Iterator<Item = &'p Value>,
     part: &str,
     resource: &str,
 ) -> Option<Quantity> {
-    let pointer = format!("/resources/{part}/{resource}");
-    pods.flat_map(|pod| fields::list(pod, "/spec/containers"))
-        .filter_map(|container| fields::text(container, &pointer).parse::<Quantity>().ok())
+    let of_pod = match part {
+        "requests" => pod::requests,
+        _ => pod::limits,
+    };
+    pods.filter_map(|pod| decode::typed::<Pod>(pod).ok()?.spec)
+        .filter_map(|spec| of_pod(&spec).remove(resource))
         .reduce(|sum, next| sum.plus(&next))
 }
 
@@ -202,5 +206,23 @@ fn allocated(sheet: &mut Sheet, node: &Value, pods: &[Value]) {
             1,
             &format!("{resource}\t{}\t{}", column("requests"), column("limits")),
         );
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_sidecar_counts_as_it_does_for_the_scheduler() {
+        let asking = |cpu| json!({"requests": {"cpu": cpu}});
+        let pod = json!({"spec": {
+            "initContainers": [{"restartPolicy": "Always", "resources": asking("700m")}],
+            "containers": [{"resources": asking("100m")}],
+        }});
+        let node = json!({"status": {"allocatable": {"cpu": "2"}}});
+        let total = total([&pod].into_iter(), "requests", "cpu");
+        assert_eq!(share(&node, total, "cpu"), "800m (40%)");
     }
 }

@@ -1,6 +1,6 @@
 //! Resizing: the amounts of cpu and memory that a pod's containers have may change while it runs.
 
-use super::resources;
+use crate::pod::qos_class;
 use crate::validation::{Errors, FieldError, Path};
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
@@ -39,9 +39,9 @@ fn containers(new: &[Container], old: &[Container]) -> Option<Vec<Container>> {
 /// Finds what resizing may not change.
 pub(super) fn validate(new: &PodSpec, old: &PodSpec, errors: &mut Errors) {
     let path = Path::new("spec");
-    if resources::quality(new) != resources::quality(old) {
+    if qos_class(new) != qos_class(old) {
         let detail = "Pod QOS Class may not change as a result of resizing";
-        let value = resources::quality(old);
+        let value = qos_class(old);
         errors.push(FieldError::invalid(&path, value, detail));
     }
     let init = |spec: &PodSpec| spec.init_containers.clone().unwrap_or_default();

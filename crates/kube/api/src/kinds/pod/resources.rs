@@ -1,8 +1,8 @@
-//! Requests and limits of containers, and the quality-of-service class they make.
+//! Requests and limits of containers.
 
 use crate::quantity::Quantity;
 use crate::validation::{self, Errors, FieldError, Path, format};
-use k8s_openapi::api::core::v1::{PodSpec, ResourceRequirements};
+use k8s_openapi::api::core::v1::ResourceRequirements;
 use k8s_openapi::apimachinery::pkg::api::resource;
 use std::collections::BTreeMap;
 
@@ -172,41 +172,4 @@ fn request_against_limit(
     let detail = format!("{rule} {name} limit of {}", limit.0);
     let field = path.child("requests");
     errors.push(FieldError::invalid(&field, &request.0, detail));
-}
-
-/// `Guaranteed`, `Burstable` or `BestEffort`, from cpu and memory of every container.
-pub(in crate::kinds) fn quality(spec: &PodSpec) -> &'static str {
-    let containers = || {
-        spec.containers
-            .iter()
-            .chain(spec.init_containers.iter().flatten())
-    };
-    let of = |resources: Option<&Resources>, name: &str| {
-        resources
-            .and_then(|list| list.get(name))
-            .map(amount)
-            .filter(|amount| !amount.is_zero())
-    };
-    let mut any = false;
-    let mut guaranteed = true;
-    for container in containers() {
-        let resources = container.resources.as_ref();
-        for name in ["cpu", "memory"] {
-            let request = of(
-                resources.and_then(|resources| resources.requests.as_ref()),
-                name,
-            );
-            let limit = of(
-                resources.and_then(|resources| resources.limits.as_ref()),
-                name,
-            );
-            any |= request.is_some() || limit.is_some();
-            guaranteed &= limit.is_some() && request.is_none_or(|request| Some(request) == limit);
-        }
-    }
-    match (any, guaranteed) {
-        (false, _) => "BestEffort",
-        (true, true) => "Guaranteed",
-        (true, false) => "Burstable",
-    }
 }

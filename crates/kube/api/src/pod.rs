@@ -1,0 +1,168 @@
+//! Rules about pods on which the API, the scheduler, quotas, nodes and the CLI must agree.
+//!
+//! Source: `k8s.io/component-helpers/resource` (`PodRequests`, `PodLimits`), and `ComputePodQOS` of
+//! Kubernetes' `pkg/apis/core/v1/helper/qos`.
+
+use crate::quantity::Quantity;
+use k8s_openapi::api::core::v1::{Container, PodSpec, ResourceRequirements};
+use k8s_openapi::apimachinery::pkg::api::resource;
+use std::collections::BTreeMap;
+
+/// Exact amounts, by the name of the resource.
+pub type Amounts = BTreeMap<String, Quantity>;
+
+/// Whether an init container keeps running beside the others (KEP-753).
+#[must_use]
+pub fn is_sidecar(container: &Container) -> bool {
+    container.restart_policy.as_deref() == Some("Always")
+}
+
+/// Reads a `ResourceList` that has passed validation.
+#[must_use]
+pub fn amounts(list: Option<&BTreeMap<String, resource::Quantity>>) -> Amounts {
+    let entries = list.into_iter().flatten();
+    entries
+        .filter_map(|(name, amount)| Some((name.clone(), amount.0.parse().ok()?)))
+        .collect()
+}
+
+/// Adds `more` to `sum`.
+pub fn add(sum: &mut Amounts, more: &Amounts) {
+    for (name, amount) in more {
+        sum.entry(name.clone())
+            .and_modify(|sum| *sum = sum.plus(amount))
+            .or_insert(*amount);
+    }
+}
+
+/// Keeps the larger amount of each resource.
+pub fn raise(most: &mut Amounts, other: Amounts) {
+    for (name, amount) in other {
+        most.entry(name)
+            .and_modify(|most| *most = amount.max(*most))
+            .or_insert(amount);
+    }
+}
+
+/// The most that runs at one time: all containers and sidecars, or one init container beside the
+/// sidecars before it. `init` says of each whether it is a sidecar. What the pod asks for as a `whole`
+/// stands in place of its containers' amounts (KEP-2837).
+pub fn at_one_time(
+    init: impl IntoIterator<Item = (Amounts, bool)>,
+    containers: impl IntoIterator<Item = Amounts>,
+    whole: Amounts,
+) -> Amounts {
+    let (mut running, mut starting) = (Amounts::new(), Amounts::new());
+    for (mut own, is_sidecar) in init {
+        if is_sidecar {
+            add(&mut running, &own);
+            continue;
+        }
+        // What only sidecars ask for is in `running` at the end too.
+        for (name, amount) in &mut own {
+            if let Some(more) = running.get(name) {
+                *amount = amount.plus(more);
+            }
+        }
+        raise(&mut starting, own);
+    }
+    for own in containers {
+        add(&mut running, &own);
+    }
+    raise(&mut running, starting);
+    running.extend(whole);
+    running
+}
+
+/// [`at_one_time`] for a spec whose containers each take what `own` says.
+pub fn demand(spec: &PodSpec, own: impl Fn(&Container) -> Amounts, whole: Amounts) -> Amounts {
+    let init = spec.init_containers.iter().flatten();
+    let init = init.map(|container| (own(container), is_sidecar(container)));
+    at_one_time(init, spec.containers.iter().map(&own), whole)
+}
+
+/// The requests of a container, or of a pod as a whole.
+#[must_use]
+pub fn requested(resources: Option<&ResourceRequirements>) -> Amounts {
+    amounts(resources.and_then(|resources| resources.requests.as_ref()))
+}
+
+fn limited(resources: Option<&ResourceRequirements>) -> Amounts {
+    amounts(resources.and_then(|resources| resources.limits.as_ref()))
+}
+
+/// What a pod requests, with its overhead.
+#[must_use]
+pub fn requests(spec: &PodSpec) -> Amounts {
+    let whole = requested(spec.resources.as_ref());
+    let mut all = demand(spec, |it| requested(it.resources.as_ref()), whole);
+    add(&mut all, &amounts(spec.overhead.as_ref()));
+    all
+}
+
+/// A pod's limits. The overhead counts only for resources that have one.
+#[must_use]
+pub fn limits(spec: &PodSpec) -> Amounts {
+    let whole = limited(spec.resources.as_ref());
+    let mut all = demand(spec, |it| limited(it.resources.as_ref()), whole);
+    let mut overhead = amounts(spec.overhead.as_ref());
+    overhead.retain(|name, _| all.get(name).is_some_and(|limit| !limit.is_zero()));
+    add(&mut all, &overhead);
+    all
+}
+
+/// `Guaranteed`, `Burstable` or `BestEffort`, from cpu and memory of every container.
+#[must_use]
+pub fn qos_class(spec: &PodSpec) -> &'static str {
+    let (mut any, mut guaranteed) = (false, true);
+    for container in (spec.containers.iter()).chain(spec.init_containers.iter().flatten()) {
+        let sides = [requested, limited].map(|side| side(container.resources.as_ref()));
+        for name in ["cpu", "memory"] {
+            let [request, limit] = (sides.each_ref())
+                .map(|amounts| amounts.get(name).filter(|amount| !amount.is_zero()));
+            any |= request.is_some() || limit.is_some();
+            guaranteed &= limit.is_some() && request.is_none_or(|request| Some(request) == limit);
+        }
+    }
+    match (any, guaranteed) {
+        (false, _) => "BestEffort",
+        (true, true) => "Guaranteed",
+        (true, false) => "Burstable",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use serde_json::{Value, json};
+
+    fn container(cpu: &str, is_sidecar: bool) -> Value {
+        let resources = json!({"requests": {"cpu": cpu}, "limits": {"cpu": cpu}});
+        json!({"resources": resources, "restartPolicy": is_sidecar.then_some("Always")})
+    }
+
+    #[test]
+    fn a_pod_takes_the_most_that_runs_at_one_time_and_its_overhead() {
+        let (sidecar, init) = (container("700m", true), container("500m", false));
+        for (mut spec, millis) in [
+            (json!({"initContainers": [sidecar]}), 800),
+            (json!({"initContainers": [init]}), 500),
+            (json!({"initContainers": [init, sidecar]}), 800),
+            (json!({"initContainers": [sidecar, init]}), 1_200),
+            (json!({"overhead": {"cpu": "50m", "memory": "1Mi"}}), 150),
+            (
+                json!({"resources": container("2", false)["resources"]}),
+                2_000,
+            ),
+        ] {
+            spec["containers"] = json!([container("100m", false)]);
+            let spec = crate::decode::typed(&spec).unwrap();
+            assert_eq!(requests(&spec)["cpu"].millis(), millis, "{spec:?}");
+            assert_eq!(
+                limits(&spec),
+                Amounts::from([("cpu".into(), requests(&spec)["cpu"])])
+            );
+        }
+    }
+}
