@@ -199,6 +199,13 @@ pub const QUIET_RATIO: u32 = 20;
 /// What a quiet flow may use at once beyond that: the discovery of one kubectl.
 pub const QUIET_BURST: Duration = Duration::from_millis(10);
 
+/// Requests of a busy flow that are under way at once beside other flows, for each processor. Each
+/// also causes work without a seat, in its connection and in the store, and others wait behind that.
+pub const UNDER_WAY_PER_PROCESSOR: usize = 4;
+
+/// How long such a request counts. One that takes longer waits for a disk, a body or a webhook.
+pub const UNDER_WAY: Duration = Duration::from_millis(5);
+
 /// How long a seat is kept for the request whose turn it is.
 pub const SEAT_OFFER: Duration = Duration::from_millis(5);
 
@@ -446,6 +453,28 @@ pub const LOCATE_DEADLINE: Duration = Duration::from_secs(2);
 /// How long a server waits until all nodes have a change of services. Agents give up after three
 /// seconds.
 pub const SETTLED_DEADLINE: Duration = Duration::from_secs(5);
+
+/// After a round, the next one waits this long for each session. A round costs a server some
+/// 50 microseconds for each. With 1,000 nodes the pause is kube-proxy's `minSyncPeriod`.
+pub const ROUND_PAUSE_PER_SESSION: Duration = Duration::from_millis(1);
+
+/// The longest pause between rounds. A node waits three seconds for the others before it ends a pod.
+pub const ROUND_PAUSE: Duration = Duration::from_secs(2);
+
+/// Bytes of changes that are kept for the sessions that follow one topic. A session that is further
+/// behind computes the topic anew.
+pub const TOPIC_LOG_BYTES: usize = 8 << 20;
+
+/// Bytes of statuses and events that wait in one session: two statuses of each of a node's pods. Then
+/// the session is not read.
+pub const BACKLOG_BYTES: u32 = 512 << 10;
+
+/// Sessions that write statuses and events at once. They share a sync, and a client's request waits
+/// behind no more of them.
+pub const WRITING_SESSIONS: usize = 32;
+
+/// Events of a node written in one transaction.
+pub const EVENTS_PER_TRANSACTION: usize = 32;
 
 /// Pod reports written in one transaction.
 pub const REPORTS_PER_TRANSACTION: usize = 128;

@@ -5,7 +5,8 @@
 //!
 //! - A flow that is alone may use every processor. Beside others, all busy flows together get half,
 //!   so that a worker is free when a quiet flow comes.
-//! - A flow that asks for one seat at a time never waits.
+//! - A quiet flow that asks for one seat at a time never waits.
+//! - Beside others, a busy flow has only a few requests under way, each for a few milliseconds.
 //! - Of the flows that wait, the one that has had least for its shares goes next. The users of a flow
 //!   take turns.
 //!
@@ -14,13 +15,15 @@
 
 mod queues;
 
-use crate::limits::SEAT_OFFER;
+use super::budgets::Budgets;
+use crate::limits::{SEAT_OFFER, UNDER_WAY_PER_PROCESSOR};
 use parking_lot::Mutex;
 use pontoon_world::World;
 use queues::{Queues, Seat};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
+use tokio::sync::OwnedSemaphorePermit;
 
 /// Requests that share a queue.
 #[derive(Debug, Clone, Copy)]
@@ -63,6 +66,16 @@ pub(super) enum Lane {
 pub(super) struct Seats {
     world: World,
     queues: Mutex<Queues>,
+    under_way: Budgets,
+}
+
+/// A request that [`Queues::hold_back`] counts.
+struct HeldBack<'a>(&'a Seats, Flow);
+
+impl Drop for HeldBack<'_> {
+    fn drop(&mut self) {
+        self.0.queues.lock().let_go(self.1);
+    }
 }
 
 impl Seats {
@@ -70,7 +83,18 @@ impl Seats {
         Arc::new(Self {
             world,
             queues: Mutex::new(Queues::new(processors)),
+            under_way: Budgets::new(processors * UNDER_WAY_PER_PROCESSOR),
         })
+    }
+
+    /// Waits until a request may begin. With `None`, it does not count among those under way.
+    pub(super) async fn begin(&self, flow: Flow) -> Option<OwnedSemaphorePermit> {
+        let now = self.now();
+        if !self.queues.lock().hold_back(flow, now) {
+            return None;
+        }
+        let _held = HeldBack(self, flow);
+        self.under_way.take(flow.id, 1).await
     }
 
     /// The requests of a flow that wait for a seat.

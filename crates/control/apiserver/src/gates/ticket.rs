@@ -5,7 +5,7 @@ use super::seats::{Flow, Lane, Turn};
 use super::{Gates, Holder, Place, full, too_many};
 use crate::authenticate::Identity;
 use crate::error::VerbError;
-use crate::limits::{BODY_TIMEOUT, SMALL_BODY_BYTES, SMALL_DECODED_BYTES};
+use crate::limits::{BODY_TIMEOUT, SMALL_BODY_BYTES, SMALL_DECODED_BYTES, UNDER_WAY};
 use crate::server::ApiServer;
 use axum::body::Body;
 use bytes::Bytes;
@@ -104,7 +104,7 @@ impl Ticket {
     }
 
     /// Does `work` on the seats of the request's flow. `work` must not run another ticket.
-    pub(crate) fn run<F: Future + Unpin>(&self, mut work: F) -> impl Future<Output = F::Output> {
+    pub(crate) async fn run<F: Future + Unpin>(&self, mut work: F) -> F::Output {
         let Inner {
             gates,
             flow,
@@ -113,11 +113,17 @@ impl Ticket {
             ..
         } = &*self.0;
         let mut turn = Turn::new(&gates.seats, *flow, Lane::Requests(holder.user));
-        std::future::poll_fn(move |context| {
+        let mut seated = std::future::poll_fn(move |context| {
             turn.poll(context, is_large.load(Relaxed), |context| {
                 Pin::new(&mut work).poll(context)
             })
-        })
+        });
+        if let Some(_under_way) = gates.seats.begin(*flow).await
+            && let Ok(done) = tokio::time::timeout(UNDER_WAY, &mut seated).await
+        {
+            return done;
+        }
+        seated.await
     }
 
     /// Waits until the team may have so many more bytes of bodies. An earlier body is over.

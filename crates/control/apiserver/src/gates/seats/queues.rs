@@ -52,6 +52,8 @@ struct Usage {
     /// Numbers of those who wait, and of some who have left.
     lanes: VecDeque<(Lane, VecDeque<u64>)>,
     queued_requests: usize,
+    /// Requests that have not begun, because others of the flow are under way.
+    held_back: usize,
     /// Nanoseconds for each share.
     served: u128,
     /// When a flow that used what this one did would have become quiet.
@@ -95,7 +97,22 @@ impl Queues {
     pub(super) fn queued(&self, flow: Flow) -> usize {
         self.flows
             .get(&flow.id)
-            .map_or(0, |usage| usage.queued_requests)
+            .map_or(0, |usage| usage.queued_requests + usage.held_back)
+    }
+
+    /// Whether a new request belongs to a busy flow beside others. Then it counts as waiting until
+    /// [`Queues::let_go`].
+    pub(super) fn hold_back(&mut self, flow: Flow, now: Duration) -> bool {
+        let is_limited = flow.standing == Standing::Limited && now < self.contended_until;
+        let usage = self.flows.get_mut(&flow.id);
+        let busy = usage.filter(|usage| is_limited && !usage.is_quiet(now));
+        busy.map(|usage| usage.held_back += 1).is_some()
+    }
+
+    pub(super) fn let_go(&mut self, flow: Flow) {
+        if let Some(usage) = self.flows.get_mut(&flow.id) {
+            usage.held_back -= 1;
+        }
     }
 
     /// A seat, or a number in `waiting` with which to ask again when the waker is called.
@@ -178,14 +195,16 @@ impl Queues {
 
     fn usage(&mut self, flow: Flow, now: Duration) -> &mut Usage {
         if self.flows.len() == self.flows.capacity() && !self.flows.contains_key(&flow.id) {
-            self.flows
-                .retain(|_, it| it.running > 0 || !it.lanes.is_empty() || it.busy_until > now);
+            self.flows.retain(|_, it| {
+                it.running + it.held_back > 0 || !it.lanes.is_empty() || it.busy_until > now
+            });
         }
         let usage = self.flows.entry(flow.id).or_insert_with(|| Usage {
             flow,
             running: 0,
             lanes: VecDeque::new(),
             queued_requests: 0,
+            held_back: 0,
             served: 0,
             busy_until: now,
             slow_polls: 0,

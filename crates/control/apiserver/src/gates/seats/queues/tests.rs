@@ -142,3 +142,21 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn only_a_busy_flow_beside_another_is_held_back_and_it_counts_as_waiting() {
+    let (mut queues, busy, quiet) = (Queues::new(2), flow(1, 1, 10), flow(2, 1, 10));
+    let work = |queues: &mut Queues, flow, from: u32, until: u32| {
+        let mut client = Client::new(flow, 0, 0);
+        assert!(client.ask(queues, MILLISECOND * from));
+        queues.give_back(client.running.unwrap(), MILLISECOND * until);
+    };
+    work(&mut queues, busy, 0, 50);
+    assert!(!queues.hold_back(busy, MILLISECOND * 50));
+    work(&mut queues, quiet, 50, 51);
+    assert!(!queues.hold_back(quiet, MILLISECOND * 51));
+    assert!(queues.hold_back(busy, MILLISECOND * 51));
+    assert_eq!(queues.queued(busy), 1);
+    queues.let_go(busy);
+    assert_eq!(queues.queued(busy), 0);
+}
