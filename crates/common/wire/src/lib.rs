@@ -41,6 +41,9 @@ pub const MAX_MESSAGE_BYTES: usize = 16 << 20;
 /// The metadata of a `Tunnel` call whose agent says how each tunnel ends: see `node.proto`.
 pub const TUNNEL_ENDS: &str = "pontoon-tunnel-ends";
 
+/// The metadata of a `Session` call with the digests of the node's services: see `services.proto`.
+pub const SERVICE_DIGESTS: &str = "pontoon-services-bin";
+
 /// In a tunnel to a node, kubelet's port leads to the pages of the agent, in plain HTTP.
 pub const AGENT_PORT: u32 = 10_250;
 

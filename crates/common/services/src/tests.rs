@@ -1,0 +1,189 @@
+#![allow(clippy::unwrap_used)]
+use super::*;
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use pontoon_wire::node::v1::Facts;
+use proptest::prelude::*;
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+fn endpoint(pod: u32, ready: bool) -> Value {
+    let mut endpoint = json!({
+        "addresses": [std::net::Ipv4Addr::from(0x0a00_0000 + pod)], "nodeName": format!("node-{}", pod % 5_000),
+        "conditions": {"ready": ready}, "targetRef": {"kind": "Pod", "uid": format!("uid-{pod}")},
+    });
+    if pod == 3 {
+        endpoint["hostname"] = json!("three");
+        endpoint["addresses"] = json!(["fd00::3", "fd00::4"]);
+    }
+    endpoint
+}
+
+/// A service on a port, whose slices have these pods.
+fn service(name: &Name, port: u16, slices: &[Vec<(u32, bool)>]) -> Service {
+    let object = json!({
+        "metadata": {"namespace": name.namespace(), "name": name.name()}, "spec": {"ports": [{"port": port}]},
+    });
+    let slices = slices.iter().enumerate().map(|(number, pods)| {
+        let endpoints: Vec<_> = pods.iter().map(|it| endpoint(it.0, it.1)).collect();
+        json!({"metadata": {"name": format!("s{number}")}, "addressType": "IPv4", "ports": [{"port": port}], "endpoints": endpoints})
+            .to_string()
+    });
+    let slices: Vec<String> = slices.collect();
+    let slices = slices.iter().map(String::as_bytes);
+    Service::read(object.to_string().as_bytes(), slices).unwrap()
+}
+
+fn name(number: u32) -> Name {
+    Name::new(&format!("team-{}", number % 3), &format!("app-{number}"))
+}
+
+fn ready(pods: std::ops::Range<u32>) -> Vec<(u32, bool)> {
+    pods.map(|pod| (pod, true)).collect()
+}
+
+/// Services of 30 pods each.
+fn cluster(services: u32) -> Table {
+    let mut table = Table::default();
+    for at in 0..services {
+        let pods = [ready(at * 30..at * 30 + 30)];
+        table.set(&name(at), Some(service(&name(at), 80, &pods)));
+    }
+    table
+}
+
+fn applied(node: &Table, difference: &Difference) -> Result<Arc<Table>, DifferenceError> {
+    let (mut incoming, mut next) = (Incoming::default(), None);
+    for facts in difference.messages(1) {
+        assert!(next.is_none(), "a table came before the last part");
+        next = incoming.take(&Arc::new(node.clone()), &facts)?;
+    }
+    Ok(next.unwrap())
+}
+
+fn content(table: &Table) -> Vec<(Name, Value, Vec<EndpointSlice>)> {
+    let services = table.iter().map(|(name, service)| {
+        let slices = service.expanded(|endpoint| endpoint.conditions);
+        (name.clone(), json!(service.object()), slices)
+    });
+    services.collect()
+}
+
+fn bytes(difference: &Difference) -> usize {
+    let messages = difference.messages(1);
+    messages.map(|facts| facts.entries[0].value.len()).sum()
+}
+
+type Edit = (u32, Option<(u16, Vec<Vec<(u32, bool)>>)>);
+
+/// Few pods, so that they are in several slices and services at once.
+fn edits() -> impl Strategy<Value = Vec<Edit>> {
+    let slices = prop::collection::vec(prop::collection::vec((0..6u32, any::<bool>()), 0..4), 0..3);
+    let edit = (0..150u32, prop::option::weighted(0.8, (80..82u16, slices)));
+    prop::collection::vec(edit, 0..120)
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    #[test]
+    fn a_node_has_the_table_of_the_server_after_differences_and_after_catching_up(
+        rounds in prop::collection::vec((edits(), any::<bool>()), 1..5),
+    ) {
+        let (mut server, mut node) = (Table::default(), Arc::<Table>::default());
+        for (edits, reconnects) in rounds {
+            let before = server.clone();
+            for (at, edit) in edits {
+                server.set(&name(at), edit.map(|(port, slices)| service(&name(at), port, &slices)));
+            }
+            let difference = match reconnects {
+                true => Difference::catching_up(&Digests::decode(&node.digests().encode()).unwrap(), &server),
+                false => Difference::between(&before, &server),
+            };
+            node = applied(&node, &difference).unwrap();
+            prop_assert_eq!(content(&node), content(&server));
+            for pod in (0..6).map(|pod| PodId::of(&format!("uid-{pod}"))) {
+                let has = |service: &Service| service.endpoints().any(|it| it.pod == Some(pod));
+                let expected: BTreeSet<_> = server.iter().filter(|it| has(it.1)).map(|it| it.0).collect();
+                prop_assert_eq!(&node.services_of(pod).collect::<BTreeSet<_>>(), &expected);
+                prop_assert_eq!(&server.services_of(pod).collect::<BTreeSet<_>>(), &expected);
+            }
+        }
+    }
+}
+
+#[test]
+fn one_endpoint_costs_its_own_size_in_a_service_of_any_size() {
+    let (mut table, name) = (cluster(20), name(0));
+    let mut slices: Vec<_> = (0..10).map(|at| ready(at * 100..at * 100 + 100)).collect();
+    table.set(&name, Some(service(&name, 80, &slices)));
+    let before = table.clone();
+    slices[7][7].1 = false;
+    table.set(&name, Some(service(&name, 80, &slices)));
+    let size = bytes(&Difference::between(&before, &table));
+    assert!(size < 150, "{size} bytes");
+}
+
+#[test]
+fn a_node_that_comes_back_gets_the_buckets_that_it_missed() {
+    let mut table = cluster(300);
+    let (node, whole) = (
+        table.clone(),
+        Difference::catching_up(&Digests::default(), &table),
+    );
+    assert!(whole.messages(1).count() > 1);
+    assert!(bytes(&whole) < 9_000 * 20, "{} bytes", bytes(&whole));
+    let fresh = applied(&Table::default(), &whole).unwrap();
+    assert_eq!(content(&fresh), content(&table));
+    assert!(bytes(&Difference::catching_up(node.digests(), &table)) < 20);
+    table.set(&name(7), None);
+    table.set(&name(8), Some(service(&name(8), 81, &[])));
+    let missed = Difference::catching_up(node.digests(), &table);
+    assert!(bytes(&missed) < bytes(&whole) / 20);
+    assert_eq!(content(&applied(&node, &missed).unwrap()), content(&table));
+}
+
+#[test]
+fn a_difference_for_another_table_or_a_damaged_one_is_refused() {
+    let (first, second) = (cluster(2), cluster(3));
+    let mut third = second.clone();
+    third.set(&name(2), Some(service(&name(2), 81, &[])));
+    for (node, difference) in [
+        (&first, Difference::between(&second, &third)),
+        (&Table::default(), Difference::between(&first, &second)),
+    ] {
+        let refused = applied(node, &difference).err();
+        assert_eq!(refused, Some(DifferenceError::OtherBase));
+    }
+    let whole = Difference::between(&first, &second);
+    let mut cut = whole.messages(1).next().unwrap();
+    cut.entries[0].value.truncate(100);
+    for facts in [cut, Facts::default()] {
+        let refused = Incoming::default().take(&Arc::new(first.clone()), &facts);
+        assert_eq!(refused.err(), Some(DifferenceError::Unreadable));
+    }
+    assert_eq!(Digests::decode(&[0; 2_047]), None);
+}
+
+#[test]
+fn nodes_that_share_tables_hold_one() {
+    let (shared, empty) = (SharedTables::default(), Arc::<Table>::default());
+    let difference = Difference::between(&empty, &cluster(3));
+    let facts = difference.messages(1).next().unwrap();
+    let [one, other] = [(); 2].map(|()| Incoming::new(shared.clone()).take(&empty, &facts));
+    assert!(Arc::ptr_eq(
+        &one.unwrap().unwrap(),
+        &other.unwrap().unwrap()
+    ));
+}
+
+#[test]
+fn a_service_that_is_written_out_and_read_again_has_its_digest() {
+    let first = service(&name(1), 80, &[ready(0..5), vec![(9, false)]]);
+    let slices = first.expanded(|endpoint| endpoint.conditions);
+    let slices: Vec<String> = slices.iter().map(|it| json!(it).to_string()).collect();
+    let mut object = json!(first.object());
+    object["metadata"]["resourceVersion"] = json!("7");
+    let slices = slices.iter().map(String::as_bytes);
+    assert!(Service::read(object.to_string().as_bytes(), slices).unwrap() == first);
+}
