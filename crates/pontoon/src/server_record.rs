@@ -8,11 +8,11 @@
 
 use crate::config::Config;
 use anyhow::{Context as _, anyhow, bail};
+use pontoon_files::{Durability, PUBLIC};
 use pontoon_world::World;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::Write as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
@@ -320,14 +320,9 @@ pub(crate) fn read(directory: &Path, name: &str) -> anyhow::Result<Option<String
 /// Replaces a small file: after a crash the old or the new content is there, whole.
 pub(crate) fn write(directory: &Path, name: &str, content: &str) -> anyhow::Result<()> {
     let path = directory.join(name);
-    let staged = directory.join(format!("{name}.new"));
     let write = || {
         make_durably(directory)?;
-        let mut file = File::create(&staged)?;
-        file.write_all(content.as_bytes())?;
-        file.sync_all()?;
-        fs::rename(&staged, &path)?;
-        File::open(directory)?.sync_all()
+        pontoon_files::replace(&path, content.as_bytes(), PUBLIC, Durability::Synced)
     };
     write().with_context(|| format!("{} cannot be written", path.display()))
 }

@@ -20,25 +20,15 @@
 //!                                                 root/         of an image: what the container writes, in upper/
 //! ```
 
+pub(crate) use pontoon_files::{Durability, replace as write_whole};
 use serde::Serialize;
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use pontoon_runtime::ipc::Ipc;
 use pontoon_runtime::mounts::ImageVolume;
 pub(crate) use pontoon_runtime::records::{make_private_directory, open_lock, read_record};
 use pontoon_runtime::{ContainerId, SandboxId};
-
-/// Whether a write must survive a power cut.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Durability {
-    /// It must: the file and its name are synced.
-    Synced,
-    /// Pids and mounts do not outlive the kernel, so what describes them need not either.
-    UntilReboot,
-}
 
 /// The directory of one attempt of one container.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -150,33 +140,6 @@ pub(crate) fn sandbox_id(pod_uid: &str, attempt: u32) -> SandboxId {
 /// Name of a container. Container names are DNS labels, so the underscore cannot be part of one.
 pub(crate) fn container_id(sandbox: &SandboxId, name: &str, attempt: u32) -> ContainerId {
     ContainerId::new(format!("{sandbox}_{name}_{attempt}"))
-}
-
-/// Writes a file so that it appears whole or not at all.
-pub(crate) fn write_whole(
-    path: &Path,
-    contents: &[u8],
-    mode: u32,
-    durability: Durability,
-) -> io::Result<()> {
-    let mut name = path.as_os_str().to_owned();
-    name.push(".new");
-    let unfinished = PathBuf::from(name);
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(mode)
-        .open(&unfinished)?;
-    file.write_all(contents)?;
-    if durability == Durability::Synced {
-        file.sync_all()?;
-    }
-    fs::rename(&unfinished, path)?;
-    if let (Durability::Synced, Some(directory)) = (durability, path.parent()) {
-        File::open(directory)?.sync_all()?;
-    }
-    Ok(())
 }
 
 /// Writes a record so that it appears whole or not at all.

@@ -23,17 +23,6 @@ use tokio_util::sync::CancellationToken;
 /// The header under which the cluster does a write once.
 const REQUEST_ID: HeaderName = HeaderName::from_static("pontoon-request-id");
 
-/// Headers that belong to one connection (RFC 9110, 7.6.1), and headers that HTTP/2 carries
-/// elsewhere.
-const OF_CONNECTION: [HeaderName; 6] = [
-    header::CONNECTION,
-    header::HOST,
-    header::PROXY_AUTHORIZATION,
-    header::TE,
-    header::TRANSFER_ENCODING,
-    HeaderName::from_static("keep-alive"),
-];
-
 /// Passes requests on.
 #[derive(Debug)]
 pub(crate) struct Forwarder {
@@ -351,9 +340,10 @@ fn repeated(parts: Parts, body: Bytes) -> Repeated {
 }
 
 fn without_connection(headers: &mut HeaderMap) {
-    for name in OF_CONNECTION {
-        headers.remove(name);
-    }
+    pontoon_routes::hop_by_hop::strip(headers);
+    // HTTP/2 carries the host elsewhere.
+    headers.remove(header::HOST);
+    headers.remove(header::PROXY_AUTHORIZATION);
 }
 
 /// Whether another server may do better: this one accepts no requests at present, or does not know

@@ -2,8 +2,7 @@
 
 use std::{
     fs, io,
-    io::Write as _,
-    os::unix::fs::{DirBuilderExt as _, PermissionsExt as _},
+    os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
 };
 
@@ -55,32 +54,14 @@ pub fn read(path: &Path) -> Result<Option<Vec<u8>>, FileError> {
 /// Replaces the file. After an error the old content is still there; after success the new one
 /// survives a power cut. The mode holds from the first byte on.
 pub fn write(path: &Path, content: &[u8], readers: Readers) -> Result<(), FileError> {
-    write_durably(path, content, readers).map_err(|source| FileError::Write {
+    let mode = match readers {
+        Readers::Owner => pontoon_files::PRIVATE,
+        Readers::Everyone => pontoon_files::PUBLIC,
+    };
+    pontoon_files::replace_shared(path, content, mode).map_err(|source| FileError::Write {
         path: path.to_owned(),
         source,
     })
-}
-
-fn write_durably(path: &Path, content: &[u8], readers: Readers) -> io::Result<()> {
-    let directory = match path.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => parent,
-        _ => Path::new("."),
-    };
-    let mode = match readers {
-        Readers::Owner => 0o600,
-        Readers::Everyone => 0o644,
-    };
-    let mut file = tempfile::Builder::new()
-        .prefix(".writing-")
-        .permissions(fs::Permissions::from_mode(mode))
-        .tempfile_in(directory)?;
-    // The mode above passes through the umask; this one does not.
-    file.as_file()
-        .set_permissions(fs::Permissions::from_mode(mode))?;
-    file.write_all(content)?;
-    file.as_file().sync_all()?;
-    file.persist(path)?;
-    fs::File::open(directory)?.sync_all()
 }
 
 /// Removes the file. Absence is success.
@@ -114,6 +95,7 @@ pub fn make_directory(path: &Path) -> Result<(), FileError> {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+    use std::os::unix::fs::PermissionsExt as _;
 
     #[test]
     fn a_private_file_is_its_owners_alone_even_when_it_replaces_a_public_one() {

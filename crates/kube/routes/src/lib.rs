@@ -2,9 +2,18 @@
 //!
 //! Servers compile Ingresses, Gateways and routes into [`Entry`] values, and send them to nodes as
 //! the topic [`TOPIC`]. The crate is pure. Fields that come later need `#[serde(default)]`.
+#![cfg_attr(
+    not(test),
+    deny(
+        clippy::disallowed_macros,
+        clippy::disallowed_methods,
+        clippy::disallowed_types
+    )
+)]
 
 mod compile;
 mod gateway;
+pub mod hop_by_hop;
 mod ingress;
 mod limits;
 mod secrets;

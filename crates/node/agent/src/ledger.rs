@@ -10,13 +10,14 @@ use crate::limits::LEDGER_RETRY;
 use crate::metrics;
 use k8s_openapi::api::core::v1::Pod;
 use parking_lot::Mutex;
+use pontoon_files::{Durability, PRIVATE};
 use pontoon_network::dataplane::RemoteNode;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{self, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::Notify;
@@ -374,18 +375,11 @@ fn write_batch(batch: BTreeMap<PathBuf, Change>) -> Vec<(PathBuf, Change)> {
 }
 
 fn replace(path: &Path, bytes: &[u8], durable: bool) -> io::Result<()> {
-    let next = path.with_extension("next");
-    let mut file = fs::OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(0o600)
-        .open(&next)?;
-    file.write_all(bytes)?;
-    if durable {
-        file.sync_data()?;
-    }
-    fs::rename(&next, path)
+    let durability = match durable {
+        true => Durability::ContentSynced,
+        false => Durability::UntilReboot,
+    };
+    pontoon_files::replace(path, bytes, PRIVATE, durability)
 }
 
 fn read_all<T: DeserializeOwned>(folder: &Path) -> Result<Vec<T>, LedgerError> {

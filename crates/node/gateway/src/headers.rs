@@ -4,8 +4,9 @@ use crate::exchange::Exchange;
 use crate::limits::{HEADERS_COUNT, HOPS_COUNT};
 use crate::refusal::Refusal;
 use crate::settings::contains;
-use http::header::{CONNECTION, CONTENT_LENGTH, COOKIE, HOST, TE, TRANSFER_ENCODING, UPGRADE};
+use http::header::{CONNECTION, COOKIE, HOST, TE, TRANSFER_ENCODING, UPGRADE};
 use http::{HeaderMap, HeaderName, HeaderValue, Version, request::Parts};
+pub(crate) use pontoon_routes::hop_by_hop::{is_hop_by_hop, strip};
 use std::borrow::Cow;
 use std::net::IpAddr;
 
@@ -47,20 +48,6 @@ pub(crate) fn host_and_port(authority: &HeaderValue) -> Option<(Cow<'_, str>, Op
     (valid && name.len() <= 253 && !name.starts_with('.')).then_some((name, port))
 }
 
-/// Whether a header describes one connection and not the message.
-pub(crate) fn is_hop_by_hop(name: &HeaderName) -> bool {
-    matches!(
-        name.as_str(),
-        "connection"
-            | "keep-alive"
-            | "proxy-connection"
-            | "te"
-            | "transfer-encoding"
-            | "upgrade"
-            | "http2-settings"
-    )
-}
-
 /// Whether a pod would take a header for the word of a proxy. CGI reads `_` as `-`.
 fn is_claim(name: &HeaderName) -> bool {
     let is_forwarding = |name: &str| {
@@ -98,21 +85,6 @@ fn has_token(headers: &HeaderMap, name: HeaderName, token: &str) -> bool {
 pub(crate) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a [u8]> {
     items(headers, COOKIE, b';')
         .find_map(|item| item.strip_prefix(name.as_bytes())?.strip_prefix(b"="))
-}
-
-/// Removes the headers of the last connection.
-pub(crate) fn strip(headers: &mut HeaderMap) {
-    if headers.contains_key(TRANSFER_ENCODING) {
-        headers.remove(CONTENT_LENGTH);
-    }
-    let named: Vec<HeaderName> = items(headers, CONNECTION, b',')
-        .filter(|item| !item.eq_ignore_ascii_case(b"keep-alive"))
-        .filter_map(|item| HeaderName::from_bytes(item).ok())
-        .collect();
-    for name in named {
-        headers.remove(name);
-    }
-    remove_all(headers, is_hop_by_hop);
 }
 
 /// Makes the headers of a client fit for a pod. `Upgrade` stays only if it is to be passed on.

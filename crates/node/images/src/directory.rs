@@ -21,7 +21,7 @@ use futures::{StreamExt, TryStreamExt, future, stream};
 use std::any::Any;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -131,12 +131,7 @@ fn sync(directory: &Path) -> io::Result<()> {
 
 /// Writes a file whole or not at all.
 fn replace(path: &Path, contents: &[u8]) -> io::Result<()> {
-    let parent = path.parent().unwrap_or(Path::new("/"));
-    let mut file = tempfile::NamedTempFile::new_in(parent)?;
-    file.write_all(contents)?;
-    file.as_file().sync_all()?;
-    file.persist(path).map_err(|error| error.error)?;
-    sync(parent)
+    pontoon_files::replace_shared(path, contents, pontoon_files::PRIVATE)
 }
 
 impl DirectoryLibrary {

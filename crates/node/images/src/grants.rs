@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{self, Write};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use crate::image::Digest;
@@ -102,12 +102,8 @@ impl Grants {
             return Ok(());
         }
         fs::create_dir_all(&self.directory)?;
-        let mut file = tempfile::NamedTempFile::new_in(&self.directory)?;
-        file.write_all(&serde_json::to_vec(&grant)?)?;
-        file.as_file().sync_all()?;
-        file.persist(self.file(place, target))
-            .map_err(|error| error.error)?;
-        fs::File::open(&self.directory)?.sync_all()
+        let json = serde_json::to_vec(&grant)?;
+        pontoon_files::replace_shared(&self.file(place, target), &json, pontoon_files::PRIVATE)
     }
 
     /// Forgets who may use an image that is gone.

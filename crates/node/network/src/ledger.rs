@@ -5,6 +5,7 @@
 //! after a power cut there is nothing to find again. A ledger that cannot be parsed is set aside
 //! under the name `*.corrupt`, not deleted.
 
+use pontoon_files::{Durability, PUBLIC};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::Ipv4Addr;
@@ -253,9 +254,7 @@ impl Ledger {
         };
         let save = || {
             let bytes = serde_json::to_vec(&page).map_err(io::Error::other)?;
-            let draft = path.with_extension("draft");
-            std::fs::write(&draft, bytes)?;
-            std::fs::rename(&draft, path)
+            pontoon_files::replace(path, &bytes, PUBLIC, Durability::UntilReboot)
         };
         save().map_err(|source| DataplaneError::Ledger {
             path: path.clone(),

@@ -26,6 +26,7 @@ mod outbound;
 mod remedy;
 mod subordinate;
 
+use pontoon_files::{Durability, PUBLIC};
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
@@ -343,12 +344,8 @@ fn start_holder(options: &Options) -> Result<(Record, Option<String>), EnterErro
         gid: nix::unistd::getegid().as_raw(),
     };
     let save = || {
-        let draft = options.state_dir.join("holder.draft");
-        fs::write(
-            &draft,
-            serde_json::to_vec(&record).map_err(io::Error::other)?,
-        )?;
-        fs::rename(draft, options.state_dir.join(RECORD))
+        let (path, json) = (options.state_dir.join(RECORD), serde_json::to_vec(&record)?);
+        pontoon_files::replace(&path, &json, PUBLIC, Durability::UntilReboot)
     };
     save().map_err(failed("remember the holder"))?;
     holder.keep();

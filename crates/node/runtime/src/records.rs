@@ -8,7 +8,7 @@ use nix::sys::statfs::{NSFS_MAGIC, statfs};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::fs::{self, File, OpenOptions, TryLockError};
-use std::io::{self, Write};
+use std::io;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
@@ -30,22 +30,7 @@ pub fn make_private_directory(path: &Path) -> io::Result<()> {
 
 /// Writes a file so that it appears whole or not at all, and survives a power cut.
 pub fn write_whole(path: &Path, contents: &[u8], mode: u32) -> io::Result<()> {
-    let mut name = path.as_os_str().to_owned();
-    name.push(".new");
-    let unfinished = PathBuf::from(name);
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .mode(mode)
-        .open(&unfinished)?;
-    file.write_all(contents)?;
-    file.sync_all()?;
-    fs::rename(&unfinished, path)?;
-    match path.parent() {
-        Some(directory) => File::open(directory)?.sync_all(),
-        None => Ok(()),
-    }
+    pontoon_files::replace(path, contents, mode, pontoon_files::Durability::Synced)
 }
 
 /// Writes a record so that it appears whole or not at all.

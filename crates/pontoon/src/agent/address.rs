@@ -8,9 +8,10 @@
 
 use crate::limits::{ADDRESS_LOOK_PERIOD, ADDRESS_WAIT_PERIOD};
 use anyhow::Context as _;
+use pontoon_files::{Durability, PUBLIC};
 use pontoon_network::interfaces::Interfaces;
 use serde::{Deserialize, Serialize};
-use std::io::{self, Write as _};
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 use std::path::Path;
 
@@ -57,11 +58,12 @@ impl Joined {
     fn write(&self, directory: &Path) -> anyhow::Result<()> {
         let path = directory.join(JOINED);
         let write = || {
-            let draft = path.with_extension("new");
-            let mut file = std::fs::File::create(&draft)?;
-            file.write_all(&serde_json::to_vec(self)?)?;
-            file.sync_all()?;
-            std::fs::rename(draft, &path)
+            pontoon_files::replace(
+                &path,
+                &serde_json::to_vec(self)?,
+                PUBLIC,
+                Durability::Synced,
+            )
         };
         write().with_context(|| format!("{} cannot be written", path.display()))
     }

@@ -3,6 +3,7 @@
 use crate::bad_block::read_again;
 use crate::damage;
 use crate::error::{OpenError, StorageError};
+use pontoon_files::{Durability, PUBLIC};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{Read as _, Write as _};
@@ -209,13 +210,8 @@ fn write_format(root: &Path, identity: &Identity) -> Result<(), OpenError> {
 
 /// Writes a small file so that a crash leaves the old or the new content.
 pub(crate) fn replace_file(path: &Path, content: &[u8]) -> Result<(), StorageError> {
-    let staged = path.with_extension("tmp");
-    let io = |error: std::io::Error| StorageError::io("writing", path, &error);
-    let mut file = File::create(&staged).map_err(io)?;
-    file.write_all(content).map_err(io)?;
-    file.sync_all().map_err(io)?;
-    fs::rename(&staged, path).map_err(io)?;
-    sync_dir(path.parent().unwrap_or(path))
+    pontoon_files::replace(path, content, PUBLIC, Durability::Synced)
+        .map_err(|error| StorageError::io("writing", path, &error))
 }
 
 /// Makes the names in a directory durable.

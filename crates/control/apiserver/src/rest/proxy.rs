@@ -16,10 +16,9 @@ use crate::request::{Freshness, Target, Verb};
 use crate::server::ApiServer;
 use axum::body::Body;
 use http::header::{
-    AUTHORIZATION, CONNECTION, HOST, LOCATION, PROXY_AUTHORIZATION, TE, TRAILER, TRANSFER_ENCODING,
-    UPGRADE,
+    AUTHORIZATION, CONNECTION, HOST, LOCATION, PROXY_AUTHORIZATION, TRAILER, UPGRADE,
 };
-use http::{HeaderMap, HeaderName, HeaderValue, Method, Request, Response, StatusCode};
+use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
 use pontoon_api::kinds;
 use pontoon_state::{Key, Object, View};
 use pontoon_wire::AGENT_PORT;
@@ -34,16 +33,6 @@ const SERVICE_LABEL: &str = "kubernetes.io/service-name";
 
 /// Bytes of a connection on their way between the server and the tunnel.
 pub(crate) const BUFFER_BYTES: usize = 64 << 10;
-
-/// Headers that concern one connection (RFC 9110, 7.6.1).
-const HOP_BY_HOP: [HeaderName; 6] = [
-    CONNECTION,
-    PROXY_AUTHORIZATION,
-    TE,
-    TRAILER,
-    TRANSFER_ENCODING,
-    UPGRADE,
-];
 
 /// Where a request is to go.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -209,10 +198,10 @@ fn redirect(way: &Way, query: Option<&str>) -> Result<Response<Body>, VerbError>
 /// Headers without those of one connection, and without the caller's credentials.
 pub(super) fn passed_on(mut headers: HeaderMap) -> HeaderMap {
     let protocol = headers.get(UPGRADE).filter(|_| upgrades(&headers)).cloned();
-    for name in HOP_BY_HOP {
+    pontoon_routes::hop_by_hop::strip(&mut headers);
+    for name in [AUTHORIZATION, PROXY_AUTHORIZATION, TRAILER] {
         headers.remove(name);
     }
-    headers.remove(AUTHORIZATION);
     // A WebSocket can have a token among its subprotocols.
     if bearer::take(&mut headers).is_err() {
         headers.remove(http::header::SEC_WEBSOCKET_PROTOCOL);
@@ -373,7 +362,9 @@ mod tests {
     fn credentials_stay_and_redirections_come_back() {
         let mut headers = HeaderMap::new();
         headers.insert(AUTHORIZATION, HeaderValue::from_static("Bearer secret"));
-        headers.insert(CONNECTION, HeaderValue::from_static("keep-alive"));
+        headers.insert(CONNECTION, HeaderValue::from_static("keep-alive, x-own"));
+        headers.insert("keep-alive", HeaderValue::from_static("timeout=5"));
+        headers.insert("x-own", HeaderValue::from_static("1"));
         headers.insert(LOCATION, HeaderValue::from_static("/login?a=b"));
         let mut headers = passed_on(headers);
         assert_eq!(headers.len(), 1);

@@ -5,6 +5,7 @@ use super::freeze::{self, Freeze};
 use super::hooks::Call;
 use crate::context::Context;
 use crate::volumes::claims::entries;
+use pontoon_files::{Durability, PUBLIC};
 use sha2::{Digest, Sha256};
 use std::fs::{self, File};
 use std::io;
@@ -67,9 +68,8 @@ impl Scratch {
         if calls.is_empty() {
             return fs::remove_file(self.0.join(OWED));
         }
-        let draft = self.0.join("draft");
-        fs::write(&draft, serde_json::to_vec(calls)?)?;
-        fs::rename(draft, self.0.join(OWED))
+        let json = serde_json::to_vec(calls)?;
+        pontoon_files::replace(&self.0.join(OWED), &json, PUBLIC, Durability::UntilReboot)
     }
 
     fn owed(&self) -> Vec<Call> {

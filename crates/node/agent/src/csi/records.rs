@@ -6,11 +6,12 @@ use crate::context::Context;
 use parking_lot::Mutex;
 use pontoon_csi::PodMount;
 use pontoon_csi::notes::{PodVolume, unique_name};
+use pontoon_files::{Durability, PUBLIC};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 /// The furthest step that may have had an effect.
@@ -108,12 +109,7 @@ impl Records {
         let directory = self.directory.clone();
         blocking(move || {
             fs::create_dir_all(&directory)?;
-            let next = path.with_extension("next");
-            let mut file = File::create(&next)?;
-            file.write_all(&json)?;
-            file.sync_data()?;
-            fs::rename(next, path)?;
-            File::open(directory)?.sync_all()
+            pontoon_files::replace(&path, &json, PUBLIC, Durability::Synced)
         })
         .await?;
         self.remember(record);

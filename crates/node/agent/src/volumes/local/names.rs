@@ -3,10 +3,11 @@
 use super::image::Image;
 use super::{Home, LocalVolumes};
 use pontoon_csi::local::{FOUND_PREFIX, Names, Note};
+use pontoon_files::{Durability, PUBLIC};
 use rustix::fs::{CWD, FlockOperation, RenameFlags, renameat_with};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::io;
 
 const FILE: &str = "claim.json";
 
@@ -40,12 +41,8 @@ impl Home {
         if record == before {
             return Ok(());
         }
-        let draft = self.path.join(format!("{FILE}.new"));
-        let mut file = File::create(&draft)?;
-        file.write_all(&serde_json::to_vec_pretty(&record)?)?;
-        file.sync_all()?;
-        fs::rename(draft, self.path.join(FILE))?;
-        self.lock.sync_all()
+        let json = serde_json::to_vec_pretty(&record)?;
+        pontoon_files::replace(&self.path.join(FILE), &json, PUBLIC, Durability::Synced)
     }
 
     pub(super) fn set_names(&self, names: &Names) -> io::Result<()> {

@@ -3,12 +3,12 @@
 use super::keys::Keys;
 use crate::dataplane::DataplaneError;
 use crate::linux::plumbing::failed;
+use pontoon_files::{Durability, PRIVATE};
 use pontoon_policy::encryption::Member;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs;
+use std::io;
 use std::path::Path;
 
 pub(super) const FILE: &str = "wireguard.json";
@@ -35,21 +35,19 @@ impl Stored {
     pub(super) fn write(&self, directory: &Path) -> Result<(), DataplaneError> {
         let path = directory.join(FILE);
         let write = || {
-            let draft = path.with_extension("draft");
-            let mut options = File::options();
-            options.write(true).create(true).truncate(true).mode(0o600);
-            let mut file = options.open(&draft)?;
-            file.write_all(&serde_json::to_vec(self)?)?;
-            file.sync_all()?;
-            fs::rename(draft, &path)?;
-            File::open(directory)?.sync_all()
+            pontoon_files::replace(
+                &path,
+                &serde_json::to_vec(self)?,
+                PRIVATE,
+                Durability::Synced,
+            )
         };
         write().map_err(|error| failed(&format!("write {}", path.display()), error))
     }
 
     pub(super) fn remove(directory: &Path) -> Result<(), DataplaneError> {
         let path = directory.join(FILE);
-        let _ = fs::remove_file(path.with_extension("draft"));
+        let _ = fs::remove_file(pontoon_files::unfinished(&path));
         match fs::remove_file(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 Err(failed(&format!("remove {}", path.display()), error))
