@@ -7,13 +7,15 @@
 mod legacy;
 mod members;
 mod mirror;
+mod selectors;
 mod slices;
 
 use crate::node_health::suspicion;
 use k8s_openapi::api::core::v1::Service;
 use pontoon_api::selector::LabelSelector;
+use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Object, View};
-use serde::Deserialize;
+use selectors::Selectors;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -24,25 +26,17 @@ pub use slices::EndpointSliceController;
 pub(crate) const SERVICES: &str = "services";
 const PODS: &str = "pods";
 
-/// Wakes the services that a changed service or pod concerns. For a pod, each service of its
-/// namespace is asked.
+/// Wakes the services that a changed service or pod concerns.
 fn wake_services(change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
     let object = change.object();
     match &*object.key.resource {
         SERVICES => wake(object.key.clone()),
-        PODS => {
-            // Reading the pod costs more than asking a service, and most pods are in none.
-            let mut matter = None;
-            for service in view.list(SERVICES, Some(&object.key.namespace)) {
-                let selects = |pod: &Option<Arc<Object>>| {
-                    pod.as_ref()
-                        .is_some_and(|pod| selects(service, pod).unwrap_or(false))
-                };
-                if (selects(&change.before) || selects(&change.after))
-                    && *matter.get_or_insert_with(|| matters(change))
-                {
-                    wake(service.key.clone());
-                }
+        PODS if matters(change, view) => {
+            let selectors = Selectors::of(view);
+            let relabelled = change.before.iter();
+            let relabelled = relabelled.filter(|it| it.meta.labels != object.meta.labels);
+            for pod in relabelled.chain([object]) {
+                selectors.selecting(pod).cloned().for_each(&mut *wake);
             }
         }
         _ => {}
@@ -59,78 +53,27 @@ fn wake_services_of_node(change: &Change, view: &View, wake: &mut dyn FnMut(Key)
     if zone(&change.before) == zone(&change.after) && !suspicion::turns(change) {
         return;
     }
+    let selectors = Selectors::of(view);
     for pod in view.on_node(&change.object().key.name) {
-        for service in view.list(SERVICES, Some(&pod.key.namespace)) {
-            if selects(service, pod).unwrap_or(false) {
-                wake(service.key.clone());
-            }
-        }
+        selectors.selecting(pod).cloned().for_each(&mut *wake);
     }
 }
 
-/// What a service selects, without the rest of it.
-#[derive(Deserialize)]
-struct Selecting {
-    spec: Selection,
-}
-
-#[derive(Deserialize)]
-struct Selection {
-    #[serde(default)]
-    selector: Option<BTreeMap<String, String>>,
-}
-
-fn selects(service: &Object, pod: &Object) -> Option<bool> {
-    let selector = service.decode::<Selecting>().ok()?.spec.selector?;
-    let has = |(label, value): (&String, &String)| {
-        pod.meta.labels.get(label.as_str()).map(|found| &**found) == Some(value.as_str())
-    };
-    Some(!selector.is_empty() && selector.iter().all(has))
-}
-
-/// What endpoints tell of a pod's status, without the rest of it.
-#[derive(Deserialize)]
-struct Facts {
-    #[serde(default)]
-    status: StatusFacts,
-}
-
-#[derive(Deserialize, Default)]
-#[serde(default, rename_all = "camelCase")]
-struct StatusFacts {
-    phase: Option<String>,
-    #[serde(rename = "podIP")]
-    pod_ip: Option<String>,
-    conditions: Option<Vec<ConditionFacts>>,
-}
-
-#[derive(Deserialize)]
-struct ConditionFacts {
-    #[serde(rename = "type")]
-    kind: String,
-    status: String,
-}
-
-/// Whether a pod's change can change a service: not if only counts or times moved.
-fn matters(change: &Change) -> bool {
-    let (Some(before), Some(after)) = (&change.before, &change.after) else {
+/// Whether a pod's change can change a service: not while it has no address, nor if only counts or
+/// times moved.
+fn matters(change: &Change, view: &View) -> bool {
+    let [Ok(was), Ok(is)] = [&change.before, &change.after].map(|pod| {
+        let summary = pod.as_ref().map(|pod| view.summary::<PodSummary>(pod));
+        summary.transpose()
+    }) else {
         return true;
     };
-    before.meta.labels != after.meta.labels
-        || before.meta.deleting != after.meta.deleting
-        || before.meta.node != after.meta.node
-        || facts(before) != facts(after)
-}
-
-/// Whether a pod is Ready, whether it has ended, and its address.
-fn facts(pod: &Object) -> Option<(bool, bool, Option<String>)> {
-    let status = pod.decode::<Facts>().ok()?.status;
-    let is_ready = |found: &ConditionFacts| found.kind == "Ready" && found.status == "True";
-    Some((
-        status.conditions.iter().flatten().any(is_ready),
-        matches!(status.phase.as_deref(), Some("Succeeded" | "Failed")),
-        status.pod_ip,
-    ))
+    let [was, is] = [&was, &is].map(|summary| {
+        let listed = summary.as_ref().filter(|it| !it.is_terminal())?;
+        Some((listed.address.as_ref()?, listed.is_ready))
+    });
+    let [before, after] = [&change.before, &change.after].map(|pod| Some(&pod.as_ref()?.meta));
+    was != is || (is.is_some() && before != after)
 }
 
 /// The selector of a service that has one and is answered by pods.

@@ -10,6 +10,14 @@
 //! - the plan is empty when everything is as it should be;
 //! - a plan never writes one object twice;
 //! - a controller deletes only what it owns, and adopts only what nobody owns.
+#![cfg_attr(
+    not(test),
+    deny(
+        clippy::disallowed_macros,
+        clippy::disallowed_methods,
+        clippy::disallowed_types
+    )
+)]
 
 pub mod access;
 pub mod api_services;

@@ -1,13 +1,50 @@
 //! Facts of pods that several controllers ask for.
 
+use crate::node_health::suspicion::Suspicion;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition, PodSpec, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
-use pontoon_state::{DecodeError, Object};
+use pontoon_objects::summaries::PodSummary;
+use pontoon_state::{DecodeError, Object, View};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
+
+/// A pod as plans count it. It costs no parsing, unless the pod has changed.
+#[derive(Debug, Clone)]
+pub(crate) struct Summarized {
+    pub(crate) object: Arc<Object>,
+    pub(crate) summary: Arc<PodSummary>,
+    /// That of its node.
+    pub(crate) suspicion: Option<Suspicion>,
+    /// Whether it is Ready, on a node that is not suspected.
+    pub(crate) is_ready: bool,
+}
+
+impl Summarized {
+    pub(crate) fn of(view: &View, object: &Arc<Object>) -> Result<Self, DecodeError> {
+        let summary: Arc<PodSummary> = view.summary(object)?;
+        let suspicion = Suspicion::of_pod(view, object);
+        Ok(Self {
+            object: object.clone(),
+            is_ready: summary.is_ready && suspicion.as_ref().is_none_or(|it| !it.holds),
+            summary,
+            suspicion,
+        })
+    }
+
+    /// Whether it counts towards a number of replicas.
+    pub(crate) fn is_active(&self) -> bool {
+        !self.summary.is_terminal() && !self.object.meta.deleting
+    }
+
+    /// As [`availability`].
+    pub(crate) fn availability(&self, min_ready: i32, now: Timestamp) -> Availability {
+        available(self.is_ready, self.summary.ready_since, min_ready, now)
+    }
+}
 
 #[derive(Deserialize)]
 struct Outline {
@@ -77,16 +114,23 @@ pub(crate) fn is_ready(pod: &Pod) -> bool {
 
 /// Whether the pod has been Ready for `min_ready` seconds at `now`; if not yet, how long it takes.
 pub(crate) fn availability(pod: &Pod, min_ready: i32, now: Timestamp) -> Availability {
-    let Some(ready) = condition(pod, "Ready").filter(|condition| condition.status == "True") else {
-        return Availability::NotReady;
-    };
-    if min_ready <= 0 {
+    let since = condition(pod, "Ready").and_then(|it| it.last_transition_time.as_ref());
+    available(is_ready(pod), since.map(|time| time.0), min_ready, now)
+}
+
+fn available(
+    is_ready: bool,
+    since: Option<Timestamp>,
+    min_ready: i32,
+    now: Timestamp,
+) -> Availability {
+    if is_ready && min_ready <= 0 {
         return Availability::Available;
     }
-    let Some(since) = ready.last_transition_time.as_ref() else {
+    let Some(since) = since.filter(|_| is_ready) else {
         return Availability::NotReady;
     };
-    let wait = SignedDuration::from_secs(i64::from(min_ready)) - now.duration_since(since.0);
+    let wait = SignedDuration::from_secs(i64::from(min_ready)) - now.duration_since(since);
     if wait <= SignedDuration::ZERO {
         Availability::Available
     } else {

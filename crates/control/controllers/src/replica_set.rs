@@ -13,13 +13,14 @@ use crate::controller::{
 use crate::limits::{ADMISSION_RETRY, BURST_REPLICAS};
 use crate::node_health::suspicion;
 use crate::ownership::{OwnerKind, claim, selector};
-use crate::pod::{self, Availability};
+use crate::pod::{self, Availability, Summarized};
 use crate::workload::{self, PODS};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::{ReplicaSet, ReplicaSetCondition, ReplicaSetStatus};
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::{Part, admission};
+use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
 use spares::Spares;
@@ -123,14 +124,10 @@ fn plan(
         plan.writes = claimed.writes;
         return Ok(plan.only_while(object));
     }
-    let mut pods = Vec::with_capacity(claimed.owned.len());
-    for pod in &claimed.owned {
-        let mut outline = pod::outline(pod)?;
-        suspicion::discount(view, pod, &mut outline);
-        pods.push((pod.clone(), outline));
-    }
+    let pods = claimed.owned.iter().map(|pod| Summarized::of(view, pod));
+    let mut pods = pods.collect::<Result<Vec<_>, _>>()?;
     let wanted = usize::try_from(spec.replicas.unwrap_or(1)).unwrap_or(0);
-    let active = pods.iter().filter(|(_, pod)| pod::is_active(pod));
+    let active = pods.iter().filter(|pod| pod.is_active());
     let template = spec.template.as_ref().and_then(|it| it.spec.as_ref());
     let spares = Spares::of(view, object, template, &pods, wanted, context)?;
     let count = active.clone().count();
@@ -208,7 +205,7 @@ pub(crate) fn delete_surplus(
     plan: &mut Plan,
     view: &View,
     set: &Arc<Object>,
-    active: &[(Arc<Object>, Pod)],
+    active: &[Summarized],
     wanted: usize,
     now: Timestamp,
 ) -> Result<(), PlanError> {
@@ -217,9 +214,14 @@ pub(crate) fn delete_surplus(
         return Ok(());
     }
     let on_node = neighbours(view, set)?;
-    let mut ranked: Vec<&(Arc<Object>, Pod)> = active.iter().collect();
-    ranked.sort_by_cached_key(|(object, pod)| (rank(pod, &on_node, now), object.key.name.clone()));
-    for (object, _) in ranked.into_iter().take(surplus) {
+    let mut ranked = Vec::with_capacity(active.len());
+    for Summarized { object, .. } in active {
+        let mut pod = pod::outline(object)?;
+        suspicion::discount(view, object, &mut pod);
+        ranked.push((rank(&pod, &on_node, now), object));
+    }
+    ranked.sort_by_key(|(rank, object)| (*rank, &object.key.name));
+    for (_, object) in ranked.into_iter().take(surplus) {
         workload::delete(plan, set, object);
     }
     Ok(())
@@ -242,7 +244,7 @@ fn neighbours(view: &View, set: &Object) -> Result<BTreeMap<Arc<str>, usize>, Pl
     {
         if let Some(node) = &pod.meta.node
             && !pod.meta.deleting
-            && !pod::is_terminal(&pod::outline(pod)?)
+            && !view.summary::<PodSummary>(pod)?.is_terminal()
         {
             *on_node.entry(node.clone()).or_insert(0) += 1;
         }
@@ -306,7 +308,7 @@ fn update_status(
     plan: &mut Plan,
     object: &Arc<Object>,
     set: &ReplicaSet,
-    pods: &[(Arc<Object>, Pod)],
+    pods: &[Summarized],
     failure: Option<String>,
     now: Timestamp,
 ) -> Result<(), PlanError> {
@@ -345,7 +347,7 @@ fn update_status(
 fn counts(
     object: &Object,
     set: &ReplicaSet,
-    pods: &[(Arc<Object>, Pod)],
+    pods: &[Summarized],
     now: Timestamp,
 ) -> (ReplicaSetStatus, Option<Duration>) {
     let spec = set.spec.as_ref();
@@ -356,12 +358,13 @@ fn counts(
     let min_ready = spec.and_then(|spec| spec.min_ready_seconds).unwrap_or(0);
     let (mut replicas, mut labelled, mut ready, mut available, mut terminating) = (0, 0, 0, 0, 0);
     let mut next: Option<Duration> = None;
-    for (stored, pod) in pods.iter().filter(|(_, pod)| !pod::is_terminal(pod)) {
-        if pod::is_deleting(pod) {
+    for pod in pods.iter().filter(|pod| !pod.summary.is_terminal()) {
+        let stored = &pod.object;
+        if stored.meta.deleting {
             terminating += 1;
             continue;
         }
-        let availability = pod::availability(pod, min_ready, now);
+        let availability = pod.availability(min_ready, now);
         replicas += 1;
         labelled += i32::from(labels.clone().all(|(label, value)| {
             stored.meta.labels.get(label.as_str()).map(|value| &**value) == Some(value.as_str())

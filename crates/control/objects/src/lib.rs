@@ -9,6 +9,14 @@
 //! - every write is conditional on the object that it was made from;
 //! - time and random choices are fixed for a request, so a write that is made again asks the same
 //!   questions.
+#![cfg_attr(
+    not(test),
+    deny(
+        clippy::disallowed_macros,
+        clippy::disallowed_methods,
+        clippy::disallowed_types
+    )
+)]
 
 pub mod access;
 pub mod admission;
@@ -29,6 +37,7 @@ pub mod routing;
 pub mod scale;
 pub mod services;
 pub mod show;
+pub mod summaries;
 mod target;
 pub mod traffic;
 pub mod volumes;

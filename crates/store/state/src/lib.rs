@@ -13,6 +13,14 @@
 //!   open;
 //! - a request with an id is done once, as long as the id is remembered;
 //! - the change feed has every committed revision after the compacted one, once and in order.
+#![cfg_attr(
+    not(test),
+    deny(
+        clippy::disallowed_macros,
+        clippy::disallowed_methods,
+        clippy::disallowed_types
+    )
+)]
 
 pub mod apply;
 pub mod change;
@@ -38,6 +46,7 @@ pub mod requests;
 pub mod restore;
 pub mod seeded;
 pub mod solo;
+mod summary;
 pub mod tally;
 pub mod view;
 
@@ -57,4 +66,5 @@ pub use replica::{Leadership, ProposeError, ReadError, Replica};
 pub use requests::{Done, RequestId, RequestTag};
 pub use restore::{Origin, RestoreError, Restoring};
 pub use solo::Solo;
+pub use summary::Summary;
 pub use view::View;

@@ -4,12 +4,15 @@
 //! The cost of a read depends on the size of its answer. With n objects in all and k in the answer,
 //! `get` costs O(log n) and every iterator O(log n + k). Clones share their structure.
 
+use crate::change::Change;
 use crate::derived::Derived;
 use crate::digest::Digest;
 use crate::key::Key;
 use crate::limits::REQUESTS;
-use crate::object::Object;
+use crate::object::{DecodeError, Object};
 use crate::requests::{Done, Kept, RequestId, Requests};
+use crate::summary::{Summaries, Summary};
+use imbl::ordmap::DiffItem;
 use imbl::{OrdMap, OrdSet};
 use pontoon_api::Revision;
 use std::ops::Bound;
@@ -30,6 +33,7 @@ pub struct View {
     pub(crate) counts: OrdMap<(Arc<str>, Arc<str>), usize>,
     pub(crate) requests: Requests,
     pub(crate) derived: Derived,
+    pub(crate) summaries: Summaries,
 }
 
 /// One label of one object. The order puts all objects of a resource with the same label next to
@@ -268,6 +272,31 @@ impl View {
         self.derived.get(resources, |other| compute(self, other))
     }
 
+    /// The summary of a version, which need not be in this view. It is read on first use, and kept as
+    /// long as the version lives.
+    ///
+    /// # Errors
+    /// [`DecodeError`] when the object is not of the summary's kind.
+    pub fn summary<T: Summary>(&self, object: &Arc<Object>) -> Result<Arc<T>, DecodeError> {
+        self.summaries.get(object)
+    }
+
+    /// One change for each key whose object differs in `earlier`, in the order of keys. It skips what
+    /// both views share.
+    pub fn changes_since<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = Change> {
+        earlier.objects.diff(&self.objects).map(|difference| {
+            let (before, after) = match difference {
+                DiffItem::Add(_, after) => (None, Some(after)),
+                DiffItem::Update { old, new } => (Some(old.1), Some(new.1)),
+                DiffItem::Remove(_, before) => (Some(before), None),
+            };
+            Change {
+                before: before.cloned(),
+                after: after.cloned(),
+            }
+        })
+    }
+
     /// Remembers that a request was done. The oldest remembered request may be dropped.
     pub(crate) fn remember(
         &mut self,
@@ -282,25 +311,37 @@ impl View {
         self.requests = requests;
     }
 
+    /// Lets a new version hold the texts that it has in common with the last one, or else with another
+    /// object of its owner: the pods of one template have their labels and owners once.
+    pub(crate) fn share_texts(&self, object: &mut Object, last: Option<&Arc<Object>>) {
+        let sibling = || self.owned_by(&object.meta.owners.first()?.uid).next();
+        let Some(other) = last.or_else(sibling) else {
+            return;
+        };
+        fn share<T: Clone + PartialEq>(own: &mut T, other: &T) {
+            if own == other {
+                *own = other.clone();
+            }
+        }
+        share(&mut object.key.resource, &other.key.resource);
+        share(&mut object.key.namespace, &other.key.namespace);
+        share(&mut object.key.name, &other.key.name);
+        share(&mut object.meta.labels, &other.meta.labels);
+        share(&mut object.meta.owners, &other.meta.owners);
+        share(&mut object.meta.node, &other.meta.node);
+    }
+
     /// Stores a version, and returns the one that it replaced.
     pub(crate) fn insert(&mut self, object: Arc<Object>) -> Option<Arc<Object>> {
         let key = object.key.encode().into();
         let before = self.objects.insert(key, object.clone());
-        match &before {
-            Some(before) => self.forget(before),
-            None => {
-                let count = (object.key.resource.clone(), object.key.namespace.clone());
-                *self.counts.entry(count).or_insert(0) += 1;
-            }
+        if before.is_none() {
+            let count = (object.key.resource.clone(), object.key.namespace.clone());
+            *self.counts.entry(count).or_insert(0) += 1;
         }
-        for (entry, index) in self.index_entries(&object) {
-            match index {
-                Index::Owned => self.owned.insert(entry),
-                Index::Placed => self.placed.insert(entry),
-            };
-        }
-        for label in labels_of(&object) {
-            self.labelled.insert(label);
+        self.index(before.as_deref(), Some(&object));
+        if let Some(before) = &before {
+            self.digest.subtract(before);
         }
         self.digest.add(&object);
         self.derived.touch(&object.key.resource);
@@ -310,7 +351,8 @@ impl View {
     /// Removes an object, and returns it.
     pub(crate) fn remove(&mut self, key: &Key) -> Option<Arc<Object>> {
         let object = self.objects.remove(key.encode().as_slice())?;
-        self.forget(&object);
+        self.index(Some(&object), None);
+        self.digest.subtract(&object);
         self.derived.touch(&key.resource);
         let count = (key.resource.clone(), key.namespace.clone());
         if let Some(left) = self.counts.get_mut(&count) {
@@ -322,39 +364,41 @@ impl View {
         Some(object)
     }
 
-    /// Removes an old version from the digest and the indexes.
-    fn forget(&mut self, object: &Object) {
-        self.digest.subtract(object);
-        for (entry, index) in self.index_entries(object) {
-            match index {
-                Index::Owned => self.owned.remove(&entry),
-                Index::Placed => self.placed.remove(&entry),
-            };
+    /// Brings the indexes from one version of an object to the next. Most writes change none.
+    fn index(&mut self, before: Option<&Object>, after: Option<&Object>) {
+        let both = before.zip(after).map(|(old, new)| (&old.meta, &new.meta));
+        if both.is_none_or(|(old, new)| old.owners != new.owners) {
+            replace(&mut self.owned, before, after, owners_of);
         }
-        for label in labels_of(object) {
-            self.labelled.remove(&label);
+        if both.is_none_or(|(old, new)| old.node != new.node) {
+            replace(&mut self.placed, before, after, node_of);
         }
-    }
-
-    #[allow(clippy::unused_self, reason = "reads as a question to the view")]
-    fn index_entries(&self, object: &Object) -> Vec<((Arc<str>, Key), Index)> {
-        let owners = object
-            .meta
-            .owners
-            .iter()
-            .map(|owner| ((owner.uid.clone(), object.key.clone()), Index::Owned));
-        let node = object
-            .meta
-            .node
-            .iter()
-            .map(|node| ((node.clone(), object.key.clone()), Index::Placed));
-        owners.chain(node).collect()
+        if both.is_none_or(|(old, new)| old.labels != new.labels) {
+            replace(&mut self.labelled, before, after, labels_of);
+        }
     }
 }
 
-enum Index {
-    Owned,
-    Placed,
+fn replace<'a, T: Ord + Clone, I: Iterator<Item = T>>(
+    index: &mut OrdSet<T>,
+    before: Option<&'a Object>,
+    after: Option<&'a Object>,
+    entries: fn(&'a Object) -> I,
+) {
+    for entry in before.into_iter().flat_map(entries) {
+        index.remove(&entry);
+    }
+    index.extend(after.into_iter().flat_map(entries));
+}
+
+fn owners_of(object: &Object) -> impl Iterator<Item = (Arc<str>, Key)> + '_ {
+    let owners = object.meta.owners.iter();
+    owners.map(|owner| (owner.uid.clone(), object.key.clone()))
+}
+
+fn node_of(object: &Object) -> impl Iterator<Item = (Arc<str>, Key)> + '_ {
+    let node = object.meta.node.iter();
+    node.map(|node| (node.clone(), object.key.clone()))
 }
 
 fn labels_of(object: &Object) -> impl Iterator<Item = Labelled> + '_ {

@@ -2,8 +2,7 @@
 
 use super::{Revisions, Rollout, Set};
 use crate::controller::{Plan, PlanError};
-use crate::node_health::suspicion;
-use crate::pod::{self, Availability};
+use crate::pod::{self, Availability, Summarized};
 use crate::replica_set;
 use k8s_openapi::api::apps::v1::RollingUpdateDeployment;
 use k8s_openapi::api::core::v1::Pod;
@@ -200,22 +199,23 @@ impl Rollout<'_> {
         Ok(active)
     }
 
-    /// The same, where those of suspected nodes are not Ready.
-    fn discounted_pods(&self, set: &Set) -> Result<Vec<(Arc<Object>, Pod)>, PlanError> {
-        let mut pods = self.active_pods(set)?;
-        for (object, pod) in &mut pods {
-            suspicion::discount(self.view, object, pod);
-        }
+    /// The same for counting, where those of suspected nodes are not Ready.
+    fn counted_pods(&self, set: &Set) -> Result<Vec<Summarized>, PlanError> {
+        let owned = self.view.owned_by(&set.object.meta.uid);
+        let pods = owned.filter(|object| &*object.key.resource == "pods");
+        let pods = pods.map(|object| Summarized::of(self.view, object));
+        let mut pods = pods.collect::<Result<Vec<_>, _>>()?;
+        pods.retain(Summarized::is_active);
         Ok(pods)
     }
 
     /// What a set asks for, and has by what its pods say: its status follows them a moment later.
-    fn count(&self, set: &Set, pods: &[(Arc<Object>, Pod)]) -> Count {
+    fn count(&self, set: &Set, pods: &[Summarized]) -> Count {
         let spec = set.set.spec.as_ref();
         let min_ready = spec.and_then(|spec| spec.min_ready_seconds).unwrap_or(0);
-        let available = pods.iter().filter(|(_, pod)| {
-            pod::availability(pod, min_ready, self.context.now) == Availability::Available
-        });
+        let available = pods
+            .iter()
+            .filter(|pod| pod.availability(min_ready, self.context.now) == Availability::Available);
         Count::new(
             set.desired(),
             i32::try_from(available.count()).unwrap_or(i32::MAX),
@@ -239,20 +239,19 @@ impl Rollout<'_> {
             .copied()
             .filter(|set| set.desired() > 0)
             .collect();
+        if old.is_empty() {
+            return Ok(());
+        }
         old.sort_by_key(|set| set.is_good());
         let mut counts = Vec::new();
         let mut pods = Vec::new();
         for set in &old {
-            let active = self.discounted_pods(set)?;
+            let active = self.counted_pods(set)?;
             counts.push(self.count(set, &active));
             pods.push(active);
         }
         let minimum = self.replicas() - self.max_unavailable();
-        let sizes = shrunk(
-            &counts,
-            self.count(new, &self.discounted_pods(new)?),
-            minimum,
-        );
+        let sizes = shrunk(&counts, self.count(new, &self.counted_pods(new)?), minimum);
         for ((set, size), pods) in old.iter().zip(sizes).zip(&pods) {
             let size = size.max(set.desired() - most);
             most -= set.desired() - size;

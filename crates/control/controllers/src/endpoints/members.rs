@@ -1,11 +1,12 @@
 //! The pods behind a service, and the ports they answer on.
 
 use crate::controller::PlanError;
-use crate::node_health::suspicion;
-use crate::{ownership, pod};
-use k8s_openapi::api::core::v1::{Pod, Service, ServicePort};
+use crate::ownership;
+use crate::pod::Summarized;
+use k8s_openapi::api::core::v1::{Service, ServicePort};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use pontoon_api::selector::LabelSelector;
+use pontoon_objects::summaries::{NamedPort, PodSummary};
 use pontoon_state::{Key, View};
 use std::sync::Arc;
 
@@ -50,8 +51,7 @@ pub(super) fn members(
     let namespace = service.metadata.namespace.clone().unwrap_or_default();
     let mut members = Vec::new();
     for object in ownership::selected(view, selector, "pods", &namespace) {
-        let mut pod: Pod = object.decode()?;
-        suspicion::discount(view, object, &mut pod);
+        let pod = Summarized::of(view, object)?;
         if let Some(mut member) = member(service, &pod) {
             if let Some(node) = &object.meta.node {
                 let node = view.get(&Key::new("nodes", "", node));
@@ -65,52 +65,47 @@ pub(super) fn members(
     Ok(members)
 }
 
-fn member(service: &Service, pod: &Pod) -> Option<Member> {
-    let address = pod
-        .status
-        .as_ref()?
-        .pod_ip
-        .clone()
-        .filter(|address| !address.is_empty())?;
-    if pod::is_terminal(pod) {
+fn member(service: &Service, pod: &Summarized) -> Option<Member> {
+    let (object, summary) = (&pod.object, &pod.summary);
+    let address = summary.address.as_deref()?;
+    if summary.is_terminal() {
         return None;
     }
     let spec = service.spec.as_ref()?;
-    let serving = pod::is_ready(pod);
-    let terminating = pod::is_deleting(pod);
+    let (serving, terminating) = (pod.is_ready, object.meta.deleting);
     let publish = spec.publish_not_ready_addresses.unwrap_or(false);
-    let pod_spec = pod.spec.as_ref()?;
-    let hostname = pod_spec
-        .hostname
-        .clone()
-        .filter(|_| pod_spec.subdomain == service.metadata.name);
+    let host = summary.host.as_deref();
+    let host = host.filter(|(_, subdomain)| Some(subdomain) == service.metadata.name.as_ref());
     Some(Member {
-        address,
+        address: address.to_owned(),
         ready: publish || (serving && !terminating),
         serving,
         terminating,
-        hostname: hostname.filter(|hostname| !hostname.is_empty()),
-        node: pod::node(pod).map(str::to_owned),
+        hostname: host.map(|(hostname, _)| hostname.clone()),
+        node: object.meta.node.as_deref().map(str::to_owned),
         is_stranded: false,
         zone: None,
-        pod: pod.metadata.name.clone().unwrap_or_default(),
-        uid: pod.metadata.uid.clone().unwrap_or_default(),
+        pod: object.key.name.to_string(),
+        uid: object.meta.uid.to_string(),
         ports: spec
             .ports
             .iter()
             .flatten()
-            .filter_map(|port| resolve(port, pod))
+            .filter_map(|port| resolve(port, summary))
             .collect(),
     })
 }
 
-fn resolve(port: &ServicePort, pod: &Pod) -> Option<MemberPort> {
+fn resolve(port: &ServicePort, pod: &PodSummary) -> Option<MemberPort> {
     let protocol = port.protocol.clone().unwrap_or_else(|| "TCP".into());
     let number = match &port.target_port {
         None => port.port,
         Some(IntOrString::Int(0)) => port.port,
         Some(IntOrString::Int(number)) => *number,
-        Some(IntOrString::String(name)) => named(pod, name, &protocol)?,
+        Some(IntOrString::String(name)) => {
+            let is_it = |port: &&NamedPort| *port.name == **name && *port.protocol == *protocol;
+            pod.named_ports.iter().find(is_it)?.number
+        }
     };
     Some(MemberPort {
         name: port.name.clone().unwrap_or_default(),
@@ -118,24 +113,4 @@ fn resolve(port: &ServicePort, pod: &Pod) -> Option<MemberPort> {
         protocol,
         app_protocol: port.app_protocol.clone(),
     })
-}
-
-/// The number of a container port by its name, also of sidecars (restartable init containers).
-fn named(pod: &Pod, name: &str, protocol: &str) -> Option<i32> {
-    let spec = pod.spec.as_ref()?;
-    let sidecars = spec
-        .init_containers
-        .iter()
-        .flatten()
-        .filter(|container| container.restart_policy.as_deref() == Some("Always"));
-    let found = spec
-        .containers
-        .iter()
-        .chain(sidecars)
-        .flat_map(|container| container.ports.iter().flatten())
-        .find(|port| {
-            port.name.as_deref() == Some(name)
-                && port.protocol.as_deref().unwrap_or("TCP") == protocol
-        });
-    found.map(|port| port.container_port)
 }

@@ -212,12 +212,12 @@ fn change(
     members: &[Member],
     object: &Arc<Object>,
 ) -> Result<(), PlanError> {
-    let before = object.value()?;
-    let mut after = before.clone();
-    let wanted = body(owner, service, ports, members)?;
-    after["endpoints"] = wanted["endpoints"].clone();
-    after["metadata"]["labels"] = wanted["metadata"]["labels"].clone();
-    if after != before {
+    let (mut after, mut wanted) = (object.value()?, body(owner, service, ports, members)?);
+    if after["endpoints"] != wanted["endpoints"]
+        || after["metadata"]["labels"] != wanted["metadata"]["labels"]
+    {
+        after["endpoints"] = wanted["endpoints"].take();
+        after["metadata"]["labels"] = wanted["metadata"]["labels"].take();
         plan.writes.push(Intent::Update {
             base: object.clone(),
             object: after,

@@ -8,14 +8,13 @@ use crate::controller::{Context, PlanError};
 use crate::deployment;
 use crate::limits::{SPARES_PER_REPLICA, SUSPICION_REVIEW};
 use crate::node_health::stays_on_lost_node;
-use crate::node_health::suspicion::{self, Suspicion, left};
+use crate::node_health::suspicion::{self, left};
 use crate::ownership::OwnerKind;
-use crate::pod;
+use crate::pod::Summarized;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentStrategy};
 use k8s_openapi::api::core::v1::{Pod, PodSpec};
 use pontoon_state::{Change, Key, Object, View};
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
 /// How many pods a set may have above its replicas.
@@ -36,14 +35,14 @@ impl Spares {
         view: &View,
         set: &Object,
         template: Option<&PodSpec>,
-        pods: &[(Arc<Object>, Pod)],
+        pods: &[Summarized],
         wanted: usize,
         context: &Context<'_>,
     ) -> Result<Self, PlanError> {
         let mut spares = Self::default();
         let mut allowed = None;
-        for (object, _) in pods.iter().filter(|(_, pod)| pod::is_active(pod)) {
-            let Some(suspicion) = Suspicion::of_pod(view, object) else {
+        for pod in pods.iter().filter(|pod| pod.is_active()) {
+            let (object, Some(suspicion)) = (&pod.object, &pod.suspicion) else {
                 continue;
             };
             let wait = if suspicion.holds {
@@ -76,7 +75,7 @@ impl Spares {
         spares.doubted.sort();
         spares.most = spares.doubted.len().min(wanted * SPARES_PER_REPLICA);
         spares.least = spares.least.min(spares.most);
-        let active = pods.iter().filter(|(_, pod)| pod::is_active(pod)).count();
+        let active = pods.iter().filter(|pod| pod.is_active()).count();
         if spares.least > 0
             && active < wanted + spares.least
             && context.survey.is_mass_loss(view, context)
@@ -89,11 +88,11 @@ impl Spares {
 
     /// Leaves out the pods that spares stand in for. The status counts each replica once, so that a
     /// Deployment is complete when its spares are available.
-    pub(super) fn leave_out_replaced(&self, pods: &mut Vec<(Arc<Object>, Pod)>, wanted: usize) {
-        let active = pods.iter().filter(|(_, pod)| pod::is_active(pod)).count();
+    pub(super) fn leave_out_replaced(&self, pods: &mut Vec<Summarized>, wanted: usize) {
+        let active = pods.iter().filter(|pod| pod.is_active()).count();
         let replaced = self.doubted.iter().take(active.saturating_sub(wanted));
         let replaced: BTreeSet<&Key> = replaced.map(|(_, key)| key).collect();
-        pods.retain(|(object, _)| !replaced.contains(&object.key));
+        pods.retain(|pod| !replaced.contains(&pod.object.key));
     }
 
     fn look_again(&mut self, wait: Option<Duration>) {

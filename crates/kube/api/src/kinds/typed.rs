@@ -225,7 +225,14 @@ impl<D: Definition> Kind for Typed<D> {
 
     fn update(&self, body: Value, current: &Value, part: Part) -> Result<Admitted, Refusal> {
         let mut object = Self::decode(body)?;
-        let mut old = D::FORM.map_or_else(|| current.clone(), |form| (form.show)(current.clone()));
+        let mut old = match part {
+            Part::Main | Part::Status => without_managed_fields(current),
+            // These keep the stored metadata.
+            Part::Resize | Part::EphemeralContainers => current.clone(),
+        };
+        if let Some(form) = D::FORM {
+            old = (form.show)(old);
+        }
         // An earlier version may have stored zero values.
         self.schema().drop_zeros(&mut old);
         let mut old = Self::read(&old)?.0;
@@ -277,6 +284,22 @@ impl<D: Definition> Kind for Typed<D> {
     fn define(&self, definitions: &mut Definitions) -> String {
         definitions.kind::<D::Object>(D::DESCRIPTOR)
     }
+}
+
+/// A copy without the managed fields. They are half of many objects, and no rule of a kind reads them.
+fn without_managed_fields(object: &Value) -> Value {
+    let Some(members) = object.as_object() else {
+        return object.clone();
+    };
+    let copy = |(name, value): (&String, &Value)| match value.as_object() {
+        Some(metadata) if name == "metadata" => {
+            let kept = metadata.iter().filter(|(name, _)| *name != "managedFields");
+            let kept = kept.map(|(name, value)| (name.clone(), value.clone()));
+            (name.clone(), kept.collect())
+        }
+        _ => (name.clone(), value.clone()),
+    };
+    members.iter().map(copy).collect()
 }
 
 /// Makes the hooks of a kind whose object is `spec` and `status`: a write of one part leaves the

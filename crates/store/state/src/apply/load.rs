@@ -108,7 +108,9 @@ pub(super) fn view<K: Kv>(kv: &K) -> Result<View, KvError> {
             if key != last_key.as_slice() {
                 last_key = key.to_vec();
                 if !json.is_empty() {
-                    view.insert(object(key, revision, json)?);
+                    let mut object = Arc::unwrap_or_clone(object(key, revision, json)?);
+                    view.share_texts(&mut object, None);
+                    view.insert(Arc::new(object));
                 }
             }
             from = version.to_vec();

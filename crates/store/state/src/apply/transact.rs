@@ -253,17 +253,20 @@ fn plan_put(
         with_revision(&encoded.json, encoded.splice, revision)
             .ok_or_else(|| malformed("the revision's place is outside the object".into()))
     };
-    if let Some(present) = view.get(key)
+    let present = view.get(key);
+    if let Some(present) = present
         && splice(present.revision)? == present.json
     {
         return Ok(Planned::Unchanged(Some(present.clone())));
     }
     let json = splice(revision)?;
     let meta = Meta::read(&key.resource, &json).map_err(|error| malformed(error.to_string()))?;
-    Ok(Planned::Put(Arc::new(Object {
+    let mut object = Object {
         key: key.clone(),
         revision,
         meta,
         json,
-    })))
+    };
+    view.share_texts(&mut object, present);
+    Ok(Planned::Put(Arc::new(object)))
 }

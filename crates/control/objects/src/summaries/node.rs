@@ -1,0 +1,64 @@
+//! The summary of a Node.
+
+use pontoon_state::{DecodeError, Object, Summary};
+use serde::Deserialize;
+use std::net::Ipv4Addr;
+
+/// What sessions need of a Node.
+#[derive(Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NodeSummary {
+    /// Its first `InternalIP` of IPv4.
+    pub address: Option<Ipv4Addr>,
+    /// `spec.podCIDR`.
+    pub pod_cidr: Option<String>,
+    /// Whether its condition Ready is Unknown, which no agent says.
+    pub is_unknown: bool,
+}
+
+#[derive(Deserialize)]
+struct Node {
+    spec: Option<Spec>,
+    status: Option<Status>,
+}
+
+#[derive(Deserialize)]
+struct Spec {
+    #[serde(rename = "podCIDR")]
+    pod_cidr: Option<String>,
+}
+
+#[derive(Deserialize, Default)]
+struct Status {
+    addresses: Option<Vec<Address>>,
+    conditions: Option<Vec<Condition>>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct Address {
+    r#type: String,
+    address: String,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct Condition {
+    r#type: String,
+    status: String,
+}
+
+impl Summary for NodeSummary {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        let Node { spec, status } = object.decode()?;
+        let status = status.unwrap_or_default();
+        let addresses = status.addresses.iter().flatten();
+        let mut internal = addresses.filter(|it| it.r#type == "InternalIP");
+        let mut conditions = status.conditions.iter().flatten();
+        Ok(Self {
+            address: internal.find_map(|it| it.address.parse().ok()),
+            pod_cidr: spec.and_then(|spec| spec.pod_cidr),
+            is_unknown: conditions.any(|it| it.r#type == "Ready" && it.status == "Unknown"),
+        })
+    }
+}

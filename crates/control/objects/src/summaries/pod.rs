@@ -1,0 +1,224 @@
+//! The summary of a Pod.
+
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use pontoon_state::{DecodeError, Object, Summary};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::value::RawValue;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+
+/// `status.phase`.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize)]
+#[non_exhaustive]
+pub enum Phase {
+    /// A container runs, or will run again.
+    Running,
+    /// All containers have ended well.
+    Succeeded,
+    /// All have ended, and one of them badly.
+    Failed,
+    /// Nobody knows.
+    Unknown,
+    /// Nothing runs yet.
+    #[default]
+    #[serde(other)]
+    Pending,
+}
+
+/// A port with a name, of a container or a sidecar.
+#[derive(Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct NamedPort {
+    /// Its name.
+    pub name: Box<str>,
+    /// `TCP`, `UDP` or `SCTP`.
+    pub protocol: Box<str>,
+    /// `containerPort`.
+    pub number: i32,
+}
+
+/// What controllers and sessions need of a Pod, beside its `Meta`.
+#[derive(Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PodSummary {
+    /// Its phase.
+    pub phase: Phase,
+    /// Whether its condition Ready is true.
+    pub is_ready: bool,
+    /// When that condition last changed.
+    pub ready_since: Option<Timestamp>,
+    /// `status.podIP`.
+    pub address: Option<Box<str>>,
+    /// `spec.hostname` and `spec.subdomain`, if it has both.
+    pub host: Option<Box<(String, String)>>,
+    /// Those of containers come before those of sidecars.
+    pub named_ports: Box<[NamedPort]>,
+    /// A hash of all that its node acts on, beside its `Meta`: the spec, the annotations, the deletion
+    /// and the conditions that readiness gates name. It compares only within one process.
+    pub assignment: u64,
+}
+
+impl PodSummary {
+    /// Whether the pod has ended for good.
+    #[must_use]
+    pub const fn is_terminal(&self) -> bool {
+        matches!(self.phase, Phase::Succeeded | Phase::Failed)
+    }
+}
+
+#[derive(Deserialize)]
+struct Pod<'a> {
+    #[serde(borrow)]
+    metadata: Metadata<'a>,
+    spec: Option<&'a RawValue>,
+    status: Option<Status>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Metadata<'a> {
+    #[serde(borrow)]
+    annotations: Option<&'a RawValue>,
+    deletion_timestamp: Option<&'a RawValue>,
+    deletion_grace_period_seconds: Option<i64>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(rename_all = "camelCase")]
+struct Spec {
+    hostname: Option<String>,
+    subdomain: Option<String>,
+    containers: Option<Vec<Container>>,
+    init_containers: Option<Vec<Container>>,
+    readiness_gates: Option<Vec<Gate>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Container {
+    restart_policy: Option<String>,
+    ports: Option<Vec<Port>>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default, rename_all = "camelCase")]
+struct Port {
+    name: Option<Box<str>>,
+    protocol: Option<Box<str>>,
+    container_port: i32,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default, rename_all = "camelCase")]
+struct Gate {
+    condition_type: String,
+}
+
+#[derive(Deserialize, Default)]
+struct Status {
+    phase: Option<Phase>,
+    #[serde(rename = "podIP")]
+    pod_ip: Option<Box<str>>,
+    conditions: Option<Vec<Condition>>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default, rename_all = "camelCase")]
+struct Condition {
+    r#type: String,
+    status: String,
+    last_transition_time: Option<Time>,
+}
+
+impl Summary for PodSummary {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        read(&object.json).map_err(|source| DecodeError {
+            key: object.key.clone(),
+            shape: "Pod",
+            source,
+        })
+    }
+}
+
+fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
+    let pod: Pod<'_> = serde_json::from_slice(json)?;
+    let (spec, status): (Spec, _) = (or_default(pod.spec)?, pod.status.unwrap_or_default());
+    let condition = |name: &str| (status.conditions.iter().flatten()).find(|it| it.r#type == name);
+    let (metadata, mut assignment) = (pod.metadata, DefaultHasher::new());
+    for part in [pod.spec, metadata.annotations, metadata.deletion_timestamp] {
+        part.map(RawValue::get).hash(&mut assignment);
+    }
+    metadata.deletion_grace_period_seconds.hash(&mut assignment);
+    for gate in spec.readiness_gates.iter().flatten() {
+        let status = condition(&gate.condition_type).map(|it| &it.status);
+        status.hash(&mut assignment);
+    }
+    let ready = condition("Ready");
+    let init = spec.init_containers.into_iter().flatten();
+    let sidecars = init.filter(|it| it.restart_policy.as_deref() == Some("Always"));
+    let containers = spec.containers.into_iter().flatten().chain(sidecars);
+    let ports = containers.flat_map(|it| it.ports.into_iter().flatten());
+    let named_ports = ports.filter_map(|port| {
+        Some(NamedPort {
+            name: port.name?,
+            protocol: port.protocol.unwrap_or_else(|| "TCP".into()),
+            number: port.container_port,
+        })
+    });
+    let hostname = spec.hostname.filter(|name| !name.is_empty());
+    Ok(PodSummary {
+        phase: status.phase.unwrap_or_default(),
+        is_ready: ready.is_some_and(|it| it.status == "True"),
+        ready_since: ready.and_then(|it| Some(it.last_transition_time.as_ref()?.0)),
+        host: hostname.zip(spec.subdomain).map(Box::new),
+        named_ports: named_ports.collect(),
+        assignment: assignment.finish(),
+        address: status.pod_ip.filter(|address| !address.is_empty()),
+    })
+}
+
+fn or_default<T: DeserializeOwned + Default>(json: Option<&RawValue>) -> serde_json::Result<T> {
+    json.map_or_else(|| Ok(T::default()), |json| serde_json::from_str(json.get()))
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use serde_json::{Value, json};
+
+    #[test]
+    fn the_assignment_changes_with_what_a_node_acts_on_and_with_nothing_else() {
+        let pod = json!({
+            "metadata": {
+                "name": "p", "resourceVersion": "1", "managedFields": [], "annotations": {"a": "b"},
+                "deletionTimestamp": null, "deletionGracePeriodSeconds": null,
+            },
+            "spec": {"containers": [{"image": "a"}], "readinessGates": [{"conditionType": "Gate"}]},
+            "status": {"phase": "Pending", "conditions": [
+                {"type": "Ready", "status": "False"}, {"type": "Gate", "status": "False"},
+            ]},
+        });
+        let hash = |pod: &Value| read(pod.to_string().as_bytes()).unwrap().assignment;
+        for (place, value, matters) in [
+            ("/metadata/resourceVersion", json!("2"), false),
+            ("/metadata/managedFields", json!([{}]), false),
+            ("/status/phase", json!("Running"), false),
+            ("/status/conditions/0/status", json!("True"), false),
+            ("/status/conditions/1/status", json!("True"), true),
+            ("/metadata/annotations/a", json!("c"), true),
+            (
+                "/metadata/deletionTimestamp",
+                json!("2026-01-01T00:00:00Z"),
+                true,
+            ),
+            ("/metadata/deletionGracePeriodSeconds", json!(0), true),
+            ("/spec/containers/0/image", json!("b"), true),
+        ] {
+            let mut changed = pod.clone();
+            *changed.pointer_mut(place).unwrap() = value;
+            assert_eq!(hash(&changed) != hash(&pod), matters, "{place}");
+        }
+    }
+}
