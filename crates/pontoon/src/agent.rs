@@ -28,12 +28,13 @@ use pontoon_hollow::HollowRuntime;
 use pontoon_identity::Refusal;
 use pontoon_identity::enrolment::Enrolment;
 use pontoon_network::hollow::HollowDataplane;
+use pontoon_services::SharedTables;
 use pontoon_telemetry::health::{Health, Probe};
 use pontoon_world::World;
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
@@ -408,7 +409,10 @@ async fn hollow(
     let pods = ground.pod_cidr.parse().context("the node's pod range")?;
     let clock = world.clone();
     let runtime = HollowRuntime::new(Arc::new(move || clock.now()));
-    let agent = Agent::start(pontoon_agent::Config {
+    static TABLES: LazyLock<SharedTables> = LazyLock::new(SharedTables::default);
+    let mut options = pontoon_agent::Options::default();
+    options.hollow_tables = Some(TABLES.clone());
+    let config = pontoon_agent::Config {
         node: ground.node.clone(),
         directory: directory.join("agent"),
         memory: Memory::None,
@@ -424,6 +428,7 @@ async fn hollow(
         },
         pods: None,
         resolv_conf: String::new(),
-    });
+    };
+    let agent = Agent::start_with(config, options);
     agent.await.context("the agent cannot be started")
 }

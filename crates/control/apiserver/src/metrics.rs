@@ -6,6 +6,7 @@ use std::time::Instant;
 const REQUESTS: &str = "pontoon_apiserver_requests_total";
 const LATENCY: &str = "pontoon_apiserver_request_seconds";
 const AUDIT_LOST: &str = "pontoon_apiserver_audit_lost_total";
+const EVENTS_DROPPED: &str = "pontoon_apiserver_events_dropped_total";
 const RUNNING: &str = "pontoon_apiserver_requests_running";
 const WATCHES: &str = "pontoon_apiserver_watches_open";
 const SESSIONS: &str = "pontoon_apiserver_sessions_open";
@@ -22,6 +23,7 @@ pub(crate) fn describe() {
         "Time until a request was answered; for a stream, until it began."
     );
     describe_counter!(AUDIT_LOST, "Requests that are missing from the audit log.");
+    describe_counter!(EVENTS_DROPPED, "Normal events of nodes that were too many.");
     describe_gauge!(RUNNING, "Requests that are being answered.");
     describe_gauge!(WATCHES, "Watches and streams that are open.");
     describe_gauge!(SESSIONS, "Sessions of agents that are open.");
@@ -37,6 +39,11 @@ pub(crate) fn describe() {
 /// A request could not be written to the audit log.
 pub(crate) fn audit_lost() {
     counter!(AUDIT_LOST).increment(1);
+}
+
+/// An event of a node was beyond the budget.
+pub(crate) fn event_dropped() {
+    counter!(EVENTS_DROPPED).increment(1);
 }
 
 /// One request being served.

@@ -12,10 +12,12 @@
 //! - any server reaches any connected node.
 
 mod authorities;
+mod backlog;
 mod backups;
 mod claims;
 mod clock;
 mod csi;
+mod dispatcher;
 mod encryption;
 mod events;
 mod feed;
@@ -33,6 +35,7 @@ mod relay;
 mod reports;
 mod resources;
 mod routes;
+mod services;
 mod session;
 mod settled;
 mod signs;
@@ -53,12 +56,12 @@ use crate::services::RangeError;
 use crate::verbs::Verbs;
 use parking_lot::Mutex;
 use pontoon_api::kinds;
-use pontoon_api::recorder::Recorder;
+use pontoon_api::recorder::{Budget, Recorder};
 use pontoon_objects::{Origin, Request};
 use pontoon_wire::node::v1 as wire;
 use std::collections::HashMap;
 use std::sync::Arc;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use claims::Source;
@@ -85,10 +88,14 @@ struct Inner {
     liveness: NodeLiveness,
     /// What agents told of lately.
     recorder: Mutex<Recorder>,
+    event_budget: Mutex<Budget>,
+    writing_sessions: Semaphore,
     others: Arc<dyn Others>,
     /// Whether the leader has not been reached for too long.
     cut_off: watch::Sender<bool>,
     sessions: Mutex<HashMap<String, Handle>>,
+    dispatcher: dispatcher::Dispatcher,
+    settled: Arc<settled::Settled>,
     tunnels: tunnels::Registry,
     stopping: CancellationToken,
 }
@@ -98,9 +105,6 @@ struct Inner {
 struct Handle {
     down: mpsc::Sender<Result<wire::Down, tonic::Status>>,
     ended: CancellationToken,
-    /// Up to which revision the node has the changes of services. `None` when its agent does not
-    /// say.
-    settled: Option<watch::Receiver<u64>>,
 }
 
 impl std::fmt::Debug for NodeService {
@@ -122,12 +126,16 @@ impl NodeService {
     ) -> Result<Self, RangeError> {
         let ranges = ranges::PodRanges::parse(pod_cidr)?;
         let inner = Inner {
+            dispatcher: dispatcher::Dispatcher::new(verbs.replica.clone(), stopping.clone()),
+            settled: Arc::default(),
             verbs,
             accounts,
             cluster_domain,
             ranges,
             liveness: NodeLiveness::default(),
             recorder: Mutex::default(),
+            event_budget: Mutex::default(),
+            writing_sessions: Semaphore::new(crate::limits::WRITING_SESSIONS),
             others,
             cut_off: watch::Sender::new(false),
             sessions: Mutex::default(),

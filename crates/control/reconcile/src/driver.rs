@@ -7,7 +7,7 @@ use crate::events::Events;
 use crate::heartbeats::Heartbeats;
 use crate::limits::{
     COMPACTION_PERIOD, FULL_PASS, HISTORY_KEPT, PLACEMENTS_PER_PROPOSAL, PLANS_PER_TURN,
-    PROPOSALS_IN_FLIGHT, REASONS_PAUSE, TRACES,
+    PROPOSALS_IN_FLIGHT, REASONS_PAUSE, TRACES, WRITES_PER_TURN,
 };
 use crate::metrics;
 use crate::placing::{Batch, Joined, Placed, SCHEDULER, Untold};
@@ -330,12 +330,13 @@ impl<'a> Leading<'a> {
     fn work(&mut self) {
         let view = self.owner.replica.view();
         let survey = Survey::default();
+        let mut writes = 0;
         for _ in 0..PLANS_PER_TURN {
-            if !self.has_room() {
+            if !self.has_room() || writes >= WRITES_PER_TURN {
                 break;
             }
             let Some(next) = self.queue.pop() else { break };
-            self.plan(next, &view, &survey);
+            writes += self.plan(next, &view, &survey);
         }
         metrics::waiting(self.queue.len());
         if self.ceiling.is_passed() && self.has_room() {
@@ -356,7 +357,8 @@ impl<'a> Leading<'a> {
         }
     }
 
-    fn plan(&mut self, next: Next, view: &Arc<View>, survey: &Survey) {
+    /// Returns how many objects the plan writes.
+    fn plan(&mut self, next: Next, view: &Arc<View>, survey: &Survey) -> usize {
         let Next {
             work,
             successes,
@@ -379,18 +381,22 @@ impl<'a> Leading<'a> {
             controller.plan(view, &work.1, &context)
         }));
         metrics::planned(name, began.elapsed());
-        let plan = match planned {
-            Ok(Ok(plan)) => plan,
+        match planned {
+            Ok(Ok(plan)) => {
+                let writes = plan.writes.len();
+                self.carry_out(work, plan, swept, view);
+                return writes;
+            }
             Ok(Err(error)) => {
                 tracing::warn!(%error, "no plan can be made");
-                return self.turn(work, Turn::Failed, None, "failed");
+                self.turn(work, Turn::Failed, None, "failed");
             }
             Err(_) => {
                 tracing::error!("the controller panicked: its key is parked");
-                return self.turn(work, Turn::Failed, None, "panicked");
+                self.turn(work, Turn::Failed, None, "panicked");
             }
-        };
-        self.carry_out(work, plan, swept, view);
+        }
+        0
     }
 
     fn turn(&mut self, work: Work, turn: Turn, look_again: Option<Duration>, result: &'static str) {

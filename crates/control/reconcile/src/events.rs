@@ -5,7 +5,7 @@ use crate::limits::{EVENT_SERIES, EVENTS_PAUSE, EVENTS_PER_PROPOSAL, EVENTS_WAIT
 use crate::metrics;
 use crate::transaction::{seconds, target};
 use lru::LruCache;
-use pontoon_api::recorder::{Occurrence, Recorder, Telling};
+use pontoon_api::recorder::{Budget, Occurrence, Recorder, Telling};
 use pontoon_controllers::EventNote;
 use pontoon_objects::{Draft, Drafted, NoWebhooks, Origin, Request, Start, Stop, User, Writer};
 use pontoon_state::{Key, Object, Replica, View};
@@ -31,6 +31,7 @@ impl Events {
                 replica,
                 world,
                 recorder: Recorder::default(),
+                budget: Budget::default(),
                 series: LruCache::new(EVENT_SERIES),
             }
             .run(receiver),
@@ -54,6 +55,7 @@ struct Teller {
     replica: Arc<dyn Replica>,
     world: World,
     recorder: Recorder,
+    budget: Budget,
     /// The event object of each series.
     series: LruCache<Series, Key>,
 }
@@ -97,7 +99,10 @@ impl Teller {
         view: &View,
         events: &mut BTreeMap<Key, Value>,
     ) {
-        let about = &note.about;
+        let (about, now) = (&note.about, self.world.now());
+        if !(self.budget).allows(note.kind.as_str(), &about.key.namespace, now) {
+            return metrics::event_dropped();
+        }
         let occurrence = Occurrence {
             source: component,
             about: &about.meta.uid,
@@ -105,7 +110,7 @@ impl Teller {
             reason: &note.reason,
             message: &note.message,
         };
-        let (message, series) = match self.recorder.tell(&occurrence, self.world.now()) {
+        let (message, series) = match self.recorder.tell(&occurrence, now) {
             Telling::Dropped => return,
             Telling::Single => (note.message.clone(), Some(note.message.clone())),
             Telling::Combined(message) => (message, None),

@@ -10,6 +10,10 @@ pub const PROPOSALS_IN_FLIGHT: usize = 256;
 /// Keys planned between two looks at the change feed, so that planning never starves waking.
 pub const PLANS_PER_TURN: usize = 128;
 
+/// Objects that the plans of one turn write before other tasks get the thread. It is a
+/// count and no time, so that a simulation can be repeated.
+pub const WRITES_PER_TURN: usize = 16;
+
 /// First wait after a failed plan or proposal; doubles with each further one (client-go's rate
 /// limiter starts at 5 ms).
 pub const BACKOFF_FIRST: Duration = Duration::from_millis(10);

@@ -5,6 +5,9 @@
 //! within ten minutes. One source may tell 25 events of one type about an object at once, and then
 //! one in five minutes; the rest is dropped.
 //!
+//! Beyond Kubernetes' rules, a [`Budget`] thins out `Normal` events when thousands of pods start. They
+//! would cost more than the pods, and push warnings out of the store within seconds.
+//!
 //! Whoever uses it keeps one for as long as it runs, and writes what repeats as one object with a
 //! count.
 
@@ -27,6 +30,16 @@ const BURST: i32 = 25;
 
 /// How long it takes until it may tell another: `defaultSpamQPS`.
 const REFILL: SignedDuration = SignedDuration::from_secs(300);
+
+/// `Normal` events at once, and the time until the next: those of 1,000 pods, then the 50 a second of
+/// kube-scheduler's client.
+const OF_ALL: Rate = (3_000, SignedDuration::from_millis(20));
+
+/// What each namespace has when that is used up, so that a busy one does not silence the others.
+const OF_NAMESPACE: Rate = (100, SignedDuration::from_secs(1));
+
+/// A burst, and how long it takes until one more may come.
+type Rate = (i32, SignedDuration);
 
 /// What combined events begin with.
 const COMBINED: &str = "(combined from similar events): ";
@@ -115,14 +128,55 @@ impl Recorder {
 
     fn may_tell(&mut self, event: &Occurrence<'_>, now: Timestamp) -> bool {
         let key = [event.source, event.about, event.kind].join("\0");
-        let full = self.full.get_or_insert_mut(key, || now);
-        let after = (*full).max(now).checked_add(REFILL);
-        let after = after.unwrap_or(Timestamp::MAX);
-        let is_within = after.duration_since(now) <= REFILL * BURST;
-        if is_within {
-            *full = after;
+        spend(
+            self.full.get_or_insert_mut(key, || now),
+            (BURST, REFILL),
+            now,
+        )
+    }
+}
+
+/// Takes one from a bucket that is `full` again at that time, unless it is empty.
+fn spend(full: &mut Timestamp, (burst, refill): Rate, now: Timestamp) -> bool {
+    let after = (*full).max(now).checked_add(refill);
+    let after = after.unwrap_or(Timestamp::MAX);
+    let is_within = after.duration_since(now) <= refill * burst;
+    if is_within {
+        *full = after;
+    }
+    is_within
+}
+
+/// How many `Normal` events one writer stores. Warnings are not counted.
+#[derive(Debug)]
+pub struct Budget {
+    all: Timestamp,
+    namespaces: LruCache<String, Timestamp>,
+    latest: Timestamp,
+}
+
+impl Default for Budget {
+    fn default() -> Self {
+        Self {
+            all: Timestamp::MIN,
+            namespaces: LruCache::new(REMEMBERED),
+            latest: Timestamp::MIN,
         }
-        is_within
+    }
+}
+
+impl Budget {
+    /// Whether an event of this type, about an object of this namespace, is stored.
+    pub fn allows(&mut self, kind: &str, namespace: &str, now: Timestamp) -> bool {
+        // A clock that is set back must not silence everybody until it has caught up.
+        if self.latest.duration_since(now) > OF_NAMESPACE.1 {
+            *self = Self::default();
+        }
+        self.latest = now;
+        kind != "Normal" || {
+            let own = self.namespaces.get_or_insert_mut_ref(namespace, || now);
+            spend(own, OF_NAMESPACE, now) | spend(&mut self.all, OF_ALL, now)
+        }
     }
 }
 
@@ -164,6 +218,21 @@ mod tests {
         let later = start() + SignedDuration::from_secs(601);
         let told = recorder.tell(&event("Failed", "14"), later);
         assert_eq!(told, Telling::Single);
+    }
+
+    #[test]
+    fn a_flood_of_normal_events_is_thinned_out_and_silences_neither_warnings_nor_others() {
+        let mut budget = Budget::default();
+        let mut stored = |kind, namespace, seconds| {
+            let now = start() + SignedDuration::from_secs(seconds);
+            let allowed = (0..5_000).filter(|_| budget.allows(kind, namespace, now));
+            allowed.count()
+        };
+        assert_eq!(stored("Normal", "busy", 0), 3_000);
+        assert_eq!(stored("Normal", "busy", 10), 500);
+        assert_eq!(stored("Warning", "busy", 10), 5_000);
+        assert_eq!(stored("Normal", "quiet", 10), 100);
+        assert_eq!(stored("Normal", "busy", -3_600), 3_000);
     }
 
     #[test]

@@ -258,11 +258,12 @@ fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Cont
     let thresholds = options.housekeeping.thresholds.clone();
     let mut volumes = LocalVolumes::leaving(&config.directory, thresholds);
     volumes.epoch_file = config.dial.epoch_file();
+    let services = Services::new(config.node.clone(), config.names.clone());
     Ok(Context {
         capacity,
         admission: Admission::new(&capacity, &options),
         reporter: Arc::new(Reporter::new(config.node.clone(), config.world.clone())),
-        services: Arc::new(Services::new(config.node.clone(), config.names.clone())),
+        services: Arc::new(services.hollow(options.hollow_tables.is_some())),
         nodes: Arc::default(),
         policies: config
             .dataplane

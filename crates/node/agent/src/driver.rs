@@ -292,8 +292,7 @@ impl Driver {
         })?;
         let sandbox = self.sandbox.lock().clone();
         let sandbox = sandbox.ok_or_else(|| refused("the sandbox is gone".to_owned()))?;
-        let namespace = current.pod.metadata.namespace.as_deref();
-        let services = self.context.services.visible_in(namespace);
+        let services = self.context.services.linked_to(&current.pod);
         let pod_ips = self.view.place.read().ips.clone();
         let wanted = &*spec;
         self.link_images(&sandbox, &current.pod, wanted)

@@ -26,4 +26,7 @@ pub struct Options {
     pub kubelet_dir: Option<PathBuf>,
     /// More conditions of the node, by type. One with a message holds, and one without does not.
     pub restrictions: Vec<(&'static str, Option<String>)>,
+    /// For hollow nodes: those with a clone of it hold one table of services together. Such a node
+    /// follows services, and makes no rules, names or service links of them.
+    pub hollow_tables: Option<pontoon_services::SharedTables>,
 }

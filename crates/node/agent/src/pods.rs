@@ -653,7 +653,9 @@ enum BadAssignment {
 
 fn assignment(assign: Assign) -> Result<Assignment, BadAssignment> {
     let references = &assign.references;
-    let pod: Pod = pontoon_api::decode::stored(&assign.pod).map_err(BadAssignment::Pod)?;
+    let mut pod: Pod = pontoon_api::decode::stored(&assign.pod).map_err(BadAssignment::Pod)?;
+    // No node reads them, and decoded they are most of a pod's memory.
+    pod.metadata.managed_fields = None;
     let uid = pod.metadata.uid.as_deref().unwrap_or_default();
     // The uid names files: it must be one.
     if uid.is_empty() || !uid.bytes().all(|b| b.is_ascii_alphanumeric() || b == b'-') {

@@ -4,17 +4,16 @@
 //! of its own pods: a local pod that turns unready, or begins to end, leaves its services at once,
 //! long before the cluster has agreed on it.
 
-use crate::ledger::{Ledger, ServiceEntry};
 use crate::limits::{RULES_RETRY_FIRST, RULES_RETRY_MAX, SERVICES_PER_CHANGE_COUNT};
 use crate::metrics;
-use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::core::v1::{Pod, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use parking_lot::{Mutex, MutexGuard};
-use pontoon_api::decode;
 use pontoon_api::name::NodeName;
 use pontoon_dns::resolv::ResolvConf;
 use pontoon_network::dataplane::{Dataplane, DataplaneError, ServiceKey};
 use pontoon_network::exposure::ServiceChange;
+use pontoon_services::{Name, PodId, Table};
 use pontoon_world::World;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -27,6 +26,7 @@ mod farewell;
 pub(crate) mod follower;
 pub(crate) mod outside;
 mod rule;
+mod updates;
 
 use balancer::Balancer;
 use farewell::Progress;
@@ -91,23 +91,16 @@ pub(crate) enum Standing {
     Unready,
 }
 
-#[derive(Debug)]
-struct Known {
-    service: Service,
-    slices: Vec<EndpointSlice>,
-}
-
 #[derive(Debug, Default)]
 struct State {
-    services: BTreeMap<ServiceKey, Known>,
-    /// Which services each pod is behind.
-    by_pod: BTreeMap<String, BTreeSet<ServiceKey>>,
+    table: Arc<Table>,
     /// Each pod of this node. A removed one stays here, as unready, while a service names it.
-    local: BTreeMap<String, Standing>,
-    removed: BTreeSet<String>,
+    local: BTreeMap<PodId, Standing>,
+    removed: BTreeSet<PodId>,
     dirty: BTreeSet<ServiceKey>,
-    /// What the session has not named yet since it began; at its end these are gone.
-    unseen: Option<BTreeSet<ServiceKey>>,
+    /// What a server that sends whole services has named since the session began. When the session
+    /// is synced, the others are gone.
+    named: Option<BTreeSet<Name>>,
     /// All rules are to be replaced, not only those of the dirty services.
     replace: bool,
     /// How far this state is.
@@ -130,6 +123,8 @@ struct Taken {
 pub struct Services {
     node: NodeName,
     names: Arc<dyn Names>,
+    /// Nobody reads the rules, names and service links of a hollow node, so it makes none.
+    is_hollow: bool,
     state: Mutex<State>,
     work: Notify,
     /// The LoadBalancer services whose rules are in force.
@@ -142,16 +137,20 @@ pub struct Services {
 
 impl fmt::Debug for Services {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let count = self.state.lock().services.len();
+        let count = self.state.lock().table.iter().len();
         f.debug_struct("Services").field("count", &count).finish()
     }
 }
 
-fn pods_of(slices: &[EndpointSlice]) -> impl Iterator<Item = &str> {
-    slices
-        .iter()
-        .flat_map(|slice| slice.endpoints.iter().flatten())
-        .filter_map(|endpoint| endpoint.target_ref.as_ref()?.uid.as_deref())
+fn name_of(key: &ServiceKey) -> Name {
+    Name::new(&key.namespace, &key.name)
+}
+
+fn key_of(name: &Name) -> ServiceKey {
+    ServiceKey {
+        namespace: name.namespace().to_owned(),
+        name: name.name().to_owned(),
+    }
 }
 
 impl Services {
@@ -161,6 +160,7 @@ impl Services {
         Self {
             node,
             names,
+            is_hollow: false,
             state: Mutex::default(),
             work: Notify::new(),
             balancers: watch::Sender::default(),
@@ -169,26 +169,9 @@ impl Services {
         }
     }
 
-    /// Begins with what the ledger holds: rules and names are the same before the first server is
-    /// reached.
-    pub(crate) fn restore(&self, entries: &[ServiceEntry]) {
-        for entry in entries {
-            let service = decode::stored(entry.service.get().as_bytes());
-            let slices = entry
-                .slices
-                .iter()
-                .map(|slice| decode::stored(slice.get().as_bytes()));
-            let slices: Result<Vec<EndpointSlice>, _> = slices.collect();
-            if let (Ok(service), Ok(slices)) = (service, slices) {
-                self.upsert(service, slices, 0);
-            }
-        }
-        self.names.restored();
-        if !entries.is_empty() {
-            let mut state = self.state.lock();
-            state.replace = true;
-            self.changed(state, 0);
-        }
+    pub(crate) const fn hollow(mut self, is_hollow: bool) -> Self {
+        self.is_hollow = is_hollow;
+        self
     }
 
     /// Counts a change, and has the rules follow it. `revision` is the server's, or 0.
@@ -201,113 +184,57 @@ impl Services {
         self.work.notify_one();
     }
 
-    /// A session began: it will name every service that exists.
-    pub(crate) fn begin_session(&self) {
-        let mut state = self.state.lock();
-        state.unseen = Some(state.services.keys().cloned().collect());
-        // This server may know less than the last one.
-        state.progress.revision = 0;
-    }
-
-    /// The session named every service that existed at `revision`: the others are gone, and so are
-    /// rules of services that nobody knows.
-    pub(crate) fn synced(&self, ledger: &Ledger, revision: u64) {
-        let gone = self.state.lock().unseen.take().unwrap_or_default();
-        for key in gone {
-            self.remove(&key.namespace, &key.name, revision);
-            ledger.remove_service(&key.namespace, &key.name);
-        }
-        self.names.synced();
-        let mut state = self.state.lock();
-        state.replace = true;
-        self.changed(state, revision);
-    }
-
-    /// A service exists, or is another than before, since `revision`.
-    pub(crate) fn upsert(&self, service: Service, slices: Vec<EndpointSlice>, revision: u64) {
-        let key = ServiceKey {
-            namespace: service.metadata.namespace.clone().unwrap_or_default(),
-            name: service.metadata.name.clone().unwrap_or_default(),
-        };
-        let mut state = self.state.lock();
-        if let Some(unseen) = &mut state.unseen {
-            unseen.remove(&key);
-        }
-        state.unlink(&key);
-        for uid in pods_of(&slices) {
-            let services = state.by_pod.entry(uid.to_owned()).or_default();
-            services.insert(key.clone());
-        }
-        let known = Known { service, slices };
-        let adjusted = state.adjusted(&known);
-        self.names.upsert(&known.service, &adjusted);
-        state.services.insert(key.clone(), known);
-        state.forget_removed();
-        state.mark_dirty(key);
-        self.changed(state, revision);
-    }
-
-    /// A service is gone since `revision`.
-    pub(crate) fn remove(&self, namespace: &str, name: &str, revision: u64) {
-        let key = ServiceKey {
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-        };
-        let mut state = self.state.lock();
-        if let Some(unseen) = &mut state.unseen {
-            unseen.remove(&key);
-        }
-        state.unlink(&key);
-        state.services.remove(&key);
-        state.forget_removed();
-        state.mark_dirty(key);
-        self.names.remove(namespace, name);
-        self.changed(state, revision);
-    }
-
     /// How a pod of this node stands. Takes effect at once in every service the pod is behind.
     pub(crate) fn set_standing(&self, uid: &str, standing: Standing) {
-        let mut state = self.state.lock();
-        if state.local.insert(uid.to_owned(), standing) == Some(standing) {
+        let (pod, mut state) = (PodId::of(uid), self.state.lock());
+        if state.local.insert(pod, standing) == Some(standing) {
             return;
         }
-        state.removed.remove(uid);
-        self.touch(&mut state, uid);
+        state.removed.remove(&pod);
+        self.touch(&mut state, pod);
         self.changed(state, 0);
     }
 
     /// A pod of this node is gone.
     pub(crate) fn pod_removed(&self, uid: &str) {
-        let mut state = self.state.lock();
-        let was = state.local.insert(uid.to_owned(), Standing::Unready);
-        state.removed.insert(uid.to_owned());
+        let (pod, mut state) = (PodId::of(uid), self.state.lock());
+        let was = state.local.insert(pod, Standing::Unready);
+        state.removed.insert(pod);
         if was != Some(Standing::Unready) {
-            self.touch(&mut state, uid);
+            self.touch(&mut state, pod);
         }
         state.forget_removed();
         self.changed(state, 0);
     }
 
-    fn touch(&self, state: &mut State, uid: &str) {
-        let services = state.by_pod.get(uid).cloned().unwrap_or_default();
-        for key in &services {
-            if let Some(known) = state.services.get(key) {
-                let adjusted = state.adjusted(known);
-                self.names.upsert(&known.service, &adjusted);
+    fn touch(&self, state: &mut State, pod: PodId) {
+        if !self.is_hollow {
+            for name in state.table.clone().services_of(pod) {
+                self.pass_on(state, name);
             }
         }
-        services.into_iter().for_each(|key| state.mark_dirty(key));
     }
 
-    /// The services that the environment of a container in this namespace may name.
-    pub(crate) fn visible_in(&self, namespace: Option<&str>) -> Vec<Service> {
-        let state = self.state.lock();
-        let services = state.services.values().map(|known| &known.service);
-        let visible = services.filter(|service| {
-            service.metadata.namespace.as_deref() == namespace
-                || service.metadata.name.as_deref() == Some("kubernetes")
-        });
-        visible.cloned().collect()
+    /// Tells the name server of a service that has changed, and has the rules follow.
+    fn pass_on(&self, state: &mut State, name: &Name) {
+        match state.table.get(name) {
+            Some(known) => self.names.upsert(known.object(), &state.adjusted(known)),
+            None => self.names.remove(name.namespace(), name.name()),
+        }
+        state.mark_dirty(key_of(name));
+    }
+
+    /// The services that the environment of a container of this pod names.
+    pub(crate) fn linked_to(&self, pod: &Pod) -> Vec<Service> {
+        let table = self.state.lock().table.clone();
+        let has_links = (pod.spec.as_ref()).is_none_or(|it| it.enable_service_links != Some(false));
+        let namespace = pod.metadata.namespace.as_deref();
+        let namespace = namespace.filter(|_| has_links && !self.is_hollow);
+        let api = table.get(&Name::new("default", "kubernetes"));
+        let api = api.filter(|_| namespace != Some("default"));
+        let own = namespace.into_iter().flat_map(|it| table.in_namespace(it));
+        let linked = api.into_iter().chain(own);
+        linked.map(|known| known.object().clone()).collect()
     }
 
     /// Tells the data plane of every change; run it as a task for as long as the agent lives.
@@ -316,6 +243,11 @@ impl Services {
         let mut retry = RULES_RETRY_FIRST;
         loop {
             let Some(taken) = self.take() else {
+                self.note_progress(|state| {
+                    if !state.has_work() {
+                        state.ruled = state.progress;
+                    }
+                });
                 self.work.notified().await;
                 continue;
             };
@@ -347,7 +279,7 @@ impl Services {
 
     fn take(&self) -> Option<Taken> {
         let mut state = self.state.lock();
-        if !state.replace && state.dirty.is_empty() {
+        if !state.has_work() {
             return None;
         }
         let all = std::mem::take(&mut state.replace);
@@ -395,15 +327,15 @@ impl Services {
         keys: &BTreeSet<ServiceKey>,
     ) -> (ServiceChange, outside::Balancers) {
         let (state, node) = (self.state.lock(), &self.node);
-        let keys: Vec<&ServiceKey> = if all {
-            state.services.keys().collect()
+        let keys: Vec<ServiceKey> = if all {
+            state.table.iter().map(|(name, _)| key_of(name)).collect()
         } else {
-            keys.iter().collect()
+            keys.iter().cloned().collect()
         };
         let (mut upsert, mut gone, mut balancers) = (Vec::new(), Vec::new(), BTreeMap::new());
-        for key in keys {
-            if let Some(known) = state.services.get(key)
-                && let (service, slices) = (&known.service, state.adjusted(known))
+        for key in &keys {
+            if let Some(known) = state.table.get(&name_of(key))
+                && let (service, slices) = (known.object(), state.adjusted(known))
                 && let Some(rule) = rule::of(node, key, service, &slices)
             {
                 let exposure = balancer::exposure(node, &rule, service, &slices);
@@ -420,60 +352,33 @@ impl Services {
 }
 
 impl State {
-    fn unlink(&mut self, key: &ServiceKey) {
-        let Some(known) = self.services.get(key) else {
-            return;
-        };
-        let pods: Vec<String> = pods_of(&known.slices).map(str::to_owned).collect();
-        for uid in pods {
-            if let Some(services) = self.by_pod.get_mut(&uid) {
-                services.remove(key);
-                if services.is_empty() {
-                    self.by_pod.remove(&uid);
-                }
-            }
-        }
+    fn has_work(&self) -> bool {
+        self.replace || !self.dirty.is_empty()
     }
 
     /// Removed pods are remembered only while a service names them.
     fn forget_removed(&mut self) {
-        let by_pod = &self.by_pod;
-        let gone: Vec<String> = self
-            .removed
-            .iter()
-            .filter(|uid| !by_pod.contains_key(*uid))
-            .cloned()
-            .collect();
-        for uid in gone {
-            self.removed.remove(&uid);
-            self.local.remove(&uid);
+        let is_unnamed = |pod: &PodId| self.table.services_of(*pod).next().is_none();
+        for pod in self.removed.extract_if(.., is_unnamed) {
+            self.local.remove(&pod);
         }
     }
 
     /// The slices with what this node knows of its own pods.
-    fn adjusted(&self, known: &Known) -> Vec<EndpointSlice> {
-        let spec = known.service.spec.as_ref();
+    fn adjusted(&self, known: &pontoon_services::Service) -> Vec<EndpointSlice> {
+        let spec = known.object().spec.as_ref();
         let unready_too = spec.and_then(|s| s.publish_not_ready_addresses) == Some(true);
-        let mut slices = known.slices.clone();
-        if unready_too {
-            return slices;
-        }
-        for endpoint in slices
-            .iter_mut()
-            .flat_map(|s| s.endpoints.iter_mut().flatten())
-        {
-            let uid = endpoint.target_ref.as_ref().and_then(|t| t.uid.as_deref());
-            if let Some(standing) = uid.and_then(|uid| self.local.get(uid)) {
-                let conditions = endpoint.conditions.get_or_insert_default();
+        known.expanded(|endpoint| {
+            let mut conditions = endpoint.conditions;
+            let standing = endpoint.pod.and_then(|pod| self.local.get(&pod));
+            if let Some(standing) = standing.filter(|_| !unready_too) {
                 // The cluster may have heard of a deletion first.
-                let leaving =
-                    *standing == Standing::Leaving || conditions.terminating == Some(true);
-                conditions.ready = Some(*standing == Standing::Ready && !leaving);
-                conditions.serving = Some(*standing != Standing::Unready);
-                conditions.terminating = Some(leaving);
+                conditions.terminating |= *standing == Standing::Leaving;
+                conditions.ready = *standing == Standing::Ready && !conditions.terminating;
+                conditions.serving = *standing != Standing::Unready;
             }
-        }
-        slices
+            conditions
+        })
     }
 }
 

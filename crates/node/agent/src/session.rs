@@ -7,7 +7,7 @@
 //! own: the bytes of logs and commands travel on another one (see `tunnel`).
 
 use crate::context::Context;
-use crate::ledger::{ServiceEntry, Settings};
+use crate::ledger::Settings;
 use crate::limits::{
     HEARTBEAT_DEFAULT, PULSE_PERIOD, RECONNECT_FIRST, RECONNECT_MAX, SESSION_STOOD,
     SESSION_UP_COUNT, TELL_AGAIN, WELCOME_TIMEOUT,
@@ -18,22 +18,19 @@ use crate::pods::Pods;
 use crate::tunnel::{Lines, Tunnels};
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::NodeCondition;
-use k8s_openapi::api::discovery::v1::EndpointSlice;
-use pontoon_api::decode;
 use pontoon_client::Transport;
 use pontoon_identity::authority::generations::Announcement;
-use pontoon_wire::MAX_MESSAGE_BYTES;
+use pontoon_services::{DifferenceError, Incoming};
 use pontoon_wire::node::v1::nodes_client::NodesClient;
-use pontoon_wire::node::v1::{
-    AwaitNodes, Down, Heartbeat, Hello, ServiceUpdate, Settled, Up, Welcome, down, up,
-};
-use serde_json::value::RawValue;
+use pontoon_wire::node::v1::{AwaitNodes, Down, Heartbeat, Hello, Settled, Up, Welcome, down, up};
+use pontoon_wire::{MAX_MESSAGE_BYTES, SERVICE_DIGESTS};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
+use tonic::metadata::MetadataValue;
 
 pub use pontoon_client::transport::Connection;
 
@@ -103,6 +100,8 @@ enum SessionError {
     Lost,
     #[error("the cluster gives the node another range of pod addresses")]
     OtherRange,
+    #[error(transparent)]
+    Services(#[from] DifferenceError),
 }
 
 pub(crate) struct Session {
@@ -166,7 +165,10 @@ impl Session {
         let mut client = NodesClient::new(connection.clone())
             .max_decoding_message_size(MAX_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_MESSAGE_BYTES);
-        let answer = client.session(ReceiverStream::new(requests));
+        let mut request = tonic::Request::new(ReceiverStream::new(requests));
+        let digests = MetadataValue::from_bytes(&self.context.services.digests().encode());
+        request.metadata_mut().insert_bin(SERVICE_DIGESTS, digests);
+        let answer = client.session(request);
         let answer = tokio::time::timeout(WELCOME_TIMEOUT, answer).await;
         let mut down = answer.map_err(|_| SessionError::Silent)??.into_inner();
         let heartbeat = self.greeted(&mut down).await?;
@@ -248,8 +250,22 @@ impl Session {
         lines: &Arc<Lines>,
         up: mpsc::WeakSender<Up>,
     ) -> SessionError {
+        let Context {
+            services,
+            ledger,
+            options,
+            ..
+        } = &*self.context;
+        let mut incoming = Incoming::new(options.hollow_tables.clone().unwrap_or_default());
         loop {
             match down.message().await {
+                Ok(Some(Down {
+                    message: Some(down::Message::Facts(facts)),
+                })) if facts.topic == pontoon_services::TOPIC => {
+                    if let Err(error) = services.take_difference(&mut incoming, &facts, ledger) {
+                        return error.into();
+                    }
+                }
                 Ok(Some(message)) => self.take(message, lines, &up).await,
                 Ok(None) => return SessionError::Ended,
                 Err(status) => return SessionError::Status(status),
@@ -270,7 +286,9 @@ impl Session {
                     .synced(&self.context.ledger, synced.revision);
                 self.synced.send_replace(true);
             }
-            Some(down::Message::Service(update)) => self.service(update),
+            Some(down::Message::Service(update)) => {
+                (self.context.services).take_update(&update, &self.context.ledger);
+            }
             Some(down::Message::OpenTunnel(open)) => {
                 Arc::clone(&self.tunnels).open(open, Arc::clone(lines));
             }
@@ -293,36 +311,6 @@ impl Session {
         }
     }
 
-    fn service(&self, update: ServiceUpdate) {
-        let (context, namespace, name) = (&self.context, &update.namespace, &update.name);
-        if update.deleted {
-            context.services.remove(namespace, name, update.revision);
-            context.ledger.remove_service(namespace, name);
-            return;
-        }
-        let service = decode::stored(&update.service);
-        let slices = update.slices.iter().map(|slice| decode::stored(slice));
-        let slices: Result<Vec<EndpointSlice>, _> = slices.collect();
-        match (service, slices) {
-            (Ok(service), Ok(slices)) => {
-                context.services.upsert(service, slices, update.revision);
-                let raw = |json: &[u8]| serde_json::from_slice::<Box<RawValue>>(json).ok();
-                if let Some(service) = raw(&update.service) {
-                    let slices = update
-                        .slices
-                        .iter()
-                        .filter_map(|slice| raw(slice))
-                        .collect();
-                    let entry = ServiceEntry { service, slices };
-                    context.ledger.put_service(namespace, name, &entry);
-                }
-            }
-            (Err(error), _) | (_, Err(error)) => {
-                tracing::error!(namespace, name, %error, "a service cannot be read and is passed over");
-            }
-        }
-    }
-
     async fn send(
         &self,
         up: mpsc::Sender<Up>,
@@ -331,6 +319,7 @@ impl Session {
     ) -> SessionError {
         let (reporter, others) = (&self.context.reporter, &self.context.others);
         let (mut settled, mut asked) = (self.context.services.settled(), others.asked());
+        let mut told_settled = None;
         let mut closed = self.context.admission.closed.subscribe();
         let mut observed = self.context.observed.subscribe();
         let mut ticks = tokio::time::interval(heartbeat);
@@ -350,7 +339,8 @@ impl Session {
                 }
                 Ok(()) = settled.changed() => {
                     let revision = settled.borrow_and_update().revision;
-                    [Some(up::Message::Settled(Settled { revision })), None]
+                    let is_news = told_settled.replace(revision) != Some(revision);
+                    [is_news.then_some(up::Message::Settled(Settled { revision })), None]
                 }
                 Ok(()) = asked.changed() => {
                     let revision = *asked.borrow_and_update();

@@ -1,18 +1,23 @@
 //! The topic `authorities`: whom a node is to trust, and its note that it does.
 
 use super::Inner;
-use super::topics::{Entries, Topic};
+use super::topics::{Entries, Kind, Topic};
 use crate::registrar::authorities::{announcement, take_note};
 use bytes::Bytes;
 use pontoon_identity::authority::generations::TOPIC;
 use pontoon_objects::access::trust_bundle::TrustBundle;
+use pontoon_state::View;
 use pontoon_state::records::Record as _;
-use pontoon_state::{ChangeSet, View};
 use serde_json::json;
-use std::sync::Arc;
 use tonic::Status;
 
-pub(super) struct Announcements;
+pub(super) const KIND: Kind = Kind {
+    name: TOPIC,
+    open: |_| Box::new(Announcements),
+    concerns: |change, _| &*change.object().key.resource == TrustBundle::RESOURCE,
+};
+
+struct Announcements;
 
 impl Topic for Announcements {
     fn present(&mut self, view: &View) -> Entries {
@@ -20,13 +25,6 @@ impl Topic for Announcements {
         json.map(|json| (TOPIC.to_owned(), json))
             .into_iter()
             .collect()
-    }
-
-    fn changed(&mut self, view: &View, sets: &[Arc<ChangeSet>]) -> Option<Entries> {
-        let mut changes = sets.iter().flat_map(|set| &set.changes);
-        changes
-            .any(|change| &*change.object().key.resource == TrustBundle::RESOURCE)
-            .then(|| self.present(view))
     }
 }
 

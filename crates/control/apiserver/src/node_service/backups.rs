@@ -1,17 +1,20 @@
 //! The topic `backups`: the ids of a node's open jobs. The crate `backups` writes their records.
 
-use super::topics::{Entries, Topic};
+use super::topics::{Entries, Kind, Topic};
 use bytes::Bytes;
+use pontoon_state::View;
 use pontoon_state::records::Record;
-use pontoon_state::{ChangeSet, View};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use std::sync::Arc;
 
-pub(super) const TOPIC: &str = "backups";
+pub(super) const KIND: Kind = Kind {
+    name: "backups",
+    open: |node| Box::new(Jobs(node.to_owned())),
+    concerns: |change, _| &*change.object().key.resource == Job::RESOURCE,
+};
 
 /// Of the node with this name.
-pub(super) struct Jobs(pub(super) String);
+struct Jobs(String);
 
 #[derive(Serialize, Deserialize)]
 struct Job {
@@ -39,11 +42,5 @@ impl Topic for Jobs {
         let own = open.0.iter().filter(|(_, job)| job.node == self.0);
         own.map(|(id, _)| (id.clone(), Bytes::from_static(b"{}")))
             .collect()
-    }
-
-    fn changed(&mut self, view: &View, sets: &[Arc<ChangeSet>]) -> Option<Entries> {
-        let mut changes = sets.iter().flat_map(|set| &set.changes);
-        let is_touched = changes.any(|change| &*change.object().key.resource == Job::RESOURCE);
-        is_touched.then(|| self.present(view))
     }
 }

@@ -5,7 +5,7 @@
 //! the Node, so a key ends with its Node, also when another machine takes the name.
 
 use super::routes::{self, NODES};
-use super::topics::{Entries, Topic};
+use super::topics::{Entries, Kind, Topic};
 use super::{Inner, core_target};
 use crate::error::VerbError;
 use crate::limits::{ANNOUNCEMENT_BYTES, ROTATION_BYTES, STALE_KEYS};
@@ -15,7 +15,7 @@ use pontoon_objects::Start;
 use pontoon_objects::admission::encryption::is_on;
 use pontoon_policy::encryption::{self, Announcement, ENDPOINT, MARKER, Member, ROTATION};
 use pontoon_state::records::{MEMBERS, Record};
-use pontoon_state::{Change, ChangeSet, Key, Object, Precondition, Transaction, View, Write};
+use pontoon_state::{Change, Key, Object, Precondition, Transaction, View, Write};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::HashMap;
@@ -33,10 +33,22 @@ impl Record for NodeKey {
     const KIND: &'static str = "NodeKey";
 }
 
-#[derive(Default)]
-pub(super) struct Members {
-    is_on: bool,
+pub(super) const KIND: Kind = Kind {
+    name: encryption::TOPIC,
+    open: |_| Box::new(Members),
+    concerns: |change, view| match &*change.object().key.resource {
+        NODES | NodeKey::RESOURCE => is_on(view),
+        _ => may_switch(change),
+    },
+};
+
+/// Whether a change can switch encryption on or off.
+pub(super) fn may_switch(change: &Change) -> bool {
+    let key = &change.object().key;
+    &*key.resource == MEMBERS || (&*key.resource, &*key.name) == ("namespaces", "kube-system")
 }
+
+pub(super) struct Members;
 
 /// The entries of all sessions.
 #[derive(Default, Clone)]
@@ -48,22 +60,11 @@ struct Told {
 
 impl Topic for Members {
     fn present(&mut self, view: &View) -> Entries {
-        self.is_on = is_on(view);
-        if !self.is_on {
+        if !is_on(view) {
             return Entries::new();
         }
         let told = view.derived(&[NODES, NodeKey::RESOURCE], Told::of);
         told.entries.clone()
-    }
-
-    fn changed(&mut self, view: &View, sets: &[Arc<ChangeSet>]) -> Option<Entries> {
-        let matters = |change: &Change| match &*change.object().key.resource {
-            "namespaces" | MEMBERS => is_on(view) != self.is_on,
-            NODES | NodeKey::RESOURCE => self.is_on,
-            _ => false,
-        };
-        let is_touched = sets.iter().flat_map(|set| &set.changes).any(matters);
-        is_touched.then(|| self.present(view))
     }
 }
 
@@ -98,8 +99,8 @@ impl Told {
     }
 }
 
-fn member(view: &View, node: &Object) -> Option<Member> {
-    let (route, value) = (routes::of(node)?, node.value().ok()?);
+fn member(view: &View, node: &Arc<Object>) -> Option<Member> {
+    let (route, value) = (routes::of(view, node)?, node.value().ok()?);
     let annotation = |name: &str| value["metadata"]["annotations"][name].as_str();
     let mut member = Member::new(route.address.parse().ok()?, route.pod_cidr.parse().ok()?);
     let record = NodeKey::find(view, &node.key.name).map(|(record, _)| record);

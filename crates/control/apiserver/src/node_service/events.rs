@@ -1,27 +1,84 @@
 //! Events of agents: what repeats counts up one event, by the rules of [`pontoon_api::recorder`].
 
+use super::trust::may_tell;
 use super::{Inner, core_target};
 use crate::error::VerbError;
+use crate::limits::EVENTS_PER_TRANSACTION;
+use crate::request::Target;
 use crate::verbs::fit_type;
+use bytes::Bytes;
+use k8s_openapi::api::core::v1::ObjectReference;
 use pontoon_api::recorder::{Occurrence, Telling};
-use pontoon_objects::Start;
+use pontoon_objects::{Draft, Drafted, Start, Stop};
+use pontoon_state::Key;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+
+/// An event that is about to be written, and how often it came.
+struct Ready {
+    target: Target,
+    event: Value,
+    count: i64,
+}
+
+/// What is read of every event. Most of a flood is dropped after that.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Outline {
+    r#type: Option<String>,
+    involved_object: ObjectReference,
+}
 
 impl Inner {
-    /// Writes events; one that cannot be written is logged and dropped: events are best effort.
-    pub(super) async fn write_events(&self, node: &str, events: &[bytes::Bytes]) {
-        for event in events {
-            if let Err(error) = self.write_event(node, event).await {
-                tracing::debug!(node, %error, "an event is dropped");
+    /// Writes events, many in one transaction. One that cannot be written is logged and dropped:
+    /// events are best effort.
+    pub(super) async fn write_events(&self, node: &str, events: &[Bytes]) {
+        let dropped = |error: &dyn Debug| tracing::debug!(node, ?error, "an event is dropped");
+        for chunk in events.chunks(EVENTS_PER_TRANSACTION) {
+            let mut ready = BTreeMap::<Key, Ready>::new();
+            for json in chunk {
+                match self.prepare(node, json) {
+                    Ok(Some(mut next)) => {
+                        let key = next.target.key();
+                        next.count += ready.get(&key).map_or(0, |earlier| earlier.count);
+                        ready.insert(key, next);
+                    }
+                    Ok(None) => {}
+                    Err(error) => dropped(&error),
+                }
             }
+            let (ready, now) = (Vec::from_iter(ready.into_values()), self.timestamp());
+            if ready.is_empty() {
+                continue;
+            }
+            let (writer, request) = (self.verbs.writer(), self.own_request());
+            let written = writer.write_all(request, Start::Local, &ready, |draft, ready| {
+                let _ = put(draft, ready, &now).inspect_err(|error| dropped(error));
+                Ok(())
+            });
+            let _ = written.await.inspect_err(|error| dropped(error));
         }
     }
 
-    async fn write_event(&self, node: &str, event: &[u8]) -> Result<(), VerbError> {
-        let mut event: Value = serde_json::from_slice(event)
-            .map_err(|error| VerbError::BadRequest(error.to_string()))?;
-        if !event.is_object() {
+    /// `None` for an event that is not to be written.
+    fn prepare(&self, node: &str, json: &[u8]) -> Result<Option<Ready>, VerbError> {
+        let unreadable = |error: serde_json::Error| VerbError::BadRequest(error.to_string());
+        let outline: Outline = serde_json::from_slice(json).map_err(unreadable)?;
+        if !may_tell(&self.verbs.replica.view(), node, &outline.involved_object) {
+            return Ok(None);
+        }
+        let kind = outline.r#type.unwrap_or_default();
+        let namespace = outline.involved_object.namespace.unwrap_or_default();
+        if !(self.event_budget.lock()).allows(&kind, &namespace, self.verbs.world.now()) {
+            crate::metrics::event_dropped();
+            return Ok(None);
+        }
+        let mut event: Value = serde_json::from_slice(json).map_err(unreadable)?;
+        // A list would have passed for the outline.
+        if !event["involvedObject"].is_object() {
             return Err(VerbError::BadRequest("an event must be an object".into()));
         }
         let namespace = event["involvedObject"]["namespace"]
@@ -29,7 +86,7 @@ impl Inner {
             .filter(|name| !name.is_empty());
         let namespace = namespace.unwrap_or("default").to_owned();
         let is_combined = match self.told(node, &event) {
-            Telling::Dropped => return Ok(()),
+            Telling::Dropped => return Ok(None),
             Telling::Single => false,
             Telling::Combined(message) => {
                 event["message"] = json!(message);
@@ -44,24 +101,14 @@ impl Inner {
                 event[member] = json!(now);
             }
         }
-        if event["count"].is_null() {
-            event["count"] = json!(1);
-        }
         event["source"] = json!({"component": text(&event["source"]["component"]), "host": node});
         let target = core_target("events", &namespace, &name);
         fit_type(&target, &mut event)?;
-        let writer = self.verbs.writer();
-        let written = writer.write(self.own_request(), Start::Local, |draft| {
-            let Ok(current) = draft.current(&target) else {
-                return draft.create(&target, event.clone());
-            };
-            let mut counted = current.value.clone();
-            counted["count"] = json!(counted["count"].as_i64().unwrap_or(1) + 1);
-            counted["lastTimestamp"] = json!(now);
-            counted["message"] = event["message"].clone();
-            Ok(draft.amend(&target, &current, counted)?)
-        });
-        written.await.map(|_| ())
+        Ok(Some(Ready {
+            target,
+            event,
+            count: 1,
+        }))
     }
 
     fn told(&self, node: &str, event: &Value) -> Telling {
@@ -75,6 +122,24 @@ impl Inner {
         let now = self.verbs.world.now();
         self.recorder.lock().tell(&occurrence, now)
     }
+}
+
+fn put(draft: &mut Draft<'_>, ready: &Ready, now: &str) -> Result<Drafted, Stop> {
+    let Ready {
+        target,
+        event,
+        count,
+    } = ready;
+    let Ok(current) = draft.current(target) else {
+        let mut first = event.clone();
+        first["count"] = json!(event["count"].as_i64().unwrap_or(1).max(*count));
+        return draft.create(target, first);
+    };
+    let mut counted = current.value.clone();
+    counted["count"] = json!(counted["count"].as_i64().unwrap_or(1) + count);
+    counted["lastTimestamp"] = json!(now);
+    counted["message"] = event["message"].clone();
+    Ok(draft.amend(target, &current, counted)?)
 }
 
 fn text(value: &Value) -> &str {

@@ -1,24 +1,23 @@
 //! What goes down a session: first where the servers are and everything that concerns the node,
 //! then each change of it.
 
-use super::{down, pod_conditions, references, routes, volumes};
+use super::dispatcher::{News, Round, Subscription};
+use super::services::Published;
+use super::topics::Topics;
+use super::{down, references, routes, volumes};
 use bytes::Bytes;
+use pontoon_api::admission;
 use pontoon_api::volume::{VOLUMES, local};
-use pontoon_api::{Revision, admission};
-use pontoon_state::records::{MEMBERS, Wish, members};
-use pontoon_state::{Change, ChangeSet, Key, Object, View};
+use pontoon_services::Digests;
+use pontoon_state::{Key, Object, View};
 use pontoon_wire::node::v1 as wire;
-use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use wire::down::Message;
 
-const SLICES: &str = "endpointslices.discovery.k8s.io";
-const SERVICE_LABEL: &str = "kubernetes.io/service-name";
-
-/// What an agent said in Hello that it can do.
+/// What an agent said at the beginning of its session that it can do.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Wishes {
+pub(super) struct Capabilities {
     /// It wants to know where other nodes' pods are.
     pub(super) routes: bool,
     /// It fills the tokens of service accounts into volumes.
@@ -26,142 +25,130 @@ pub(super) struct Wishes {
     pub(super) encryption: super::encryption::Standing,
 }
 
+/// A pod that the agent has.
+struct Assigned {
+    uid: Arc<str>,
+    references: Box<[Arc<Key>]>,
+}
+
 /// What a session has told its agent, as far as the next message depends on it.
 pub(super) struct NodeFeed {
     node: String,
-    wishes: Wishes,
-    /// Which pods of the node refer to an object.
-    referrers: BTreeMap<Key, BTreeSet<Key>>,
-    /// What each assigned pod refers to.
-    referred: BTreeMap<Key, BTreeSet<Key>>,
+    capabilities: Capabilities,
+    pub(super) subscription: Subscription,
+    topics: Topics,
+    round: Arc<Round>,
+    takes_differences: bool,
+    pods: BTreeMap<Key, Assigned>,
     /// The local volumes of the node that may have an order.
     ordered: BTreeSet<Key>,
 }
 
 impl NodeFeed {
-    pub(super) fn new(node: &str, wishes: Wishes) -> Self {
-        Self {
+    /// With everything that exists, and the mark that this was all. `digests` are those of the
+    /// agent's services, if it takes differences.
+    pub(super) fn begin(
+        node: &str,
+        (capabilities, mut topics, digests): (Capabilities, Topics, Option<Box<Digests>>),
+        subscription: Subscription,
+        News { view, round, .. }: News,
+    ) -> (Self, Vec<wire::Down>) {
+        let mut messages = topics.present(&view);
+        let kept = view.labelled(VOLUMES, None, local::NODE, node);
+        let mut feed = Self {
             node: node.to_owned(),
-            wishes,
-            referrers: BTreeMap::new(),
-            referred: BTreeMap::new(),
-            ordered: BTreeSet::new(),
+            capabilities,
+            subscription,
+            topics,
+            round,
+            takes_differences: digests.is_some(),
+            pods: BTreeMap::new(),
+            ordered: kept.map(|volume| volume.key.clone()).collect(),
+        };
+        messages.extend(feed.addresses(None));
+        match digests {
+            Some(digests) => messages.extend(feed.round.services.catching_up(&digests)),
+            None => messages.extend(feed.round.services.updates(&Published::default())),
         }
-    }
-
-    /// Everything that exists: pods of the node, every service, and the mark that this was all.
-    pub(super) fn present(&mut self, view: &View) -> Vec<wire::Down> {
-        let mut messages = Vec::from_iter(servers(view));
-        if self.wishes.routes {
-            messages.push(down(Message::Nodes(routes::all(view, &self.node))));
+        for pod in view.on_node(node) {
+            messages.extend(feed.assign(&view, pod, ""));
         }
-        for service in view.list("services", None) {
-            let (namespace, name) = (&service.key.namespace, &service.key.name);
-            messages.push(service_update(view, view.revision(), namespace, name));
-        }
-        let pods: Vec<Arc<Object>> = view.on_node(&self.node).cloned().collect();
-        for pod in &pods {
-            messages.extend(self.assign(view, pod, ""));
-        }
-        let kept = view.labelled(VOLUMES, None, local::NODE, &self.node);
-        self.ordered.extend(kept.map(|volume| volume.key.clone()));
-        messages.push(down(Message::Synced(wire::Synced {
-            revision: view.revision().0,
-        })));
-        messages
+        let revision = feed.subscription.synced.0;
+        messages.push(down(Message::Synced(wire::Synced { revision })));
+        (feed, messages)
     }
 
     pub(super) fn has_orders(&self) -> bool {
         !self.ordered.is_empty()
     }
 
-    /// The orders for volumes that are not done.
-    pub(super) fn orders(&mut self, view: &View) -> Vec<wire::Down> {
-        let mut messages = Vec::new();
-        for key in std::mem::take(&mut self.ordered) {
-            messages.extend(self.order(view, key));
+    /// Has the next news repeat the orders for volumes that are not done.
+    pub(super) fn repeat_orders(&mut self, news: &mut News) {
+        news.inbox.volumes.append(&mut self.ordered);
+    }
+
+    /// What news mean to the node.
+    pub(super) fn changes(&mut self, news: News) -> Vec<wire::Down> {
+        let (view, inbox) = (&news.view, news.inbox);
+        let mut messages = self.topics.changes(view, news.topics);
+        let sent = std::mem::replace(&mut self.round, news.round);
+        if !Arc::ptr_eq(&sent, &self.round) {
+            messages.extend(self.addresses(Some(&sent)));
+        }
+        match (&sent.services, &self.round.services) {
+            (sent, now) if Arc::ptr_eq(sent, now) => {}
+            (sent, now) if self.takes_differences => messages.extend(now.difference(sent)),
+            (sent, now) => messages.extend(now.updates(sent)),
+        }
+        for volume in inbox.volumes {
+            if let Some(order) = volumes::message(view, &self.node, &volume) {
+                messages.push(order);
+                self.ordered.insert(volume);
+            }
+        }
+        let mut pods = inbox.pods;
+        if !inbox.references.is_empty() {
+            for (pod, assigned) in &self.pods {
+                let mut keys = assigned.references.iter();
+                if let Some(trace) = keys.find_map(|key| inbox.references.get(key)) {
+                    pods.entry(pod.clone()).or_insert_with(|| trace.clone());
+                }
+            }
+        }
+        let mut here = Vec::new();
+        for (key, trace) in pods {
+            let pod = view.get(&key);
+            let pod = pod.filter(|pod| pod.meta.node.as_deref() == Some(self.node.as_str()));
+            messages.extend(self.unassign(&key, pod.map(|pod| &*pod.meta.uid)));
+            here.extend(pod.map(|pod| (pod, trace)));
+        }
+        // The node admits pods in this order, into the room of those that have left.
+        here.sort_by_key(|(pod, _)| pod.revision);
+        for (pod, trace) in here {
+            messages.extend(self.assign(view, pod, &trace));
         }
         messages
     }
 
-    fn order(&mut self, view: &View, volume: Key) -> Option<wire::Down> {
-        let message = volumes::message(view, &self.node, &volume)?;
-        self.ordered.insert(volume);
-        Some(message)
-    }
-
-    /// What a set of changes means to the node. `view` is at least as new as the set.
-    pub(super) fn changes(&mut self, view: &View, set: &ChangeSet) -> Vec<wire::Down> {
-        let mut messages = Vec::new();
-        let mut again = BTreeSet::new();
-        let mut services = BTreeSet::new();
-        for change in &set.changes {
-            let key = &change.object().key;
-            if &*key.resource == VOLUMES && volumes::is_on(change.object(), &self.node) {
-                messages.extend(self.order(view, key.clone()));
-            }
-            match &*key.resource {
-                "pods" => match self.pod_change(change) {
-                    PodChange::Assign => {
-                        again.insert(key.clone());
-                    }
-                    PodChange::Unassign => messages.extend(self.unassign(change)),
-                    PodChange::Nothing => {}
-                },
-                MEMBERS => messages.extend(servers(view)),
-                routes::NODES => {
-                    let update = self
-                        .wishes
-                        .routes
-                        .then(|| routes::changed(change, &self.node));
-                    messages.extend(update.flatten().map(|update| down(Message::Nodes(update))));
-                }
-                "services" => {
-                    services.insert((key.namespace.clone(), key.name.clone()));
-                }
-                SLICES => {
-                    let names = [&change.before, &change.after].into_iter().flatten();
-                    let names = names.filter_map(|slice| slice.meta.labels.get(SERVICE_LABEL));
-                    services.extend(names.map(|name| (key.namespace.clone(), name.clone())));
-                }
-                // Binding thousands of pods is thousands of changes to look at on every session:
-                // only what pods can refer to is looked up.
-                _ => again.extend(self.referrers.get(key).into_iter().flatten().cloned()),
-            }
+    /// Where the servers and the other nodes are, as far as it differs from `sent`.
+    fn addresses(&self, sent: Option<&Round>) -> Vec<wire::Down> {
+        let (mut messages, urls) = (Vec::new(), &self.round.servers);
+        if !urls.is_empty() && sent.is_none_or(|sent| sent.servers != *urls) {
+            let urls = urls.clone();
+            messages.push(down(Message::Servers(wire::Servers { urls })));
         }
-        for (namespace, name) in services {
-            messages.push(service_update(view, set.revision, &namespace, &name));
-        }
-        for key in again {
-            // One that is gone already comes as its own change.
-            if let Some(pod) = view
-                .get(&key)
-                .filter(|pod| pod.meta.node.as_deref() == Some(self.node.as_str()))
-            {
-                messages.extend(self.assign(view, &pod.clone(), &set.trace));
-            }
+        if self.capabilities.routes {
+            let sent = sent.map(|sent| &sent.routes);
+            let update = routes::update(sent, &self.round.routes, &self.node);
+            messages.extend(update.map(|update| down(Message::Nodes(update))));
         }
         messages
-    }
-
-    fn pod_change(&self, change: &Change) -> PodChange {
-        let here = |object: &Option<Arc<Object>>| {
-            object
-                .as_ref()
-                .is_some_and(|object| object.meta.node.as_deref() == Some(self.node.as_str()))
-        };
-        match (here(&change.before), here(&change.after)) {
-            (true, false) => PodChange::Unassign,
-            (false, true) => PodChange::Assign,
-            (true, true) if only_status(change) => PodChange::Nothing,
-            (true, true) => PodChange::Assign,
-            (false, false) => PodChange::Nothing,
-        }
     }
 
     fn assign(&mut self, view: &View, pod: &Object, trace: &str) -> Option<wire::Down> {
-        let mut value = pod.value().ok()?;
-        if self.wishes.encryption.withholds(&value) {
+        let unreadable = |error: &_| tracing::error!(%error, "a pod is not sent to its node");
+        let mut value = pod.value().inspect_err(unreadable).ok()?;
+        if self.capabilities.encryption.withholds(&value) {
             return None;
         }
         let mut keys = references::of(&value);
@@ -170,20 +157,19 @@ impl NodeFeed {
             .filter_map(|key| references::volume_of(view, key))
             .collect();
         keys.extend(volumes);
-        self.forget(&pod.key);
-        for key in &keys {
-            self.referrers
-                .entry(key.clone())
-                .or_default()
-                .insert(pod.key.clone());
-        }
         let objects: Vec<Bytes> = keys
             .iter()
             .filter_map(|key| view.get(key))
             .map(|object| object.json.clone())
             .collect();
-        self.referred.insert(pod.key.clone(), keys);
-        let json = if !self.wishes.tokens && admission::without_tokens(&mut value) {
+        let assigned = Assigned {
+            uid: pod.meta.uid.clone(),
+            references: self.subscription.refer(keys, view),
+        };
+        if let Some(earlier) = self.pods.insert(pod.key.clone(), assigned) {
+            self.subscription.release(&earlier.references);
+        }
+        let json = if !self.capabilities.tokens && admission::without_tokens(&mut value) {
             value.to_string().into()
         } else {
             pod.json.clone()
@@ -195,88 +181,23 @@ impl NodeFeed {
         })))
     }
 
-    fn unassign(&mut self, change: &Change) -> Option<wire::Down> {
-        let pod = change.before.as_ref()?;
-        self.forget(&pod.key);
+    /// Takes the pod of this name from the agent, unless it is the one with the uid that stays.
+    fn unassign(&mut self, key: &Key, stays: Option<&str>) -> Option<wire::Down> {
+        self.pods.get(key).filter(|it| Some(&*it.uid) != stays)?;
+        let Assigned { uid, references } = self.pods.remove(key)?;
+        self.subscription.release(&references);
         Some(down(Message::Unassign(wire::Unassign {
-            namespace: pod.key.namespace.to_string(),
-            name: pod.key.name.to_string(),
-            uid: pod.meta.uid.to_string(),
+            namespace: key.namespace.to_string(),
+            name: key.name.to_string(),
+            uid: uid.to_string(),
         })))
     }
+}
 
-    fn forget(&mut self, pod: &Key) {
-        for key in self.referred.remove(pod).unwrap_or_default() {
-            if let Some(pods) = self.referrers.get_mut(&key) {
-                pods.remove(pod);
-                if pods.is_empty() {
-                    self.referrers.remove(&key);
-                }
-            }
+impl Drop for NodeFeed {
+    fn drop(&mut self) {
+        for assigned in self.pods.values() {
+            self.subscription.release(&assigned.references);
         }
     }
-}
-
-/// Where every server is reached; nothing in a cluster that keeps no members.
-fn servers(view: &View) -> Option<wire::Down> {
-    let present = members(view).into_iter().map(|(_, member)| member);
-    let present = present.filter(|member| member.wish != Wish::Removed);
-    let urls: Vec<String> = present
-        .filter(|member| !member.api_address.is_empty())
-        .map(|member| format!("https://{}", member.api_address))
-        .collect();
-    (!urls.is_empty()).then(|| down(Message::Servers(wire::Servers { urls })))
-}
-
-enum PodChange {
-    Assign,
-    Unassign,
-    Nothing,
-}
-
-/// Whether nothing but status changed, and no readiness gate in it. A replaced pod (another uid) is
-/// never that.
-fn only_status(change: &Change) -> bool {
-    let (Some(before), Some(after)) = (&change.before, &change.after) else {
-        return false;
-    };
-    if before.meta != after.meta {
-        return false;
-    }
-    let plain = |object: &Object| {
-        let mut value = object.value().ok()?;
-        let gates = pod_conditions::gates(&value);
-        let members = value.as_object_mut()?;
-        members.remove("status");
-        members
-            .get_mut("metadata")
-            .and_then(Value::as_object_mut)?
-            .retain(|name, _| name != "resourceVersion" && name != "managedFields");
-        Some((value, gates))
-    };
-    match (plain(before), plain(after)) {
-        (Some(before), Some(after)) => before == after,
-        _ => false,
-    }
-}
-
-fn service_update(view: &View, revision: Revision, namespace: &str, name: &str) -> wire::Down {
-    let service = view.get(&Key::new("services", namespace, name));
-    let slices = view
-        .labelled(SLICES, Some(namespace), SERVICE_LABEL, name)
-        .map(|slice| slice.json.clone());
-    down(Message::Service(wire::ServiceUpdate {
-        namespace: namespace.to_owned(),
-        name: name.to_owned(),
-        deleted: service.is_none(),
-        service: service
-            .map(|service| service.json.clone())
-            .unwrap_or_default(),
-        slices: if service.is_some() {
-            slices.collect()
-        } else {
-            Vec::new()
-        },
-        revision: revision.0,
-    }))
 }

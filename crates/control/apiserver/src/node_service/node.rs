@@ -7,6 +7,7 @@ use crate::error::VerbError;
 use crate::request::Target;
 use crate::verbs::timestamp;
 use pontoon_api::{Part, admission};
+use pontoon_objects::summaries::NodeSummary;
 use pontoon_objects::{Draft, Drafted, Start, Stop};
 use pontoon_state::Key;
 use serde_json::{Value, json};
@@ -104,12 +105,8 @@ impl Inner {
     pub(super) fn is_doubted(&self, name: &str) -> bool {
         let view = self.verbs.replica.view();
         let stored = view.get(&Key::new("nodes", "", name));
-        let Some(Ok(node)) = stored.map(|node| node.value()) else {
-            return false;
-        };
-        let conditions = node["status"]["conditions"].as_array();
-        let mut conditions = conditions.into_iter().flatten();
-        conditions.any(|condition| condition["type"] == "Ready" && condition["status"] == "Unknown")
+        let summary = stored.map(|node| view.summary::<NodeSummary>(node));
+        summary.is_some_and(|summary| summary.is_ok_and(|it| it.is_unknown))
     }
 
     /// The present time as objects carry it.

@@ -1,5 +1,4 @@
-//! A pod's conditions have several writers. Its node changes only its own, and learns of those
-//! that readiness gates name.
+//! A pod's conditions have several writers. Its node changes only its own.
 
 use super::node::merge_conditions;
 use serde_json::Value;
@@ -32,17 +31,4 @@ pub(super) fn merge(stored: &mut Value, sent: &[Value]) {
             || one["type"] == "DisruptionTarget" && one["reason"] == "TerminationByKubelet"
     });
     merge_conditions(stored, &own.cloned().collect::<Vec<_>>());
-}
-
-/// The status of each readiness gate.
-pub(super) fn gates(pod: &Value) -> Vec<Option<Value>> {
-    let gates = pod["spec"]["readinessGates"]
-        .as_array()
-        .into_iter()
-        .flatten();
-    let status = |gate: &Value| {
-        let mut all = pod["status"]["conditions"].as_array()?.iter();
-        Some(all.find(|one| one["type"] == gate["conditionType"])?["status"].clone())
-    };
-    gates.map(status).collect()
 }

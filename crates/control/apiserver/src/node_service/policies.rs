@@ -1,8 +1,9 @@
 //! The topic of network policies: a [`Tracker`] over the view.
 
 use super::routes::NODES;
-use super::topics::{Entries, Topic};
+use super::topics::{Entries, Kind, Topic};
 use pontoon_api::selector::LabelSelector;
+use pontoon_objects::summaries::PodSummary;
 use pontoon_policy::{Cluster, Endpoint, Labels, Name, Policy, RESOURCE, Touched, Tracker};
 use pontoon_state::{Change, ChangeSet, Key, Object, View};
 use std::sync::Arc;
@@ -10,13 +11,25 @@ use std::sync::Arc;
 const PODS: &str = "pods";
 const NAMESPACES: &str = "namespaces";
 
-pub(super) struct Policies {
+pub(super) const KIND: Kind = Kind {
+    name: pontoon_policy::TOPIC,
+    open: |node| Box::new(Policies::new(node)),
+    concerns: |change, view| match &*change.object().key.resource {
+        RESOURCE => true,
+        PODS => Stored(view).has_policies() && may_be_another_endpoint(change, view),
+        NODES => Stored(view).has_policies(),
+        NAMESPACES => is_relabelled(change),
+        _ => false,
+    },
+};
+
+struct Policies {
     tracker: Tracker,
     entries: Entries,
 }
 
 impl Policies {
-    pub(super) fn new(node: &str) -> Self {
+    fn new(node: &str) -> Self {
         Self {
             tracker: Tracker::new(node),
             entries: Entries::new(),
@@ -54,7 +67,7 @@ impl Topic for Policies {
                 _ if !self.tracker.is_active() => continue,
                 PODS => touched.endpoints.insert(name_of(change.object())),
                 NODES => touched.endpoints.insert(Name::Gateway(key.name.clone())),
-                NAMESPACES if is_relabelled(change) => touched.namespaces.insert(key.name.clone()),
+                NAMESPACES => touched.namespaces.insert(key.name.clone()),
                 _ => continue,
             };
         }
@@ -63,6 +76,19 @@ impl Topic for Policies {
         }
         self.update(view, &touched)
     }
+}
+
+/// Most changes of a pod are of its conditions, which no policy reads.
+fn may_be_another_endpoint(change: &Change, view: &View) -> bool {
+    let (Some(before), Some(after)) = (&change.before, &change.after) else {
+        return change.object().meta.node.is_some();
+    };
+    let [Ok(was), Ok(is)] = [before, after].map(|pod| view.summary::<PodSummary>(pod)) else {
+        return true;
+    };
+    before.meta != after.meta
+        || (&was.address, was.is_terminal(), was.assignment)
+            != (&is.address, is.is_terminal(), is.assignment)
 }
 
 fn is_relabelled(change: &Change) -> bool {

@@ -2,14 +2,25 @@
 //! It does not say which nodes are alive. They find that out themselves.
 
 use super::routes::NODES;
-use super::topics::{Entries, Topic};
+use super::topics::{Entries, Kind, Topic};
 use pontoon_api::pool::{self, Announcers};
 use pontoon_objects::pools;
-use pontoon_state::{Change, ChangeSet, Object, View};
+use pontoon_state::{ChangeSet, Object, View};
 use std::sync::Arc;
 
+pub(super) const KIND: Kind = Kind {
+    name: pool::NAME,
+    open: |_| Box::<Pools>::default(),
+    concerns: |change, _| {
+        let key = &change.object().key;
+        let [before, after] =
+            [&change.before, &change.after].map(|node| node.as_ref().map(|node| &node.meta.labels));
+        pools::is_source(key) || (&*key.resource == NODES && before != after)
+    },
+};
+
 #[derive(Default)]
-pub(super) struct Pools {
+struct Pools {
     any: bool,
 }
 
@@ -23,13 +34,8 @@ impl Topic for Pools {
     }
 
     fn changed(&mut self, view: &View, sets: &[Arc<ChangeSet>]) -> Option<Entries> {
-        let matters = |change: &Change| {
-            let key = &change.object().key;
-            let [before, after] = [&change.before, &change.after]
-                .map(|node| node.as_ref().map(|node| &node.meta.labels));
-            pools::is_source(key) || (self.any && &*key.resource == NODES && before != after)
-        };
-        let is_touched = sets.iter().flat_map(|set| &set.changes).any(matters);
+        let mut changes = sets.iter().flat_map(|set| &set.changes);
+        let is_touched = self.any || changes.any(|it| pools::is_source(&it.object().key));
         is_touched.then(|| self.present(view))
     }
 }

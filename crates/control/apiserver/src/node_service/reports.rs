@@ -12,6 +12,7 @@ use pontoon_objects::{Draft, Start};
 use pontoon_state::{Key, Object, View};
 use pontoon_wire::node::v1::PodReport;
 use serde_json::{Value, json};
+use std::collections::HashSet;
 
 /// Members of a pod's status that are kept when a report does not have them.
 const LASTING: [&str; 2] = ["qosClass", "startTime"];
@@ -34,11 +35,10 @@ impl Inner {
         node: &str,
         reports: &[PodReport],
     ) -> Result<(), VerbError> {
-        let mut newest: Vec<&PodReport> = Vec::new();
-        for report in reports {
-            newest.retain(|earlier| earlier.uid != report.uid);
-            newest.push(report);
-        }
+        let mut seen = HashSet::new();
+        let last_first = reports.iter().rev();
+        let mut newest: Vec<&PodReport> = last_first.filter(|it| seen.insert(&it.uid)).collect();
+        newest.reverse();
         for chunk in newest.chunks(REPORTS_PER_TRANSACTION) {
             self.write_chunk(node, chunk).await?;
         }
@@ -113,9 +113,16 @@ fn reported(
             status["conditions"].as_array().map_or(&[], Vec::as_slice),
         );
         status["conditions"] = conditions;
-        object["status"] = status;
-        let admitted = target.kind.update(object, stored, Part::Status);
-        object = admitted.map_err(|refusal| target.refused(refusal))?.object;
+        // The rules for a status read nothing else, and the rest is most of a pod.
+        let [new, old] = [status, stored["status"].clone()].map(|status| {
+            let metadata = json!({"namespace": report.namespace, "name": report.name});
+            let mut pod = json!({"metadata": metadata, "spec": {"nodeName": node}});
+            pod["status"] = status;
+            pod
+        });
+        let admitted = target.kind.update(new, &old, Part::Status);
+        let mut admitted = admitted.map_err(|refusal| target.refused(refusal))?;
+        object["status"] = admitted.object["status"].take();
     }
     if report.removed && stored["metadata"].get("deletionTimestamp").is_some() {
         // Only finalizers keep it: its node is done with it.

@@ -1,57 +1,43 @@
 //! Where each node's pods are, for the agents of the others.
 
-use pontoon_state::{Change, Object, View};
+use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
+use pontoon_objects::summaries::NodeSummary;
+use pontoon_state::{Object, View};
 use pontoon_wire::node::v1 as wire;
-use std::net::Ipv4Addr;
+use std::sync::Arc;
 
 pub(super) const NODES: &str = "nodes";
 
-/// Every other node.
-pub(super) fn all(view: &View, own: &str) -> wire::NodeRoutes {
-    wire::NodeRoutes {
-        all: true,
-        nodes: view
-            .list(NODES, None)
-            .filter(|node| *node.key.name != *own)
-            .filter_map(|node| of(node))
-            .collect(),
-        gone: Vec::new(),
-    }
-}
+/// By the name of the node.
+pub(super) type Routes = OrdMap<Arc<str>, wire::NodeRoute>;
 
-/// What a change of a node means to another one; `None` when it moves nobody's pods.
-pub(super) fn changed(change: &Change, own: &str) -> Option<wire::NodeRoutes> {
-    let name = &change.object().key.name;
-    if **name == *own {
-        return None;
+/// How the other nodes differ from what was sent, if they do. Without `sent`, all of them.
+pub(super) fn update(sent: Option<&Routes>, now: &Routes, own: &str) -> Option<wire::NodeRoutes> {
+    let mut update = wire::NodeRoutes {
+        all: sent.is_none(),
+        ..wire::NodeRoutes::default()
+    };
+    for difference in sent.unwrap_or(&Routes::new()).diff(now) {
+        match difference {
+            DiffItem::Add(_, route)
+            | DiffItem::Update {
+                new: (_, route), ..
+            } => update.nodes.push(route.clone()),
+            DiffItem::Remove(name, _) => update.gone.push(name.to_string()),
+        }
     }
-    let route = |object: &Option<_>| object.as_deref().and_then(of);
-    let (before, after) = (route(&change.before), route(&change.after));
-    if before == after {
-        return None;
-    }
-    Some(wire::NodeRoutes {
-        all: false,
-        gone: match after {
-            None => vec![name.to_string()],
-            Some(_) => Vec::new(),
-        },
-        nodes: after.into_iter().collect(),
-    })
+    update.nodes.retain(|route| route.name != own);
+    update.gone.retain(|name| name != own);
+    (update != wire::NodeRoutes::default()).then_some(update)
 }
 
 /// A node's route; `None` until it has both an address and a range for its pods.
-pub(super) fn of(node: &Object) -> Option<wire::NodeRoute> {
-    let value = node.value().ok()?;
-    let addresses = value["status"]["addresses"].as_array()?;
-    let mut internal = addresses
-        .iter()
-        .filter(|address| address["type"] == "InternalIP")
-        .filter_map(|address| address["address"].as_str());
-    let address = internal.find(|address| address.parse::<Ipv4Addr>().is_ok())?;
+pub(super) fn of(view: &View, node: &Arc<Object>) -> Option<wire::NodeRoute> {
+    let summary = view.summary::<NodeSummary>(node).ok()?;
     Some(wire::NodeRoute {
         name: node.key.name.to_string(),
-        address: address.to_owned(),
-        pod_cidr: value["spec"]["podCIDR"].as_str()?.to_owned(),
+        address: summary.address?.to_string(),
+        pod_cidr: summary.pod_cidr.clone()?,
     })
 }

@@ -1,7 +1,9 @@
 //! One agent's session, from Hello to its end.
 
+use super::backlog::Backlog;
 use super::encryption::Standing;
-use super::feed::{NodeFeed, Wishes};
+use super::feed::{Capabilities, NodeFeed};
+use super::settled::Progress;
 use super::topics::Topics;
 use super::{Handle, Inner, NodeService, down};
 use crate::accounts::OfPod;
@@ -9,12 +11,15 @@ use crate::limits::{HEARTBEAT, SESSION_MESSAGES, TUNNEL_OPEN, VOLUME_ORDER_PERIO
 use crate::metrics::Open;
 use bytes::Bytes;
 use pontoon_identity::Identity;
-use pontoon_wire::TUNNEL_ENDS;
+use pontoon_services::Digests;
+use pontoon_state::View;
 use pontoon_wire::node::v1 as wire;
 use pontoon_wire::node::v1::nodes_server::Nodes;
+use pontoon_wire::{SERVICE_DIGESTS, TUNNEL_ENDS};
 use serde_json::Value;
+use std::convert::Infallible;
 use std::sync::Arc;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
@@ -26,16 +31,19 @@ type Sender = mpsc::Sender<Result<wire::Down, Status>>;
 /// What an agent said when it began its session.
 struct Told {
     conditions: Bytes,
-    wishes: Wishes,
+    capabilities: Capabilities,
     settles: bool,
     topics: Topics,
+    /// Those of its services, if it takes differences.
+    digests: Option<Box<Digests>>,
 }
 
 /// What it has said last.
 struct Said {
     encryption: Standing,
     conditions: Bytes,
-    settled: watch::Sender<u64>,
+    /// `None` when the agent does not say how far its rules are.
+    settled: Option<Progress>,
 }
 
 /// The node whose agent sends a request.
@@ -64,6 +72,12 @@ impl Nodes for NodeService {
     ) -> Result<Response<Self::SessionStream>, Status> {
         let node = node_of(&request)?;
         let source = request.extensions().get::<super::Source>().copied();
+        let digests = request.metadata().get_bin(SERVICE_DIGESTS).map(|sent| {
+            let digests = sent.to_bytes().ok().and_then(|it| Digests::decode(&it));
+            let unreadable = || Status::invalid_argument("the digests of services cannot be read");
+            digests.map(Box::new).ok_or_else(unreadable)
+        });
+        let digests = digests.transpose()?;
         let mut up = request.into_inner();
         let hello = tokio::time::timeout(TUNNEL_OPEN, up.message())
             .await
@@ -97,13 +111,14 @@ impl Nodes for NodeService {
         let conditions = sent["status"]["conditions"].to_string();
         let agent = Told {
             conditions: conditions.into(),
-            wishes: Wishes {
+            capabilities: Capabilities {
                 routes: hello.routes,
                 tokens: hello.tokens,
                 encryption,
             },
             settles: hello.settles,
-            topics: Topics::new(&node, hello.topics),
+            topics: Topics::new(&node, &hello.topics),
+            digests,
         };
         let agent = self.inner.clone().run(node, up, sender, agent);
         tokio::spawn(agent);
@@ -173,16 +188,14 @@ impl Inner {
         told: Told,
     ) {
         let ended = CancellationToken::new();
-        let (settled, receiver) = watch::channel(0);
         let handle = Handle {
             down: sender.clone(),
             ended: ended.clone(),
-            settled: told.settles.then_some(receiver),
         };
         let mut said = Said {
-            encryption: told.wishes.encryption,
+            encryption: told.capabilities.encryption,
             conditions: told.conditions,
-            settled,
+            settled: told.settles.then(|| Progress::new(&self.settled)),
         };
         if let Some(older) = self.sessions.lock().insert(node.clone(), handle) {
             older.ended.cancel();
@@ -192,7 +205,9 @@ impl Inner {
         tracing::info!(node, "the node's agent is connected");
         let why = tokio::select! {
             why = self.receive(&node, up, &sender, &mut said) => why,
-            why = self.follow(&node, &sender, told.wishes, told.topics) => why,
+            why = self.follow(&node, &sender, (told.capabilities, told.topics, told.digests)) => match why {
+                Err(why) => why,
+            },
             () = ended.cancelled() => Status::aborted("a newer session of this node began"),
             () = self.stopping.cancelled() => Status::unavailable("the server is stopping"),
             () = self.is_cut_off() => Status::unavailable("this server does not reach the cluster's leader"),
@@ -222,24 +237,23 @@ impl Inner {
         sender: &Sender,
         said: &mut Said,
     ) -> Status {
-        loop {
-            let message = match up.message().await {
-                Ok(Some(message)) => message.message,
-                Ok(None) => return Status::ok("the agent ended the session"),
-                Err(status) => return status,
-            };
-            self.heard(node);
-            if let Err(status) = self.take(node, message, sender, said).await {
-                return status;
+        let (backlog, waiting) = Backlog::new();
+        let reading = async move {
+            while let Some(wire::Up { message }) = up.message().await? {
+                self.heard(node);
+                self.take(node, message, (sender, &backlog), said).await?;
             }
-        }
+            Ok(())
+        };
+        let ended = tokio::try_join!(reading, self.write_backlog(node, waiting, sender));
+        (ended.err()).unwrap_or_else(|| Status::ok("the agent ended the session"))
     }
 
     async fn take(
         self: &Arc<Self>,
         node: &str,
         message: Option<Up>,
-        sender: &Sender,
+        (sender, backlog): (&Sender, &Backlog),
         said: &mut Said,
     ) -> Result<(), Status> {
         match message {
@@ -253,28 +267,14 @@ impl Inner {
                 }
                 self.conditions(node, &said.conditions).await?;
             }
-            Some(Up::Statuses(batch)) => {
-                self.write_reports(node, &batch.reports).await?;
-                for report in &batch.reports {
-                    let ack = Down::StatusAck(wire::StatusAck {
-                        sequence: report.sequence,
-                    });
-                    sender
-                        .send(Ok(down(ack)))
-                        .await
-                        .map_err(|_| Status::cancelled("the agent went"))?;
-                }
-            }
-            Some(Up::Events(mut batch)) => {
-                batch.events.retain(|event| {
-                    super::trust::may_tell(&self.verbs.replica.view(), node, event)
-                });
-                self.write_events(node, &batch.events).await;
-            }
+            Some(Up::Statuses(batch)) => backlog.add(batch.reports, Vec::new()).await,
+            Some(Up::Events(batch)) => backlog.add(Vec::new(), batch.events).await,
             Some(Up::Volume(report)) => self.write_volume(node, &report).await?,
             Some(Up::Usage(json)) => self.take_usage(node, json),
             Some(Up::Settled(settled)) => {
-                said.settled.send_replace(settled.revision);
+                if let Some(progress) = &mut said.settled {
+                    progress.set(settled.revision);
+                }
             }
             Some(Up::AwaitNodes(asked)) => self.await_nodes(asked.revision, sender.clone()),
             Some(Up::Hello(_)) => return Err(Status::invalid_argument("Hello comes once")),
@@ -288,53 +288,37 @@ impl Inner {
         &self,
         node: &str,
         sender: &Sender,
-        wishes: Wishes,
-        mut topics: Topics,
-    ) -> Status {
-        let view = match self.verbs.replica.read().await {
-            Ok(view) => view,
-            Err(error) => return Status::unavailable(error.to_string()),
+        asked: (Capabilities, Topics, Option<Box<Digests>>),
+    ) -> Result<Infallible, Status> {
+        let encryption = asked.0.encryption;
+        let check = |view: &View| match encryption.is_outdated(view) {
+            true => Err(Status::aborted("encryption between nodes was switched")),
+            false => Ok(()),
         };
-        let mut watch = match self.verbs.replica.watch(view.revision()) {
-            Ok(watch) => watch,
-            Err(error) => return Status::unavailable(error.to_string()),
-        };
-        let switched = || Status::aborted("encryption between nodes was switched");
-        if wishes.encryption.is_outdated(&view) {
-            return switched();
-        }
-        let mut feed = NodeFeed::new(node, wishes);
-        let mut messages = topics.present(&view);
-        messages.extend(feed.present(&view));
-        drop(view);
+        let newest = self.verbs.replica.read().await.map(|view| view.revision());
+        let newest = newest.map_err(|error| Status::unavailable(error.to_string()))?;
+        let subscribed = self.dispatcher.subscribe(node, asked.1.names(), newest);
+        let (subscription, news) = subscribed.await?;
+        check(&news.view)?;
+        let (mut feed, mut messages) = NodeFeed::begin(node, asked, subscription, news);
         let mut repeat = tokio::time::interval(VOLUME_ORDER_PERIOD);
         loop {
-            for message in messages.drain(..) {
-                if sender.send(Ok(message)).await.is_err() {
-                    return Status::cancelled("the agent went");
-                }
+            for message in messages {
+                let sent = sender.send(Ok(message)).await;
+                sent.map_err(|_| Status::cancelled("the agent went"))?;
             }
-            let next = tokio::select! {
-                next = watch.next() => next,
-                _ = repeat.tick(), if feed.has_orders() => {
-                    repeat.reset();
-                    messages = feed.orders(&self.verbs.replica.view());
-                    continue;
-                }
+            let repeats = tokio::select! {
+                () = feed.subscription.woken() => false,
+                _ = repeat.tick(), if feed.has_orders() => true,
             };
-            // An agent too slow for the feed gets everything anew in its next session.
-            let sets = match next {
-                Ok(sets) => sets,
-                Err(error) => return Status::out_of_range(error.to_string()),
-            };
-            let view = self.verbs.replica.view();
-            if wishes.encryption.is_outdated(&view) {
-                return switched();
+            let news = feed.subscription.news();
+            let mut news = news.ok_or_else(|| Status::unavailable("the store is closing"))?;
+            check(&news.view)?;
+            if repeats {
+                repeat.reset();
+                feed.repeat_orders(&mut news);
             }
-            messages.extend(topics.changes(&view, &sets));
-            for set in sets {
-                messages.extend(feed.changes(&view, &set));
-            }
+            messages = feed.changes(news);
         }
     }
 }

@@ -7,13 +7,68 @@
 use super::{Inner, down};
 use crate::limits::SETTLED_DEADLINE;
 use futures::future::join_all;
+use parking_lot::Mutex;
 use pontoon_api::Revision;
 use pontoon_wire::node::v1 as wire;
 use pontoon_wire::node::v1::relay_client::RelayClient;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
 use tonic::Status;
 use wire::down::Message as Down;
+
+/// How far the nodes of this server are.
+#[derive(Default)]
+pub(super) struct Settled {
+    /// How many sessions are at each revision.
+    counts: Mutex<BTreeMap<u64, usize>>,
+    /// `None` without a session.
+    least: watch::Sender<Option<u64>>,
+}
+
+/// Up to which revision one node has the changes of services. It counts until it is dropped.
+pub(super) struct Progress {
+    all: Arc<Settled>,
+    revision: u64,
+}
+
+impl Settled {
+    fn replace(&self, before: Option<u64>, after: Option<u64>) {
+        let mut counts = self.counts.lock();
+        if let Some(after) = after {
+            *counts.entry(after).or_insert(0) += 1;
+        }
+        if let Some(before) = before {
+            match counts.get_mut(&before) {
+                Some(count @ 2..) => *count -= 1,
+                _ => _ = counts.remove(&before),
+            }
+        }
+        let least = counts.keys().next().copied();
+        (self.least).send_if_modified(|known| std::mem::replace(known, least) != least);
+    }
+}
+
+impl Progress {
+    pub(super) fn new(all: &Arc<Settled>) -> Self {
+        all.replace(None, Some(0));
+        Self {
+            all: all.clone(),
+            revision: 0,
+        }
+    }
+
+    pub(super) fn set(&mut self, revision: u64) {
+        let before = std::mem::replace(&mut self.revision, revision);
+        self.all.replace(Some(before), Some(revision));
+    }
+}
+
+impl Drop for Progress {
+    fn drop(&mut self) {
+        self.all.replace(Some(self.revision), None);
+    }
+}
 
 impl Inner {
     /// Answers an agent once all nodes have the changes up to `revision`. Within the deadline, or not
@@ -41,28 +96,11 @@ impl Inner {
 
     /// Waits for the nodes with a session at this server.
     pub(super) async fn nodes_here(&self, revision: u64) {
-        // Before that, sessions may not have been told.
-        if self
-            .verbs
-            .replica
-            .reached(Revision(revision))
-            .await
-            .is_none()
-        {
-            return;
+        if let Some(needed) = self.dispatcher.services_through(Revision(revision)).await {
+            let mut least = self.settled.least.subscribe();
+            // The sender lives as long as this.
+            let _ = (least.wait_for(|least| least.is_none_or(|least| least >= needed.0))).await;
         }
-        let sessions: Vec<watch::Receiver<u64>> = {
-            let sessions = self.sessions.lock();
-            sessions
-                .values()
-                .filter_map(|s| s.settled.clone())
-                .collect()
-        };
-        join_all(sessions.into_iter().map(|mut settled| async move {
-            // An error means that the session has ended.
-            let _ = settled.wait_for(|settled| *settled >= revision).await;
-        }))
-        .await;
     }
 
     /// Waits for the nodes of the other servers. A server that does not answer has no session that

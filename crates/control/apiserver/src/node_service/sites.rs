@@ -1,20 +1,39 @@
 //! The topic `routes`: sites and certificates. A node that does not serve gets none, and so no keys.
 
-use super::topics::{Entries, Topic};
+use super::routes::NODES;
+use super::topics::{Entries, Kind, Topic};
 use pontoon_objects::routing;
 use pontoon_routes::Compiled;
 use pontoon_routes::tenancy::{EXTERNAL_NAMES_ENFORCED, Permit};
-use pontoon_state::{Change, ChangeSet, Key, View};
+use pontoon_state::{Change, ChangeSet, Key, Object, View};
 use std::sync::Arc;
 
-pub(super) struct Sites {
+pub(super) const KIND: Kind = Kind {
+    name: pontoon_routes::TOPIC,
+    open: |node| Box::new(Sites::new(node)),
+    concerns: |change, _| is_chosen_anew(change) || routing::may_touch(change),
+};
+
+pub(super) const EXTERNAL_NAMES: Kind = Kind {
+    name: pontoon_routes::tenancy::EXTERNAL_NAMES_TOPIC,
+    open: |node| Box::new(ExternalNames(Sites::new(node))),
+    concerns: KIND.concerns,
+};
+
+/// Whether a node becomes a gateway by its label, or ceases to be one.
+fn is_chosen_anew(change: &Change) -> bool {
+    let is_chosen = |node: &Option<Arc<Object>>| node.as_deref().is_some_and(routing::is_chosen);
+    &*change.object().key.resource == NODES && is_chosen(&change.before) != is_chosen(&change.after)
+}
+
+struct Sites {
     node: Key,
     /// `None` while the node does not serve.
     sent: Option<Arc<Compiled>>,
 }
 
 /// The topic `external-names`: which ExternalName services the node's gateway may follow.
-pub(super) struct ExternalNames(pub(super) Sites);
+struct ExternalNames(Sites);
 
 /// The table as JSON, for all sessions.
 struct Encoded {
@@ -23,22 +42,16 @@ struct Encoded {
 }
 
 impl Sites {
-    pub(super) fn new(node: &str) -> Self {
+    fn new(node: &str) -> Self {
         Self {
-            node: Key::new("nodes", "", node),
+            node: Key::new(NODES, "", node),
             sent: None,
         }
     }
 
     fn is_touched(&self, change: &Change) -> bool {
-        if change.object().key.resource == self.node.resource {
-            let [before, after] = [&change.before, &change.after]
-                .map(|node| node.as_deref().is_some_and(routing::is_chosen));
-            return before != after;
-        }
-        self.sent
-            .as_ref()
-            .is_some_and(|sent| routing::touches(change, sent))
+        let touches = |sent: &Arc<Compiled>| routing::touches(change, sent);
+        is_chosen_anew(change) || self.sent.as_ref().is_some_and(touches)
     }
 }
 

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use pontoon_identity::authority::generations::TOPIC as AUTHORITIES;
-use pontoon_state::{ChangeSet, View};
+use pontoon_state::{Change, ChangeSet, View};
 use pontoon_wire::node::v1::{self as wire, Fact, Facts};
 use std::sync::Arc;
 use tonic::Status;
@@ -19,26 +19,33 @@ pub(super) trait Topic: Send {
     /// All entries at the beginning of the session.
     fn present(&mut self, view: &View) -> Entries;
 
-    /// All entries after these changes, or `None` when the topic is not touched. Every session
-    /// asks this for every write in the cluster. `view` is at least as new as the changes.
-    fn changed(&mut self, view: &View, sets: &[Arc<ChangeSet>]) -> Option<Entries>;
-}
-
-fn open(name: &str, node: &str) -> Option<Box<dyn Topic>> {
-    match name {
-        super::backups::TOPIC => Some(Box::new(super::backups::Jobs(node.to_owned()))),
-        AUTHORITIES => Some(Box::new(super::authorities::Announcements)),
-        pontoon_routes::TOPIC => Some(Box::new(super::sites::Sites::new(node))),
-        pontoon_routes::tenancy::EXTERNAL_NAMES_TOPIC => Some(Box::new(
-            super::sites::ExternalNames(super::sites::Sites::new(node)),
-        )),
-        pontoon_policy::TOPIC => Some(Box::new(super::policies::Policies::new(node))),
-        pontoon_policy::encryption::TOPIC => Some(Box::<super::encryption::Members>::default()),
-        pontoon_api::pool::NAME => Some(Box::<super::pools::Pools>::default()),
-        pontoon_csi::local::TOPIC => Some(Box::new(super::volumes::topic::Volumes::new(node))),
-        _ => None,
+    /// All entries after these changes, or `None` when the topic is not touched. It gets only the
+    /// changes that [`Kind::concerns`] lets through, up to `view`.
+    fn changed(&mut self, view: &View, _sets: &[Arc<ChangeSet>]) -> Option<Entries> {
+        Some(self.present(view))
     }
 }
+
+/// A topic that agents can name.
+pub(super) struct Kind {
+    pub(super) name: &'static str,
+    /// For the node of this name.
+    pub(super) open: fn(&str) -> Box<dyn Topic>,
+    /// Whether a change can touch it on any node. It is asked once for every change in the cluster.
+    /// The view is at least as new as the change.
+    pub(super) concerns: fn(&Change, &View) -> bool,
+}
+
+pub(super) static KINDS: [Kind; 8] = [
+    super::authorities::KIND,
+    super::backups::KIND,
+    super::encryption::KIND,
+    super::policies::KIND,
+    super::pools::KIND,
+    super::sites::EXTERNAL_NAMES,
+    super::sites::KIND,
+    super::volumes::topic::KIND,
+];
 
 impl Inner {
     /// Answers a note. A node may speak only of itself and its own pods.
@@ -59,40 +66,61 @@ impl Inner {
 }
 
 struct Followed {
-    name: String,
+    kind: &'static Kind,
     topic: Box<dyn Topic>,
     sent: Entries,
 }
 
 /// The topics of one session.
-pub(super) struct Topics(Vec<Followed>);
+pub(super) struct Topics {
+    node: String,
+    followed: Vec<Followed>,
+}
 
 impl Topics {
-    pub(super) fn new(node: &str, mut names: Vec<String>) -> Self {
-        names.sort();
-        names.dedup();
-        let followed = names.into_iter().filter_map(|name| {
-            let topic = open(&name, node)?;
-            Some(Followed {
-                name,
-                topic,
-                sent: Entries::new(),
-            })
+    pub(super) fn new(node: &str, names: &[String]) -> Self {
+        let kinds = KINDS.iter();
+        let kinds = kinds.filter(|kind| names.iter().any(|name| name == kind.name));
+        let followed = kinds.map(|kind| Followed {
+            kind,
+            topic: (kind.open)(node),
+            sent: Entries::new(),
         });
-        Self(followed.collect())
+        let mut followed: Vec<_> = followed.collect();
+        followed.sort_by_key(|followed| followed.kind.name);
+        Self {
+            node: node.to_owned(),
+            followed,
+        }
+    }
+
+    pub(super) fn names(&self) -> Vec<&'static str> {
+        self.followed.iter().map(|it| it.kind.name).collect()
     }
 
     pub(super) fn present(&mut self, view: &View) -> Vec<wire::Down> {
-        let messages = self.0.iter_mut().flat_map(|followed| {
+        let messages = self.followed.iter_mut().flat_map(|followed| {
             let entries = followed.topic.present(view);
             followed.send(entries, true, view)
         });
         messages.collect()
     }
 
-    pub(super) fn changes(&mut self, view: &View, sets: &[Arc<ChangeSet>]) -> Vec<wire::Down> {
-        let messages = self.0.iter_mut().filter_map(|followed| {
-            let entries = followed.topic.changed(view, sets)?;
+    /// A topic whose changes are `None` is computed anew.
+    pub(super) fn changes(
+        &mut self,
+        view: &View,
+        changes: Vec<(&'static str, Option<Vec<Arc<ChangeSet>>>)>,
+    ) -> Vec<wire::Down> {
+        let messages = changes.into_iter().filter_map(|(name, sets)| {
+            let followed = self.followed.iter_mut().find(|it| it.kind.name == name)?;
+            let entries = match sets {
+                Some(sets) => followed.topic.changed(view, &sets)?,
+                None => {
+                    followed.topic = (followed.kind.open)(&self.node);
+                    followed.topic.present(view)
+                }
+            };
             Some(followed.send(entries, false, view))
         });
         messages.flatten().collect()
@@ -102,7 +130,7 @@ impl Topics {
 impl Followed {
     fn send(&mut self, entries: Entries, all: bool, view: &View) -> Vec<wire::Down> {
         let blank = Facts {
-            topic: self.name.clone(),
+            topic: self.kind.name.to_owned(),
             all,
             revision: view.revision().0,
             ..Facts::default()

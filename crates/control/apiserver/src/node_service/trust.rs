@@ -1,26 +1,27 @@
 //! What is believed of a node. Nothing that it says may change the pods of other nodes or speak for them.
 
+use k8s_openapi::api::core::v1::ObjectReference;
 use pontoon_objects::access::nodes::addresses::foreign_to_pods;
 use pontoon_state::{Key, View};
 use serde_json::Value;
 use std::collections::BTreeSet;
 
 /// Whether an event is about the node, about one of its pods, or about a claim in their namespaces.
-pub(super) fn may_tell(view: &View, node: &str, event: &[u8]) -> bool {
-    let event: Value = serde_json::from_slice(event).unwrap_or_default();
-    let about = |member: &str| event["involvedObject"][member].as_str().unwrap_or_default();
-    match about("kind") {
+pub(super) fn may_tell(view: &View, node: &str, about: &ObjectReference) -> bool {
+    let [kind, namespace, name] =
+        [&about.kind, &about.namespace, &about.name].map(|it| it.as_deref().unwrap_or_default());
+    match kind {
         // The namespace says where the event is stored.
-        "Node" => about("name") == node && matches!(about("namespace"), "" | "default"),
+        "Node" => name == node && matches!(namespace, "" | "default"),
         // The last events of a pod may come after its removal.
         "Pod" => view
-            .get(&Key::new("pods", about("namespace"), about("name")))
-            .map_or(!about("namespace").is_empty(), |pod| {
+            .get(&Key::new("pods", namespace, name))
+            .map_or(!namespace.is_empty(), |pod| {
                 pod.meta.node.as_deref() == Some(node)
             }),
         "PersistentVolumeClaim" => view
             .on_node(node)
-            .any(|pod| *pod.key.namespace == *about("namespace")),
+            .any(|pod| *pod.key.namespace == *namespace),
         _ => false,
     }
 }

@@ -260,19 +260,18 @@ async fn a_session_brings_the_nodes_pods_and_every_service() {
         )
         .await
         .unwrap();
+    let mut update = async || match agent.next().await {
+        Down::Service(update) => (update.deleted, update.slices.len()),
+        other => panic!("{other:?}"),
+    };
+    assert_eq!(update().await, (false, 0));
     front.create(&slices, "", "", &slice, false).await.unwrap();
+    assert_eq!(update().await, (false, 1));
     front
         .delete(&Collection::core("services", "default"), "web", &json!({}))
         .await
         .unwrap();
-    let mut seen = Vec::new();
-    for _ in 0..3 {
-        let Down::Service(update) = agent.next().await else {
-            panic!("no ServiceUpdate")
-        };
-        seen.push(update.deleted);
-    }
-    assert!(seen[2], "{seen:?}");
+    assert_eq!(update().await, (true, 0));
 }
 
 #[tokio::test]

@@ -6,7 +6,7 @@
 use super::{Services, Standing, State};
 use crate::context::Context;
 use crate::limits::FAREWELL_MAX;
-use k8s_openapi::api::discovery::v1::EndpointSlice;
+use pontoon_services::{Endpoint, PodId};
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -52,8 +52,9 @@ impl Services {
 
     /// Whether a pod of this node has served until now and is about to end.
     pub(super) fn is_leaving(&self, uid: &str) -> bool {
-        let state = self.state.lock();
-        state.local.get(uid) == Some(&Standing::Leaving) && state.by_pod.contains_key(uid)
+        let (pod, state) = (PodId::of(uid), self.state.lock());
+        state.local.get(&pod) == Some(&Standing::Leaving)
+            && state.table.services_of(pod).next().is_some()
     }
 
     /// Waits until the rules have every change so far.
@@ -70,7 +71,7 @@ impl Services {
         let mut heard = self.heard.subscribe();
         loop {
             heard.mark_unchanged();
-            if let Some(revision) = self.state.lock().left(uid) {
+            if let Some(revision) = self.state.lock().left(PodId::of(uid)) {
                 return revision;
             }
             // The sender lives as long as these services.
@@ -80,23 +81,14 @@ impl Services {
 }
 
 impl State {
-    fn left(&self, uid: &str) -> Option<u64> {
-        let services = self.by_pod.get(uid).into_iter().flatten();
-        let mut known = services.filter_map(|key| self.services.get(key));
-        known
-            .all(|known| !is_served_by(&known.slices, uid))
-            .then_some(self.progress.revision)
+    /// `None` while new connections may still go to the pod, as the servers say.
+    fn left(&self, pod: PodId) -> Option<u64> {
+        let names = self.table.services_of(pod);
+        let services = names.filter_map(|name| self.table.get(name));
+        let serves = |it: &Endpoint| {
+            it.pod == Some(pod) && it.conditions.ready && !it.conditions.terminating
+        };
+        let is_served = services.flat_map(|it| it.endpoints()).any(serves);
+        (!is_served).then_some(self.progress.revision)
     }
-}
-
-/// Whether new connections may still go to a pod, as the servers say.
-fn is_served_by(slices: &[EndpointSlice], uid: &str) -> bool {
-    let endpoints = slices.iter().flat_map(|s| s.endpoints.iter().flatten());
-    let mut own =
-        endpoints.filter(|e| e.target_ref.as_ref().and_then(|t| t.uid.as_deref()) == Some(uid));
-    own.any(|e| {
-        e.conditions
-            .as_ref()
-            .is_none_or(|c| c.terminating != Some(true) && c.ready != Some(false))
-    })
 }

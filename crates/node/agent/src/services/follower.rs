@@ -1,7 +1,7 @@
 //! The gateway follows services beside the rules. Neither waits for the other, but the node has
 //! settled only as far as both are.
 
-use super::{Known, Progress, Services, State, balancer, rule};
+use super::{Progress, Services, State, balancer, name_of, rule};
 use pontoon_network::dataplane::ServiceKey;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -42,8 +42,8 @@ impl Services {
     /// `port` is the name of a port. For an ExternalName service it can be a number.
     pub(crate) fn destination(&self, key: &ServiceKey, port: &str) -> Option<Destination> {
         let state = self.state.lock();
-        let known = state.services.get(key)?;
-        let spec = known.service.spec.as_ref()?;
+        let known = state.table.get(&name_of(key))?;
+        let spec = known.object().spec.as_ref()?;
         let named = spec
             .ports
             .iter()
@@ -62,9 +62,9 @@ impl Services {
     pub(crate) fn cluster_ip(&self, key: &ServiceKey) -> Option<IpAddr> {
         let state = self.state.lock();
         state
-            .services
-            .get(key)?
-            .service
+            .table
+            .get(&name_of(key))?
+            .object()
             .spec
             .as_ref()?
             .cluster_ip
@@ -76,7 +76,8 @@ impl Services {
     /// Whether a service has this address, as its cluster IP or from a load balancer.
     pub(crate) fn has_address(&self, address: IpAddr) -> bool {
         let (state, address) = (self.state.lock(), address.to_string());
-        state.services.values().any(|Known { service, .. }| {
+        state.table.iter().any(|(_, known)| {
+            let service = known.object();
             let own = service.spec.iter().filter_map(|it| it.cluster_ip.as_ref());
             let given = balancer::ingress(service).filter_map(|it| it.ip.as_ref());
             own.chain(given).any(|it| *it == address)
@@ -147,13 +148,13 @@ mod tests {
         let services = Services::new(NodeName::new("a"), std::sync::Arc::new(NoNames));
         let (gateway, settled) = (services.follow(), services.settled());
         let rules_follow = || services.note_progress(|state| state.ruled = state.progress);
-        services.remove("default", "web", 5);
+        services.changed(services.state.lock(), 5);
         rules_follow();
         assert_eq!(settled.borrow().revision, 0);
-        services.remove("default", "web", 6);
+        services.changed(services.state.lock(), 6);
         gateway.reached(gateway.take().1);
         assert_eq!(settled.borrow().revision, 5);
-        services.remove("default", "web", 7);
+        services.changed(services.state.lock(), 7);
         rules_follow();
         assert_eq!(settled.borrow().revision, 6);
         drop(gateway);

@@ -1,9 +1,13 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
+use crate::ledger::Ledger;
 use ipnet::Ipv4Net;
 use pontoon_network::fake::FakeDataplane;
+use pontoon_services::{Difference, Incoming};
+use pontoon_wire::node::v1::ServiceUpdate;
 use serde_json::json;
 use std::net::Ipv4Addr;
+use std::time::Duration;
 
 fn service(affinity: &str) -> Service {
     serde_json::from_value(json!({"metadata": {"name": "web", "namespace": "shop"},
@@ -23,6 +27,15 @@ fn slices(ready: bool) -> Vec<EndpointSlice> {
     vec![serde_json::from_value(slice).unwrap()]
 }
 
+fn update(revision: u64) -> ServiceUpdate {
+    ServiceUpdate {
+        namespace: "shop".into(),
+        name: "web".into(),
+        revision,
+        ..ServiceUpdate::default()
+    }
+}
+
 struct Stage {
     services: Arc<Services>,
     dataplane: Arc<FakeDataplane>,
@@ -35,6 +48,18 @@ impl Stage {
             services: Arc::new(Services::new(NodeName::new("n1"), Arc::new(NoNames))),
             dataplane: Arc::new(FakeDataplane::new(pods, Ipv4Addr::new(10, 96, 0, 10))),
         }
+    }
+
+    fn upsert(&self, service: Service, slices: Vec<EndpointSlice>, revision: u64) {
+        let update = ServiceUpdate {
+            service: json!(service).to_string().into(),
+            slices: slices
+                .iter()
+                .map(|it| json!(it).to_string().into())
+                .collect(),
+            ..update(revision)
+        };
+        self.services.take_update(&update, &Ledger::blank());
     }
 
     async fn await_endpoints(&self) -> Vec<String> {
@@ -56,14 +81,18 @@ impl Stage {
 #[tokio::test]
 async fn a_service_has_a_rule_over_its_ready_endpoints() {
     let stage = Stage::new();
-    stage.services.upsert(service("ClientIP"), slices(true), 1);
+    stage.upsert(service("ClientIP"), slices(true), 1);
     assert_eq!(
         stage.await_endpoints().await,
         ["10.1.0.5:8080 local", "10.1.1.5:8080"]
     );
     let rule = stage.dataplane.services().remove(0);
     assert_eq!(rule.affinity, Some(Duration::from_secs(10_800)));
-    stage.services.remove("shop", "web", 2);
+    let gone = ServiceUpdate {
+        deleted: true,
+        ..update(2)
+    };
+    stage.services.take_update(&gone, &Ledger::blank());
     stage.await_endpoints().await;
     assert!(stage.dataplane.services().is_empty());
 }
@@ -71,24 +100,24 @@ async fn a_service_has_a_rule_over_its_ready_endpoints() {
 #[tokio::test]
 async fn a_local_pod_leaves_and_joins_before_the_cluster_agrees() {
     let stage = Stage::new();
-    stage.services.upsert(service("None"), slices(true), 1);
+    stage.upsert(service("None"), slices(true), 1);
     stage.services.set_standing("u1", Standing::Unready);
     assert_eq!(stage.await_endpoints().await, ["10.1.1.5:8080"]);
     stage.services.set_standing("u1", Standing::Ready);
     assert_eq!(stage.await_endpoints().await.len(), 2);
     stage.services.pod_removed("u1");
     assert_eq!(stage.await_endpoints().await, ["10.1.1.5:8080"]);
-    stage.services.upsert(service("None"), slices(true), 1);
+    stage.upsert(service("None"), slices(true), 1);
     assert_eq!(stage.await_endpoints().await, ["10.1.1.5:8080"]);
 }
 
 #[tokio::test]
 async fn a_pod_that_is_about_to_end_serves_only_where_nobody_else_does() {
     let stage = Stage::new();
-    stage.services.upsert(service("None"), slices(true), 1);
+    stage.upsert(service("None"), slices(true), 1);
     stage.services.set_standing("u1", Standing::Leaving);
     assert_eq!(stage.await_endpoints().await, ["10.1.1.5:8080"]);
-    stage.services.upsert(service("None"), slices(false), 1);
+    stage.upsert(service("None"), slices(false), 1);
     assert_eq!(stage.await_endpoints().await, ["10.1.0.5:8080 local"]);
     stage.services.set_standing("u1", Standing::Unready);
     assert!(stage.await_endpoints().await.is_empty());
@@ -97,7 +126,7 @@ async fn a_pod_that_is_about_to_end_serves_only_where_nobody_else_does() {
     let endpoint = &mut told[0].endpoints.as_mut().unwrap()[0];
     endpoint.conditions.as_mut().unwrap().terminating = Some(true);
     stage.services.set_standing("u1", Standing::Ready);
-    stage.services.upsert(service("None"), told, 1);
+    stage.upsert(service("None"), told, 1);
     assert_eq!(stage.await_endpoints().await, ["10.1.1.5:8080"]);
 }
 
@@ -107,7 +136,7 @@ async fn a_pod_has_left_when_the_servers_say_so_and_the_rules_follow() {
     let mut settled = stage.services.settled();
     let (services, dataplane) = (stage.services.clone(), stage.dataplane.clone());
     let rules = tokio::spawn(services.run(dataplane, World::real()));
-    stage.services.upsert(service("None"), slices(true), 5);
+    stage.upsert(service("None"), slices(true), 5);
     settled.wait_for(|s| s.revision == 5).await.unwrap();
     stage.services.set_standing("u1", Standing::Leaving);
     assert!(stage.services.is_leaving("u1") && !stage.services.is_leaving("u2"));
@@ -121,7 +150,7 @@ async fn a_pod_has_left_when_the_servers_say_so_and_the_rules_follow() {
     let mut told = slices(true);
     let endpoint = &mut told[0].endpoints.as_mut().unwrap()[0];
     endpoint.conditions.as_mut().unwrap().terminating = Some(true);
-    stage.services.upsert(service("None"), told, 7);
+    stage.upsert(service("None"), told, 7);
     assert_eq!(left.await, 7);
     settled.wait_for(|s| s.revision == 7).await.unwrap();
     rules.abort();
@@ -132,7 +161,7 @@ async fn what_a_session_does_not_name_is_gone_when_it_is_synced() {
     let stage = Stage::new();
     let directory = tempfile::tempdir().unwrap();
     let (ledger, _) = Ledger::open(directory.path()).unwrap();
-    stage.services.upsert(service("None"), slices(true), 1);
+    stage.upsert(service("None"), slices(true), 1);
     stage.services.begin_session();
     stage.services.synced(&ledger, 2);
     assert!(stage.await_endpoints().await.is_empty());
@@ -144,9 +173,44 @@ async fn headless_services_have_no_rule() {
     let stage = Stage::new();
     let mut headless = service("None");
     headless.spec.as_mut().unwrap().cluster_ip = Some("None".to_owned());
-    stage.services.upsert(headless, slices(true), 1);
+    stage.upsert(headless, slices(true), 1);
     stage.await_endpoints().await;
     assert!(stage.dataplane.services().is_empty());
 }
 
-use std::time::Duration;
+#[tokio::test]
+async fn the_next_agent_has_the_digests_and_finds_its_own_pods_in_what_came_as_a_difference() {
+    let (server, first, next) = (Stage::new(), Stage::new(), Stage::new());
+    server.upsert(service("None"), slices(true), 1);
+    let directory = tempfile::tempdir().unwrap();
+    let (ledger, _) = Ledger::open(directory.path()).unwrap();
+    tokio::spawn(Arc::clone(&ledger).run());
+    first.services.begin_session();
+    let table = server.services.state.lock().table.clone();
+    for facts in Difference::catching_up(&first.services.digests(), &table).messages(1) {
+        let taken = (first.services).take_difference(&mut Incoming::default(), &facts, &ledger);
+        taken.unwrap();
+    }
+    first.services.synced(&ledger, 1);
+    assert_eq!(first.await_endpoints().await.len(), 2);
+    ledger.flush().await;
+    let (_, contents) = Ledger::open(directory.path()).unwrap();
+    next.services.restore(&contents.services);
+    assert_eq!(next.services.digests(), server.services.digests());
+    next.services.set_standing("u1", Standing::Unready);
+    assert_eq!(next.await_endpoints().await, ["10.1.1.5:8080"]);
+}
+
+#[tokio::test]
+async fn a_change_that_needs_no_new_rule_is_settled_too() {
+    let stage = Stage::new();
+    let mut settled = stage.services.settled();
+    let (services, dataplane) = (stage.services.clone(), stage.dataplane.clone());
+    tokio::spawn(services.run(dataplane, World::real()));
+    for revision in [5, 6] {
+        stage.upsert(service("None"), slices(true), revision);
+        let reached = settled.wait_for(|it| it.revision == revision);
+        let reached = tokio::time::timeout(Duration::from_secs(20), reached).await;
+        assert!(reached.is_ok_and(|it| it.is_ok()), "{revision}");
+    }
+}

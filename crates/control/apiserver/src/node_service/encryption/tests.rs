@@ -39,7 +39,7 @@ async fn announce(solo: &Solo, name: &str, key: u8) -> Result<(), String> {
 
 /// The first byte of each node's key.
 fn keys(solo: &Solo) -> Vec<Option<u8>> {
-    let mut entries = Members::default().present(&solo.view());
+    let mut entries = Members.present(&solo.view());
     assert!(entries.remove(MARKER).is_some());
     let members = (entries.values()).map(|it| serde_json::from_slice::<Member>(it).unwrap());
     let keys = members.map(|member| {
@@ -55,7 +55,7 @@ async fn a_key_belongs_to_one_node_and_ends_with_it() {
     join(&solo, "a", "a").await;
     join(&solo, "b", "b").await;
     assert!(announce(&solo, "a", 1).await.is_err());
-    assert!(Members::default().present(&solo.view()).is_empty());
+    assert!(Members.present(&solo.view()).is_empty());
     set(&solo, "wireguard").await;
     announce(&solo, "a", 1).await.unwrap();
     let refusal = announce(&solo, "b", 1).await.unwrap_err();

@@ -1,7 +1,7 @@
 //! The topic of a node's local volumes: whose they are, and which are only kept.
 
 use super::is_on;
-use crate::node_service::topics::{Entries, Topic};
+use crate::node_service::topics::{Entries, Kind, Topic};
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::PersistentVolume;
 use pontoon_api::volume::{self, VOLUMES, local};
@@ -10,13 +10,19 @@ use pontoon_objects::volumes::kept_since;
 use pontoon_state::{ChangeSet, Key, View};
 use std::sync::Arc;
 
-pub(in crate::node_service) struct Volumes {
+pub(in crate::node_service) const KIND: Kind = Kind {
+    name: pontoon_csi::local::TOPIC,
+    open: |node| Box::new(Volumes::new(node)),
+    concerns: |change, _| &*change.object().key.resource == VOLUMES,
+};
+
+struct Volumes {
     node: String,
     entries: Entries,
 }
 
 impl Volumes {
-    pub(in crate::node_service) fn new(node: &str) -> Self {
+    fn new(node: &str) -> Self {
         Self {
             node: node.to_owned(),
             entries: Entries::new(),
@@ -43,9 +49,7 @@ impl Topic for Volumes {
         let mut is_touched = false;
         for change in sets.iter().flat_map(|set| &set.changes) {
             let object = change.object();
-            if &*object.key.resource == VOLUMES
-                && (is_on(object, &self.node) || self.entries.contains_key(&*object.key.name))
-            {
+            if is_on(object, &self.node) || self.entries.contains_key(&*object.key.name) {
                 self.read(view, &object.key);
                 is_touched = true;
             }

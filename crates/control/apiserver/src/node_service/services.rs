@@ -1,0 +1,167 @@
+//! The services that nodes get: one table for all sessions, and each difference encoded once.
+
+use super::down;
+use imbl::OrdMap;
+use imbl::ordmap::DiffItem;
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use parking_lot::Mutex;
+use pontoon_api::Revision;
+use pontoon_services::{Difference, Digests, Name, Service, Slice, Spec, Table};
+use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
+use pontoon_wire::node::v1::{self as wire, down::Message};
+use std::collections::BTreeSet;
+use std::sync::{Arc, OnceLock};
+
+pub(super) const SERVICES: &str = "services";
+pub(super) const SLICES: &str = "endpointslices.discovery.k8s.io";
+const SERVICE_LABEL: &str = "kubernetes.io/service-name";
+
+/// The differences to one table that are kept. Nearly all sessions come from the table before it.
+const DIFFERENCES_KEPT: usize = 16;
+
+/// The services of one round.
+#[derive(Default)]
+pub(super) struct Published {
+    pub(super) revision: Revision,
+    table: Table,
+    /// Each service and then its slices, for agents that take whole objects.
+    objects: OrdMap<Name, Arc<[Arc<Object>]>>,
+    /// By the table that they start from. Its digest alone would not do: a node can name any digests,
+    /// and must not choose what others get.
+    differences: Mutex<Vec<(Digests, Arc<OnceLock<Difference>>)>>,
+}
+
+struct StoredSpec(Arc<Spec>);
+
+struct StoredSlice(Arc<Slice>);
+
+impl Summary for StoredSpec {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        let spec = Spec::read(&object.json).map_err(|source| DecodeError {
+            key: object.key.clone(),
+            shape: "Service",
+            source,
+        })?;
+        Ok(Self(Arc::new(spec)))
+    }
+}
+
+impl Summary for StoredSlice {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        Ok(Self(Arc::new(Slice::of(
+            &object.decode::<EndpointSlice>()?,
+        ))))
+    }
+}
+
+/// The services that a change of a service or of a slice concerns.
+pub(super) fn concerned_by(change: &Change) -> impl Iterator<Item = Name> {
+    let versions = change.before.iter().chain(&change.after);
+    versions.filter_map(|object| {
+        let name = match &*object.key.resource {
+            SERVICES => &object.key.name,
+            _ => object.meta.labels.get(SERVICE_LABEL)?,
+        };
+        Some(Name::new(&object.key.namespace, name))
+    })
+}
+
+impl Published {
+    /// With these services as the view has them.
+    pub(super) fn next(self: &Arc<Self>, view: &View, changed: &BTreeSet<Name>) -> Arc<Self> {
+        let (mut table, mut objects, mut differs) =
+            (self.table.clone(), self.objects.clone(), false);
+        for name in changed {
+            let found = objects_of(view, name);
+            if found.as_ref() == self.objects.get(name) {
+                continue;
+            }
+            match found.as_deref().map(|it| read(view, it)).transpose() {
+                Ok(service) => table.set(name, service),
+                Err(error) => tracing::error!(%error, "nodes keep the last version of a service"),
+            }
+            match found {
+                Some(found) => objects.insert(name.clone(), found),
+                None => objects.remove(name),
+            };
+            differs = true;
+        }
+        if !differs {
+            return self.clone();
+        }
+        Arc::new(Self {
+            revision: view.revision(),
+            table,
+            objects,
+            differences: Mutex::default(),
+        })
+    }
+
+    /// For an agent that has the table of `sent`.
+    pub(super) fn difference(&self, sent: &Self) -> Vec<wire::Down> {
+        self.messages(sent.table.digests(), || {
+            Difference::between(&sent.table, &self.table)
+        })
+    }
+
+    /// For an agent that has named its table by its digests.
+    pub(super) fn catching_up(&self, digests: &Digests) -> Vec<wire::Down> {
+        self.messages(digests, || Difference::catching_up(digests, &self.table))
+    }
+
+    fn messages(&self, base: &Digests, make: impl FnOnce() -> Difference) -> Vec<wire::Down> {
+        let mut differences = self.differences.lock();
+        let known = differences.iter().find(|(own, _)| own == base);
+        let cell = known.map(|(_, cell)| cell.clone()).unwrap_or_else(|| {
+            if differences.len() == DIFFERENCES_KEPT {
+                differences.remove(0);
+            }
+            differences
+                .push_mut((base.clone(), Arc::default()))
+                .1
+                .clone()
+        });
+        drop(differences);
+        let difference = cell.get_or_init(make);
+        let messages = difference.messages(self.revision.0);
+        messages.map(|facts| down(Message::Facts(facts))).collect()
+    }
+
+    /// For an agent that takes no differences: each changed service whole.
+    pub(super) fn updates(&self, sent: &Self) -> impl Iterator<Item = wire::Down> {
+        sent.objects.diff(&self.objects).map(|difference| {
+            let (name, objects): (_, &[Arc<Object>]) = match difference {
+                DiffItem::Add(name, objects)
+                | DiffItem::Update {
+                    new: (name, objects),
+                    ..
+                } => (name, objects),
+                DiffItem::Remove(name, _) => (name, &[]),
+            };
+            let mut json = objects.iter().map(|object| object.json.clone());
+            down(Message::Service(wire::ServiceUpdate {
+                namespace: name.namespace().to_owned(),
+                name: name.name().to_owned(),
+                deleted: objects.is_empty(),
+                service: json.next().unwrap_or_default(),
+                slices: json.collect(),
+                revision: self.revision.0,
+            }))
+        })
+    }
+}
+
+fn objects_of(view: &View, name: &Name) -> Option<Arc<[Arc<Object>]>> {
+    let service = view.get(&Key::new(SERVICES, name.namespace(), name.name()))?;
+    let slices = view.labelled(SLICES, Some(name.namespace()), SERVICE_LABEL, name.name());
+    Some(std::iter::once(service).chain(slices).cloned().collect())
+}
+
+fn read(view: &View, objects: &[Arc<Object>]) -> Result<Service, DecodeError> {
+    let spec = view.summary::<StoredSpec>(&objects[0])?.0.clone();
+    let slices = objects[1..].iter().map(|object| {
+        let slice = view.summary::<StoredSlice>(object)?.0.clone();
+        Ok((Box::from(&*object.key.name), slice))
+    });
+    Ok(Service::new(spec, slices.collect::<Result<_, _>>()?))
+}

@@ -1,0 +1,132 @@
+//! How services come to the node: from the ledger, as differences, or whole from an older server.
+
+use super::Services;
+use crate::ledger::{Ledger, ServiceEntry};
+use pontoon_services::{DifferenceError, Digests, Incoming, Name, Service, Table};
+use pontoon_wire::node::v1::{Facts, ServiceUpdate};
+use serde::Serialize;
+use serde_json::value::{RawValue, to_raw_value};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+impl Services {
+    /// Begins with what the ledger holds: rules and names are the same before the first server is
+    /// reached.
+    pub(crate) fn restore(&self, entries: &[ServiceEntry]) {
+        let mut table = Table::default();
+        for entry in entries {
+            let slices = entry.slices.iter().map(|slice| slice.get().as_bytes());
+            match Service::read(entry.service.get().as_bytes(), slices) {
+                Ok(service) => {
+                    let metadata = &service.object().metadata;
+                    let [namespace, name] = [&metadata.namespace, &metadata.name]
+                        .map(|part| part.as_deref().unwrap_or_default());
+                    table.set(&Name::new(namespace, name), Some(service));
+                }
+                Err(error) => tracing::warn!(%error, "a service of the ledger cannot be read"),
+            }
+        }
+        if !entries.is_empty() {
+            self.state.lock().replace = true;
+            self.adopt(Arc::new(table), None, 0);
+        }
+        self.names.restored();
+    }
+
+    /// What a server needs to send only the services that this node lacks.
+    pub(crate) fn digests(&self) -> Digests {
+        self.table().digests().clone()
+    }
+
+    /// A session began: it will bring the services up to date.
+    pub(crate) fn begin_session(&self) {
+        let mut state = self.state.lock();
+        state.named = Some(BTreeSet::new());
+        // This server may know less than the last one.
+        state.progress.revision = 0;
+    }
+
+    /// Takes a part of a difference.
+    pub(crate) fn take_difference(
+        &self,
+        incoming: &mut Incoming,
+        facts: &Facts,
+        ledger: &Ledger,
+    ) -> Result<(), DifferenceError> {
+        self.state.lock().named = None;
+        if let Some(table) = incoming.take(&self.table(), facts)? {
+            self.adopt(table, Some(ledger), facts.revision);
+        }
+        Ok(())
+    }
+
+    /// Takes a whole service.
+    pub(crate) fn take_update(&self, update: &ServiceUpdate, ledger: &Ledger) {
+        let name = Name::new(&update.namespace, &update.name);
+        let slices = update.slices.iter().map(|slice| &**slice);
+        let service = (!update.deleted).then(|| Service::read(&update.service, slices));
+        let Ok(service) = service.transpose().inspect_err(|error| {
+            tracing::error!(?name, %error, "a service cannot be read and is passed over");
+        }) else {
+            return;
+        };
+        let mut table = self.table();
+        Arc::make_mut(&mut table).set(&name, service);
+        if let Some(named) = &mut self.state.lock().named {
+            named.insert(name);
+        }
+        self.adopt(table, Some(ledger), update.revision);
+    }
+
+    /// The node has every service that existed at `revision`: others are gone, and so are rules of
+    /// services that nobody knows.
+    pub(crate) fn synced(&self, ledger: &Ledger, revision: u64) {
+        let named = self.state.lock().named.take();
+        if let Some(named) = named {
+            let (known, mut table) = (self.table(), self.table());
+            for (name, _) in known.iter().filter(|(name, _)| !named.contains(name)) {
+                Arc::make_mut(&mut table).set(name, None);
+            }
+            self.adopt(table, Some(ledger), revision);
+        }
+        self.names.synced();
+        let mut state = self.state.lock();
+        state.replace = !self.is_hollow;
+        self.changed(state, revision);
+    }
+
+    fn table(&self) -> Arc<Table> {
+        self.state.lock().table.clone()
+    }
+
+    /// Goes on with another table, which is the server's at `revision`.
+    fn adopt(&self, table: Arc<Table>, ledger: Option<&Ledger>, revision: u64) {
+        let mut state = self.state.lock();
+        let before = std::mem::replace(&mut state.table, table.clone());
+        state.forget_removed();
+        if !self.is_hollow {
+            for name in table.changed_since(&before) {
+                self.pass_on(&mut state, name);
+                if let Some(ledger) = ledger {
+                    keep(ledger, name, table.get(name));
+                }
+            }
+        }
+        self.changed(state, revision);
+    }
+}
+
+fn keep(ledger: &Ledger, name: &Name, service: Option<&Arc<Service>>) {
+    fn raw(object: &impl Serialize) -> Box<RawValue> {
+        to_raw_value(object).expect("Kubernetes' types can always be written")
+    }
+    let Some(service) = service else {
+        return ledger.remove_service(name.namespace(), name.name());
+    };
+    let slices = service.expanded(|endpoint| endpoint.conditions);
+    let entry = ServiceEntry {
+        service: raw(service.object()),
+        slices: slices.iter().map(raw).collect(),
+    };
+    ledger.put_service(name.namespace(), name.name(), &entry);
+}
