@@ -123,6 +123,7 @@ fn pure_crates_reach_no_clock_file_socket_or_runtime() {
         "controllers",
         "lifecycle",
         "diagnosis",
+        "services",
     ] {
         let manifest = std::fs::read_to_string(crates()[name].join("Cargo.toml")).unwrap();
         let manifest: toml::Table = manifest.parse().unwrap();
@@ -137,37 +138,10 @@ fn pure_crates_reach_no_clock_file_socket_or_runtime() {
                 "{name} depends on {impure}"
             );
         }
-        for file in sources(&crates()[name].join("src")) {
-            let text = std::fs::read_to_string(&file).unwrap();
-            let product = text.split("#[cfg(test)]").next().unwrap();
-            for call in [
-                "SystemTime::now",
-                "Instant::now",
-                "Timestamp::now",
-                "std::fs",
-                "std::net::Tcp",
-                "std::thread",
-                "println!",
-            ] {
-                assert!(
-                    !product.contains(call) || file.ends_with("tests.rs"),
-                    "{} calls {call}",
-                    file.display()
-                );
-            }
-        }
+        let root = std::fs::read_to_string(crates()[name].join("src/lib.rs")).unwrap();
+        let denied =
+            "deny(clippy::disallowed_macros,clippy::disallowed_methods,clippy::disallowed_types)";
+        let root: String = root.split_whitespace().collect();
+        assert!(root.contains(denied), "{name} lacks {denied}");
     }
-}
-
-fn sources(folder: &std::path::Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in std::fs::read_dir(folder).unwrap() {
-        let path = entry.unwrap().path();
-        if path.is_dir() {
-            found.extend(sources(&path));
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            found.push(path);
-        }
-    }
-    found
 }

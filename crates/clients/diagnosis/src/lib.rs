@@ -9,6 +9,14 @@
 //! - an object is called well only if everything that its judgement asked for was answered;
 //! - a command in a finding has no placeholder, and names its namespace;
 //! - objects of any shape are judged without a panic.
+#![cfg_attr(
+    not(test),
+    deny(
+        clippy::disallowed_macros,
+        clippy::disallowed_methods,
+        clippy::disallowed_types
+    )
+)]
 
 pub mod backups;
 pub mod events;

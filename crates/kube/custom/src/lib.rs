@@ -6,6 +6,14 @@
 //! Invariants:
 //! - reading a definition compiles nothing: a schema is compiled when an object first needs it;
 //! - the work for one object has a limit, whatever the schema says ([`limits`]).
+#![cfg_attr(
+    not(test),
+    deny(
+        clippy::disallowed_macros,
+        clippy::disallowed_methods,
+        clippy::disallowed_types
+    )
+)]
 
 pub mod columns;
 pub mod conversion;

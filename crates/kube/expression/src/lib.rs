@@ -13,6 +13,14 @@
 //! assert!(program.test(&Bindings::new().json("self", &object), &mut Budget::default())?);
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
+#![cfg_attr(
+    not(test),
+    deny(
+        clippy::disallowed_macros,
+        clippy::disallowed_methods,
+        clippy::disallowed_types
+    )
+)]
 
 mod authorizer;
 mod bindings;

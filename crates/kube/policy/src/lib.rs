@@ -7,6 +7,14 @@
 //! `kube-system`, where Kubernetes has them.
 //!
 //! [`encryption`] has what servers and nodes tell each other to encrypt between nodes.
+#![cfg_attr(
+    not(test),
+    deny(
+        clippy::disallowed_macros,
+        clippy::disallowed_methods,
+        clippy::disallowed_types
+    )
+)]
 
 pub mod encryption;
 
