@@ -16,6 +16,7 @@ pub mod pull;
 pub mod reads;
 pub mod rules;
 pub mod runtimes;
+pub mod scale;
 pub mod services;
 pub mod sharing;
 pub mod start;
@@ -25,6 +26,7 @@ pub mod watch;
 pub mod workloads;
 pub mod writes;
 
+mod hollow;
 mod objects;
 
 use std::time::Duration;
@@ -50,6 +52,7 @@ pub enum Figures {
     Bind,
     Workloads,
     Daemons,
+    Scale,
     Pods,
     Services,
     Link,
@@ -83,6 +86,7 @@ pub const ALL: &[(&str, Figures)] = &[
     ("bind", Figures::Bind),
     ("workloads", Figures::Workloads),
     ("daemons", Figures::Daemons),
+    ("scale", Figures::Scale),
     ("pods", Figures::Pods),
     ("services", Figures::Services),
     ("link", Figures::Link),

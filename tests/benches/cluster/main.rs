@@ -104,6 +104,7 @@ fn run(
         Figures::Bind => runtime.block_on(figures::bind::measure(effort, report)),
         Figures::Workloads => runtime.block_on(figures::workloads::measure(effort, report)),
         Figures::Daemons => runtime.block_on(figures::workloads::daemons(effort, report)),
+        Figures::Scale => runtime.block_on(figures::scale::measure(effort, report)),
         Figures::Pods => runtime.block_on(figures::pods::measure(effort, report)),
         Figures::Services => isolation::apart(async |network| {
             figures::services::measure(network, effort, report).await

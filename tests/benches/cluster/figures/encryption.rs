@@ -29,7 +29,13 @@ pub fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         shows(machine, "ip", &format!("route get {peer}"), "dev wg");
     }
     let name = "pods of two nodes, encrypted";
-    between(name, &pods, Some(aim), effort, report).map(drop)
+    between(name, &pods, Some(aim), effort, report)?;
+    // Its packets pass the rules of the nodes too, and those of pods are also forwarded.
+    let (name, ends) = (
+        "plain WireGuard between these nodes",
+        plain(&servers, machines)?,
+    );
+    between(name, &ends, None, effort, report).map(drop)
 }
 
 /// Connects two machines as WireGuard's manual does, and with the MTU that nodes use.

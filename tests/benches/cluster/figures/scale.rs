@@ -1,0 +1,133 @@
+//! A whole cluster: Deployments of 30 pods, each with a Service, on hollow nodes with agents.
+//!
+//! Time runs from the first request until a watcher has seen every Deployment available.
+
+use super::footprint::{megabytes, processor_time};
+use super::hollow::Hollow;
+use crate::figures::Effort;
+use crate::report::{Figure, Report, Unit};
+use crate::samples::Samples;
+use crate::server::Server;
+use anyhow::{Context as _, Result};
+use futures::future::try_join_all;
+use http::Method;
+use k8s_openapi::api::apps::v1::Deployment;
+use pontoon_client::target;
+use serde_json::{Value, json};
+use std::convert::Infallible;
+use std::time::{Duration, Instant};
+
+/// Of a Deployment. There are as many Deployments as nodes.
+const REPLICAS: usize = 30;
+
+const NAMESPACES: usize = 50;
+
+/// Connections that create objects at once.
+const CLIENTS: usize = 8;
+
+/// Between two writes of the other client.
+const PAUSE: Duration = Duration::from_millis(100);
+
+pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
+    let small = once(effort.of(500), report).await?;
+    let large = once(effort.of(5_000), report).await?;
+    let name = "the server's processor time for a pod, at ten times the size".to_owned();
+    report.add(&figure(name, Unit::Count, large / small).aim(1.5));
+    Ok(())
+}
+
+fn figure(name: String, unit: Unit, value: f64) -> Figure {
+    let mut values = Samples::default();
+    values.add(value);
+    Figure::new(name, unit, values)
+}
+
+/// Returns the server's processor time for a pod, in milliseconds.
+async fn once(nodes: usize, report: &mut Report) -> Result<f64> {
+    let hollow = Hollow::start(nodes).await?;
+    let (server, pods) = (&hollow.server, nodes * REPLICAS);
+    let mut rest = server.rest().await?;
+    for team in 0..NAMESPACES {
+        let namespace = json!({"metadata": {"name": format!("team-{team}")}});
+        (rest.post("/api/v1/namespaces", namespace.to_string().into())).await?;
+    }
+    let (began, before) = (Instant::now(), processor_time(server.pid())?);
+    let (all, mut writes) = (target::collection::<Deployment>(""), Samples::default());
+    let is_available = |it: &Value| it["status"]["availableReplicas"] == REPLICAS;
+    let clients = (0..CLIENTS).map(|first| create(server, (first..nodes).step_by(CLIENTS)));
+    tokio::select! {
+        done = async { tokio::try_join!(try_join_all(clients), hollow.wait(&all, nodes, is_available)) } => done?,
+        Err(error) = write(server, &mut writes) => return Err(error),
+    };
+    let (took, used) = (began.elapsed(), processor_time(server.pid())? - before);
+    let each = used.as_secs_f64() * 1e3 / pods as f64;
+    let agents = hollow.agents.id().context("the nodes have ended")?;
+    let [of_server, of_nodes] = [server.pid(), agents].map(|pid| megabytes(pid, "VmHWM"));
+    let name = |what: &str| format!("{nodes} nodes, {pods} pods, {nodes} Services: {what}");
+    for figure in [
+        Figure::once(name("all ready"), took).aim(300_000.0),
+        figure(
+            name("the server's processor time for a pod"),
+            Unit::Milliseconds,
+            each,
+        )
+        .aim(1.0),
+        figure(
+            name("the server at its largest"),
+            Unit::Megabytes,
+            of_server?,
+        )
+        .aim(1_500.0),
+        figure(
+            name("all nodes at their largest"),
+            Unit::Megabytes,
+            of_nodes?,
+        ),
+        Figure::new(name("another client's write"), Unit::Milliseconds, writes).aim_p99(100.0),
+    ] {
+        report.add(&figure);
+    }
+    Ok(each)
+}
+
+async fn create(server: &Server, numbers: impl Iterator<Item = usize>) -> Result<()> {
+    let mut rest = server.rest().await?;
+    let setting = |at| json!({"name": format!("SETTING_{at}"), "value": "a usual value"});
+    let container = json!({
+        "name": "app", "image": "example.test/app:1", "ports": [{"containerPort": 8080}],
+        "env": Vec::from_iter((0..5).map(setting)), "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}},
+    });
+    for number in numbers {
+        let (name, team) = (format!("app-{number}"), number % NAMESPACES);
+        let labels = json!({"app": name, "tier": "web"});
+        let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [container]}});
+        let deployment = json!({"replicas": REPLICAS, "selector": {"matchLabels": labels}, "template": template});
+        let service = json!({"selector": labels, "ports": [{"port": 80, "targetPort": 8080}]});
+        for (group, resource, spec) in [
+            ("apis/apps", "deployments", deployment),
+            ("api", "services", service),
+        ] {
+            let path = format!("/{group}/v1/namespaces/team-{team}/{resource}");
+            let object = json!({"metadata": {"name": name}, "spec": spec});
+            rest.post(&path, object.to_string().into()).await?;
+        }
+    }
+    Ok(())
+}
+
+/// Replaces a ConfigMap again and again, and notes how long each write takes.
+async fn write(server: &Server, latencies: &mut Samples) -> Result<Infallible> {
+    let (mut rest, path) = (
+        server.rest().await?,
+        "/api/v1/namespaces/default/configmaps",
+    );
+    let map =
+        |count: usize| json!({"metadata": {"name": "other"}, "data": {"count": count.to_string()}});
+    rest.post(path, map(usize::MAX).to_string().into()).await?;
+    loop {
+        let (sent, body) = (Instant::now(), map(latencies.count()).to_string().into());
+        (rest.call(Method::PUT, &format!("{path}/other"), body)).await?;
+        latencies.add_duration(sent.elapsed());
+        tokio::time::sleep(PAUSE).await;
+    }
+}
