@@ -140,3 +140,32 @@ fn the_last_server_recovers_in_the_middle_and_a_later_backup_has_the_new_authori
     assert_eq!(authority(&servers, 1), new);
     runs_a_pod(&servers, 1, "restored");
 }
+
+#[test]
+fn no_replacement_begins_beside_a_dead_server_and_a_second_call_ends_when_it_is_shut_out() {
+    let (mut servers, _node, own) = cluster();
+    servers.kill(3);
+    eventually("a leader takes writes", || {
+        let made = servers.pontoon(1, ["create", "namespace", "after-the-death"]);
+        (made.code == 0).then_some(()).ok_or(made.stderr)
+    });
+    // A member counts as silent after two seconds.
+    std::thread::sleep(std::time::Duration::from_millis(2_500));
+    let said = servers
+        .pontoon(1, ["cluster", "replace-authorities", "--yes"])
+        .failed();
+    assert!(said.contains("member 3 does not answer"), "{said}");
+    assert_eq!(stage(&servers, 1), "");
+
+    servers.start(3, &[]);
+    let other = servers.directory().join("other.kubeconfig");
+    fs::copy(&own, &other).unwrap();
+    let first = Replacing::start(&servers, &own, 5);
+    first.says("1/7");
+    let flag = format!("--kubeconfig={}", other.display());
+    let said = servers
+        .pontoon(1, ["cluster", "replace-authorities", &flag])
+        .failed();
+    assert!(said.contains("shuts this kubeconfig out"), "{said}");
+    assert!(first.ends().contains("Your kubeconfig is renewed"));
+}

@@ -219,7 +219,7 @@ async fn nothing_is_lost_when_the_feed_and_a_topic_have_forgotten_changes() {
     cluster.service("web");
     cluster.pod("new", "2", "a", "Pending");
     for number in 0..9 {
-        let job = json!({"node": "a", "padding": "x".repeat(TOPIC_LOG_BYTES / 8)});
+        let job = json!({"record": {"node": "a"}, "padding": "x".repeat(TOPIC_LOG_BYTES / 8)});
         cluster.put("backupjobs.pontoon", &number.to_string(), job);
     }
     for number in 0..FEED_REVISIONS {
