@@ -69,7 +69,7 @@ impl Inner {
                 all.events.append(&mut next.events);
             }
             Box::pin(self.write_reports(node, &all.reports)).await?;
-            Box::pin(self.write_events(node, &all.events)).await;
+            Box::pin(self.write_reported_events(node, all.events)).await;
             // An agent that does not read must not keep its turn.
             drop(turn);
             for PodReport { sequence, .. } in all.reports {

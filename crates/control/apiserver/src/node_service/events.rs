@@ -33,6 +33,27 @@ struct Outline {
 }
 
 impl Inner {
+    /// Writes what an agent has sent, as far as it is the node's to tell and within the budget.
+    pub(super) async fn write_reported_events(&self, node: &str, mut events: Vec<Bytes>) {
+        events.retain(|json| self.accepts(node, json));
+        self.write_events(node, &events).await;
+    }
+
+    fn accepts(&self, node: &str, json: &[u8]) -> bool {
+        let outline = serde_json::from_slice::<Outline>(json).ok();
+        let view = self.verbs.replica.view();
+        let Some(outline) = outline.filter(|it| may_tell(&view, node, &it.involved_object)) else {
+            return false;
+        };
+        let kind = outline.r#type.unwrap_or_default();
+        let namespace = outline.involved_object.namespace.unwrap_or_default();
+        let allowed = (self.event_budget.lock()).allows(&kind, &namespace, self.verbs.world.now());
+        if !allowed {
+            crate::metrics::event_dropped();
+        }
+        allowed
+    }
+
     /// Writes events, many in one transaction. One that cannot be written is logged and dropped:
     /// events are best effort.
     pub(super) async fn write_events(&self, node: &str, events: &[Bytes]) {
@@ -66,16 +87,6 @@ impl Inner {
     /// `None` for an event that is not to be written.
     fn prepare(&self, node: &str, json: &[u8]) -> Result<Option<Ready>, VerbError> {
         let unreadable = |error: serde_json::Error| VerbError::BadRequest(error.to_string());
-        let outline: Outline = serde_json::from_slice(json).map_err(unreadable)?;
-        if !may_tell(&self.verbs.replica.view(), node, &outline.involved_object) {
-            return Ok(None);
-        }
-        let kind = outline.r#type.unwrap_or_default();
-        let namespace = outline.involved_object.namespace.unwrap_or_default();
-        if !(self.event_budget.lock()).allows(&kind, &namespace, self.verbs.world.now()) {
-            crate::metrics::event_dropped();
-            return Ok(None);
-        }
         let mut event: Value = serde_json::from_slice(json).map_err(unreadable)?;
         // A list would have passed for the outline.
         if !event["involvedObject"].is_object() {
