@@ -118,7 +118,8 @@ pub(crate) const NODES: u32 = 3;
 
 /// Operations that must be done in each second of a run, over all workloads: with fewer, a run
 /// shows nothing.
-pub(crate) const OPERATIONS_PER_SECOND: f64 = 20.0;
+/// Servers without optimisation reach about 20 on two cores, and less on a busy machine.
+pub(crate) const OPERATIONS_PER_SECOND: f64 = if cfg!(debug_assertions) { 5.0 } else { 20.0 };
 
 /// Operations that each workload must have done.
 pub(crate) const OPERATIONS_PER_WORKLOAD: usize = 50;
