@@ -31,6 +31,7 @@ pub(super) struct Backlog {
 impl Backlog {
     /// With the end that [`Inner::write_backlog`] takes.
     pub(super) fn new() -> (Self, mpsc::UnboundedReceiver<Waiting>) {
+        // Each message holds some of `room` until it is written, which bounds the channel.
         let (waiting, receiver) = mpsc::unbounded_channel();
         let room = Arc::new(Semaphore::new(BACKLOG_BYTES as usize));
         (Self { room, waiting }, receiver)
