@@ -150,6 +150,15 @@ pub trait StateDisk: Kv + Debug {
         Ok(())
     }
 
+    /// Records that the state is about to hold compressed versions. An older program then refuses it
+    /// as newer, and does not take it for damaged. It is cheap when that is recorded already.
+    ///
+    /// # Errors
+    /// [`StorageError`].
+    fn allow_compression(&self) -> Result<(), StorageError> {
+        Ok(())
+    }
+
     /// Ends it: whoever still has the state gets errors.
     fn close(&self);
 }

@@ -88,7 +88,7 @@ fn refused(reason: String) -> Attempt {
 
 impl Consensus {
     pub(crate) async fn propose_command(&self, command: Command) -> Result<Outcome, ProposeError> {
-        let bytes = command.encode();
+        let bytes = command.encode_for(&self.feed.view());
         let span = tracing::debug_span!(
             target: trace::REQUESTS,
             "propose",

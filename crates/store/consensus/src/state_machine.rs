@@ -17,7 +17,7 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapsh
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use pontoon_api::Term;
 use pontoon_state::seeded::{self, Bug};
-use pontoon_state::{Command, Entry, Feed, KvError, Machine, View};
+use pontoon_state::{Command, Entry, Feed, KvError, Machine, View, level};
 use pontoon_storage::StorageError;
 use pontoon_telemetry::trace;
 use std::io;
@@ -211,6 +211,7 @@ impl StateMachine {
             return Ok(());
         }
         let begun = Instant::now();
+        self.allow_compression()?;
         let marker = durable::encode_applied(self.last, &self.membership);
         let spans = spans(&batch.entries);
         let applied = self.machine.apply(&batch.entries, marker).map_err(failed)?;
@@ -233,6 +234,13 @@ impl StateMachine {
         // answer, or none.
         self.report();
         Ok(())
+    }
+
+    fn allow_compression(&self) -> Result<(), StorageError> {
+        match level::compresses(&self.feed.view()) {
+            true => self.store.allow_compression(),
+            false => Ok(()),
+        }
     }
 
     fn report(&self) {
@@ -385,6 +393,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let view = self.machine.view();
         self.agreement.reset(&view);
         self.feed.reset(view);
+        self.allow_compression()?;
         self.waiters.obscure();
         self.report();
         ::metrics::counter!(metrics::INSTALLED).increment(1);

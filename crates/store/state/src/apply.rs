@@ -7,6 +7,7 @@
 
 mod begin;
 mod compact;
+mod history;
 mod load;
 mod transact;
 
@@ -15,6 +16,7 @@ use crate::command::Command;
 use crate::digest::Digest;
 use crate::journal::Ledger;
 use crate::kv::{Batch, Family, Kv, KvError};
+use crate::level;
 use crate::outcome::Outcome;
 use crate::requests::Requests;
 use crate::seeded::{self, Bug};
@@ -69,6 +71,8 @@ struct Stage<'a, K> {
     kv: &'a K,
     view: View,
     ledger: &'a mut Ledger,
+    /// Whether the cluster had the level for it before this batch.
+    compresses: bool,
     batch: Batch,
     changes: Vec<Arc<ChangeSet>>,
     digests: Vec<(Revision, Digest)>,
@@ -135,6 +139,7 @@ impl<K: Kv> Machine<K> {
             kv: self.kv.as_ref(),
             view: self.view.clone(),
             ledger: &mut self.ledger,
+            compresses: level::compresses(&self.view),
             batch: Batch::default(),
             changes: Vec::new(),
             digests: Vec::new(),

@@ -6,10 +6,14 @@
 //! its state would differ from the others. [`crate::level`] makes sure that nobody writes such
 //! entries while a server does not know them.
 
+use crate::compression;
 use crate::encoding::Encoded;
 use crate::key::Key;
+use crate::level;
+use crate::limits::{COMPRESSED_BYTES, TRANSACTION_BYTES};
 use crate::requests::RequestTag;
 use crate::tally::Addition;
+use crate::view::View;
 use bytes::Bytes;
 use pontoon_api::{Revision, Term};
 use std::sync::Arc;
@@ -264,11 +268,35 @@ impl Command {
         prost::Message::encode_to_vec(&durable::Command { body: Some(body) }).into()
     }
 
+    /// The smallest stored form that the cluster of this view reads. A command that is too large
+    /// stays so.
+    #[must_use]
+    pub fn encode_for(&self, view: &View) -> Bytes {
+        let plain = self.encode();
+        let suits = |write: &Write| match write {
+            Write::Put(key, object) => {
+                object.json.len() <= *COMPRESSED_BYTES.end() && !compression::is_secret(key)
+            }
+            Write::Delete(_) | Write::Add(..) => true,
+        };
+        let suits = level::compresses(view)
+            && (*COMPRESSED_BYTES.start()..=TRANSACTION_BYTES).contains(&plain.len())
+            && matches!(self, Self::Transact(it) if it.writes.iter().all(suits));
+        let compressed = suits.then(|| compression::compress(&plain));
+        compressed.flatten().unwrap_or(plain)
+    }
+
     /// Reads the stored form.
     ///
     /// # Errors
     /// [`CommandError`] when the bytes are damaged or from a newer version.
-    pub fn decode(bytes: Bytes) -> Result<Self, CommandError> {
+    pub fn decode(mut bytes: Bytes) -> Result<Self, CommandError> {
+        // As protobuf, its first byte would name the field 0, which cannot exist.
+        if compression::is_compressed(&bytes) {
+            bytes = compression::decompress(&bytes).ok_or_else(|| CommandError {
+                detail: "it cannot be decompressed".into(),
+            })?;
+        }
         let length = bytes.len();
         let command: durable::Command =
             prost::Message::decode(bytes).map_err(|error| CommandError {

@@ -3,7 +3,10 @@
 
 use bytes::Bytes;
 use pontoon_api::Revision;
-use serde_json::{Map, Value};
+use serde::Serialize;
+use serde_json::Value;
+use serde_json::value::RawValue;
+use std::collections::BTreeMap;
 use std::io::Write as _;
 
 /// The JSON of an object without `metadata.resourceVersion`, and the position where this member
@@ -32,10 +35,36 @@ pub fn encode(object: &Value) -> Result<Encoded, NoMetadata> {
         .get("metadata")
         .and_then(Value::as_object)
         .ok_or(NoMetadata)?;
-    let mut json = Vec::with_capacity(1024);
+    let [object, metadata] = [object, metadata].map(|it| it.iter().map(|(name, it)| (&**name, it)));
+    lay_out(object, metadata, 1024)
+}
+
+/// The members of a JSON object, each as its text. A writer can replace one without decoding the rest.
+pub type Members<'a> = BTreeMap<&'a str, &'a RawValue>;
+
+/// As [`encode`]. `metadata` takes the place of the object's member of that name.
+///
+/// # Errors
+/// [`NoMetadata`] when `metadata` is empty.
+pub fn encode_members(object: &Members<'_>, metadata: &Members<'_>) -> Result<Encoded, NoMetadata> {
+    let [object, metadata] = [object, metadata].map(|it| it.iter().map(|(name, it)| (*name, *it)));
+    let all = object
+        .clone()
+        .filter(|(name, _)| *name != "metadata")
+        .chain(metadata.clone());
+    let bytes: usize = all.map(|(name, it)| name.len() + it.get().len() + 4).sum();
+    lay_out(object, metadata, bytes + 16)
+}
+
+fn lay_out<'a, V: Serialize + ?Sized + 'a>(
+    object: impl Iterator<Item = (&'a str, &'a V)> + Clone,
+    metadata: impl Iterator<Item = (&'a str, &'a V)>,
+    capacity: usize,
+) -> Result<Encoded, NoMetadata> {
+    let mut json = Vec::with_capacity(capacity);
     json.push(b'{');
     for name in ["apiVersion", "kind"] {
-        if let Some(value) = object.get(name) {
+        if let Some((_, value)) = object.clone().find(|(found, _)| *found == name) {
             member(&mut json, name, value);
             json.push(b',');
         }
@@ -62,12 +91,13 @@ pub fn encode(object: &Value) -> Result<Encoded, NoMetadata> {
     })
 }
 
-fn members(json: &mut Vec<u8>, map: &Map<String, Value>, except: &[&str]) {
+fn members<'a, V: Serialize + ?Sized + 'a>(
+    json: &mut Vec<u8>,
+    all: impl Iterator<Item = (&'a str, &'a V)>,
+    except: &[&str],
+) {
     let mut first = true;
-    for (name, value) in map
-        .iter()
-        .filter(|(name, _)| !except.contains(&name.as_str()))
-    {
+    for (name, value) in all.filter(|(name, _)| !except.contains(name)) {
         if !first {
             json.push(b',');
         }
@@ -76,7 +106,7 @@ fn members(json: &mut Vec<u8>, map: &Map<String, Value>, except: &[&str]) {
     }
 }
 
-fn member(json: &mut Vec<u8>, name: &str, value: &Value) {
+fn member(json: &mut Vec<u8>, name: &str, value: &(impl Serialize + ?Sized)) {
     serde_json::to_writer(&mut *json, name).expect("a string always encodes");
     json.push(b':');
     serde_json::to_writer(&mut *json, value).expect("a JSON value always encodes");
@@ -93,6 +123,17 @@ pub(crate) fn with_revision(json: &[u8], splice: u32, revision: Revision) -> Opt
     write!(whole, "\"resourceVersion\":\"{revision}\",").expect("memory takes what is written");
     whole.extend_from_slice(&json[splice..]);
     Some(whole.into())
+}
+
+/// Whether `stored` is what [`with_revision`] makes of the object.
+pub(crate) fn is_stored(object: &Encoded, revision: Revision, stored: &[u8]) -> bool {
+    let Some((head, tail)) = object.json.split_at_checked(object.splice as usize) else {
+        return false;
+    };
+    let between = stored
+        .strip_suffix(tail)
+        .and_then(|it| it.strip_prefix(head));
+    between.is_some_and(|it| it == format!("\"resourceVersion\":\"{revision}\",").as_bytes())
 }
 
 /// The object without the revision that `apply` inserted, so that it can be written at another

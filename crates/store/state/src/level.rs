@@ -19,7 +19,7 @@ use crate::records::{self, Member, Record as _, Wish};
 use crate::{Precondition, View};
 
 /// This program's level.
-pub const LEVEL: u32 = 6;
+pub const LEVEL: u32 = 7;
 
 /// The level from which on a transaction may have
 /// [`TRANSACTION_WRITES`](crate::limits::TRANSACTION_WRITES).
@@ -40,6 +40,10 @@ pub const BACKUPS: u32 = 5;
 /// The level from which on the store has the kinds of API Priority and Fairness, the owners of host
 /// names, encryption between nodes, and more than one generation of certificate authorities.
 pub const TENANTS: u32 = 6;
+
+/// The level from which on commands and versions are compressed, and the history names the version
+/// that each change replaces.
+pub const COMPRESSION: u32 = 7;
 
 /// A program is too old for a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -70,6 +74,19 @@ pub fn of(view: &View) -> u32 {
         )
     });
     lowest.0
+}
+
+/// Whether the cluster has the level [`COMPRESSION`]. A view without members says no: it may be that of a
+/// new server, which has not applied the records of older ones yet.
+#[must_use]
+pub fn compresses(view: &View) -> bool {
+    struct Compresses(bool);
+    let known = view.derived(&[Member::RESOURCE], |view, _| {
+        let members = records::members(view);
+        let has_members = members.iter().any(|(_, it)| it.wish != Wish::Removed);
+        Compresses(has_members && of(view) >= COMPRESSION)
+    });
+    known.0
 }
 
 /// Whether a program of this level can use a state.
@@ -155,6 +172,20 @@ mod tests {
             let outcome = futures::executor::block_on(solo.propose(many.clone())).unwrap();
             assert_eq!(outcome.committed().is_ok(), is_taken, "level {lowest}");
         }
+    }
+
+    #[test]
+    fn nothing_is_compressed_until_all_members_are_known_to_read_it() {
+        let compresses = |levels: &[(u64, Wish, u32)]| compresses(&cluster(levels));
+        assert!(!compresses(&[]));
+        assert!(!compresses(&[
+            (1, Wish::Voter, LEVEL),
+            (2, Wish::Learner, TENANTS)
+        ]));
+        assert!(compresses(&[
+            (1, Wish::Voter, LEVEL),
+            (2, Wish::Removed, TENANTS)
+        ]));
     }
 
     #[test]

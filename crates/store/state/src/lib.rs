@@ -25,11 +25,13 @@
 pub mod apply;
 pub mod change;
 pub mod command;
+mod compression;
 mod derived;
 pub mod digest;
 pub mod encoding;
 pub mod epoch;
 pub mod feed;
+mod index;
 pub mod invariant;
 pub mod journal;
 pub mod key;

@@ -71,3 +71,11 @@ pub const JOURNAL_SEGMENT_CHARGE_BYTES: u64 = 8 << 10;
 
 /// What a value of the journal counts beside its length: its key, its seal and the engine's part.
 pub const JOURNAL_VALUE_CHARGE_BYTES: u64 = 96;
+
+/// Sizes of the objects that are compressed. Smaller ones gain nothing, and larger ones would hold up
+/// other writes.
+pub(crate) const COMPRESSED_BYTES: std::ops::RangeInclusive<usize> = 256..=64 << 10;
+
+/// The most that data shrinks. The limits of log and memtables count stored bytes, and must still
+/// bound the work of a start.
+pub(crate) const COMPRESSION_RATIO: usize = 16;

@@ -5,7 +5,9 @@ use bytes::Bytes;
 use pontoon_api::{Revision, decode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde_json::value::RawValue;
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// One version of an object. `json` is the whole object as clients see it, and is encoded once.
@@ -90,6 +92,28 @@ impl Object {
         })
     }
 
+    /// As [`Object::decode`], with null for the managed fields. They are half of most objects, and
+    /// the dearer half to decode.
+    ///
+    /// # Errors
+    /// [`DecodeError`] when the JSON does not fit the type.
+    pub fn content<T: DeserializeOwned>(&self) -> Result<T, DecodeError> {
+        let Some(managed) = managed_fields(&self.json) else {
+            return self.decode();
+        };
+        let json = [
+            &self.json[..managed.start],
+            b"null",
+            &self.json[managed.end..],
+        ]
+        .concat();
+        decode::stored(&json).map_err(|source| DecodeError {
+            key: self.key.clone(),
+            shape: std::any::type_name::<T>(),
+            source,
+        })
+    }
+
     /// Decodes the object as a JSON value. Cost: parses the JSON.
     ///
     /// # Errors
@@ -109,6 +133,27 @@ impl Object {
     pub fn weight(&self) -> usize {
         self.json.len() + 512
     }
+}
+
+/// Where the value of `metadata.managedFields` is.
+fn managed_fields(json: &[u8]) -> Option<Range<usize>> {
+    #[derive(Deserialize)]
+    struct Whole<'a> {
+        #[serde(borrow)]
+        metadata: Managed<'a>,
+    }
+    #[derive(Deserialize)]
+    struct Managed<'a> {
+        #[serde(borrow, rename = "managedFields")]
+        entries: &'a RawValue,
+    }
+    let entries = serde_json::from_slice::<Whole<'_>>(json)
+        .ok()?
+        .metadata
+        .entries
+        .get();
+    let start = entries.as_ptr().addr() - json.as_ptr().addr();
+    Some(start..start + entries.len())
 }
 
 #[derive(Deserialize)]

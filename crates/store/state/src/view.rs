@@ -7,13 +7,14 @@
 use crate::change::Change;
 use crate::derived::Derived;
 use crate::digest::Digest;
+use crate::index::{Index, Text};
 use crate::key::Key;
 use crate::limits::REQUESTS;
-use crate::object::{DecodeError, Object};
+use crate::object::{DecodeError, Meta, Object};
 use crate::requests::{Done, Kept, RequestId, Requests};
 use crate::summary::{Summaries, Summary};
+use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
-use imbl::{OrdMap, OrdSet};
 use pontoon_api::Revision;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -27,24 +28,13 @@ pub struct View {
     /// The keys are those of [`Key::encode`]. So each step of a search compares bytes once, and
     /// little is copied when others hold the tree.
     pub(crate) objects: OrdMap<Arc<[u8]>, Arc<Object>>,
-    pub(crate) owned: OrdSet<(Arc<str>, Key)>,
-    pub(crate) placed: OrdSet<(Arc<str>, Key)>,
-    pub(crate) labelled: OrdSet<Labelled>,
+    pub(crate) owned: Index,
+    pub(crate) placed: Index,
+    pub(crate) labelled: Index,
     pub(crate) counts: OrdMap<(Arc<str>, Arc<str>), usize>,
     pub(crate) requests: Requests,
     pub(crate) derived: Derived,
     pub(crate) summaries: Summaries,
-}
-
-/// One label of one object. The order puts all objects of a resource with the same label next to
-/// each other.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Labelled {
-    resource: Arc<str>,
-    label: Arc<str>,
-    value: Arc<str>,
-    namespace: Arc<str>,
-    name: Arc<str>,
 }
 
 fn empty() -> Arc<str> {
@@ -100,7 +90,14 @@ impl View {
     /// The object under `key`.
     #[must_use]
     pub fn get(&self, key: &Key) -> Option<&Arc<Object>> {
-        self.objects.get(key.encode().as_slice())
+        self.find(&key.resource, &key.namespace, &key.name)
+    }
+
+    /// As [`View::get`], without making a key.
+    #[must_use]
+    pub fn find(&self, resource: &str, namespace: &str, name: &str) -> Option<&Arc<Object>> {
+        let key = [resource, namespace, name].map(str::as_bytes).join(&0);
+        self.objects.get(key.as_slice())
     }
 
     /// Objects of a resource, in one namespace or in all, in the order of their keys.
@@ -119,11 +116,7 @@ impl View {
         namespace: Option<&str>,
         after: Option<&Key>,
     ) -> impl Iterator<Item = &'a Arc<Object>> + use<'a> {
-        let mut within = [resource.as_bytes(), &[0]].concat();
-        if let Some(namespace) = namespace {
-            within.extend_from_slice(namespace.as_bytes());
-            within.push(0);
-        }
+        let within = prefix(resource, namespace);
         let after = after.map(Key::encode).filter(|after| *after > within);
         let from = after
             .as_deref()
@@ -181,32 +174,19 @@ impl View {
 
     /// Objects whose ownerReferences name this uid, of every resource.
     pub fn owned_by<'a>(&'a self, uid: &str) -> impl Iterator<Item = &'a Arc<Object>> + use<'a> {
-        self.in_index(&self.owned, uid)
+        self.objects_of(self.owned.keys(uid.as_bytes(), &[]))
     }
 
     /// Pods bound to this node.
     pub fn on_node<'a>(&'a self, node: &str) -> impl Iterator<Item = &'a Arc<Object>> + use<'a> {
-        self.in_index(&self.placed, node)
+        self.objects_of(self.placed.keys(node.as_bytes(), &[]))
     }
 
-    fn in_index<'a>(
+    fn objects_of<'a, I: Iterator<Item = &'a Text>>(
         &'a self,
-        index: &'a OrdSet<(Arc<str>, Key)>,
-        entry: &str,
-    ) -> impl Iterator<Item = &'a Arc<Object>> + use<'a> {
-        let entry: Arc<str> = entry.into();
-        let start = (
-            entry.clone(),
-            Key {
-                resource: empty(),
-                namespace: empty(),
-                name: empty(),
-            },
-        );
-        index
-            .range(start..)
-            .take_while(move |(found, _)| *found == entry)
-            .filter_map(|(_, key)| self.get(key))
+        keys: I,
+    ) -> impl Iterator<Item = &'a Arc<Object>> + use<'a, I> {
+        keys.filter_map(|key| self.objects.get(key))
     }
 
     /// Objects of a resource that carry a label with this value, in one namespace or in all.
@@ -217,32 +197,8 @@ impl View {
         label: &str,
         value: &str,
     ) -> impl Iterator<Item = &'a Arc<Object>> + use<'a> {
-        let namespace: Option<Arc<str>> = namespace.map(Into::into);
-        let start = Labelled {
-            resource: resource.into(),
-            label: label.into(),
-            value: value.into(),
-            namespace: namespace.clone().unwrap_or_else(empty),
-            name: empty(),
-        };
-        let same = start.clone();
-        self.labelled
-            .range(start..)
-            .take_while(move |found| {
-                found.resource == same.resource
-                    && found.label == same.label
-                    && found.value == same.value
-                    && namespace
-                        .as_ref()
-                        .is_none_or(|namespace| found.namespace == *namespace)
-            })
-            .filter_map(|found| {
-                self.get(&Key {
-                    resource: found.resource.clone(),
-                    namespace: found.namespace.clone(),
-                    name: found.name.clone(),
-                })
-            })
+        let (term, within) = (label_term(label, value), prefix(resource, namespace));
+        self.objects_of(self.labelled.keys(&term, &within))
     }
 
     /// Every object after the key `after`, in the order of keys. With it, a walk over all objects
@@ -333,13 +289,15 @@ impl View {
 
     /// Stores a version, and returns the one that it replaced.
     pub(crate) fn insert(&mut self, object: Arc<Object>) -> Option<Arc<Object>> {
-        let key = object.key.encode().into();
-        let before = self.objects.insert(key, object.clone());
+        let key = object.key.encode();
+        let known = self.objects.get_key_value(key.as_slice());
+        let key: Text = known.map_or_else(|| key.into(), |(key, _)| key.clone());
+        let before = self.objects.insert(key.clone(), object.clone());
         if before.is_none() {
             let count = (object.key.resource.clone(), object.key.namespace.clone());
             *self.counts.entry(count).or_insert(0) += 1;
         }
-        self.index(before.as_deref(), Some(&object));
+        self.index(&key, before.as_deref(), Some(&object));
         if let Some(before) = &before {
             self.digest.subtract(before);
         }
@@ -350,8 +308,8 @@ impl View {
 
     /// Removes an object, and returns it.
     pub(crate) fn remove(&mut self, key: &Key) -> Option<Arc<Object>> {
-        let object = self.objects.remove(key.encode().as_slice())?;
-        self.index(Some(&object), None);
+        let (encoded, object) = self.objects.remove_with_key(key.encode().as_slice())?;
+        self.index(&encoded, Some(&object), None);
         self.digest.subtract(&object);
         self.derived.touch(&key.resource);
         let count = (key.resource.clone(), key.namespace.clone());
@@ -365,48 +323,47 @@ impl View {
     }
 
     /// Brings the indexes from one version of an object to the next. Most writes change none.
-    fn index(&mut self, before: Option<&Object>, after: Option<&Object>) {
+    fn index(&mut self, key: &Text, before: Option<&Object>, after: Option<&Object>) {
         let both = before.zip(after).map(|(old, new)| (&old.meta, &new.meta));
+        let replace = |index: &mut Index, terms: fn(&Meta) -> Vec<Vec<u8>>| {
+            let [before, after] =
+                [before, after].map(|it| it.into_iter().flat_map(|it| terms(&it.meta)));
+            before.for_each(|term| index.remove(&term, key));
+            after.for_each(|term| index.insert(&term, key));
+        };
         if both.is_none_or(|(old, new)| old.owners != new.owners) {
-            replace(&mut self.owned, before, after, owners_of);
+            replace(&mut self.owned, |meta| {
+                meta.owners
+                    .iter()
+                    .map(|it| it.uid.as_bytes().into())
+                    .collect()
+            });
         }
         if both.is_none_or(|(old, new)| old.node != new.node) {
-            replace(&mut self.placed, before, after, node_of);
+            replace(&mut self.placed, |meta| {
+                meta.node.iter().map(|it| it.as_bytes().into()).collect()
+            });
         }
         if both.is_none_or(|(old, new)| old.labels != new.labels) {
-            replace(&mut self.labelled, before, after, labels_of);
+            replace(&mut self.labelled, |meta| {
+                meta.labels
+                    .iter()
+                    .map(|(label, value)| label_term(label, value))
+                    .collect()
+            });
         }
     }
 }
 
-fn replace<'a, T: Ord + Clone, I: Iterator<Item = T>>(
-    index: &mut OrdSet<T>,
-    before: Option<&'a Object>,
-    after: Option<&'a Object>,
-    entries: fn(&'a Object) -> I,
-) {
-    for entry in before.into_iter().flat_map(entries) {
-        index.remove(&entry);
+/// How the keys of a resource begin, in one namespace or in all.
+fn prefix(resource: &str, namespace: Option<&str>) -> Vec<u8> {
+    match namespace {
+        Some(namespace) => [resource.as_bytes(), namespace.as_bytes(), &[]].join(&0),
+        None => [resource.as_bytes(), &[]].join(&0),
     }
-    index.extend(after.into_iter().flat_map(entries));
 }
 
-fn owners_of(object: &Object) -> impl Iterator<Item = (Arc<str>, Key)> + '_ {
-    let owners = object.meta.owners.iter();
-    owners.map(|owner| (owner.uid.clone(), object.key.clone()))
-}
-
-fn node_of(object: &Object) -> impl Iterator<Item = (Arc<str>, Key)> + '_ {
-    let node = object.meta.node.iter();
-    node.map(|node| (node.clone(), object.key.clone()))
-}
-
-fn labels_of(object: &Object) -> impl Iterator<Item = Labelled> + '_ {
-    object.meta.labels.iter().map(|(label, value)| Labelled {
-        resource: object.key.resource.clone(),
-        label: label.clone(),
-        value: value.clone(),
-        namespace: object.key.namespace.clone(),
-        name: object.key.name.clone(),
-    })
+/// The separator occurs in no UTF-8.
+fn label_term(label: &str, value: &str) -> Vec<u8> {
+    [label.as_bytes(), value.as_bytes()].join(&0xff)
 }

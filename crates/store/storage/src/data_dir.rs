@@ -3,6 +3,7 @@
 use crate::bad_block::read_again;
 use crate::damage;
 use crate::error::{OpenError, StorageError};
+use parking_lot::Mutex;
 use pontoon_files::{Durability, PUBLIC};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -10,8 +11,9 @@ use std::io::{Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
 /// The format that this program writes, and the newest it reads. Raised when an older program could
-/// no longer read what this one writes.
-pub const FORMAT: u32 = 3;
+/// no longer read what this one writes. Format 4 has compressed values. A directory has format 3 until
+/// [`FormatFile::raise`], so that a server can go back while its cluster has older ones.
+pub const FORMAT: u32 = 4;
 
 /// The oldest format that this program reads. No release wrote format 1, in which the log was a
 /// RocksDB, or 2, in which nothing was sealed.
@@ -44,7 +46,33 @@ struct Format {
 #[derive(Debug)]
 pub struct DataDir {
     root: PathBuf,
+    identity: Identity,
+    format: u32,
     _lock: Lock,
+}
+
+/// The file that names the format of an open directory.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct FormatFile {
+    root: PathBuf,
+    identity: Identity,
+    format: Mutex<u32>,
+}
+
+impl FormatFile {
+    /// Gives the directory the newest format, durably, unless it has it.
+    ///
+    /// # Errors
+    /// [`StorageError`].
+    pub fn raise(&self) -> Result<(), StorageError> {
+        let mut format = self.format.lock();
+        if *format < FORMAT {
+            write_format(&self.root, &self.identity, FORMAT)?;
+            *format = FORMAT;
+        }
+        Ok(())
+    }
 }
 
 /// The lock of a directory. Given back in so many words: a child that another thread is just
@@ -75,8 +103,11 @@ impl DataDir {
                 reason,
             });
         }
-        match read_format(root)? {
-            None => write_format(root, identity)?,
+        let format = match read_format(root)? {
+            None if root.join("raft").exists() || root.join("log").exists() => {
+                return Err(unknown(root, "it has a log but no format file"));
+            }
+            None => write_format(root, identity, OLDEST_FORMAT).map(|()| OLDEST_FORMAT)?,
             Some(format) => {
                 let found = format
                     .identity
@@ -89,12 +120,25 @@ impl DataDir {
                         wanted,
                     });
                 }
+                format.format
             }
-        }
+        };
         Ok(Self {
             root: root.into(),
+            identity: identity.clone(),
+            format,
             _lock: lock,
         })
+    }
+
+    /// Its format file.
+    #[must_use]
+    pub fn format(&self) -> FormatFile {
+        FormatFile {
+            root: self.root.clone(),
+            identity: self.identity.clone(),
+            format: Mutex::new(self.format),
+        }
     }
 
     /// Whose directory `root` is, without opening it; `None` when it is none yet.
@@ -195,17 +239,13 @@ fn read_format(root: &Path) -> Result<Option<Format>, OpenError> {
     Ok(Some(format))
 }
 
-fn write_format(root: &Path, identity: &Identity) -> Result<(), OpenError> {
-    if root.join("raft").exists() || root.join("log").exists() {
-        return Err(unknown(root, "it has a log but no format file"));
-    }
+fn write_format(root: &Path, identity: &Identity, format: u32) -> Result<(), StorageError> {
     let format = Format {
-        format: FORMAT,
+        format,
         identity: Some(identity.clone()),
     };
     let text = serde_json::to_vec(&format).expect("a struct of text and numbers always encodes");
-    replace_file(&root.join("format"), &text)?;
-    Ok(())
+    replace_file(&root.join("format"), &text)
 }
 
 /// Writes a small file so that a crash leaves the old or the new content.
@@ -231,6 +271,18 @@ mod tests {
             cluster: "c1".into(),
             node,
         }
+    }
+
+    #[test]
+    fn a_directory_has_the_oldest_format_until_it_is_raised() {
+        let root = tempfile::tempdir().unwrap();
+        let format = || read_format(root.path()).unwrap().unwrap().format;
+        let data = DataDir::open(root.path(), &identity(1)).unwrap();
+        assert_eq!(format(), OLDEST_FORMAT);
+        data.format().raise().unwrap();
+        drop(data);
+        DataDir::open(root.path(), &identity(1)).unwrap();
+        assert_eq!(format(), FORMAT);
     }
 
     #[test]

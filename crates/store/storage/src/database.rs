@@ -4,7 +4,7 @@ mod wal;
 
 use crate::damage;
 use crate::error::StorageError;
-use crate::limits::{STATE_CACHE_BYTES, STATE_WRITE_BUFFER_BYTES};
+use crate::limits::{STATE_CACHE_BYTES, STATE_FRESH_TABLES, STATE_WRITE_BUFFER_BYTES};
 use pontoon_state::Family;
 use rocksdb::{
     BlockBasedOptions, Cache, ColumnFamilyDescriptor, DB, DBCompressionType, DBRecoveryMode,
@@ -73,6 +73,9 @@ pub(crate) fn open_state(path: &Path) -> Result<DB, StorageError> {
         options.set_block_based_table_factory(&blocks);
         options.set_compression_type(compression(family));
         options.set_write_buffer_size(STATE_WRITE_BUFFER_BYTES / 2);
+        options.set_level_zero_file_num_compaction_trigger(STATE_FRESH_TABLES);
+        options.set_level_zero_slowdown_writes_trigger(4 * STATE_FRESH_TABLES);
+        options.set_level_zero_stop_writes_trigger(6 * STATE_FRESH_TABLES);
         ColumnFamilyDescriptor::new(family.name(), options)
     });
     DB::open_cf_descriptors(&options, path, families).map_err(|error| {

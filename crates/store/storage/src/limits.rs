@@ -49,6 +49,10 @@ pub const SLOW_WINDOW: Duration = Duration::from_secs(10);
 /// applied again from the Raft log: a second at most.
 pub const STATE_WRITE_BUFFER_BYTES: usize = 16 << 20;
 
+/// Flushed tables that are merged at once. Their keys are spread over all objects, so each merge
+/// rewrites the whole level below. Only reads of the past pay for more tables.
+pub(crate) const STATE_FRESH_TABLES: i32 = 12;
+
 /// RocksDB's block cache for the state, in bytes. The present is in memory as a view; only reads
 /// of the past come here.
 pub const STATE_CACHE_BYTES: usize = 8 << 20;

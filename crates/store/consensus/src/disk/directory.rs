@@ -7,6 +7,7 @@ use pontoon_identity::Vault;
 use pontoon_state::kv::{Batch, Pair};
 use pontoon_state::{Family, Kv, KvError};
 use pontoon_storage::checkpoint::{self, SnapshotFile};
+use pontoon_storage::data_dir::FormatFile;
 use pontoon_storage::log::Flushed;
 use pontoon_storage::{
     DataDir, Identity, Log, Manifest, OpenError, Position, Record, Resealed, Snapshot, Snapshots,
@@ -31,6 +32,7 @@ impl Disk {
         let state = StateDirectory {
             store: StateStore::open(&data, seal.clone())?,
             snapshots: Snapshots::open(&data)?,
+            format: data.format(),
             damage: damage.clone(),
         };
         let log = LogDirectory {
@@ -139,6 +141,7 @@ impl RaftLog for LogDirectory {
 struct StateDirectory {
     store: Arc<StateStore>,
     snapshots: Arc<Snapshots>,
+    format: FormatFile,
     damage: Damage,
 }
 
@@ -199,6 +202,10 @@ impl StateDisk for StateDirectory {
 
     fn check(&self) -> Result<(), StorageError> {
         self.damage.watch(self.store.check())
+    }
+
+    fn allow_compression(&self) -> Result<(), StorageError> {
+        self.format.raise()
     }
 
     fn close(&self) {

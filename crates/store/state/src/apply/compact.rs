@@ -1,5 +1,6 @@
 //! Applies a compaction: deletes what only old revisions need.
 
+use super::history::Step;
 use super::{Stage, load, meta_key};
 use crate::kv::{Batch, Family, Kv, KvError};
 use crate::limits::COMPACTION_ENTRIES;
@@ -21,9 +22,9 @@ impl<K: Kv> Stage<'_, K> {
                 COMPACTION_ENTRIES,
             )?;
             let mut reached = target;
-            for (position, object_key) in &entries {
+            for (position, step) in &entries {
                 let revision = load::history_revision(position)?;
-                self.forget(position.to_vec(), object_key, revision)?;
+                self.forget(position.to_vec(), &Step::decode(step), revision)?;
                 if more {
                     reached = revision;
                 }
@@ -39,12 +40,22 @@ impl<K: Kv> Stage<'_, K> {
     fn forget(
         &mut self,
         position: Vec<u8>,
-        object_key: &[u8],
+        step: &Step<'_>,
         revision: Revision,
     ) -> Result<(), KvError> {
         self.batch.delete(Family::History, position);
-        let this = load::version_key(object_key, revision);
-        let oldest = load::version_key(object_key, Revision(0));
+        let this = load::version_key(step.key, revision);
+        if let Some(effect) = &step.effect {
+            let replaced = effect.replaced.map(|it| load::version_key(step.key, it));
+            for version in replaced
+                .into_iter()
+                .chain(effect.is_removal.then_some(this))
+            {
+                self.batch.delete(Family::Versions, version);
+            }
+            return Ok(());
+        }
+        let oldest = load::version_key(step.key, Revision(0));
         let mut older = self
             .kv
             .scan(Family::Versions, &this, Some(&oldest), 2)?
@@ -74,9 +85,10 @@ pub(super) fn remove_remains<K: Kv>(kv: &K) -> Result<(), KvError> {
             return Ok(());
         }
         let mut batch = Batch::default();
-        for (position, object_key) in entries {
-            let this = load::version_key(&object_key, load::history_revision(&position)?);
-            let oldest = load::version_key(&object_key, Revision(0));
+        for (position, step) in entries {
+            let object_key = Step::decode(&step).key;
+            let this = load::version_key(object_key, load::history_revision(&position)?);
+            let oldest = load::version_key(object_key, Revision(0));
             for (version, json) in kv.scan(Family::Versions, &this, Some(&oldest), usize::MAX)? {
                 if version != this || json.is_empty() {
                     batch.delete(Family::Versions, version.to_vec());

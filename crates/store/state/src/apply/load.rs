@@ -1,7 +1,9 @@
 //! Reads the store: the current objects at the start, and the retained history.
 
+use super::history::Step;
 use super::meta_key;
 use crate::change::{Change, ChangeSet};
+use crate::compression;
 use crate::digest::Digest;
 use crate::journal::Journal;
 use crate::key::Key;
@@ -77,8 +79,12 @@ pub(super) fn read_revision<K: Kv>(kv: &K, key: &[u8]) -> Result<Revision, KvErr
     }
 }
 
-fn object(key: &[u8], revision: Revision, json: Bytes) -> Result<Arc<Object>, KvError> {
+fn object(key: &[u8], revision: Revision, mut json: Bytes) -> Result<Arc<Object>, KvError> {
     let key = Key::decode(key).ok_or_else(|| KvError::Corrupt(format!("object key {key:?}")))?;
+    if compression::is_compressed(&json) {
+        json = compression::decompress(&json)
+            .ok_or_else(|| KvError::Corrupt(format!("{key} cannot be decompressed")))?;
+    }
     let meta = Meta::read(&key.resource, &json)
         .map_err(|error| KvError::Corrupt(format!("{key}: {error}")))?;
     Ok(Arc::new(Object {
@@ -267,7 +273,8 @@ impl<K: Kv> History for Past<K> {
     ) -> Result<Vec<Arc<ChangeSet>>, PastError> {
         let (entries, _) = whole_revisions(self.kv.as_ref(), after, None, PAGE)?;
         let mut sets: Vec<ChangeSet> = Vec::new();
-        for (position, key) in entries {
+        for (position, step) in entries {
+            let key = Step::decode(&step).key;
             let revision = history_revision(&position)?;
             if sets.last().is_none_or(|set| set.revision != revision) {
                 if sets.len() == limit {
@@ -279,8 +286,8 @@ impl<K: Kv> History for Past<K> {
                     trace: "".into(),
                 });
             }
-            let before = self.version_at(&key, Revision(revision.0 - 1))?;
-            let after = self.version_at(&key, revision)?;
+            let before = self.version_at(key, Revision(revision.0 - 1))?;
+            let after = self.version_at(key, revision)?;
             if let Some(set) = sets
                 .last_mut()
                 .filter(|_| before.is_some() || after.is_some())

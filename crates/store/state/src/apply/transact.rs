@@ -1,9 +1,11 @@
 //! Applying a transaction.
 
+use super::history::Step;
 use super::{Stage, load};
 use crate::change::{Change, ChangeSet};
 use crate::command::{Precondition, Transaction, Write};
-use crate::encoding::{Encoded, with_revision};
+use crate::compression;
+use crate::encoding::{Encoded, is_stored, with_revision};
 use crate::journal::Note;
 use crate::key::Key;
 use crate::kv::{Family, Kv};
@@ -106,15 +108,18 @@ impl<K: Kv> Stage<'_, K> {
 
     fn record(&mut self, revision: Revision, index: usize, change: &Change) {
         let key = change.object().key.encode();
-        let json = change
-            .after
-            .as_ref()
-            .map(|object| object.json.clone())
-            .unwrap_or_default();
-        self.batch
-            .put(Family::Versions, load::version_key(&key, revision), json);
-        self.batch
-            .put(Family::History, load::history_key(revision, index), key);
+        let json = change.after.as_ref().map(|object| {
+            let suits = self.compresses && compression::suits(&object.key, &object.json);
+            let compressed = suits.then(|| compression::compress(&object.json));
+            compressed.flatten().unwrap_or_else(|| object.json.clone())
+        });
+        let version = load::version_key(&key, revision);
+        (self.batch).put(Family::Versions, version, json.unwrap_or_default());
+        let step = match self.compresses {
+            true => Step::encode(key, change),
+            false => key,
+        };
+        (self.batch).put(Family::History, load::history_key(revision, index), step);
     }
 }
 
@@ -249,17 +254,12 @@ fn plan_put(
     revision: Revision,
 ) -> Result<Planned, Refusal> {
     let malformed = |detail: String| Refusal::Malformed(format!("{key}: {detail}"));
-    let splice = |revision| {
-        with_revision(&encoded.json, encoded.splice, revision)
-            .ok_or_else(|| malformed("the revision's place is outside the object".into()))
-    };
     let present = view.get(key);
-    if let Some(present) = present
-        && splice(present.revision)? == present.json
-    {
+    if let Some(present) = present.filter(|it| is_stored(encoded, it.revision, &it.json)) {
         return Ok(Planned::Unchanged(Some(present.clone())));
     }
-    let json = splice(revision)?;
+    let json = with_revision(&encoded.json, encoded.splice, revision)
+        .ok_or_else(|| malformed("the revision's place is outside the object".into()))?;
     let meta = Meta::read(&key.resource, &json).map_err(|error| malformed(error.to_string()))?;
     let mut object = Object {
         key: key.clone(),
