@@ -149,8 +149,18 @@ fn no_replacement_begins_beside_a_dead_server_and_a_second_call_ends_when_it_is_
         let made = servers.pontoon(1, ["create", "namespace", "after-the-death"]);
         (made.code == 0).then_some(()).ok_or(made.stderr)
     });
-    // A member counts as silent after two seconds.
-    std::thread::sleep(std::time::Duration::from_millis(2_500));
+    eventually(
+        "the leader has not heard of it for over two seconds",
+        || {
+            let status = servers.status(1);
+            let members = status["members"].as_array().unwrap();
+            let heard = &members.iter().find(|it| it["id"] == 3).unwrap()["heardMilliseconds"];
+            let is_silent = heard
+                .as_u64()
+                .is_none_or(|milliseconds| milliseconds > 2_000);
+            is_silent.then_some(()).ok_or(status.to_string())
+        },
+    );
     let said = servers
         .pontoon(1, ["cluster", "replace-authorities", "--yes"])
         .failed();

@@ -14,6 +14,7 @@ pub mod node;
 pub mod pods;
 pub mod pull;
 pub mod reads;
+pub mod rollout;
 pub mod rules;
 pub mod runtimes;
 pub mod scale;
@@ -53,6 +54,8 @@ pub enum Figures {
     Workloads,
     Daemons,
     Scale,
+    Rollout,
+    Churn,
     Pods,
     Services,
     Link,
@@ -87,6 +90,8 @@ pub const ALL: &[(&str, Figures)] = &[
     ("workloads", Figures::Workloads),
     ("daemons", Figures::Daemons),
     ("scale", Figures::Scale),
+    ("rollout", Figures::Rollout),
+    ("churn", Figures::Churn),
     ("pods", Figures::Pods),
     ("services", Figures::Services),
     ("link", Figures::Link),

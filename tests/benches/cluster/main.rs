@@ -64,7 +64,9 @@ fn main() -> Result<()> {
         .context("no runtime")?;
     let mut report = Report::default();
     for (name, figures) in figures::ALL {
-        if !filters.is_empty() && !filters.iter().any(|filter| name.contains(filter.as_str())) {
+        let is_named = filters.iter().any(|filter| name.contains(filter.as_str()));
+        // It takes an hour.
+        if !is_named && (!filters.is_empty() || matches!(figures, Figures::Churn)) {
             continue;
         }
         println!(
@@ -105,6 +107,8 @@ fn run(
         Figures::Workloads => runtime.block_on(figures::workloads::measure(effort, report)),
         Figures::Daemons => runtime.block_on(figures::workloads::daemons(effort, report)),
         Figures::Scale => runtime.block_on(figures::scale::measure(effort, report)),
+        Figures::Rollout => runtime.block_on(figures::rollout::fail_over(effort, report)),
+        Figures::Churn => runtime.block_on(figures::rollout::churn(effort, report)),
         Figures::Pods => runtime.block_on(figures::pods::measure(effort, report)),
         Figures::Services => isolation::apart(async |network| {
             figures::services::measure(network, effort, report).await

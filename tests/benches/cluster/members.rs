@@ -14,15 +14,21 @@ const VOTING_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Debug)]
 pub struct Members {
     servers: Vec<Server>,
-    _directories: Vec<TempDir>,
+    directories: Vec<TempDir>,
 }
 
 impl Members {
     /// Founds a cluster, has the others join it, and waits until all of them vote.
     pub async fn start(count: usize) -> Result<Self> {
+        Self::start_with(count, &[]).await
+    }
+
+    /// The same with more arguments for the founder.
+    pub async fn start_with(count: usize, settings: &[&str]) -> Result<Self> {
         let directory = server::directory()?;
         let peers = ["--peer-listen", "127.0.0.1:0"];
-        let founder = Server::start_with(Mode::Server, &directory, &peers).await?;
+        let founder =
+            Server::start_with(Mode::Server, &directory, &[&peers, settings].concat()).await?;
         let url = founder.kubeconfig.server.clone();
         let client = founder.grpc()?;
         let (mut servers, mut directories) = (vec![founder], vec![directory]);
@@ -42,7 +48,7 @@ impl Members {
         all_vote(&client, count).await?;
         Ok(Self {
             servers,
-            _directories: directories,
+            directories,
         })
     }
 
@@ -68,6 +74,11 @@ impl Members {
     /// Ends a server without a word, as a crash does.
     pub fn kill(&mut self, nth: usize) -> Result<()> {
         self.servers[nth].kill()
+    }
+
+    /// Starts a killed server again.
+    pub async fn restart(&mut self, nth: usize) -> Result<()> {
+        self.servers[nth].restart(&self.directories[nth]).await
     }
 
     /// Ends all of them as Ctrl-C does.

@@ -90,6 +90,22 @@ impl Server {
 
     /// The same with more arguments.
     pub async fn start_with(mode: Mode, directory: &TempDir, more: &[&str]) -> Result<Self> {
+        Self::start_at(mode, directory, "127.0.0.1:0", more).await
+    }
+
+    /// Starts a killed server again, at its address.
+    pub async fn restart(&mut self, directory: &TempDir) -> Result<()> {
+        let address = self.kubeconfig.server.replace("https://", "");
+        *self = Self::start_at(Mode::Server, directory, &address, &[]).await?;
+        Ok(())
+    }
+
+    async fn start_at(
+        mode: Mode,
+        directory: &TempDir,
+        address: &str,
+        more: &[&str],
+    ) -> Result<Self> {
         let data = directory.path().join("data");
         let log_path = directory.path().join("log");
         let log = fs::File::create(&log_path)?;
@@ -104,7 +120,7 @@ impl Server {
             })
             .arg("--data-dir")
             .arg(&data)
-            .args(["--listen", "127.0.0.1:0"])
+            .args(["--listen", address])
             .args(more)
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)

@@ -14,6 +14,7 @@ mod check;
 mod issuer;
 mod request;
 mod rotation;
+mod verified;
 
 use crate::authenticate::Identity;
 use crate::error::VerbError;
@@ -39,6 +40,7 @@ pub(crate) struct Accounts {
     issuer: String,
     /// The keys with the revision of their record.
     keys: Mutex<Option<(Revision, Arc<TokenKeys>)>>,
+    verified: verified::Verified,
 }
 
 /// Who showed a token.
@@ -68,6 +70,7 @@ impl Accounts {
             // Pods reach the API under this name, so that a verifier in a pod finds the keys there.
             issuer: format!("https://kubernetes.default.svc.{cluster_domain}"),
             keys: Mutex::new(None),
+            verified: verified::Verified::default(),
         }
     }
 
@@ -151,7 +154,7 @@ impl Accounts {
         let Some(keys) = self.known(view)? else {
             return Ok(Err(Fault::Missing(BadToken::UnknownKey.to_string())));
         };
-        let claims = match keys.verify(token) {
+        let claims = match self.verified.claims(&keys, token) {
             Ok(claims) => claims,
             // Another server may have just made the key.
             Err(bad @ BadToken::UnknownKey) => return Ok(Err(Fault::Missing(bad.to_string()))),

@@ -471,13 +471,13 @@ pub const BACKLOG_BYTES: u32 = 512 << 10;
 
 /// Sessions that write statuses and events at once. They share a sync, and a client's request waits
 /// behind no more of them.
-pub const WRITING_SESSIONS: usize = 32;
+pub const WRITING_SESSIONS: usize = 64;
 
 /// Events of a node written in one transaction.
 pub const EVENTS_PER_TRANSACTION: usize = 32;
 
 /// Pod reports written in one transaction.
-pub const REPORTS_PER_TRANSACTION: usize = 128;
+pub const REPORTS_PER_TRANSACTION: usize = 64;
 
 /// Objects a collection's deletion works on at once.
 pub const DELETE_CONCURRENCY: usize = 16;
@@ -591,3 +591,10 @@ pub const EXTENSION_DISCOVERY_BYTES: usize = 8 << 20;
 
 /// The entries of a topic go to an agent in messages of about this size, well below gRPC's limit.
 pub const FACTS_BYTES: usize = 512 * 1024;
+
+/// Tokens of service accounts whose signatures need no second check. Each takes about 700 bytes.
+pub(crate) const VERIFIED_TOKENS: std::num::NonZeroUsize =
+    std::num::NonZeroUsize::new(8_192).expect("not zero");
+
+/// Sessions that a round wakes before other tasks get a turn: about two milliseconds of work.
+pub(crate) const SESSIONS_WOKEN: usize = 32;

@@ -60,7 +60,7 @@ use pontoon_api::recorder::{Budget, Recorder};
 use pontoon_objects::{Origin, Request};
 use pontoon_wire::node::v1 as wire;
 use std::collections::HashMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tokio::sync::{Semaphore, mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -90,6 +90,8 @@ struct Inner {
     recorder: Mutex<Recorder>,
     event_budget: Mutex<Budget>,
     writing_sessions: Semaphore,
+    /// Its task starts with the first report.
+    shared_reports: OnceLock<mpsc::Sender<reports::Shared>>,
     others: Arc<dyn Others>,
     /// Whether the leader has not been reached for too long.
     cut_off: watch::Sender<bool>,
@@ -136,6 +138,7 @@ impl NodeService {
             recorder: Mutex::default(),
             event_budget: Mutex::default(),
             writing_sessions: Semaphore::new(crate::limits::WRITING_SESSIONS),
+            shared_reports: OnceLock::new(),
             others,
             cut_off: watch::Sender::new(false),
             sessions: Mutex::default(),

@@ -31,6 +31,11 @@ pub trait Controller: Send + Sync + 'static {
     /// back-off.
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError>;
 
+    /// What the loop adds to [`Context::successes`], for a key that need not start slowly.
+    fn head_start(&self, _view: &View, _key: &Key) -> u32 {
+        0
+    }
+
     /// What to do when admission has refused the plan for `key`, such as a condition that says so.
     /// The key is planned again with back-off. The message may hold a generated name, so it can
     /// differ each time.

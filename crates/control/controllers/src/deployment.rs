@@ -67,7 +67,7 @@ impl Controller for DeploymentController {
         let Some(object) = view.get(key) else {
             return Ok(Plan::default());
         };
-        let deployment: Deployment = object.decode()?;
+        let deployment: Deployment = object.content()?;
         let Some(spec) = deployment.spec.clone() else {
             return Ok(Plan::default());
         };
@@ -90,7 +90,7 @@ impl Controller for DeploymentController {
         for set in &claimed.owned {
             sets.push(Set {
                 object: set.clone(),
-                set: set.decode()?,
+                set: set.content()?,
             });
         }
         let rollout = Rollout::new(view, &owner, &deployment, spec, sets, context);

@@ -127,3 +127,7 @@ pub const FLAP_WINDOW: Duration = Duration::from_secs(60);
 /// Spare pods of a set for each replica. A spare's node may fail too, but pods that tolerate the
 /// suspected node must not multiply on it.
 pub const SPARES_PER_REPLICA: usize = 2;
+
+/// Steps of the slow start that a ReplicaSet skips when nothing can refuse a part of its pods. Its first
+/// plan then makes up to 64, and the endpoints of its service are written once.
+pub(crate) const HEAD_START: u32 = 6;

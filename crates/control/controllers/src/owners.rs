@@ -40,7 +40,13 @@ impl Controller for GarbageCollector {
             view.owned_by(&gone.meta.uid)
                 .for_each(|dependent| wake(dependent.key.clone()));
         }
-        if let Some(object) = change.after.as_ref().filter(|object| concerns(object)) {
+        // What an owner or a dependent waits for is all in the metadata.
+        if let (Some(before), Some(after)) = (&change.before, &change.after)
+            && standing(before) == standing(after)
+        {
+            return;
+        }
+        if let Some(object) = change.after.as_ref().filter(|it| concerns(view, it)) {
             wake(object.key.clone());
         }
         // An owner that waits for its dependents looks again when one of them changes, goes, or is
@@ -59,7 +65,7 @@ impl Controller for GarbageCollector {
 
     fn keys(&self, view: &View) -> Vec<Key> {
         view.iter()
-            .filter(|object| concerns(object))
+            .filter(|object| concerns(view, object))
             .map(|object| object.key.clone())
             .collect()
     }
@@ -80,8 +86,19 @@ impl Controller for GarbageCollector {
     }
 }
 
-fn concerns(object: &Object) -> bool {
-    !object.meta.owners.is_empty() || is_waiting(object)
+fn concerns(view: &View, object: &Object) -> bool {
+    let mut owners = object.meta.owners.iter();
+    is_waiting(object) || owners.any(|owner| is_gone(view, object, owner))
+}
+
+fn standing(object: &Object) -> impl PartialEq {
+    let meta = &object.meta;
+    (&meta.uid, &meta.owners, &meta.finalizers, meta.deleting)
+}
+
+fn is_gone(view: &View, dependent: &Object, owner: &Owner) -> bool {
+    let key = owner_key(view, dependent, owner);
+    key.is_some_and(|key| view.get(&key).is_none_or(|it| it.meta.uid != owner.uid))
 }
 
 fn is_waiting(object: &Object) -> bool {
@@ -244,22 +261,13 @@ fn without_owners(object: &Arc<Object>, drops: impl Fn(&str) -> bool) -> Result<
 /// Deletes a dependent whose owners are all gone; drops the references to gone ones if some are
 /// left.
 fn judge(plan: &mut Plan, view: &View, object: &Arc<Object>) -> Result<(), PlanError> {
-    let mut gone = Vec::new();
-    let mut left = 0;
-    for owner in &object.meta.owners {
-        let Some(key) = owner_key(view, object, owner) else {
-            left += 1;
-            continue;
-        };
-        match view.get(&key) {
-            Some(found) if found.meta.uid == owner.uid => left += 1,
-            _ => gone.push(&*owner.uid),
-        }
-    }
+    let owners = object.meta.owners.iter();
+    let gone = owners.filter(|owner| is_gone(view, object, owner));
+    let gone: Vec<&str> = gone.map(|owner| &*owner.uid).collect();
     if gone.is_empty() {
         return Ok(());
     }
-    if left == 0 {
+    if gone.len() == object.meta.owners.len() {
         plan.writes.push(Intent::Delete {
             base: object.clone(),
             options: Options {

@@ -104,7 +104,7 @@ fn is_left(view: &View, pod: &Object) -> bool {
     let Some(node) = &pod.meta.node else {
         return false;
     };
-    match view.get(&Key::new(NODES, "", node)) {
+    match view.find(NODES, "", node) {
         None => true,
         Some(node) => pod.meta.deleting && mentions(node, OUT_OF_SERVICE),
     }

@@ -1,7 +1,7 @@
 //! ReplicaSets and ReplicationControllers: as many active pods as asked for.
 //!
 //! Follows Kubernetes' ReplicaSet controller: adoption and release by selector, creation that
-//! starts slowly (1, 2, 4, ... as plans succeed), and deletion of the pods that are missed least
+//! doubles as plans succeed, and deletion of the pods that are missed least
 //! first. A template whose pods would not be admitted makes none: the condition ReplicaFailure says
 //! why.
 
@@ -10,7 +10,7 @@ mod spares;
 use crate::controller::{
     Context, Controller, EventNote, EventType, Intent, Plan, PlanError, Requeue,
 };
-use crate::limits::{ADMISSION_RETRY, BURST_REPLICAS};
+use crate::limits::{ADMISSION_RETRY, BURST_REPLICAS, HEAD_START};
 use crate::node_health::suspicion;
 use crate::ownership::{OwnerKind, claim, selector};
 use crate::pod::{self, Availability, Summarized};
@@ -20,6 +20,7 @@ use k8s_openapi::api::apps::v1::{ReplicaSet, ReplicaSetCondition, ReplicaSetStat
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::{Part, admission};
+use pontoon_objects::quota::QUOTAS;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
@@ -42,6 +43,10 @@ const LEGACY: OwnerKind = OwnerKind {
 };
 const RUNTIME_CLASSES: &str = "runtimeclasses.node.k8s.io";
 const SERVICE_ACCOUNTS: &str = "serviceaccounts";
+const WEBHOOKS: [&str; 2] = [
+    "mutatingwebhookconfigurations.admissionregistration.k8s.io",
+    "validatingwebhookconfigurations.admissionregistration.k8s.io",
+];
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
 pub(crate) const REPLICA_FAILURE: &str = "ReplicaFailure";
 const FAILED_CREATE: &str = "FailedCreate";
@@ -72,6 +77,10 @@ impl Controller for ReplicaSetController {
         plan(view, key, context, None)
     }
 
+    fn head_start(&self, view: &View, key: &Key) -> u32 {
+        head_start(view, key)
+    }
+
     fn refused(&self, view: &View, key: &Key, context: &Context<'_>, message: &str) -> Plan {
         plan(view, key, context, Some(message)).unwrap_or_default()
     }
@@ -93,6 +102,10 @@ impl Controller for ReplicationController {
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
         plan(view, key, context, None)
+    }
+
+    fn head_start(&self, view: &View, key: &Key) -> u32 {
+        head_start(view, key)
     }
 
     fn refused(&self, view: &View, key: &Key, context: &Context<'_>, message: &str) -> Plan {
@@ -166,10 +179,18 @@ fn plan(
     Ok(plan)
 }
 
+/// A plan is admitted whole or not at all. Only a quota or a webhook may take some equal pods and
+/// refuse others, so without them the first plan need not be small.
+fn head_start(view: &View, set: &Key) -> u32 {
+    let has_webhooks = WEBHOOKS.iter().any(|it| view.count(it, None) > 0);
+    let is_limited = has_webhooks || view.count(QUOTAS, Some(&set.namespace)) > 0;
+    if is_limited { 0 } else { HEAD_START }
+}
+
 /// A ReplicaSet, or a ReplicationController in the shape of one.
 fn read(object: &Object) -> Result<(OwnerKind, ReplicaSet), PlanError> {
     if &*object.key.resource == RESOURCE {
-        return Ok((KIND, object.decode()?));
+        return Ok((KIND, object.content()?));
     }
     let mut value = object.value()?;
     value["spec"]["selector"] = json!({"matchLabels": value["spec"]["selector"]});
@@ -332,7 +353,7 @@ fn update_status(
                 made: None,
             });
         }
-        let mut value = object.value()?;
+        let mut value: Value = object.content()?;
         value["status"] = serde_json::to_value(status)?;
         plan.writes.push(Intent::Update {
             base: object.clone(),

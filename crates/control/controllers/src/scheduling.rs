@@ -9,6 +9,7 @@ use crate::volumes::placing::Claimants;
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Service};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use pontoon_api::{NodeName, PodUid};
+use pontoon_objects::summaries::PodSummary;
 use pontoon_scheduler::{Cluster, Decision, Explanation, Queue, Wake};
 use pontoon_state::{Change, Key, Object, View};
 use std::sync::Arc;
@@ -69,6 +70,31 @@ impl Scheduling {
         }
     }
 
+    /// As [`Scheduling::observe`]. It does not decode a pod whose node has only reported on it.
+    pub fn observe_in(&mut self, view: &View, change: &Change) {
+        if !self.is_routine_status(view, change) {
+            self.observe(change);
+        }
+    }
+
+    fn is_routine_status(&self, view: &View, change: &Change) -> bool {
+        let (Some(before), Some(after)) = (&change.before, &change.after) else {
+            return false;
+        };
+        let placed = |pod| {
+            let summary = view.summary::<PodSummary>(pod).ok();
+            Some(
+                summary
+                    .filter(|it| !it.is_terminal() && !it.is_resizing)?
+                    .assignment,
+            )
+        };
+        after.meta.node.is_some()
+            && before.meta == after.meta
+            && !self.claimants.has_claims(&after.key)
+            && placed(before).is_some_and(|was| Some(was) == placed(after))
+    }
+
     /// Takes in a binding of its own that is written: what most changes are while many pods start,
     /// and told without reading the pod. A binding changes nothing else that placement looks at.
     fn is_own_binding(&mut self, change: &Change) -> bool {
@@ -87,6 +113,7 @@ impl Scheduling {
             return false;
         };
         self.queue.remove(&path);
+        self.unreserve(&path);
         self.queue.wake(wake);
         true
     }
@@ -210,5 +237,5 @@ fn key(path: &str) -> Key {
 fn read<T: serde::de::DeserializeOwned>(object: &Object) -> Option<T> {
     // Everything in the store passed its kind's decoding: what cannot be read is not one of these
     // kinds.
-    object.decode().ok()
+    object.content().ok()
 }

@@ -37,6 +37,7 @@ use pontoon_state::{Key, View};
 use serde_json::Value;
 use std::cell::RefCell;
 
+pub(crate) use configured::is_configured_for;
 pub use configured::{VALIDATING_POLICIES, type_warnings};
 pub(crate) use lifecycle::living_namespace;
 

@@ -20,6 +20,7 @@ mod parts;
 mod prune;
 mod revert;
 mod set;
+mod status;
 #[cfg(test)]
 mod tests;
 
@@ -106,16 +107,22 @@ impl<'a> Tracker<'a> {
         let on_purpose = sent.is_some();
         let mut entries = sent.unwrap_or_else(|| entry::of(old));
         if live.is_none() || !entries.is_empty() {
-            let mut own = self.entry(Operation::Update);
-            own.fields = self.hand_over(&mut entries, old, new, |_, _| {})?;
-            if !own.fields.is_empty() {
-                if let Some(earlier) = own.take_from(&mut entries) {
-                    own.fields.add(earlier.fields);
-                }
-                entries.push(own);
-            }
+            self.take_over(&mut entries, old, new)?;
         }
         Ok(Recorded::new(entries, on_purpose))
+    }
+
+    /// Gives the fields that change to this write's manager.
+    fn take_over(&self, entries: &mut Vec<Entry>, old: &Value, new: &Value) -> Result<(), Stop> {
+        let mut own = self.entry(Operation::Update);
+        own.fields = self.hand_over(entries, old, new, |_, _| {})?;
+        if !own.fields.is_empty() {
+            if let Some(earlier) = own.take_from(entries) {
+                own.fields.add(earlier.fields);
+            }
+            entries.push(own);
+        }
+        Ok(())
     }
 
     /// An entry of this write, without fields.

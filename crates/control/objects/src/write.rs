@@ -7,7 +7,11 @@ mod create;
 mod managed;
 #[cfg(test)]
 mod races;
+mod replicas;
 mod restore;
+#[cfg(test)]
+mod shortcuts;
+mod status;
 mod versions;
 
 use crate::fields::Recorded;
@@ -22,6 +26,8 @@ use pontoon_state::encoding::Encoded;
 use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{DecodeError, Key, Object, Precondition, Transaction, View, Write};
 use serde_json::Value;
+
+pub use status::StoredStatus;
 
 /// Why a write did not become a transaction.
 #[derive(Debug)]
@@ -79,6 +85,7 @@ pub struct Draft<'a> {
     recording: Recording,
     questions: Vec<Question>,
     steps: usize,
+    template: Option<replicas::Template>,
 }
 
 impl From<VerbError> for Stop {
@@ -124,6 +131,7 @@ impl<'a> Draft<'a> {
             recording: Recording::default(),
             questions: Vec::new(),
             steps: 0,
+            template: None,
         }
     }
 

@@ -6,10 +6,11 @@ use crate::ceiling::Ceiling;
 use crate::events::Events;
 use crate::heartbeats::Heartbeats;
 use crate::limits::{
-    COMPACTION_PERIOD, FULL_PASS, HISTORY_KEPT, PLACEMENTS_PER_PROPOSAL, PLANS_PER_TURN,
-    PROPOSALS_IN_FLIGHT, REASONS_PAUSE, TRACES, WRITES_PER_TURN,
+    BYTES_IN_FLIGHT, COMPACTION_PERIOD, FULL_PASS, HISTORY_KEPT, PLACEMENTS_PER_PROPOSAL,
+    PLANS_PER_TURN, PROPOSALS_IN_FLIGHT, REASONS_PAUSE, TRACES, WRITES_PER_TURN,
 };
 use crate::metrics;
+use crate::pacing::Pacing;
 use crate::placing::{Batch, Joined, Placed, SCHEDULER, Untold};
 use crate::queue::{Next, Queue, Turn, Work};
 use futures::future::BoxFuture;
@@ -19,13 +20,14 @@ use pontoon_controllers::scheduling::{Placement, Scheduling};
 use pontoon_controllers::{Context, Controller, EventNote, Liveness};
 use pontoon_objects::{NoWebhooks, Webhooks, Writer};
 use pontoon_state::{
-    Command, Object, Outcome, ProposeError, Refusal, Replica, Transaction, View, Watch,
+    Command, Object, Outcome, ProposeError, Refusal, Replica, Transaction, View, Watch, Write,
 };
 use pontoon_telemetry::trace;
 use pontoon_world::World;
 use std::collections::{HashMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -159,10 +161,13 @@ struct Leading<'a> {
     term: Term,
     began: Instant,
     queue: Queue,
+    pacing: Pacing,
     scheduling: Scheduling,
     heartbeats: Heartbeats,
     ceiling: Ceiling,
     proposals: JoinSet<Proposed>,
+    /// Of the objects that they write.
+    bytes_in_flight: Arc<AtomicUsize>,
     /// Plans that wait for webhooks. They take no place from proposals.
     asking: JoinSet<writing::Asked>,
     /// What the leadership began with.
@@ -188,10 +193,12 @@ impl<'a> Leading<'a> {
             term,
             began: Instant::now(),
             queue: Queue::default(),
+            pacing: Pacing::default(),
             scheduling: Scheduling::new(&view, owner.world.entropy().u64()),
             heartbeats: Heartbeats::new(owner.liveness.clone(), owner.world.clone()),
             ceiling: Ceiling::new(&view),
             proposals: JoinSet::new(),
+            bytes_in_flight: Arc::default(),
             asking: JoinSet::new(),
             start: view,
             placements: VecDeque::new(),
@@ -225,6 +232,7 @@ impl<'a> Leading<'a> {
             if self.absorb(&mut watch).is_err() {
                 return self.await_proposals().await;
             }
+            self.queue.release(self.now());
             self.work();
             if self.has_room() && (self.queue.len() > 0 || self.scheduling.has_work()) {
                 // More to plan: let others run, then go on.
@@ -248,7 +256,7 @@ impl<'a> Leading<'a> {
                 },
                 Some(proposed) = self.proposals.join_next() => self.ended(proposed),
                 Some(asked) = self.asking.join_next(), if !self.asking.is_empty() => self.answered(asked),
-                () = tokio::time::sleep_until(due) => self.queue.release(self.now()),
+                () = tokio::time::sleep_until(due) => {}
                 _ = full_pass.tick() => self.sweep(),
                 _ = compaction.tick() => self.compact(),
             }
@@ -274,6 +282,7 @@ impl<'a> Leading<'a> {
 
     fn has_room(&self) -> bool {
         self.proposals.len() < PROPOSALS_IN_FLIGHT
+            && self.bytes_in_flight.load(Ordering::Relaxed) < BYTES_IN_FLIGHT
     }
 
     /// Takes in what the feed has already, without waiting.
@@ -291,10 +300,10 @@ impl<'a> Leading<'a> {
     }
 
     fn observe(&mut self, sets: &[Arc<pontoon_state::ChangeSet>]) {
-        let view = self.owner.replica.view();
+        let (view, now) = (self.owner.replica.view(), self.now());
         for set in sets {
             for change in &set.changes {
-                self.scheduling.observe(change);
+                self.scheduling.observe_in(&view, change);
                 self.heartbeats.observe(change);
                 self.ceiling.observe(change);
                 let waits =
@@ -303,11 +312,15 @@ impl<'a> Leading<'a> {
                     let work = (SCHEDULING, change.object().key.clone());
                     remember(&mut self.traces, &work, &set.trace);
                 }
+                let due = self.pacing.due(change, &view, now);
                 for (index, controller) in self.owner.controllers.iter().enumerate() {
                     controller.wakes(change, &view, &mut |key| {
                         let work = (index, key);
                         remember(&mut self.traces, &work, &set.trace);
-                        self.queue.wake(work);
+                        match due {
+                            Some(due) => self.queue.wake_by(work, due),
+                            None => self.queue.wake(work),
+                        }
                     });
                 }
             }
@@ -373,7 +386,7 @@ impl<'a> Leading<'a> {
         let _entered = span.enter();
         let context = Context {
             now: self.owner.world.now(),
-            successes,
+            successes: successes.saturating_add(controller.head_start(view, &work.1)),
             liveness: &self.heartbeats,
             survey,
         };
@@ -545,9 +558,18 @@ impl<'a> Leading<'a> {
 
     fn propose(&mut self, purpose: Purpose, mut transaction: Transaction) {
         transaction.trace = trace::current().unwrap_or_default();
+        let sizes = transaction.writes.iter().map(|write| match write {
+            Write::Put(_, object) => object.json.len(),
+            Write::Delete(_) | Write::Add(..) => 0,
+        });
+        let (bytes, in_flight) = (sizes.sum(), self.bytes_in_flight.clone());
+        in_flight.fetch_add(bytes, Ordering::Relaxed);
         let replica = self.owner.replica.clone();
-        self.proposals
-            .spawn(async move { (purpose, replica.propose(transaction).await) });
+        self.proposals.spawn(async move {
+            let result = replica.propose(transaction).await;
+            in_flight.fetch_sub(bytes, Ordering::Relaxed);
+            (purpose, result)
+        });
     }
 
     fn ended(&mut self, proposed: Result<Proposed, tokio::task::JoinError>) {

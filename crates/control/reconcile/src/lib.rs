@@ -18,6 +18,7 @@ pub mod forecast;
 mod heartbeats;
 pub mod limits;
 pub mod metrics;
+mod pacing;
 mod placing;
 mod queue;
 #[cfg(test)]

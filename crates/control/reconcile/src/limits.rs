@@ -60,7 +60,7 @@ pub const TRACES: usize = 16_384;
 pub const PLACEMENTS_PER_PROPOSAL: usize = 256;
 
 /// Bytes of pods after which a transaction of bindings takes no more: far below what one may have.
-pub const PLACEMENTS_BYTES: usize = 512 << 10;
+pub const PLACEMENTS_BYTES: usize = 256 << 10;
 
 /// Events written in one transaction: what piled up while the last one was written.
 pub const EVENTS_PER_PROPOSAL: usize = 256;
@@ -93,3 +93,18 @@ pub const FORECAST_HORIZON: Duration = Duration::from_secs(3_600);
 
 /// Plans that wait for webhooks at once. Each holds a view. Further plans wait with back-off.
 pub const PLANS_ASKING: usize = 128;
+
+/// Bytes of objects in proposals on their way. Other writers wait behind them, for about 10 ms.
+pub(crate) const BYTES_IN_FLIGHT: usize = 512 << 10;
+
+/// The time in which progress is counted.
+pub(crate) const PACING_WINDOW: Duration = Duration::from_secs(1);
+
+/// Changes in one window from which on progress waits. Some hundred pods a second make so many.
+pub(crate) const PACING_FLOOR: u32 = 500;
+
+/// How long progress waits for each change above the floor.
+pub(crate) const PACING_PER_CHANGE: Duration = Duration::from_millis(3);
+
+/// The longest wait. The pods of one Deployment start within it on 5,000 nodes.
+pub(crate) const PACING_LONGEST: Duration = Duration::from_secs(3);

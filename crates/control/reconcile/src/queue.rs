@@ -35,6 +35,8 @@ struct Entry {
     soonest: Option<Duration>,
     successes: u32,
     due: Option<Duration>,
+    /// When it is woken for changes that could wait.
+    deferred: Option<Duration>,
 }
 
 impl Entry {
@@ -43,6 +45,7 @@ impl Entry {
             && !self.in_flight
             && !self.again
             && self.due.is_none()
+            && self.deferred.is_none()
             && self.failures == 0
             && self.successes == 0
     }
@@ -72,6 +75,15 @@ impl Queue {
         self.enqueue(work, false);
     }
 
+    /// As [`Queue::wake`] at `due`, unless the key has its turn before.
+    pub(crate) fn wake_by(&mut self, work: Work, due: Duration) {
+        let entry = self.entries.entry(work.clone()).or_default();
+        if !entry.queued && !entry.again && entry.deferred.is_none_or(|known| due < known) {
+            entry.deferred = Some(due);
+            self.timers.push(Reverse((due, work)));
+        }
+    }
+
     /// The full pass comes by.
     pub(crate) fn sweep(&mut self, work: Work) {
         self.enqueue(work, true);
@@ -80,7 +92,7 @@ impl Queue {
     fn enqueue(&mut self, work: Work, swept: bool) {
         let entry = self.entries.entry(work.clone()).or_default();
         // One that has a timer would have come back by itself.
-        let is_awaited = entry.queued || entry.again || entry.due.is_some();
+        let is_awaited = entry.queued || entry.again || entry.due.or(entry.deferred).is_some();
         entry.swept = swept && (entry.swept || !is_awaited);
         // A change may mend a refused key, but must not turn a back-off into a busy loop.
         if entry.failures > 0 && entry.due.is_some() {
@@ -107,7 +119,7 @@ impl Queue {
         let entry = self.entries.entry(work.clone()).or_default();
         entry.queued = false;
         entry.in_flight = true;
-        entry.due = None;
+        (entry.due, entry.deferred) = (None, None);
         Some(Next {
             successes: entry.successes,
             swept: std::mem::take(&mut entry.swept),
@@ -169,6 +181,10 @@ impl Queue {
             let Some(Reverse((due, work))) = self.timers.pop() else {
                 return;
             };
+            let entry = self.entries.get_mut(&work);
+            if entry.is_some_and(|it| it.deferred.take_if(|at| *at == due).is_some()) {
+                self.wake(work.clone());
+            }
             // A timer that was set anew, or whose key had its turn meanwhile, is stale.
             let Some(entry) = self
                 .entries
@@ -221,6 +237,25 @@ mod tests {
         assert_eq!(queue.len(), 0);
         queue.release(BACKOFF_WOKEN);
         assert_eq!(queue.len(), 1);
+    }
+
+    #[test]
+    fn a_deferred_key_has_one_turn_at_its_first_time_or_when_it_is_woken() {
+        let (mut queue, second) = (Queue::default(), Duration::from_secs(1));
+        for (name, seconds) in [("a", 1), ("a", 2), ("b", 1)] {
+            queue.wake_by(work(name), seconds * second);
+        }
+        queue.wake(work("b"));
+        assert_eq!(queue.pop().unwrap().work, work("b"));
+        assert_eq!(queue.pop(), None);
+        queue.release(second);
+        assert_eq!(queue.pop().unwrap().work, work("a"));
+        for name in ["a", "b"] {
+            queue.done(work(name), Turn::Unchanged, None, second);
+        }
+        queue.release(3 * second);
+        assert_eq!(queue.pop(), None);
+        assert!(queue.entries.is_empty());
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use pontoon_api::Term;
 use pontoon_controllers::Intent;
-use pontoon_objects::json::{bind, meta_text, timestamp};
+use pontoon_objects::json::{meta_text, timestamp};
 use pontoon_objects::services::{ServiceAddresses, ranges::CIDRS};
 use pontoon_objects::write::Current;
 use pontoon_objects::{Catalogue, Draft, Origin, Request, Stop, Target, User, VerbError, traffic};
@@ -78,7 +78,7 @@ pub(crate) fn step(draft: &mut Draft<'_>, intent: &Intent) -> Result<Key, Stop> 
         Intent::Create(object) if traffic::is_record(object) => {
             return Ok(draft.put_traffic_record(object)?);
         }
-        Intent::Create(object) => draft.create(&target(view, object)?, object.clone())?,
+        Intent::Create(object) => return draft.create_replica(&target(view, object)?, object),
         Intent::Update { base, object, part } => {
             let target = stored_target(view, base, object)?.part(part.subresource());
             let (current, body) = (
@@ -111,10 +111,11 @@ pub(crate) fn step(draft: &mut Draft<'_>, intent: &Intent) -> Result<Key, Stop> 
             draft.delete(&target, &current, *options, Some(condition))?
         }
         Intent::Bind { base, node } => {
-            let (target, current) = stored(view, base)?;
-            let mut pod = current.value.clone();
-            bind(&mut pod, node, draft.request.now);
-            draft.amend(&target.part("binding"), &current, pod)?
+            let pods = Catalogue::of(view).by_kind("v1", "Pod");
+            let pods = pods.ok_or(VerbError::NoSuchResource)?;
+            let target = Target::new(pods, &base.key.namespace, &base.key.name);
+            draft.bind(&target.part("binding"), base, node)?;
+            return Ok(base.key.clone());
         }
         Intent::Unchanged(base) => {
             draft.require(base);

@@ -181,6 +181,11 @@ impl Ledger {
         })
     }
 
+    /// Whether it keeps anything. That of a hollow node does not.
+    pub(crate) const fn keeps(&self) -> bool {
+        self.root.is_some()
+    }
+
     fn pod_path(&self, uid: &str) -> Option<PathBuf> {
         let root = self.root.as_ref()?;
         Some(root.join("pods").join(format!("{uid}.json")))

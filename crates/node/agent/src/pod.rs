@@ -131,7 +131,7 @@ impl PodTask {
         messages: mpsc::Receiver<Message>,
     ) -> Self {
         let current = Current {
-            pod: Arc::new(assignment.pod.clone()),
+            pod: machine.shared_pod(),
             references: Arc::clone(&assignment.references),
         };
         let driver = Driver::new(Arc::clone(&context), view, current);
@@ -159,7 +159,7 @@ impl PodTask {
     }
 
     /// Runs until the pod is removed, or the agent lets go of it.
-    pub(crate) async fn run(mut self, first: Input) {
+    pub(crate) async fn run(mut self: Box<Self>, first: Input) {
         self.driver.introduce();
         self.look_after_csi();
         self.look_after_tokens();
@@ -170,7 +170,7 @@ impl PodTask {
             tokio::select! {
                 message = self.messages.recv() => match message {
                     Some(Message::Discard { grace, hurry, done }) => {
-                        self.discard(grace, &hurry).await;
+                        Box::pin(self.discard(grace, &hurry)).await;
                         // Whoever asked may have stopped waiting.
                         let _ = done.send(());
                         return;
@@ -299,6 +299,9 @@ impl PodTask {
 
     /// Writes the pod to the ledger, with its own last status in place of the assigned one.
     fn save(&self, pod: &Pod, status: Option<&PodStatus>, durable: bool) {
+        if !self.context.ledger.keeps() {
+            return;
+        }
         let mut pod = pod.clone();
         if let Some(status) = status.or(self.machine.reported()) {
             pod.status = Some(status.clone());

@@ -139,7 +139,7 @@ impl Pods {
 
     /// A pod is this node's, or changed.
     pub(crate) async fn assign(self: &Arc<Self>, assign: Assign) {
-        let assignment = match assignment(assign) {
+        let assignment = match assignment(assign, self.context.ledger.keeps()) {
             Ok(assignment) => assignment,
             Err(error) => {
                 tracing::error!(%error, "an assignment cannot be read and is passed over");
@@ -335,9 +335,9 @@ impl Pods {
             self.context.admission.keep(&assignment.pod);
         }
         let (sender, messages) = mpsc::channel(POD_INPUTS_COUNT);
-        let entry = PodEntry::new(assignment.pod.clone(), assignment.raw.clone());
         // The next agent runs what it finds, so a refused pod is written only with its status.
-        if is_taken {
+        if is_taken && self.context.ledger.keeps() {
+            let entry = PodEntry::new(assignment.pod.clone(), assignment.raw.clone());
             self.context.ledger.put_pod(&uid, &entry, true);
         }
         let task = PodTask::new(
@@ -349,7 +349,7 @@ impl Pods {
             sandbox,
             messages,
         );
-        let pods = Arc::clone(self);
+        let (task, pods) = (Box::new(task), Arc::clone(self));
         let driver = Arc::clone(&task.driver);
         let handle = tokio::spawn({
             let uid = uid.clone();
@@ -651,7 +651,7 @@ enum BadAssignment {
     Reference(#[from] crate::references::BadReference),
 }
 
-fn assignment(assign: Assign) -> Result<Assignment, BadAssignment> {
+fn assignment(assign: Assign, for_ledger: bool) -> Result<Assignment, BadAssignment> {
     let references = &assign.references;
     let mut pod: Pod = pontoon_api::decode::stored(&assign.pod).map_err(BadAssignment::Pod)?;
     // No node reads them, and decoded they are most of a pod's memory.
@@ -664,6 +664,7 @@ fn assignment(assign: Assign) -> Result<Assignment, BadAssignment> {
     let parsed = References::parse(references)?;
     let raw = references
         .iter()
+        .filter(|_| for_ledger)
         .filter_map(|bytes| serde_json::from_slice::<Box<RawValue>>(bytes).ok())
         .collect();
     Ok(Assignment {

@@ -50,12 +50,14 @@ impl References {
         let kind: Kind = serde_json::from_slice(json)?;
         match kind.kind.as_str() {
             "ConfigMap" => {
-                let map: ConfigMap = decode::stored(json)?;
+                let mut map: ConfigMap = decode::stored(json)?;
+                map.metadata.managed_fields = None;
                 let name = map.metadata.name.clone().unwrap_or_default();
                 self.config_maps.insert(name, map);
             }
             "Secret" => {
-                let secret: Secret = decode::stored(json)?;
+                let mut secret: Secret = decode::stored(json)?;
+                secret.metadata.managed_fields = None;
                 let name = secret.metadata.name.clone().unwrap_or_default();
                 self.secrets.insert(name, secret);
             }

@@ -41,6 +41,8 @@ struct Waiting {
 #[derive(Debug, Default)]
 struct Events {
     waiting: VecDeque<Bytes>,
+    /// Until then they wait for a status to go with.
+    due: Duration,
     /// Name, first time and count of each event that may be repeated.
     remembered: BTreeMap<EventKey, Remembered>,
     order: VecDeque<EventKey>,
@@ -137,15 +139,14 @@ impl Reporter {
         self.changed.notify_one();
     }
 
-    /// Returns when there is something to send: a report that is due, or an event.
+    /// Returns when a report or an event is due.
     pub(crate) async fn ready(&self) {
         loop {
             let changed = self.changed.notified();
             let now = self.world.clock().monotonic();
-            if !self.events.lock().waiting.is_empty() {
-                return;
-            }
-            let next = self.next_due();
+            let events = Some(self.events.lock()).filter(|it| !it.waiting.is_empty());
+            let events = events.map(|it| it.due);
+            let next = self.next_due().into_iter().chain(events).min();
             match next {
                 Some(due) if due <= now => return,
                 Some(due) => {
@@ -237,6 +238,9 @@ impl Reporter {
         if events.waiting.len() == EVENTS_WAITING_COUNT {
             events.waiting.pop_front();
             metrics::event_dropped();
+        }
+        if events.waiting.is_empty() {
+            events.due = self.world.clock().monotonic() + REPORT_DELAY;
         }
         events.waiting.push_back(json.into());
         drop(events);

@@ -19,6 +19,7 @@ use crate::slot::{Role, Run, Slot};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Container, Pod, PodCondition, PodStatus};
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 mod note;
@@ -85,7 +86,7 @@ pub(crate) enum Teardown {
 /// One pod on one node.
 #[derive(Clone, Debug)]
 pub struct Machine {
-    pub(crate) pod: Pod,
+    pub(crate) pod: Arc<Pod>,
     pub(crate) node: NodeFacts,
     pub(crate) policy: Policy,
     /// Init containers in order, then regular ones, then ephemeral ones.
@@ -140,16 +141,18 @@ impl Machine {
     /// [`Input::Tick`] to begin.
     #[must_use]
     pub fn new(pod: Pod, node: NodeFacts, recovered: Recovered, now: Timestamp) -> Self {
-        let spec = pod.spec.clone().unwrap_or_default();
-        let init = spec.init_containers.iter().flatten();
-        let slots = init
-            .map(|container| Slot::new(container, true))
-            .chain(spec.containers.iter().map(|c| Slot::new(c, false)))
-            .collect();
+        let spec = pod.spec.as_ref();
+        let init = spec
+            .into_iter()
+            .flat_map(|it| it.init_containers.iter().flatten());
+        let regular = spec.into_iter().flat_map(|it| &it.containers);
+        let mut slots = Vec::with_capacity(init.clone().count() + regular.clone().count());
+        slots.extend(init.map(|container| Slot::new(container, true)));
+        slots.extend(regular.map(|container| Slot::new(container, false)));
         let status = pod.status.clone().unwrap_or_default();
         let start_time = status.start_time.map_or(now, |time| time.0);
         let mut machine = Self {
-            policy: Policy::parse(spec.restart_policy.as_deref()),
+            policy: Policy::parse(spec.and_then(|it| it.restart_policy.as_deref())),
             slots,
             ephemeral: Vec::new(),
             resize: Resize::default(),
@@ -172,7 +175,7 @@ impl Machine {
             conditions: status.conditions.unwrap_or_default(),
             reported: None,
             out: Vec::new(),
-            pod,
+            pod: Arc::new(pod),
             node,
         };
         machine.add_ephemeral();
@@ -208,6 +211,12 @@ impl Machine {
     #[must_use]
     pub fn pod(&self) -> &Pod {
         &self.pod
+    }
+
+    /// The same, for those who keep it.
+    #[must_use]
+    pub fn shared_pod(&self) -> Arc<Pod> {
+        self.pod.clone()
     }
 
     /// The phase.

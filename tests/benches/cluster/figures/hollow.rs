@@ -1,7 +1,8 @@
 //! A cluster of hollow nodes with agents.
 
 use super::objects;
-use crate::server::{self, Mode, Server};
+use crate::members::Members;
+use crate::server::{self, Server};
 use anyhow::{Context as _, Result};
 use futures::{StreamExt as _, TryStreamExt as _};
 use k8s_openapi::api::core::v1::Node;
@@ -13,20 +14,30 @@ use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 /// Twice the aim of the largest cluster.
-const PATIENCE: Duration = Duration::from_secs(600);
+pub const PATIENCE: Duration = Duration::from_secs(600);
 
-/// A server, and one process with all nodes.
+/// Servers, and one process with all nodes.
 pub struct Hollow {
     pub agents: tokio::process::Child,
-    pub server: Server,
+    pub members: Members,
+    /// The server that is asked.
+    pub asked: usize,
     _directory: tempfile::TempDir,
 }
 
 impl Hollow {
     pub async fn start(nodes: usize) -> Result<Self> {
+        Self::start_with(1, nodes).await
+    }
+
+    pub fn server(&self) -> &Server {
+        self.members.server(self.asked)
+    }
+
+    pub async fn start_with(servers: usize, nodes: usize) -> Result<Self> {
         let directory = server::directory()?;
-        let server =
-            Server::start_with(Mode::Server, &directory, &["--pod-cidr", "10.128.0.0/11"]).await?;
+        let members = Members::start_with(servers, &["--pod-cidr", "10.128.0.0/11"]).await?;
+        let server = members.server(0);
         let client = server.grpc()?;
         let wanted = CreateTokenRequest {
             role: Role::Agent.into(),
@@ -55,7 +66,8 @@ impl Hollow {
             .spawn()?;
         let hollow = Self {
             agents,
-            server,
+            members,
+            asked: 0,
             _directory: directory,
         };
         let is_ready = |node: &Value| {
@@ -68,7 +80,7 @@ impl Hollow {
         hollow
             .wait(&target::collection::<Node>(""), nodes, is_ready)
             .await?;
-        let mut rest = hollow.server.rest().await?;
+        let mut rest = hollow.server().rest().await?;
         objects::namespace(&mut rest).await?;
         objects::quiet(&mut rest).await?;
         Ok(hollow)
@@ -84,7 +96,7 @@ impl Hollow {
     ) -> Result<Duration> {
         let start = Instant::now();
         let waiting = self.wait(target, all.len(), |object| object["status"][field] == count);
-        tokio::try_join!(objects::apply(&self.server, all), waiting)?;
+        tokio::try_join!(objects::apply(self.server(), all), waiting)?;
         Ok(start.elapsed())
     }
 
@@ -94,7 +106,7 @@ impl Hollow {
         count: usize,
         is_done: impl Fn(&Value) -> bool,
     ) -> Result<()> {
-        let (client, mut done) = (self.server.grpc()?, HashSet::new());
+        let (client, mut done) = (self.server().grpc()?, HashSet::new());
         let watching = async {
             while done.len() < count {
                 // A watch that fell behind ends. The next one begins with what exists.

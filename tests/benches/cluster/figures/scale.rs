@@ -3,14 +3,16 @@
 //! Time runs from the first request until a watcher has seen every Deployment available.
 
 use super::footprint::{megabytes, processor_time};
-use super::hollow::Hollow;
+use super::hollow::{Hollow, PATIENCE};
 use crate::figures::Effort;
 use crate::report::{Figure, Report, Unit};
 use crate::samples::Samples;
 use crate::server::Server;
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
+use bytes::Bytes;
 use futures::future::try_join_all;
 use http::Method;
+use http_body_util::BodyExt as _;
 use k8s_openapi::api::apps::v1::Deployment;
 use pontoon_client::target;
 use serde_json::{Value, json};
@@ -18,9 +20,9 @@ use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 /// Of a Deployment. There are as many Deployments as nodes.
-const REPLICAS: usize = 30;
+pub(super) const REPLICAS: usize = 30;
 
-const NAMESPACES: usize = 50;
+pub(super) const NAMESPACES: usize = 50;
 
 /// Connections that create objects at once.
 const CLIENTS: usize = 8;
@@ -28,7 +30,16 @@ const CLIENTS: usize = 8;
 /// Between two writes of the other client.
 const PAUSE: Duration = Duration::from_millis(100);
 
+/// Every agent has sent a heartbeat twice within it.
+const AFTERMATH: Duration = Duration::from_secs(10);
+
+const SESSIONS: &str = "pontoon_apiserver_sessions_open";
+
+/// `PONTOON_NODES` names one size in place of the two.
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
+    if let Ok(nodes) = std::env::var("PONTOON_NODES") {
+        return once(nodes.parse()?, report).await.map(drop);
+    }
     let small = once(effort.of(500), report).await?;
     let large = once(effort.of(5_000), report).await?;
     let name = "the server's processor time for a pod, at ten times the size".to_owned();
@@ -36,7 +47,7 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
     Ok(())
 }
 
-fn figure(name: String, unit: Unit, value: f64) -> Figure {
+pub(super) fn figure(name: String, unit: Unit, value: f64) -> Figure {
     let mut values = Samples::default();
     values.add(value);
     Figure::new(name, unit, values)
@@ -44,19 +55,12 @@ fn figure(name: String, unit: Unit, value: f64) -> Figure {
 
 /// Returns the server's processor time for a pod, in milliseconds.
 async fn once(nodes: usize, report: &mut Report) -> Result<f64> {
-    let hollow = Hollow::start(nodes).await?;
-    let (server, pods) = (&hollow.server, nodes * REPLICAS);
-    let mut rest = server.rest().await?;
-    for team in 0..NAMESPACES {
-        let namespace = json!({"metadata": {"name": format!("team-{team}")}});
-        (rest.post("/api/v1/namespaces", namespace.to_string().into())).await?;
-    }
+    let (mut hollow, pods) = (Hollow::start(nodes).await?, nodes * REPLICAS);
+    let (server, mut writes) = (hollow.server(), Samples::default());
+    println!("{nodes} nodes are ready");
     let (began, before) = (Instant::now(), processor_time(server.pid())?);
-    let (all, mut writes) = (target::collection::<Deployment>(""), Samples::default());
-    let is_available = |it: &Value| it["status"]["availableReplicas"] == REPLICAS;
-    let clients = (0..CLIENTS).map(|first| create(server, (first..nodes).step_by(CLIENTS)));
     tokio::select! {
-        done = async { tokio::try_join!(try_join_all(clients), hollow.wait(&all, nodes, is_available)) } => done?,
+        done = fill(&hollow, nodes) => done?,
         Err(error) = write(server, &mut writes) => return Err(error),
     };
     let (took, used) = (began.elapsed(), processor_time(server.pid())? - before);
@@ -87,7 +91,68 @@ async fn once(nodes: usize, report: &mut Report) -> Result<f64> {
     ] {
         report.add(&figure);
     }
+    let (serves, are_back, changed) = crash(&mut hollow, nodes).await?;
+    report.add(&Figure::once(name("kill -9, until it serves"), serves).aim(10_000.0));
+    report.add(&Figure::once(
+        name("kill -9, until all nodes are back"),
+        are_back,
+    ));
+    report.add(&figure(
+        name("kill -9, pods that change"),
+        Unit::Count,
+        changed as f64,
+    ));
     Ok(each)
+}
+
+/// Makes so many Deployments, and waits until they are available.
+pub(super) async fn fill(hollow: &Hollow, count: usize) -> Result<()> {
+    let mut rest = hollow.server().rest().await?;
+    for team in 0..NAMESPACES {
+        let namespace = json!({"metadata": {"name": format!("team-{team}")}});
+        (rest.post("/api/v1/namespaces", namespace.to_string().into())).await?;
+    }
+    let all = target::collection::<Deployment>("");
+    let is_available = |it: &Value| it["status"]["availableReplicas"] == REPLICAS;
+    let clients =
+        (0..CLIENTS).map(|first| create(hollow.server(), (first..count).step_by(CLIENTS)));
+    tokio::try_join!(
+        try_join_all(clients),
+        hollow.wait(&all, count, is_available)
+    )?;
+    Ok(())
+}
+
+/// The time until the server serves, that until all nodes have sessions, and the changes of pods since.
+async fn crash(hollow: &mut Hollow, nodes: usize) -> Result<(Duration, Duration, usize)> {
+    let list = hollow
+        .server()
+        .rest()
+        .await?
+        .get("/api/v1/namespaces")
+        .await?;
+    let list: Value = serde_json::from_slice(&list)?;
+    let revision = list["metadata"]["resourceVersion"].as_str();
+    let revision = revision.context("a list has a revision")?;
+    let began = Instant::now();
+    hollow.members.kill(0)?;
+    hollow.members.restart(0).await?;
+    let (serves, mut rest) = (began.elapsed(), hollow.server().rest().await?);
+    let all_are_open = format!("{SESSIONS} {nodes}\n");
+    while !String::from_utf8_lossy(&rest.get("/metrics").await?).contains(&all_are_open) {
+        ensure!(began.elapsed() < PATIENCE, "not all nodes have come back");
+        tokio::time::sleep(5 * PAUSE).await;
+    }
+    let (are_back, seconds) = (began.elapsed(), AFTERMATH.as_secs());
+    let path = format!("/api/v1/pods?watch=1&resourceVersion={revision}&timeoutSeconds={seconds}");
+    let events = rest.send(Method::GET, &path, Bytes::new()).await?;
+    ensure!(events.status().is_success(), "{path}: {}", events.status());
+    let events = events.into_body().collect().await?.to_bytes();
+    Ok((
+        serves,
+        are_back,
+        String::from_utf8_lossy(&events).lines().count(),
+    ))
 }
 
 async fn create(server: &Server, numbers: impl Iterator<Item = usize>) -> Result<()> {

@@ -57,7 +57,7 @@ impl Backlog {
 impl Inner {
     /// Writes and acknowledges until the backlog is dropped and empty.
     pub(super) async fn write_backlog(
-        &self,
+        self: &Arc<Self>,
         node: &str,
         mut backlog: mpsc::UnboundedReceiver<Waiting>,
         sender: &mpsc::Sender<Result<wire::Down, Status>>,

@@ -22,7 +22,7 @@ pub(super) use round::Round;
 use super::routes::NODES;
 use super::services::{SERVICES, SLICES};
 use super::topics;
-use crate::limits::{ROUND_PAUSE, ROUND_PAUSE_PER_SESSION};
+use crate::limits::{ROUND_PAUSE, ROUND_PAUSE_PER_SESSION, SESSIONS_WOKEN};
 use hub::{Hub, Mark};
 use parking_lot::Mutex;
 use pontoon_api::Revision;
@@ -33,7 +33,7 @@ use pontoon_state::{Change, ChangeSet, Object, Replica, View, Watch};
 use round::Pending;
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tonic::Status;
@@ -141,7 +141,7 @@ impl Task {
         self.watch = self.replica.watch(self.view.revision()).ok();
         loop {
             if self.pending.is_due && self.next_round <= Instant::now() {
-                self.publish();
+                self.begin_round().await;
             }
             if !self.pending.is_due {
                 self.through.send_replace(self.view.revision());
@@ -200,7 +200,7 @@ impl Task {
         for (topic, changes) in followed {
             self.pending.is_due |= hub.append(topic, view.revision(), changes);
         }
-        marks.into_iter().for_each(|mark| hub.deliver(mark));
+        marks.into_iter().for_each(|mark| hub.deliver(mark, true));
         hub.view = view.clone();
         drop(hub);
         self.view = view;
@@ -231,13 +231,26 @@ impl Task {
         }
     }
 
-    fn publish(&mut self) {
+    fn publish(&mut self) -> Vec<Arc<Notify>> {
         let last = self.hub.lock().round.clone();
         let round = std::mem::take(&mut self.pending).into_round(&last, &self.view);
         let mut hub = self.hub.lock();
-        self.held.drain(..).for_each(|mark| hub.deliver(mark));
-        let sessions = u32::try_from(hub.publish(round)).unwrap_or(u32::MAX);
-        drop(hub);
+        self.held
+            .drain(..)
+            .for_each(|mark| hub.deliver(mark, false));
+        hub.publish(round)
+    }
+
+    async fn begin_round(&mut self) {
+        let wakes = self.publish();
+        let sessions = u32::try_from(wakes.len()).unwrap_or(u32::MAX);
+        // Requests of clients must not wait behind thousands of sessions.
+        for some in wakes.chunks(SESSIONS_WOKEN) {
+            some.iter().for_each(|wake| wake.notify_one());
+            if some.len() == SESSIONS_WOKEN {
+                tokio::task::yield_now().await;
+            }
+        }
         self.next_round = Instant::now() + ROUND_PAUSE.min(ROUND_PAUSE_PER_SESSION * sessions);
     }
 }

@@ -2,6 +2,7 @@
 //! then each change of it.
 
 use super::dispatcher::{News, Round, Subscription};
+use super::encryption::Standing;
 use super::services::Published;
 use super::topics::Topics;
 use super::{down, references, routes, volumes};
@@ -22,7 +23,7 @@ pub(super) struct Capabilities {
     pub(super) routes: bool,
     /// It fills the tokens of service accounts into volumes.
     pub(super) tokens: bool,
-    pub(super) encryption: super::encryption::Standing,
+    pub(super) encryption: Standing,
 }
 
 /// A pod that the agent has.
@@ -147,11 +148,17 @@ impl NodeFeed {
 
     fn assign(&mut self, view: &View, pod: &Object, trace: &str) -> Option<wire::Down> {
         let unreadable = |error: &_| tracing::error!(%error, "a pod is not sent to its node");
-        let mut value = pod.value().inspect_err(unreadable).ok()?;
-        if self.capabilities.encryption.withholds(&value) {
-            return None;
+        let mut keys = references::of(pod).inspect_err(unreadable).ok()?;
+        let mut json = pod.json.clone();
+        if !self.capabilities.tokens || self.capabilities.encryption == Standing::TooOld {
+            let mut value = pod.value().inspect_err(unreadable).ok()?;
+            if self.capabilities.encryption.withholds(&value) {
+                return None;
+            }
+            if !self.capabilities.tokens && admission::without_tokens(&mut value) {
+                json = value.to_string().into();
+            }
         }
-        let mut keys = references::of(&value);
         let volumes: Vec<Key> = keys
             .iter()
             .filter_map(|key| references::volume_of(view, key))
@@ -169,11 +176,6 @@ impl NodeFeed {
         if let Some(earlier) = self.pods.insert(pod.key.clone(), assigned) {
             self.subscription.release(&earlier.references);
         }
-        let json = if !self.capabilities.tokens && admission::without_tokens(&mut value) {
-            value.to_string().into()
-        } else {
-            pod.json.clone()
-        };
         Some(down(Message::Assign(wire::Assign {
             pod: json,
             references: objects,

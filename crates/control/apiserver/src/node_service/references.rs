@@ -1,86 +1,134 @@
 //! What a pod refers to: the objects its node needs beside it.
 
 use pontoon_api::volume::{CLAIMS, VOLUMES};
-use pontoon_state::{Key, View};
-use serde_json::Value;
+use pontoon_state::{DecodeError, Key, Object, View};
+use serde::Deserialize;
 use std::collections::BTreeSet;
 
+#[derive(Deserialize)]
+struct Holder<T> {
+    spec: T,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct PodSpec {
+    containers: Option<Vec<Container>>,
+    init_containers: Option<Vec<Container>>,
+    ephemeral_containers: Option<Vec<Container>>,
+    volumes: Option<Vec<Source>>,
+    image_pull_secrets: Option<Vec<Named>>,
+    service_account_name: Option<String>,
+    runtime_class_name: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Container {
+    env_from: Option<Vec<Source>>,
+    env: Option<Vec<Variable>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Variable {
+    value_from: Option<Source>,
+}
+
+/// A volume, a part of a projected one, or where variables come from.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Source {
+    name: Option<String>,
+    #[serde(alias = "configMapRef", alias = "configMapKeyRef")]
+    config_map: Option<Named>,
+    #[serde(alias = "secretRef", alias = "secretKeyRef")]
+    secret: Option<Named>,
+    persistent_volume_claim: Option<Named>,
+    ephemeral: Option<serde::de::IgnoredAny>,
+    projected: Option<Projected>,
+}
+
+#[derive(Deserialize)]
+struct Projected {
+    sources: Option<Vec<Source>>,
+}
+
+#[derive(Deserialize)]
+struct Named {
+    #[serde(alias = "secretName", alias = "claimName")]
+    name: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ClaimSpec {
+    volume_name: Option<String>,
+}
+
 /// ConfigMaps, Secrets, claims, the ServiceAccount and the RuntimeClass that a pod names.
-pub(super) fn of(pod: &Value) -> BTreeSet<Key> {
-    let namespace = pod["metadata"]["namespace"].as_str().unwrap_or("");
-    let mut found = Found {
-        namespace,
-        keys: BTreeSet::new(),
+pub(super) fn of(pod: &Object) -> Result<BTreeSet<Key>, DecodeError> {
+    let spec = pod.decode::<Holder<PodSpec>>()?.spec;
+    let mut keys = BTreeSet::new();
+    let mut add = |resource: &str, name: Option<String>| {
+        let name = name.filter(|name| !name.is_empty());
+        keys.extend(name.map(|name| Key::new(resource, &pod.key.namespace, &name)));
     };
-    let spec = &pod["spec"];
-    for list in ["containers", "initContainers", "ephemeralContainers"] {
-        for container in items(&spec[list]) {
-            for source in items(&container["envFrom"]) {
-                found.add("configmaps", &source["configMapRef"]["name"]);
-                found.add("secrets", &source["secretRef"]["name"]);
-            }
-            for variable in items(&container["env"]) {
-                found.add(
-                    "configmaps",
-                    &variable["valueFrom"]["configMapKeyRef"]["name"],
-                );
-                found.add("secrets", &variable["valueFrom"]["secretKeyRef"]["name"]);
-            }
-        }
+    let mut sources = spec.volumes.unwrap_or_default();
+    let containers = [
+        spec.containers,
+        spec.init_containers,
+        spec.ephemeral_containers,
+    ];
+    for container in containers.into_iter().flatten().flatten() {
+        sources.extend(container.env_from.into_iter().flatten());
+        sources.extend(
+            container
+                .env
+                .into_iter()
+                .flatten()
+                .filter_map(|it| it.value_from),
+        );
     }
-    for volume in items(&spec["volumes"]) {
-        found.add("configmaps", &volume["configMap"]["name"]);
-        found.add("secrets", &volume["secret"]["secretName"]);
-        found.add(CLAIMS, &volume["persistentVolumeClaim"]["claimName"]);
-        if volume["ephemeral"].is_object() {
-            let parts = [&pod["metadata"], volume].map(|it| it["name"].as_str().unwrap_or(""));
-            found.add(CLAIMS, &parts.join("-").into());
-        }
-        for source in items(&volume["projected"]["sources"]) {
-            found.add("configmaps", &source["configMap"]["name"]);
-            found.add("secrets", &source["secret"]["name"]);
-        }
+    while let Some(source) = sources.pop() {
+        add("configmaps", source.config_map.and_then(|it| it.name));
+        add("secrets", source.secret.and_then(|it| it.name));
+        add(
+            CLAIMS,
+            source.persistent_volume_claim.and_then(|it| it.name),
+        );
+        let volume = source.ephemeral.and(source.name);
+        add(
+            CLAIMS,
+            volume.map(|volume| format!("{}-{volume}", pod.key.name)),
+        );
+        sources.extend(
+            source
+                .projected
+                .and_then(|it| it.sources)
+                .into_iter()
+                .flatten(),
+        );
     }
-    for secret in items(&spec["imagePullSecrets"]) {
-        found.add("secrets", &secret["name"]);
+    for secret in spec.image_pull_secrets.into_iter().flatten() {
+        add("secrets", secret.name);
     }
-    found.add("serviceaccounts", &spec["serviceAccountName"]);
-    if let Some(class) = spec["runtimeClassName"].as_str() {
-        found
-            .keys
-            .insert(Key::new("runtimeclasses.node.k8s.io", "", class));
-    }
-    found.keys
+    add("serviceaccounts", spec.service_account_name);
+    let class = spec.runtime_class_name;
+    keys.extend(class.map(|class| Key::new("runtimeclasses.node.k8s.io", "", &class)));
+    Ok(keys)
 }
 
 /// The volume that an object names, if it is a claim.
 pub(super) fn volume_of(view: &View, key: &Key) -> Option<Key> {
-    if &*key.resource != CLAIMS {
-        return None;
-    }
-    let claim = view.get(key)?.value().ok()?;
-    Some(Key::new(VOLUMES, "", claim["spec"]["volumeName"].as_str()?))
-}
-
-struct Found<'a> {
-    namespace: &'a str,
-    keys: BTreeSet<Key>,
-}
-
-impl Found<'_> {
-    fn add(&mut self, resource: &str, name: &Value) {
-        if let Some(name) = name.as_str().filter(|name| !name.is_empty()) {
-            self.keys.insert(Key::new(resource, self.namespace, name));
-        }
-    }
-}
-
-fn items(list: &Value) -> impl Iterator<Item = &Value> {
-    list.as_array().into_iter().flatten()
+    let claim = (&*key.resource == CLAIMS).then(|| view.get(key))??;
+    let claim = claim.decode::<Holder<ClaimSpec>>().ok()?;
+    Some(Key::new(VOLUMES, "", &claim.spec.volume_name?))
 }
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
     use super::*;
     use serde_json::json;
 
@@ -101,7 +149,13 @@ mod tests {
                 ],
             },
         });
-        let names: Vec<String> = of(&pod).iter().map(ToString::to_string).collect();
+        let pod = Object {
+            key: Key::new("pods", "n", "p"),
+            revision: pontoon_api::Revision(1),
+            meta: pontoon_state::Meta::default(),
+            json: pod.to_string().into(),
+        };
+        let names: Vec<String> = of(&pod).unwrap().iter().map(ToString::to_string).collect();
         assert_eq!(
             names,
             [

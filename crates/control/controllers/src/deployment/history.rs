@@ -165,7 +165,7 @@ impl Rollout<'_> {
         revisions: &Revisions<'_>,
     ) -> Result<bool, PlanError> {
         let wanted = self.next_revision(revisions).max(set.revision());
-        let mut value = set.object.value()?;
+        let mut value: Value = set.object.content()?;
         let before = value.clone();
         if set.revision() < wanted {
             if let Some(revision) = set.annotation(REVISION) {
@@ -260,7 +260,7 @@ impl Rollout<'_> {
 
     /// Another ReplicaSet has the name: the next try hashes with a count.
     fn count_collision(&self, plan: &mut Plan, collisions: Option<i32>) -> Result<(), PlanError> {
-        let mut value = self.owner.object.value()?;
+        let mut value: Value = self.owner.object.content()?;
         value["status"]["collisionCount"] = (collisions.unwrap_or(0) + 1).into();
         plan.writes.push(Intent::Update {
             base: self.owner.object.clone(),

@@ -79,7 +79,7 @@ impl Rollout<'_> {
         status.conditions = Some(conditions);
         let revision = self.unwritten_revision(revisions);
         if status != before || revision.is_some() {
-            let mut value = self.owner.object.value()?;
+            let mut value: serde_json::Value = self.owner.object.content()?;
             value["status"] = serde_json::to_value(status)?;
             if let Some(revision) = revision {
                 value["metadata"]["annotations"][REVISION] = revision.into();

@@ -69,7 +69,7 @@ impl Controller for EndpointsController {
             }));
             return Ok(plan);
         };
-        let service: Service = object.decode()?;
+        let service: Service = object.content()?;
         let Some(selector) = selector(&service).filter(|_| !object.meta.deleting) else {
             return Ok(plan);
         };

@@ -7,7 +7,7 @@ use k8s_openapi::api::core::v1::{Service, ServicePort};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use pontoon_api::selector::LabelSelector;
 use pontoon_objects::summaries::{NamedPort, PodSummary};
-use pontoon_state::{Key, View};
+use pontoon_state::View;
 use std::sync::Arc;
 
 /// The label of a node that names its zone.
@@ -54,7 +54,7 @@ pub(super) fn members(
         let pod = Summarized::of(view, object)?;
         if let Some(mut member) = member(service, &pod) {
             if let Some(node) = &object.meta.node {
-                let node = view.get(&Key::new("nodes", "", node));
+                let node = view.find("nodes", "", node);
                 member.is_stranded = node.is_none();
                 member.zone = node.and_then(|node| node.meta.labels.get(ZONE).cloned());
             }

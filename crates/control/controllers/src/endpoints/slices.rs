@@ -5,10 +5,11 @@ use super::{selector, wake_services, wake_services_of_node};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::ownership::OwnerOf;
 use k8s_openapi::api::core::v1::Service;
-use k8s_openapi::api::discovery::v1::EndpointSlice;
+use k8s_openapi::api::discovery::v1::EndpointPort;
 use pontoon_api::Part;
 use pontoon_api::deletion::Options;
 use pontoon_state::{Change, Key, Object, View};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -56,7 +57,7 @@ impl Controller for EndpointSliceController {
         let Some(object) = view.get(key).filter(|object| !object.meta.deleting) else {
             return Ok(Plan::default());
         };
-        let service: Service = object.decode()?;
+        let service: Service = object.content()?;
         let Some(selector) = selector(&service) else {
             return Ok(Plan::default());
         };
@@ -80,7 +81,7 @@ impl Controller for EndpointSliceController {
                     .controller()
                     .is_some_and(|owner| owner.uid == object.meta.uid)
                 {
-                    existing.push((slice.clone(), slice.decode::<EndpointSlice>()?));
+                    existing.push((slice.clone(), slice.decode::<Slice>()?));
                 } else {
                     // Of another service that had this name: it goes, and must not take this one's
                     // endpoints with it.
@@ -101,7 +102,25 @@ impl Controller for EndpointSliceController {
     }
 }
 
-type Existing = (Arc<Object>, EndpointSlice);
+/// What says where an endpoint belongs.
+#[derive(Deserialize)]
+struct Slice {
+    ports: Option<Vec<EndpointPort>>,
+    endpoints: Option<Vec<Endpoint>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Endpoint {
+    target_ref: Option<Reference>,
+}
+
+#[derive(Deserialize)]
+struct Reference {
+    uid: Option<String>,
+}
+
+type Existing = (Arc<Object>, Slice);
 
 /// Brings the slices in line, moving as few endpoints as possible: one that is listed stays in its
 /// slice.
@@ -140,8 +159,8 @@ fn arrange(
     Ok(())
 }
 
-fn ports_of(slice: &EndpointSlice) -> Vec<MemberPort> {
-    let port = |port: &k8s_openapi::api::discovery::v1::EndpointPort| MemberPort {
+fn ports_of(slice: &Slice) -> Vec<MemberPort> {
+    let port = |port: &EndpointPort| MemberPort {
         name: port.name.clone().unwrap_or_default(),
         number: port.port.unwrap_or(0),
         protocol: port.protocol.clone().unwrap_or_else(|| "TCP".into()),
@@ -240,7 +259,7 @@ fn body(
     if spec.cluster_ip.as_deref() == Some("None") {
         labels.insert("service.kubernetes.io/headless".into(), String::new());
     }
-    Ok(json!({
+    let mut slice = json!({
         "apiVersion": "discovery.k8s.io/v1",
         "kind": "EndpointSlice",
         "metadata": {
@@ -251,8 +270,10 @@ fn body(
         },
         "addressType": "IPv4",
         "ports": ports.iter().map(port).collect::<Vec<_>>(),
-        "endpoints": members.iter().map(|member| endpoint(member, &owner.object.key.namespace)).collect::<Vec<_>>(),
-    }))
+    });
+    let namespace = &owner.object.key.namespace;
+    slice["endpoints"] = members.iter().map(|it| endpoint(it, namespace)).collect();
+    Ok(slice)
 }
 
 fn port(port: &MemberPort) -> Value {

@@ -7,7 +7,7 @@ use crate::glance::mentions;
 use crate::limits::{FLAP_WINDOW, SPARES_KEPT};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{NodeCondition, Pod};
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_state::{Change, DecodeError, Object, Summary, View};
 use serde::Deserialize;
 use std::time::Duration;
 
@@ -39,6 +39,14 @@ struct Conditions {
     conditions: Vec<NodeCondition>,
 }
 
+struct Stored(Option<Suspicion>);
+
+impl Summary for Stored {
+    fn of(node: &Object) -> Result<Self, DecodeError> {
+        Ok(Self(Suspicion::of(node)))
+    }
+}
+
 impl Suspicion {
     /// `None` for a node that was never suspected. That answer costs no parsing.
     pub(crate) fn of(node: &Object) -> Option<Self> {
@@ -61,7 +69,8 @@ impl Suspicion {
     /// That of a pod's node.
     pub(crate) fn of_pod(view: &View, pod: &Object) -> Option<Self> {
         let name = pod.meta.node.as_ref()?;
-        Self::of(view.get(&Key::new(super::RESOURCE, "", name))?)
+        let node = view.find(super::RESOURCE, "", name)?;
+        view.summary::<Stored>(node).ok()?.0.clone()
     }
 
     /// How long after its end the spare pods stay.

@@ -144,7 +144,7 @@ impl Scheduling {
         decisions
     }
 
-    fn unreserve(&mut self, path: &str) {
+    pub(super) fn unreserve(&mut self, path: &str) {
         if self.preemption.reserved.remove(path).is_some() {
             self.cluster.unreserve(path);
             self.queue.wake(Wake::POD_REMOVED);

@@ -75,6 +75,10 @@ impl Claimants {
         true
     }
 
+    pub(crate) fn has_claims(&self, pod: &Key) -> bool {
+        self.claims.contains_key(pod)
+    }
+
     pub(crate) fn observe(&mut self, change: &Change) {
         let object = change.object();
         if !self.short.is_empty() && Shortage::may_end_with(change) {

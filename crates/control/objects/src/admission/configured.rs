@@ -35,6 +35,18 @@ enum Mutated {
     Changed(Value),
 }
 
+/// Whether the rules of a policy or a webhook name the request's resource, whatever its object is.
+pub(crate) fn is_configured_for(review: &Review<'_>) -> bool {
+    let configuration = Configuration::of(review.view);
+    [&configuration.mutating, &configuration.validating]
+        .iter()
+        .any(|phase| {
+            let policies = phase.policies(review).map(|it| &it.policy.matching);
+            let mut all = policies.chain(phase.webhooks(review).map(|it| &it.matching));
+            all.any(|matching| matching.names_resource(review.target))
+        })
+}
+
 pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
     let configuration = Configuration::of(review.view);
     let policies = configuration.mutating.policies(review).map(Mutator::Policy);

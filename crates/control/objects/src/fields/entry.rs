@@ -3,12 +3,14 @@
 use super::set::Set;
 use crate::json::timestamp;
 use crate::limits::{MANAGED_DEPTH, MANAGED_TEXT_BYTES, UPDATE_MANAGERS};
+use serde::ser::{SerializeMap as _, Serializer};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
 const MEMBER: &str = "managedFields";
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Operation {
     Apply,
     Update,
@@ -47,7 +49,7 @@ impl Entry {
         entries.extract_if(.., same).last()
     }
 
-    fn decode(entry: &Value) -> Option<Self> {
+    pub(super) fn decode(entry: &Value) -> Option<Self> {
         let text = |name: &str| match &entry[name] {
             Value::Null => Some(""),
             value => value
@@ -85,24 +87,28 @@ impl Entry {
     }
 
     fn encode(self) -> Value {
-        let operation = match self.operation {
-            Operation::Apply => "Apply",
-            Operation::Update => "Update",
-        };
-        let texts = [
-            ("apiVersion", self.version),
-            ("fieldsType", "FieldsV1".into()),
-            ("manager", self.manager),
-            ("operation", operation.into()),
-            ("subresource", self.subresource),
-            ("time", self.time.unwrap_or_default()),
-        ];
-        let mut entry: Value = texts
-            .into_iter()
-            .filter(|(_, text)| !text.is_empty())
-            .collect();
-        entry["fieldsV1"] = self.fields.encode();
-        entry
+        json!(self)
+    }
+}
+
+/// The members are in the order of their names, as in every stored object.
+impl Serialize for Entry {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut members = serializer.serialize_map(None)?;
+        members.serialize_entry("apiVersion", &self.version)?;
+        members.serialize_entry("fieldsType", "FieldsV1")?;
+        members.serialize_entry("fieldsV1", &self.fields)?;
+        if !self.manager.is_empty() {
+            members.serialize_entry("manager", &self.manager)?;
+        }
+        members.serialize_entry("operation", &self.operation)?;
+        if !self.subresource.is_empty() {
+            members.serialize_entry("subresource", &self.subresource)?;
+        }
+        if let Some(time) = &self.time {
+            members.serialize_entry("time", time)?;
+        }
+        members.end()
     }
 }
 

@@ -3,7 +3,8 @@
 //! A step is `f:NAME` for a member of an object, `k:{KEYS}` for an item of a list with keys, or
 //! `v:VALUE` for an item of a set.
 
-use serde_json::{Map, Value};
+use serde::ser::{Serialize, SerializeMap as _, Serializer};
+use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The paths at and below one place. No child is empty.
@@ -12,6 +13,20 @@ pub(super) struct Set {
     /// Whether the place itself is in the set.
     pub member: bool,
     pub children: BTreeMap<String, Set>,
+}
+
+/// As `FieldsV1`.
+impl Serialize for Set {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut members = serializer.serialize_map(None)?;
+        if self.member && !self.children.is_empty() {
+            members.serialize_entry(".", &Self::ITSELF)?;
+        }
+        for (step, inner) in &self.children {
+            members.serialize_entry(step, inner)?;
+        }
+        members.end()
+    }
 }
 
 impl Set {
@@ -40,19 +55,6 @@ impl Set {
             }
         }
         Some(set)
-    }
-
-    pub(super) fn encode(self) -> Value {
-        let mut members = Map::new();
-        if self.member && !self.children.is_empty() {
-            members.insert(".".into(), Map::new().into());
-        }
-        members.extend(
-            self.children
-                .into_iter()
-                .map(|(step, inner)| (step, inner.encode())),
-        );
-        members.into()
     }
 
     pub(super) fn is_empty(&self) -> bool {

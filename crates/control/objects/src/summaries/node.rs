@@ -1,5 +1,6 @@
 //! The summary of a Node.
 
+use ipnet::IpNet;
 use pontoon_state::{DecodeError, Object, Summary};
 use serde::Deserialize;
 use std::net::Ipv4Addr;
@@ -14,6 +15,10 @@ pub struct NodeSummary {
     pub pod_cidr: Option<String>,
     /// Whether its condition Ready is Unknown, which no agent says.
     pub is_unknown: bool,
+    /// Every address in its status.
+    pub addresses: Box<[Box<str>]>,
+    /// Every range of its pods.
+    pub pod_ranges: Box<[IpNet]>,
 }
 
 #[derive(Deserialize)]
@@ -26,6 +31,8 @@ struct Node {
 struct Spec {
     #[serde(rename = "podCIDR")]
     pod_cidr: Option<String>,
+    #[serde(rename = "podCIDRs")]
+    pod_cidrs: Option<Vec<String>>,
 }
 
 #[derive(Deserialize, Default)]
@@ -55,7 +62,17 @@ impl Summary for NodeSummary {
         let addresses = status.addresses.iter().flatten();
         let mut internal = addresses.filter(|it| it.r#type == "InternalIP");
         let mut conditions = status.conditions.iter().flatten();
+        let ranges = spec
+            .iter()
+            .flat_map(|it| it.pod_cidrs.iter().flatten().chain(&it.pod_cidr));
         Ok(Self {
+            addresses: status
+                .addresses
+                .iter()
+                .flatten()
+                .map(|it| it.address.as_str().into())
+                .collect(),
+            pod_ranges: ranges.filter_map(|range| range.parse().ok()).collect(),
             address: internal.find_map(|it| it.address.parse().ok()),
             pod_cidr: spec.and_then(|spec| spec.pod_cidr),
             is_unknown: conditions.any(|it| it.r#type == "Ready" && it.status == "Unknown"),

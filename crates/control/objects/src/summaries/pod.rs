@@ -4,8 +4,8 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_state::{DecodeError, Object, Summary};
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
 /// `status.phase`.
@@ -57,6 +57,8 @@ pub struct PodSummary {
     /// A hash of all that its node acts on, beside its `Meta`: the spec, the annotations, the deletion
     /// and the conditions that readiness gates name. It compares only within one process.
     pub assignment: u64,
+    /// Whether the status gives a container other requests than the spec asks for.
+    pub is_resizing: bool,
 }
 
 impl PodSummary {
@@ -72,7 +74,7 @@ struct Pod<'a> {
     #[serde(borrow)]
     metadata: Metadata<'a>,
     spec: Option<&'a RawValue>,
-    status: Option<Status>,
+    status: Option<Status<'a>>,
 }
 
 #[derive(Deserialize)]
@@ -86,19 +88,39 @@ struct Metadata<'a> {
 
 #[derive(Deserialize, Default)]
 #[serde(rename_all = "camelCase")]
-struct Spec {
+struct Spec<'a> {
     hostname: Option<String>,
     subdomain: Option<String>,
-    containers: Option<Vec<Container>>,
-    init_containers: Option<Vec<Container>>,
+    #[serde(borrow)]
+    containers: Option<Vec<Container<'a>>>,
+    init_containers: Option<Vec<Container<'a>>>,
     readiness_gates: Option<Vec<Gate>>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Container {
+struct Container<'a> {
+    #[serde(borrow)]
+    name: Option<&'a RawValue>,
     restart_policy: Option<String>,
     ports: Option<Vec<Port>>,
+    resources: Option<Resources<'a>>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ContainerStatus<'a> {
+    #[serde(borrow)]
+    name: Option<&'a RawValue>,
+    resources: Option<Resources<'a>>,
+    allocated_resources: Option<&'a RawValue>,
+}
+
+/// Stored amounts have one spelling, so they compare as text.
+#[derive(Deserialize)]
+struct Resources<'a> {
+    #[serde(borrow)]
+    requests: Option<&'a RawValue>,
 }
 
 #[derive(Deserialize, Default)]
@@ -116,7 +138,11 @@ struct Gate {
 }
 
 #[derive(Deserialize, Default)]
-struct Status {
+#[serde(rename_all = "camelCase")]
+struct Status<'a> {
+    #[serde(borrow)]
+    container_statuses: Option<Vec<ContainerStatus<'a>>>,
+    init_container_statuses: Option<Vec<ContainerStatus<'a>>>,
     phase: Option<Phase>,
     #[serde(rename = "podIP")]
     pod_ip: Option<Box<str>>,
@@ -143,7 +169,7 @@ impl Summary for PodSummary {
 
 fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
     let pod: Pod<'_> = serde_json::from_slice(json)?;
-    let (spec, status): (Spec, _) = (or_default(pod.spec)?, pod.status.unwrap_or_default());
+    let (spec, status): (Spec<'_>, _) = (or_default(pod.spec)?, pod.status.unwrap_or_default());
     let condition = |name: &str| (status.conditions.iter().flatten()).find(|it| it.r#type == name);
     let (metadata, mut assignment) = (pod.metadata, DefaultHasher::new());
     for part in [pod.spec, metadata.annotations, metadata.deletion_timestamp] {
@@ -154,7 +180,7 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
         let status = condition(&gate.condition_type).map(|it| &it.status);
         status.hash(&mut assignment);
     }
-    let ready = condition("Ready");
+    let (ready, is_resizing) = (condition("Ready"), is_resizing(&spec, &status));
     let init = spec.init_containers.into_iter().flatten();
     let sidecars = init.filter(|it| it.restart_policy.as_deref() == Some("Always"));
     let containers = spec.containers.into_iter().flatten().chain(sidecars);
@@ -174,11 +200,37 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
         host: hostname.zip(spec.subdomain).map(Box::new),
         named_ports: named_ports.collect(),
         assignment: assignment.finish(),
+        is_resizing,
         address: status.pod_ip.filter(|address| !address.is_empty()),
     })
 }
 
-fn or_default<T: DeserializeOwned + Default>(json: Option<&RawValue>) -> serde_json::Result<T> {
+fn is_resizing(spec: &Spec<'_>, status: &Status<'_>) -> bool {
+    let containers = [&spec.init_containers, &spec.containers]
+        .into_iter()
+        .flatten()
+        .flatten();
+    let asked: BTreeMap<_, _> = containers
+        .map(|it| {
+            (
+                it.name.map(RawValue::get),
+                it.resources.as_ref().and_then(|it| it.requests),
+            )
+        })
+        .collect();
+    let statuses = [&status.init_container_statuses, &status.container_statuses];
+    statuses.into_iter().flatten().flatten().any(|said| {
+        let asked = asked.get(&said.name.map(RawValue::get)).copied().flatten();
+        let differs =
+            |known: Option<&RawValue>| known.map(RawValue::get) != asked.map(RawValue::get);
+        (said.resources.as_ref())
+            .is_some_and(|it| differs(it.requests) || differs(said.allocated_resources))
+    })
+}
+
+fn or_default<'a, T: Deserialize<'a> + Default>(
+    json: Option<&'a RawValue>,
+) -> serde_json::Result<T> {
     json.map_or_else(|| Ok(T::default()), |json| serde_json::from_str(json.get()))
 }
 

@@ -110,6 +110,20 @@ impl Draft<'_> {
                 "admission must not change the namespace of an object".into(),
             ));
         }
+        self.name(target, body)?;
+        let metadata = meta_mut(body)?;
+        metadata.insert(
+            "creationTimestamp".into(),
+            timestamp(self.request.now).into(),
+        );
+        for member in SET_BY_SERVER {
+            metadata.remove(member);
+        }
+        Ok(())
+    }
+
+    /// Gives the object its uid, and a name if it asks for one.
+    pub(super) fn name(&self, target: &mut Target, body: &mut Value) -> Result<(), VerbError> {
         let entropy = self.request.entropy();
         meta_text(body, "name").clone_into(&mut target.name);
         let stem = meta_text(body, "generateName");
@@ -123,15 +137,7 @@ impl Draft<'_> {
             }
             meta_mut(body)?.insert("name".into(), target.name.clone().into());
         }
-        let metadata = meta_mut(body)?;
-        metadata.insert("uid".into(), entropy.uuid().to_string().into());
-        metadata.insert(
-            "creationTimestamp".into(),
-            timestamp(self.request.now).into(),
-        );
-        for member in SET_BY_SERVER {
-            metadata.remove(member);
-        }
+        meta_mut(body)?.insert("uid".into(), entropy.uuid().to_string().into());
         Ok(())
     }
 }

@@ -74,7 +74,7 @@ impl Draft<'_> {
         }
     }
 
-    fn tracker<'t>(&'t self, target: &'t Target, convert: Convert<'t>) -> Tracker<'t> {
+    pub(super) fn tracker<'t>(&'t self, target: &'t Target, convert: Convert<'t>) -> Tracker<'t> {
         Tracker::new(target, &self.request.manager, self.request.now, convert)
     }
 

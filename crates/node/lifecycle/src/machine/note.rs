@@ -141,7 +141,7 @@ impl Machine {
                 }
             }
         }
-        self.pod = pod;
+        self.pod = pod.into();
         self.add_ephemeral();
         self.note_deletion(now);
         self.stop_redefined(now);

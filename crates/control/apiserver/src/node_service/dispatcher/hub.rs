@@ -85,11 +85,14 @@ impl Hub {
         }
     }
 
-    pub(super) fn deliver(&mut self, mark: Mark) {
+    /// Without `wakes`, the sessions find it when the next round wakes them.
+    pub(super) fn deliver(&mut self, mark: Mark, wakes: bool) {
         let mut put = |id: &SessionId, put: &dyn Fn(&mut Inbox)| {
             if let Some(session) = self.sessions.get_mut(id) {
                 put(&mut session.inbox);
-                session.wake.notify_one();
+                if wakes {
+                    session.wake.notify_one();
+                }
             }
         };
         let sessions_of = |node: &str| self.nodes.get(node).into_iter().flatten();
@@ -131,19 +134,14 @@ impl Hub {
         true
     }
 
-    /// Wakes all sessions, and returns their number.
-    pub(super) fn publish(&mut self, round: Round) -> usize {
+    /// Returns what wakes each session.
+    pub(super) fn publish(&mut self, round: Round) -> Vec<Arc<Notify>> {
         self.round = Arc::new(round);
-        self.wake_all();
-        self.sessions.len()
+        self.sessions.values().map(|it| it.wake.clone()).collect()
     }
 
     pub(super) fn close(&mut self) {
         self.is_closed = true;
-        self.wake_all();
-    }
-
-    fn wake_all(&self) {
         self.sessions.values().for_each(|it| it.wake.notify_one());
     }
 

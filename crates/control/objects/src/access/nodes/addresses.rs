@@ -4,6 +4,7 @@
 use super::labels::is_other_node;
 use crate::Request;
 use crate::json::items;
+use crate::summaries::NodeSummary;
 use ipnet::{IpNet, Ipv4Net};
 use pontoon_state::records::{self, Wish};
 use pontoon_state::{Key, Object, View};
@@ -157,13 +158,15 @@ pub fn foreign_to_pods<'a>(
     if new.is_empty() {
         return new;
     }
-    let node = view.get(&Key::new("nodes", "", node));
-    let node = node.and_then(|node| node.value().ok()).unwrap_or_default();
-    new.retain(|(_, address)| {
-        let parsed = address.as_str().and_then(|text| text.parse().ok());
-        !parsed.is_some_and(|address| in_pod_range(&node, address))
-            && !items(&node["status"]["addresses"]).any(|own| own["address"] == **address)
-    });
+    let node = view.find("nodes", "", node);
+    let Some(node) = node.and_then(|it| view.summary::<NodeSummary>(it).ok()) else {
+        return new;
+    };
+    let is_own = |text: &str| {
+        let is_in = |address: IpAddr| node.pod_ranges.iter().any(|it| it.contains(&address));
+        text.parse().is_ok_and(is_in) || node.addresses.iter().any(|own| **own == *text)
+    };
+    new.retain(|(_, address)| !address.as_str().is_some_and(is_own));
     new
 }
 

@@ -2,7 +2,7 @@
 
 use super::{lists, text};
 use crate::json::{items, namespace_key};
-use crate::{Catalogue, Review};
+use crate::{Catalogue, Review, Target};
 use pontoon_api::KindRef;
 use pontoon_api::selector::LabelSelector;
 use serde_json::Value;
@@ -66,6 +66,16 @@ impl Matching {
                     .any(|object| selects(selector, object))
             });
         matches.then_some(kind)
+    }
+
+    /// Whether it may match some request for the target's resource.
+    pub(super) fn names_resource(&self, target: &Target) -> bool {
+        let plural = target.descriptor().plural;
+        self.rules.as_ref().is_none_or(|rules| {
+            let mut patterns = items(rules).flat_map(|rule| items(&rule["resources"]));
+            patterns
+                .any(|it| text(it).starts_with('*') || text(it).split('/').next() == Some(plural))
+        })
     }
 
     fn named_by(&self, rules: &Value, review: &Review<'_>) -> Option<KindRef> {

@@ -16,7 +16,7 @@ use std::sync::Arc;
 pub(super) struct Policy {
     pub(super) name: String,
     pub(super) spec: Value,
-    matching: Matching,
+    pub(super) matching: Matching,
     conditions: Vec<Expression>,
     variables: Vec<Expression>,
     validations: Vec<Expression>,

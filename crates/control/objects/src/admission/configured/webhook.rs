@@ -22,7 +22,7 @@ pub(super) struct Webhook {
     mutates: bool,
     /// The `apiVersion` of its reviews.
     version: String,
-    matching: Matching,
+    pub(super) matching: Matching,
     conditions: Vec<Expression>,
 }
 

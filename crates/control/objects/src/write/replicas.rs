@@ -1,0 +1,57 @@
+//! The pods of one template are admitted once for each transaction.
+
+use super::{Draft, Stop};
+use crate::admission::is_configured_for;
+use crate::json::{encoded, meta_mut, meta_text};
+use crate::limits::GENERATE_ATTEMPTS;
+use crate::{Operation, Review, Target};
+use pontoon_state::{Key, Precondition, Write};
+use serde_json::Value;
+
+/// The last body that asked for a generated name, and what became of it.
+pub(super) struct Template {
+    body: Value,
+    stored: Value,
+}
+
+impl Draft<'_> {
+    /// As [`Draft::create`]. A pod that equals the one before it gets only another name and uid, unless
+    /// a policy, a webhook or a plugin would see it.
+    ///
+    /// # Errors
+    /// As [`Draft::create`].
+    pub fn create_replica(&mut self, target: &Target, body: &Value) -> Result<Key, Stop> {
+        if let Some(mut template) = self.template.take().filter(|it| it.body == *body) {
+            let key = self.copy(target.clone(), &mut template.stored)?;
+            self.template = Some(template);
+            return Ok(key);
+        }
+        let drafted = self.create(target, body.clone())?;
+        let review = Review::new(self.view, self.request, Operation::Create, target, None);
+        let is_copyable = target.is("", "pods")
+            && meta_text(body, "name").is_empty()
+            && self.request.plugin.is_none()
+            && self.request.attribution.is_none()
+            && !is_configured_for(&review);
+        self.template = is_copyable.then(|| Template {
+            body: body.clone(),
+            stored: drafted.object,
+        });
+        Ok(drafted.key)
+    }
+
+    fn copy(&mut self, mut target: Target, pod: &mut Value) -> Result<Key, Stop> {
+        for _ in 0..GENERATE_ATTEMPTS {
+            meta_mut(pod)?.remove("name");
+            self.name(&mut target, pod)?;
+            if (self.transaction.writes.iter()).all(|it| *it.key().name != *target.name) {
+                break;
+            }
+        }
+        self.charges.add(self.view, &target, None, pod)?;
+        let key = target.key();
+        (self.transaction.preconditions).push(Precondition::Absent(key.clone()));
+        (self.transaction.writes).push(Write::Put(key.clone(), encoded(pod)?));
+        Ok(key)
+    }
+}
