@@ -37,6 +37,7 @@ pub mod lifetime;
 pub mod limits;
 pub mod peer;
 pub mod pem;
+pub mod places;
 pub mod refusal;
 pub mod revocation;
 pub mod roots;
@@ -46,6 +47,7 @@ pub mod tls;
 pub mod token;
 pub mod told;
 pub mod unverified;
+pub mod users;
 pub mod vault;
 
 pub use account_token::TokenKeys;

@@ -8,12 +8,11 @@
 
 mod budgets;
 mod levels;
-mod places;
 mod seats;
 mod ticket;
 mod visitor;
 
-pub(crate) use places::{Holder, Place, Places};
+pub(crate) use pontoon_identity::places::{self, Holder, Place, Places};
 pub(crate) use ticket::{Ticket, aside, memory_of_json};
 pub(crate) use visitor::Visitor;
 
@@ -126,6 +125,19 @@ impl Gates {
         {
             tokio::time::sleep(REFUSAL_PAUSE).await;
         }
+    }
+}
+
+/// Places as the API gives them out.
+pub(crate) trait Take {
+    /// # Errors
+    /// 429 when the holder's share is used up.
+    fn take(&self, holder: Holder) -> Result<Place, VerbError>;
+}
+
+impl Take for Places {
+    fn take(&self, holder: Holder) -> Result<Place, VerbError> {
+        self.try_take(holder).ok_or_else(|| full(self.what()))
     }
 }
 

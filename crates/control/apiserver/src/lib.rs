@@ -1,8 +1,8 @@
-//! The API server: REST and gRPC fronts over one verb layer, the fan-out of watches, the sessions
-//! of agents, and the records of the cluster itself (servers, tokens, revocations: [`registrar`]).
+//! The API server: REST and gRPC fronts over one verb layer, and the fan-out of watches. It also serves
+//! the calls of [`pontoon_node_service`] and [`pontoon_administration`].
 //!
 //! It reads and writes the store through [`pontoon_state::Replica`] only. In memory it keeps what
-//! it can lose: views for the pages of lists, encoded events, which nodes are connected. Most rules
+//! it can lose: views for the pages of lists, and encoded events. Most rules
 //! of a kind are in [`pontoon_api::Kind`]. Here are those that need the store or the request:
 //! addresses of services, bindings and evictions of pods, `scale`, the end of namespaces.
 //!
@@ -14,25 +14,24 @@
 //! - without a client certificate or a token a caller may read health and version, and join with a
 //!   join token; nothing else.
 
-mod accounts;
 pub mod admit;
 pub mod audit;
 pub mod authenticate;
 pub mod authorize;
 mod beside;
 pub mod bootstrap;
+mod compat;
 pub mod error;
 mod fanout;
 mod gates;
 pub mod gauges;
 pub mod grpc;
+mod issuer;
 pub mod limits;
 mod local_server;
 mod metrics;
-pub mod node_service;
 mod outbound;
 pub mod planner;
-pub mod registrar;
 pub mod request;
 pub mod respond;
 pub mod rest;
@@ -45,11 +44,12 @@ mod tool;
 pub mod verbs;
 
 pub use bootstrap::bootstrap;
+pub use compat::{node_service, registrar};
 pub use error::VerbError;
 pub use local_server::LocalServer;
-pub use node_service::{Alone, NodeLiveness, NodeService, Others, PeerPath};
 pub use planner::Planner;
+pub use pontoon_administration::{Registrar, RegistrarError};
+pub use pontoon_node_service::{Alone, NodeLiveness, NodeService, Others, PeerPath};
 pub use pontoon_objects::services;
-pub use registrar::{Registrar, RegistrarError};
 pub use serve::serve;
 pub use server::{ApiServer, Parts};

@@ -1,5 +1,6 @@
 //! Limits of the API server. Each says why that number.
 
+pub use crate::compat::limits::*;
 use std::time::Duration;
 
 pub use pontoon_objects::limits::{
@@ -49,9 +50,6 @@ pub const UNDO_ATTEMPTS: usize = 32;
 /// How long one call of an undo waits for objects to go: well within a client's deadline.
 pub const UNDO_WAIT: Duration = Duration::from_secs(3);
 
-/// Keys that verify tokens of service accounts: more than a year of monthly rotations.
-pub const TOKEN_KEYS: usize = 16;
-
 /// How long an OpenID Connect provider may take for one document. People wait for it.
 pub const OIDC_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -63,28 +61,6 @@ pub const OIDC_KEYS_AGE: Duration = Duration::from_secs(300);
 
 /// Bytes of a document of the provider. Large providers send 20 KiB.
 pub const OIDC_DOCUMENT_BYTES: usize = 256 << 10;
-
-/// The volumes of a node from which on no forgotten one is added. It bounds what a node can make
-/// the cluster store, at about ten times its pods.
-pub const NODE_VOLUMES_FOR_ADOPTION: usize = 1_024;
-
-/// How often a node is told again of an order for a volume that is not done.
-pub const VOLUME_ORDER_PERIOD: Duration = Duration::from_secs(5);
-
-/// The note with a node's key, which every node gets. It has room for 10,000 host ports.
-pub const ANNOUNCEMENT_BYTES: usize = 64 << 10;
-
-/// How much of the annotation that asks for a new key is passed on. A date or a uuid fits.
-pub const ROTATION_BYTES: usize = 128;
-
-/// Keys of deleted nodes that are removed with each new one. So they go faster than they come.
-pub const STALE_KEYS: usize = 16;
-
-/// The largest report of usage: room for 10,000 containers on a node.
-pub const USAGE_BYTES: usize = 1 << 20;
-
-/// How long a report of usage counts: a node may miss a few, as when it changes its server.
-pub const USAGE_KEPT: Duration = Duration::from_secs(60);
 
 /// How long an adapter of metrics may take. It is less than [`ADAPTER_ANSWER_KEPT`], so that all
 /// answers for one autoscaler are there at the same time.
@@ -98,9 +74,6 @@ pub const ADAPTER_ANSWER_BYTES: usize = 16 << 20;
 
 /// Questions to adapters at once; more wait. Each may take a tunnel of the adapter's node.
 pub const ADAPTER_QUESTIONS: usize = 16;
-
-/// How often reports of usage go to the other servers, and how long that may take.
-pub const USAGE_SHARE_PERIOD: Duration = Duration::from_secs(2);
 
 /// Requests that wait for the audit log: a second at full speed. More are counted as lost.
 pub const AUDIT_QUEUE: usize = 16_384;
@@ -130,13 +103,6 @@ pub const COSTLY_DRAFT: Duration = Duration::from_millis(20);
 
 /// Drafts that leave the runtime's workers after a costly one: more than can be served at once.
 pub const DRAFTS_ASIDE: usize = 2 * CONCURRENT_REQUESTS;
-
-/// A team may hold this many places of a gate for each one that is free. One team alone gets 1,067
-/// of the 1,200 requests.
-pub const PLACES_PER_FREE_PLACE: usize = 8;
-
-/// Places of a full gate that each team still gets from a reserve: enough for a person's kubectl.
-pub const SPARE_PLACES: usize = 8;
 
 /// gRPC calls whose answer has not begun. Each may hold a small message that is not whole yet.
 pub const CONCURRENT_CALLS: usize = 2 * CONCURRENT_REQUESTS;
@@ -239,9 +205,6 @@ pub const CONCURRENT_WATCHES: usize = 20_000;
 /// Connections of known users that are open at once.
 pub const CONNECTIONS: usize = 20_000;
 
-/// What a refused client is told to wait.
-pub const RETRY_AFTER: Duration = Duration::from_secs(1);
-
 /// Streams a client may have open on one HTTP/2 connection: Kubernetes' own
 /// `--http2-max-streams-per-connection` of 250 holds back informers of large programs.
 pub const HTTP2_STREAMS: u32 = 1_000;
@@ -291,24 +254,9 @@ pub const REFUSALS_PERIOD: Duration = Duration::from_secs(60);
 /// whoever revokes themselves.
 pub const CUT_DELAY: Duration = Duration::from_millis(200);
 
-/// Revocations kept at once: a cluster's whole fleet of nodes, and as many people. Each is looked
-/// up in a set, and read anew when another one comes.
-pub const REVOCATIONS: usize = 10_000;
-
 /// The pause after the revocations were read, for each of them, up to [`CUT_DELAY`] in all. It is
 /// many times what reading one takes, so that a fleet that joins does not keep a core busy.
 pub const REVOCATION_PAUSE: Duration = Duration::from_micros(100);
-
-/// How far into the future a join revokes the certificates of the machine that it replaces. It
-/// covers a renewal that is under way, or that a server with a fast clock has signed. The new
-/// certificate is dated behind it, which takes one of the five minutes that certificates allow for
-/// slow clocks.
-pub const REPLACEMENT_MARGIN: Duration = Duration::from_secs(60);
-
-/// How long a revocation is kept: the longest life of a client's certificate, and a day for clocks
-/// that are wrong.
-pub const REVOCATION_TTL: Duration =
-    pontoon_identity::lifetime::ADMINISTRATOR.saturating_add(Duration::from_secs(24 * 3_600));
 
 /// A body that takes longer to arrive is given up.
 pub const BODY_TIMEOUT: Duration = Duration::from_secs(60);
@@ -321,10 +269,6 @@ pub const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// How long a stopping server waits for requests that run; watches are ended at once.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// Times a write whose client expects no revision is tried against newer versions: Kubernetes'
-/// `MaxRetryWhenPatchConflicts`.
-pub const CONFLICT_RETRIES: usize = 5;
 
 /// How long a read waits for a revision this replica has not applied.
 pub const REVISION_WAIT: Duration = Duration::from_secs(3);
@@ -356,12 +300,6 @@ pub const FANOUT_REVISIONS: usize = 4_096;
 /// Bytes of objects those may hold for one resource.
 pub const FANOUT_BYTES: usize = 8 << 20;
 
-/// Frames that wait between a tunnel and its client: backpressure does the rest.
-pub const TUNNEL_FRAMES: usize = 32;
-
-/// Tunnels one node may have open or waiting, beside the reserves.
-pub const TUNNELS_PER_NODE: usize = 256;
-
 /// The answer of a webhook, beyond twice its question: the largest body as a patch in base64.
 pub const WEBHOOK_ANSWER_BYTES: usize = 4 << 20;
 
@@ -386,98 +324,6 @@ pub const PROXY_PAGE_BYTES: usize = 1 << 20;
 
 /// Of a node's list of a pod's sockets: room for the 16,384 that an agent reports at most.
 pub(crate) const LISTENERS_BYTES: usize = 2 << 20;
-
-/// How long the agent has to answer an opened tunnel.
-pub const TUNNEL_OPEN: Duration = Duration::from_secs(10);
-
-/// Moves that copy at once. They share the leader's network and the disks of their nodes.
-pub(crate) const MOVES_AT_ONCE: usize = 4;
-
-/// How often the leader looks for moves and writes their progress, and how long a client waits for
-/// news of one.
-pub(crate) const MOVE_POLL: Duration = Duration::from_secs(1);
-
-/// Passes of a move while its pods run. A volume that changes faster than it is copied gains nothing
-/// from more.
-pub(crate) const MOVE_PASSES: usize = 3;
-
-/// After a pass that sent less, the pods stop. A link of 1 Gbit/s carries it in 0.1 s.
-pub(crate) const MOVE_REST_BYTES: u64 = 12 << 20;
-
-/// Attempts of a move that may break off under one leader. Each copies everything again.
-pub(crate) const MOVE_ATTEMPTS: u32 = 4;
-
-/// The pause before a move asks a node or a disruption budget again. Its pods may be stopped.
-pub(crate) const MOVE_RETRY: Duration = Duration::from_secs(2);
-
-/// How long a move waits for a node without a session: enough for a reboot.
-pub(crate) const MOVE_UNREACHABLE: Duration = Duration::from_secs(300);
-
-/// A node of a move is lost after this silence. It reports every second.
-pub(crate) const MOVE_SILENCE: Duration = Duration::from_secs(30);
-
-/// A move that reads nothing for so long says so. It is twice a pod's usual grace period.
-pub(crate) const MOVE_STALL: Duration = Duration::from_secs(60);
-
-/// Messages that wait for one agent's session: a slower agent waits on its stream, not here.
-pub const SESSION_MESSAGES: usize = 256;
-
-/// Heartbeats of agents: a tenth of what Kubernetes' node controller grants before it doubts a
-/// node.
-pub const HEARTBEAT: Duration = Duration::from_secs(4);
-
-/// How often a server tells the leader which nodes it has heard of: a fraction of the silence after
-/// which a node can be suspected, and cheap, since it is one message for all nodes.
-pub const SIGNS_PERIOD: Duration = Duration::from_millis(500);
-
-/// Nodes in one note of paths. Agents probe four.
-pub const PATHS_PER_NODE: usize = 16;
-
-/// The size of such a note, with the longest names.
-pub const PATHS_BYTES: usize = 8 << 10;
-
-/// How long such a note counts. Agents repeat it every two seconds.
-pub const PATHS_KEPT: Duration = Duration::from_secs(8);
-
-/// For the leader's answer to that.
-pub const SIGNS_DEADLINE: Duration = Duration::from_secs(2);
-
-/// How long a server may reach no leader before it sends its agents away: longer than an election
-/// takes, and short enough that an agent is heard of elsewhere long before its node's grace (50 s)
-/// is over.
-pub const CUT_OFF: Duration = Duration::from_secs(6);
-
-/// For another server to say whether a node has its session there. It looks into a map.
-pub const LOCATE_DEADLINE: Duration = Duration::from_secs(2);
-
-/// How long a server waits until all nodes have a change of services. Agents give up after three
-/// seconds.
-pub const SETTLED_DEADLINE: Duration = Duration::from_secs(5);
-
-/// After a round, the next one waits this long for each session. A round costs a server some
-/// 50 microseconds for each. With 1,000 nodes the pause is kube-proxy's `minSyncPeriod`.
-pub const ROUND_PAUSE_PER_SESSION: Duration = Duration::from_millis(1);
-
-/// The longest pause between rounds. A node waits three seconds for the others before it ends a pod.
-pub const ROUND_PAUSE: Duration = Duration::from_secs(2);
-
-/// Bytes of changes that are kept for the sessions that follow one topic. A session that is further
-/// behind computes the topic anew.
-pub const TOPIC_LOG_BYTES: usize = 8 << 20;
-
-/// Bytes of statuses and events that wait in one session: two statuses of each of a node's pods. Then
-/// the session is not read.
-pub const BACKLOG_BYTES: u32 = 512 << 10;
-
-/// Sessions that write statuses and events at once. They share a sync, and a client's request waits
-/// behind no more of them.
-pub const WRITING_SESSIONS: usize = 64;
-
-/// Events of a node written in one transaction.
-pub const EVENTS_PER_TRANSACTION: usize = 32;
-
-/// Pod reports written in one transaction.
-pub const REPORTS_PER_TRANSACTION: usize = 64;
 
 /// Objects a collection's deletion works on at once.
 pub const DELETE_CONCURRENCY: usize = 16;
@@ -504,56 +350,6 @@ pub const BOOTSTRAP_PERIOD: Duration = Duration::from_secs(10);
 /// A server that the leader has not heard for this long, in milliseconds, gets no requests of pods:
 /// as long as Kubernetes' API servers keep an endpoint that is not renewed.
 pub const SILENT_MS: u64 = 15_000;
-
-/// How long a join token lasts that is asked no other time for: a working day and a night.
-pub const TOKEN_TTL: Duration = Duration::from_hours(24);
-
-/// How long a join token lasts at most: who needs one later makes another.
-pub const TOKEN_TTL_MAX: Duration = Duration::from_hours(7 * 24);
-
-/// Join tokens kept at once: a fleet's nodes may join on one day.
-pub const TOKENS: usize = 10_000;
-
-/// How often a server looks whether a replacement of the authorities has begun. It is rare.
-pub const AUTHORITIES_IDLE_PERIOD: Duration = Duration::from_secs(1);
-
-/// How often it looks during one. The old keys work until its end, so it should be short.
-pub const AUTHORITIES_PERIOD: Duration = Duration::from_millis(100);
-
-/// How long a member may take to reach a stage: a handshake, a read and a few synced files.
-pub const AUTHORITIES_ANSWER: Duration = Duration::from_secs(10);
-
-/// No replacement begins while a member was not heard for so long, because none can be taken back.
-pub const AUTHORITIES_SILENT_MS: u64 = 2_000;
-
-/// How long the leader waits after an authority was withdrawn, until all its connections have ended.
-pub const AUTHORITIES_SETTLE: Duration =
-    pontoon_identity::limits::WITHDRAWN_LINGER.saturating_add(Duration::from_secs(1));
-
-/// The longest grace: enough to restart every program of a large cluster.
-pub const AUTHORITIES_GRACE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
-
-/// Bytes of the caller's certificate request. One with an RSA key of 8192 bits has 3,000.
-pub const AUTHORITIES_REQUEST_BYTES: usize = 16 << 10;
-
-/// Nodes that a replacement names of those that it waits for.
-pub const AUTHORITIES_NAMED: usize = 8;
-
-/// Servers of a cluster at once: five survive two failures; two more leave room to replace some.
-pub const MEMBERS: usize = 7;
-
-/// Letters kept of why a member was replaced: the path of a file and what is wrong with it.
-pub const REASON_BYTES: usize = 1_024;
-
-/// How long a request waits for the membership to become as it wishes: below a client's patience
-/// (the CLI's is 30 s).
-pub const MEMBERSHIP_WAIT: Duration = Duration::from_secs(20);
-
-/// How often it looks.
-pub const MEMBERSHIP_POLL: Duration = Duration::from_millis(100);
-
-/// How long ago a member may have been heard by the leader and count as there, in milliseconds.
-pub const HEARD_RECENTLY_MS: u64 = 2_000;
 
 /// Backups sent at once. Each keeps the view it is made of, which costs what changes meanwhile.
 pub const CONCURRENT_BACKUPS: usize = 2;
@@ -588,13 +384,3 @@ pub const EXTENSION_CHECKS_AT_ONCE: usize = 32;
 
 /// Longest list of an extension's resources, in bytes. Adapters of metrics list thousands.
 pub const EXTENSION_DISCOVERY_BYTES: usize = 8 << 20;
-
-/// The entries of a topic go to an agent in messages of about this size, well below gRPC's limit.
-pub const FACTS_BYTES: usize = 512 * 1024;
-
-/// Tokens of service accounts whose signatures need no second check. Each takes about 700 bytes.
-pub(crate) const VERIFIED_TOKENS: std::num::NonZeroUsize =
-    std::num::NonZeroUsize::new(8_192).expect("not zero");
-
-/// Sessions that a round wakes before other tasks get a turn: about two milliseconds of work.
-pub(crate) const SESSIONS_WOKEN: usize = 32;

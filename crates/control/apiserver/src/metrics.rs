@@ -6,10 +6,8 @@ use std::time::Instant;
 const REQUESTS: &str = "pontoon_apiserver_requests_total";
 const LATENCY: &str = "pontoon_apiserver_request_seconds";
 const AUDIT_LOST: &str = "pontoon_apiserver_audit_lost_total";
-const EVENTS_DROPPED: &str = "pontoon_apiserver_events_dropped_total";
 const RUNNING: &str = "pontoon_apiserver_requests_running";
 const WATCHES: &str = "pontoon_apiserver_watches_open";
-const SESSIONS: &str = "pontoon_apiserver_sessions_open";
 const CONNECTIONS: &str = "pontoon_apiserver_connections_open";
 const HANDSHAKES_REFUSED: &str = "pontoon_apiserver_handshakes_refused_total";
 const REFUSED: &str = "pontoon_apiserver_refused_requests_total";
@@ -23,10 +21,8 @@ pub(crate) fn describe() {
         "Time until a request was answered; for a stream, until it began."
     );
     describe_counter!(AUDIT_LOST, "Requests that are missing from the audit log.");
-    describe_counter!(EVENTS_DROPPED, "Normal events of nodes that were too many.");
     describe_gauge!(RUNNING, "Requests that are being answered.");
     describe_gauge!(WATCHES, "Watches and streams that are open.");
-    describe_gauge!(SESSIONS, "Sessions of agents that are open.");
     describe_gauge!(CONNECTIONS, "Connections that are open.");
     describe_counter!(HANDSHAKES_REFUSED, "TLS handshakes that failed, by reason.");
     describe_counter!(REFUSED, "Requests refused with 429, by what was full.");
@@ -39,11 +35,6 @@ pub(crate) fn describe() {
 /// A request could not be written to the audit log.
 pub(crate) fn audit_lost() {
     counter!(AUDIT_LOST).increment(1);
-}
-
-/// An event of a node was beyond the budget.
-pub(crate) fn event_dropped() {
-    counter!(EVENTS_DROPPED).increment(1);
 }
 
 /// One request being served.
@@ -80,10 +71,6 @@ impl Open {
 
     pub(crate) fn watch() -> Self {
         Self::new(WATCHES)
-    }
-
-    pub(crate) fn session() -> Self {
-        Self::new(SESSIONS)
     }
 
     pub(crate) fn connection() -> Self {

@@ -6,8 +6,8 @@ use crate::selection::Selection;
 use bytes::Bytes;
 use pontoon_api::Revision;
 use pontoon_api::deletion::Propagation;
-use pontoon_objects::User;
 
+pub use pontoon_administration::user_of;
 pub use pontoon_api::Verb;
 pub use pontoon_objects::{ResourceName, Target};
 use pontoon_state::RequestId;
@@ -22,23 +22,6 @@ pub struct Caller {
     /// The request's id, if its sender gave it one: its write is done once, however often it is
     /// sent.
     pub request: Option<RequestId>,
-}
-
-/// A user as rules and admission see it.
-#[must_use]
-pub fn user_of(identity: &Identity) -> User {
-    let Identity {
-        user: name,
-        groups,
-        uid,
-        extra,
-    } = identity.clone();
-    User {
-        name,
-        groups,
-        uid,
-        extra,
-    }
 }
 
 /// The header (gRPC: metadata) with which a client gives a write an id of its own: 128 random bits

@@ -1,30 +1,8 @@
 //! Errors as `Status` objects, HTTP codes and gRPC codes.
 
-use crate::registrar::RegistrarError;
-
+pub use crate::compat::registrar_status as registrar;
 pub use pontoon_objects::respond::grpc::{STATUS_TRAILER, grpc, grpc_code};
 pub use pontoon_objects::respond::{http_code, retry_after, status, success};
-
-/// The gRPC status of a refusal of the administration.
-#[must_use]
-pub fn registrar(error: &RegistrarError) -> tonic::Status {
-    use tonic::Code;
-    let code = match error {
-        RegistrarError::Store(error) => return grpc(error),
-        RegistrarError::Invalid(_) => Code::InvalidArgument,
-        RegistrarError::Denied(_) => Code::PermissionDenied,
-        RegistrarError::NotFound(_) => Code::NotFound,
-        RegistrarError::Refused(_) => Code::FailedPrecondition,
-        RegistrarError::Pending(_) => Code::DeadlineExceeded,
-    };
-    tonic::Status::new(code, error.to_string())
-}
-
-impl From<RegistrarError> for tonic::Status {
-    fn from(error: RegistrarError) -> Self {
-        registrar(&error)
-    }
-}
 
 #[cfg(test)]
 mod tests {

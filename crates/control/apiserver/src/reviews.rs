@@ -2,10 +2,10 @@
 
 mod access;
 
-use crate::accounts::Unrecognized;
 use crate::authenticate::{Identity, user_info};
 use crate::error::VerbError;
 use crate::server::ApiServer;
+use pontoon_administration::accounts::Unrecognized;
 use pontoon_api::Descriptor;
 use pontoon_objects::access::Request;
 use serde_json::{Value, json};

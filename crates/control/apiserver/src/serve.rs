@@ -14,7 +14,6 @@ use crate::limits::{
     KEEP_ALIVE_TIMEOUT,
 };
 use crate::metrics::{Open, handshake_refused};
-use crate::node_service::Source;
 use crate::server::ApiServer;
 use crate::sessions::{self, Connection};
 use crate::tool::Tool;
@@ -30,6 +29,7 @@ use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use pontoon_identity::roots::Guarded;
 use pontoon_identity::{CertificateSummary, Port, tls, told};
+use pontoon_node_service::Source;
 use pontoon_telemetry::trace;
 use std::convert::Infallible;
 use std::net::SocketAddr;

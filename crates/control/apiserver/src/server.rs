@@ -1,22 +1,22 @@
 //! The API server put together: one verb layer, its fronts, the nodes' sessions.
 
-use crate::accounts::Accounts;
 use crate::admit::Plugin;
 use crate::audit::AuditLog;
 use crate::authenticate::oidc::Oidc;
 use crate::authorize::Authorizer;
 use crate::gates::Gates;
 use crate::local_server::LocalServer;
-use crate::node_service::{NodeLiveness, NodeService, Others};
 use crate::outbound::WebhookClient;
 use crate::planner::Planner;
-use crate::registrar::{LocalAuthorities, Registrar, Settings, authorities};
 use crate::rest::{Discovery, OpenApi};
 use crate::services::{RangeError, ServiceAddresses};
 use crate::sessions::Sessions;
 use crate::verbs::Verbs;
 use futures::future::BoxFuture;
+use pontoon_administration::accounts::Accounts;
+use pontoon_administration::{LocalAuthorities, Registrar, Settings, authorities};
 use pontoon_identity::{Authorities, Revocations};
+use pontoon_node_service::{NodeLiveness, NodeService, Others};
 use pontoon_state::{Keys, Membership, Replica};
 use pontoon_telemetry::{Health, Metrics};
 use pontoon_world::World;
@@ -44,7 +44,7 @@ pub struct Parts {
     pub cluster_domain: String,
     /// Where pods reach this API server: the endpoint of the `kubernetes` service. `None` leaves it without.
     pub advertise: Option<SocketAddr>,
-    /// The other servers; [`crate::node_service::Alone`] where there are none.
+    /// The other servers; [`pontoon_node_service::Alone`] where there are none.
     pub others: Arc<dyn Others>,
     /// What `/livez` and `/readyz` answer.
     pub health: Health,
@@ -190,7 +190,12 @@ impl ApiServer {
         local: Arc<dyn LocalAuthorities>,
     ) -> BoxFuture<'static, ()> {
         match self.registrar.local.set(local) {
-            Ok(()) => Box::pin(authorities::keep(self.clone())),
+            Ok(()) => {
+                let server = self.clone();
+                Box::pin(
+                    async move { authorities::keep(&server.registrar, &server.stopping).await },
+                )
+            }
             Err(_) => Box::pin(async {}),
         }
     }

@@ -8,9 +8,10 @@ use crate::fanout::Ended;
 use crate::limits::{CUT_DELAY, REFUSALS_LOGGED, REFUSALS_PERIOD, REVOCATION_PAUSE};
 use crate::server::ApiServer;
 use parking_lot::Mutex;
-use pontoon_identity::{CertificateSummary, Revocations, Revoked, Target};
+use pontoon_administration::revoked;
+use pontoon_identity::{CertificateSummary, Revocations, Revoked};
 use pontoon_state::View;
-use pontoon_state::records::{REVOCATIONS, Record as _, Revocation};
+use pontoon_state::records::REVOCATIONS;
 use pontoon_telemetry::Seldom;
 use std::collections::HashMap;
 use std::io;
@@ -117,21 +118,6 @@ impl Sessions {
             });
         }
     }
-}
-
-/// Every revocation of the records.
-pub(crate) fn revoked(view: &View) -> Revoked {
-    let mut replaced = Vec::new();
-    let revoked = Revoked::new(Revocation::all(view).filter_map(|(name, record)| {
-        let target = Target::parse(&name).ok()?;
-        if let Target::Node(node) = &target
-            && crate::registrar::is_of_join(&record)
-        {
-            replaced.push(node.clone());
-        }
-        Some((target, record.before.parse().ok()?))
-    }));
-    revoked.with_replaced(replaced)
 }
 
 /// Follows the records until the server stops. A second caller returns at once.

@@ -15,6 +15,7 @@ pub(crate) mod history;
 mod kinds;
 mod list;
 pub(crate) mod manager;
+mod node_host;
 mod pages;
 mod patch;
 mod repeat;
@@ -34,7 +35,6 @@ use crate::request::{Caller, FieldValidation, Freshness, Target, Verb, user_of};
 use crate::services::ServiceAddresses;
 use crate::tool::Tool;
 use pontoon_api::Revision;
-use pontoon_api::validation::{FieldError, Path};
 use pontoon_objects::{NoWebhooks, Origin, Request, Webhooks, Writer};
 use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{Replica, RequestTag, View};
@@ -48,7 +48,7 @@ pub use delete::Deleted;
 pub(crate) use kinds::Purpose;
 pub use list::Listed;
 pub use manager::managed_by;
-pub(crate) use pontoon_objects::json::{encoded, meta_mut, meta_text, timestamp};
+pub(crate) use pontoon_objects::json::{fit_type, meta_mut, meta_text, timestamp};
 pub use watch::{Event, EventKind, WatchStream};
 
 /// The verb layer over one replica.
@@ -62,7 +62,7 @@ pub struct Verbs {
     pub(crate) pod_network: Option<ipnet::Ipv4Net>,
     pub(crate) fanout: Fanout,
     /// What nodes have reported of their usage.
-    pub(crate) usage: crate::node_service::Readings,
+    pub(crate) usage: Arc<pontoon_node_service::Readings>,
     /// Set after the sessions of nodes exist, through which services are reached.
     pub(crate) webhooks: OnceLock<Arc<dyn Webhooks>>,
     planner: Arc<dyn Planner>,
@@ -103,7 +103,7 @@ impl Verbs {
             addresses,
             pod_network: None,
             fanout,
-            usage: crate::node_service::Readings::default(),
+            usage: Arc::default(),
             webhooks: OnceLock::new(),
             planner,
             forecasts: Semaphore::new(FORECASTS),
@@ -146,7 +146,7 @@ impl Verbs {
         request.trace = pontoon_telemetry::trace::current().unwrap_or_default();
         request.addresses = Some(self.addresses);
         request.pod_network = self.pod_network;
-        request.subject_of = Some(crate::accounts::subject_of);
+        request.subject_of = Some(pontoon_administration::accounts::subject_of);
         request.audit = Some(crate::audit::annotate);
         if !self.plugins.is_empty() {
             let (plugins, identity) = (self.plugins.clone(), caller.identity.clone());
@@ -210,56 +210,6 @@ impl Verbs {
 pub(crate) fn fit_to_target(target: &Target, body: &mut Value) -> Result<(), VerbError> {
     fit_type(target, body)?;
     fit_namespace(target, body)
-}
-
-/// [`fit_to_target`] for the kind alone.
-///
-/// # Errors
-/// 400 in Kubernetes' words.
-pub(crate) fn fit_type(target: &Target, body: &mut Value) -> Result<(), VerbError> {
-    let descriptor = target.descriptor();
-    let version = descriptor.api_version();
-    let Some(object) = body.as_object_mut() else {
-        return Err(VerbError::BadRequest(format!(
-            "{} in version \"{}\" cannot be handled as a {}: the body must be an object",
-            descriptor.kind, descriptor.version, descriptor.kind
-        )));
-    };
-    let text = |value: Option<&Value>| value.and_then(Value::as_str).unwrap_or("").to_owned();
-    let (sent_version, sent_kind) = (text(object.get("apiVersion")), text(object.get("kind")));
-    let is_custom = target.kind.behaviour().custom;
-    if (is_custom || !sent_version.is_empty()) && sent_version != version {
-        return Err(VerbError::BadRequest(format!(
-            "the API version in the data ({sent_version}) does not match the expected API version ({version})"
-        )));
-    }
-    if !sent_kind.is_empty() && sent_kind != descriptor.kind {
-        if is_custom {
-            let error = FieldError::invalid(
-                &Path::new("kind"),
-                sent_kind,
-                format!("must be {}", descriptor.kind),
-            );
-            return Err(target.refused(pontoon_api::kind::Refusal::Invalid(vec![error])));
-        }
-        return Err(VerbError::BadRequest(format!(
-            "{sent_kind} in version \"{}\" cannot be handled as a {}: the kind in the data ({sent_kind}) does not match \
-             the expected kind ({})",
-            descriptor.version, descriptor.kind, descriptor.kind
-        )));
-    }
-    object.insert("apiVersion".into(), version.into());
-    object.insert("kind".into(), descriptor.kind.into());
-    if object
-        .get("metadata")
-        .is_some_and(|metadata| !metadata.is_object() && !metadata.is_null())
-    {
-        return Err(VerbError::BadRequest(format!(
-            "{} in version \"{}\" cannot be handled as a {}: json: cannot unmarshal metadata into an object",
-            descriptor.kind, descriptor.version, descriptor.kind
-        )));
-    }
-    Ok(())
 }
 
 /// [`fit_to_target`] for the namespace alone.

@@ -1,7 +1,9 @@
 //! The members that all objects have, read and written in JSON.
 
+use crate::Target;
 use crate::error::VerbError;
 use pontoon_api::limits::OBJECT_BYTES;
+use pontoon_api::validation::{FieldError, Path};
 use pontoon_state::encoding::Encoded;
 use pontoon_state::{Key, encode};
 use serde_json::{Map, Value, json};
@@ -126,4 +128,54 @@ pub fn bind(pod: &mut Value, node: &str, now: jiff::Timestamp) {
     if let Some(status) = pod["status"].as_object_mut() {
         status.remove("nominatedNodeName");
     }
+}
+
+/// Checks that a body has the target's kind, and writes it into a body that names none.
+///
+/// # Errors
+/// 400 in Kubernetes' words.
+pub fn fit_type(target: &Target, body: &mut Value) -> Result<(), VerbError> {
+    let descriptor = target.descriptor();
+    let version = descriptor.api_version();
+    let Some(object) = body.as_object_mut() else {
+        return Err(VerbError::BadRequest(format!(
+            "{} in version \"{}\" cannot be handled as a {}: the body must be an object",
+            descriptor.kind, descriptor.version, descriptor.kind
+        )));
+    };
+    let text = |value: Option<&Value>| value.and_then(Value::as_str).unwrap_or("").to_owned();
+    let (sent_version, sent_kind) = (text(object.get("apiVersion")), text(object.get("kind")));
+    let is_custom = target.kind.behaviour().custom;
+    if (is_custom || !sent_version.is_empty()) && sent_version != version {
+        return Err(VerbError::BadRequest(format!(
+            "the API version in the data ({sent_version}) does not match the expected API version ({version})"
+        )));
+    }
+    if !sent_kind.is_empty() && sent_kind != descriptor.kind {
+        if is_custom {
+            let error = FieldError::invalid(
+                &Path::new("kind"),
+                sent_kind,
+                format!("must be {}", descriptor.kind),
+            );
+            return Err(target.refused(pontoon_api::kind::Refusal::Invalid(vec![error])));
+        }
+        return Err(VerbError::BadRequest(format!(
+            "{sent_kind} in version \"{}\" cannot be handled as a {}: the kind in the data ({sent_kind}) does not match \
+             the expected kind ({})",
+            descriptor.version, descriptor.kind, descriptor.kind
+        )));
+    }
+    object.insert("apiVersion".into(), version.into());
+    object.insert("kind".into(), descriptor.kind.into());
+    if object
+        .get("metadata")
+        .is_some_and(|metadata| !metadata.is_object() && !metadata.is_null())
+    {
+        return Err(VerbError::BadRequest(format!(
+            "{} in version \"{}\" cannot be handled as a {}: json: cannot unmarshal metadata into an object",
+            descriptor.kind, descriptor.version, descriptor.kind
+        )));
+    }
+    Ok(())
 }

@@ -30,7 +30,7 @@ pub(super) fn take(headers: &mut HeaderMap) -> Result<Option<Identity>, VerbErro
     }
     let mut wanted = Identity {
         groups: Vec::new(),
-        ..super::user(String::new(), &[])
+        ..pontoon_identity::users::user(String::new(), &[])
     };
     for name in names {
         let bad = |why: &str| VerbError::BadRequest(format!("the header {name} {why}"));

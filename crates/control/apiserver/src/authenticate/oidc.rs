@@ -5,11 +5,11 @@
 //! - no number of bad tokens makes the server ask the provider more than once per pause.
 
 use super::Identity;
-use crate::accounts::Unrecognized;
 use crate::error::VerbError;
 use crate::limits::{OIDC_DOCUMENT_BYTES, OIDC_KEYS_AGE, OIDC_PAUSE, OIDC_TIMEOUT};
 use jiff::Timestamp;
 use parking_lot::RwLock;
+use pontoon_administration::accounts::Unrecognized;
 use pontoon_identity::id_token::{BadIdToken, IdToken, Provider};
 use pontoon_trust::{Trust, offering_http};
 use reqwest::{Client, Url};

@@ -1,11 +1,11 @@
 //! The user of a request, for both fronts: certificate or token, then impersonation.
 
 use super::{Identity, bearer, impersonation};
-use crate::accounts::{Bearer, Unrecognized};
 use crate::audit;
 use crate::error::VerbError;
 use crate::server::ApiServer;
 use http::HeaderMap;
+use pontoon_administration::accounts::{Bearer, Unrecognized};
 
 impl ApiServer {
     /// As whom a request acts. `None` when it shows no credentials. The headers of an impersonation
@@ -48,10 +48,7 @@ impl ApiServer {
             && let Some(token) = oidc.provider.read(token)
         {
             let identity = oidc.user(&token, self.verbs.world.now()).await?;
-            return Ok(Bearer {
-                identity,
-                audiences: Vec::new(),
-            });
+            return Ok(Bearer::new(identity, Vec::new()));
         }
         self.accounts.recognize(token, audiences).await
     }

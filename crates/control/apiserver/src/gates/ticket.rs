@@ -5,6 +5,7 @@ use super::seats::{Flow, Lane, Turn};
 use super::{Gates, Holder, Place, full, too_many};
 use crate::authenticate::Identity;
 use crate::error::VerbError;
+use crate::gates::Take as _;
 use crate::limits::{BODY_TIMEOUT, SMALL_BODY_BYTES, SMALL_DECODED_BYTES, UNDER_WAY};
 use crate::server::ApiServer;
 use axum::body::Body;

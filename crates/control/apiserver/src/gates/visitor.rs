@@ -4,6 +4,7 @@
 use super::{Gates, Holder, Place, Ticket};
 use crate::authenticate::Identity;
 use crate::error::VerbError;
+use crate::gates::Take as _;
 use crate::limits::STRANGER_IDLE;
 use crate::metrics::refused;
 use crate::server::ApiServer;

@@ -1,10 +1,10 @@
 //! `Cluster.Backup`: an archive as a stream, as fast as the client takes it.
 
 use crate::limits::{BACKUP_MESSAGE_BYTES, BACKUP_MESSAGES, BACKUP_PATIENCE};
-use crate::registrar::Backup;
 use crate::server::ApiServer;
 use bytes::Bytes;
 use futures::Stream;
+use pontoon_administration::Backup;
 use pontoon_wire::pontoon::v1 as wire;
 use std::pin::Pin;
 use std::sync::Arc;

@@ -2,10 +2,10 @@
 
 use super::backup;
 use super::convert::caller;
-use crate::registrar::{Issued, MemberView, RegistrarError, Revoke, Wanted};
 use crate::rest::KUBERNETES;
 use crate::server::ApiServer;
 use jiff::Timestamp;
+use pontoon_administration::{Issued, MemberView, RegistrarError, Revoke, Wanted};
 use pontoon_identity::{Authorities, CertificateSummary, Role, Target};
 use pontoon_state::keys::MemberKeys;
 use pontoon_state::records::{Revocation, Token};

@@ -4,6 +4,7 @@ use super::messages::{self, Manner};
 use super::{OBJECTS, Services};
 use crate::authenticate::{Identity, NODES, impersonation};
 use crate::error::VerbError;
+use crate::gates::Take as _;
 use crate::gates::{Holder, Ticket, Visitor};
 use crate::respond;
 use crate::server::ApiServer;

@@ -3,10 +3,10 @@
 
 use super::cluster::member;
 use super::convert::caller;
-use crate::registrar::{
+use crate::server::ApiServer;
+use pontoon_administration::{
     AgentPlace, AgentRequest, MemberView, ReplaceRequest, ServerPlace, ServerRequest,
 };
-use crate::server::ApiServer;
 use pontoon_identity::authority::Handed;
 use pontoon_identity::{Caller, CertificateSummary};
 use pontoon_state::Progress;

@@ -4,7 +4,6 @@
 use super::convert::named;
 use crate::error::VerbError;
 use crate::limits::{LISTENERS_BYTES, TUNNEL_OPEN};
-use crate::node_service::NodeService;
 use crate::request::{Caller, Freshness};
 use crate::rest::proxy::exchange;
 use crate::server::ApiServer;
@@ -12,6 +11,7 @@ use crate::verbs::Purpose;
 use axum::body::Body;
 use bytes::Bytes;
 use http::{Request, StatusCode, header::HOST};
+use pontoon_node_service::NodeService;
 use pontoon_wire::AGENT_PORT;
 use pontoon_wire::pontoon::v1 as wire;
 

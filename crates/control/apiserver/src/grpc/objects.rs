@@ -7,6 +7,7 @@ use super::demand::{Call, Demand};
 use super::{exchange, listeners};
 use crate::error::VerbError;
 use crate::gates::Holder;
+use crate::gates::Take as _;
 use crate::metrics::Finished;
 use crate::planner::{Fate, PodForecast};
 use crate::request::{

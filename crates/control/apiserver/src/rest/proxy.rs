@@ -11,7 +11,6 @@ use super::query::decode;
 use crate::authenticate::Identity;
 use crate::authenticate::bearer;
 use crate::error::VerbError;
-use crate::node_service::Tunnel;
 use crate::request::{Freshness, Target, Verb};
 use crate::server::ApiServer;
 use axum::body::Body;
@@ -20,6 +19,7 @@ use http::header::{
 };
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
 use pontoon_api::kinds;
+use pontoon_node_service::Tunnel;
 use pontoon_state::{Key, Object, View};
 use pontoon_wire::AGENT_PORT;
 use pontoon_wire::node::v1 as wire;

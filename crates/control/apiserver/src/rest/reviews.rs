@@ -3,13 +3,13 @@
 
 use super::answer::Answer;
 use super::{Asked, body, negotiate};
-use crate::accounts::Wanted;
 use crate::error::VerbError;
 use crate::limits::SMALL_BODY_BYTES;
 use crate::request::{Target, Verb};
 use crate::reviews::Question;
 use crate::server::ApiServer;
 use http::{Method, StatusCode};
+use pontoon_administration::accounts::Wanted;
 use pontoon_api::Descriptor;
 use pontoon_api::limits::BODY_BYTES;
 use serde_json::Value;
@@ -62,7 +62,7 @@ pub(super) async fn answer(
 /// Issues a token for the service account `target`.
 ///
 /// # Errors
-/// What [`crate::accounts::Accounts::issue`] says, 400 for a body that is no `TokenRequest`, 403.
+/// What [`pontoon_administration::accounts::Accounts::issue`] says, 400 for a body that is no `TokenRequest`, 403.
 pub(super) async fn issue(
     server: &ApiServer,
     asked: &mut Asked,

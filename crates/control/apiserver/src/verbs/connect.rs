@@ -2,8 +2,8 @@
 
 use super::Verbs;
 use crate::error::VerbError;
-use crate::node_service::ExecOptions;
 use crate::request::{Caller, Target, Verb};
+use pontoon_node_service::ExecOptions;
 use pontoon_objects::Operation;
 use serde_json::{Value, json};
 

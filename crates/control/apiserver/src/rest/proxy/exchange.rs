@@ -4,11 +4,11 @@
 use super::{BUFFER_BYTES, carry};
 use crate::error::VerbError;
 use crate::limits::{ABORT_DELAY, TUNNEL_OPEN};
-use crate::node_service::Tunnel;
 use axum::body::Body;
 use http::{Request, Response, StatusCode};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
+use pontoon_node_service::Tunnel;
 use rustls::pki_types::ServerName;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};

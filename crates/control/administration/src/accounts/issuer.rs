@@ -1,0 +1,84 @@
+//! What the server signs for controllers.
+
+use super::Accounts;
+use super::request::{self, Wanted};
+use crate::Registrar;
+use crate::authorities::not_while_replacing;
+use crate::issue_time;
+use crate::user_of;
+use jiff::Timestamp;
+use pontoon_identity::Target;
+use pontoon_identity::authority::requested::Requested;
+use pontoon_objects::User;
+use pontoon_state::{Key, View};
+use std::time::Duration;
+
+fn text(error: impl ToString) -> String {
+    error.to_string()
+}
+
+/// The user that a certificate request in PEM names.
+///
+/// # Errors
+/// What is wrong with the request.
+pub fn subject_of(request: &[u8]) -> Result<User, String> {
+    Ok(user_of(
+        Requested::from_pem(request).map_err(text)?.identity(),
+    ))
+}
+
+impl Registrar {
+    /// Signs a request for a client's certificate.
+    ///
+    /// # Errors
+    /// Why it is not signed, for the request's status.
+    pub fn sign_request(
+        &self,
+        view: &View,
+        request: &[u8],
+        life: Duration,
+        now: Timestamp,
+    ) -> Result<String, String> {
+        let request = Requested::from_pem(request).map_err(text)?;
+        // A certificate that cannot be revoked by its user's name is not signed.
+        let whose = Target::parse(&format!("user/{}", request.identity().user))
+            .map_err(|_| "spec.request: the common name must be at most 253 printable bytes")?;
+        not_while_replacing(view, "no certificate is signed").map_err(text)?;
+        let authorities = self.authorities().map_err(text)?;
+        authorities
+            .cluster
+            .client(&request, life, issue_time(view, &whose, now))
+            .map_err(text)
+    }
+}
+
+impl Accounts {
+    /// The token of a Secret of the type `kubernetes.io/service-account-token`.
+    ///
+    /// # Errors
+    /// Why there is none.
+    pub fn token_of_secret(
+        &self,
+        view: &View,
+        account: &str,
+        secret: &Key,
+        now: Timestamp,
+    ) -> Result<String, String> {
+        let keys = self
+            .known(view)
+            .map_err(text)?
+            .ok_or("the cluster has no key for tokens yet")?;
+        let (wanted, id) = (
+            Wanted::of_secret(&secret.name),
+            self.world.entropy().uuid().to_string(),
+        );
+        let claims = request::claims(
+            view,
+            (&secret.namespace, account),
+            &wanted,
+            &self.issuer,
+            (now, id),
+        );
+        keys.sign(&claims.map_err(text)?).map_err(text)
+    }
+}

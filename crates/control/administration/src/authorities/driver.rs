@@ -1,0 +1,293 @@
+//! Moves a replacement on while this server leads. All that counts is in the record, so the next
+//! leader goes on. It only begins the pause of a stage again.
+
+use super::{Rotation, STAGES, failed, nodes, present, put};
+use crate::limits::{
+    AUTHORITIES_ANSWER, AUTHORITIES_IDLE_PERIOD, AUTHORITIES_NAMED, AUTHORITIES_PERIOD,
+    AUTHORITIES_SETTLE,
+};
+use crate::{Registrar, RegistrarError, issue_time};
+use futures::future::join_all;
+use pontoon_identity::authority::generations::Stage;
+use pontoon_identity::authority::{ADMINISTRATOR, Handed};
+use pontoon_identity::{Authorities, Target, TokenKeys};
+use pontoon_objects::access::trust_bundle::TrustBundle;
+use pontoon_state::records::{self, Record as _, Token};
+use pontoon_state::{Transaction, View};
+use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::pontoon::v1::peer_authorities_client::PeerAuthoritiesClient;
+use std::time::Duration;
+use tokio::time::{Instant, sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+struct Driver<'a> {
+    registrar: &'a Registrar,
+    /// The generation and the stage that everybody has reached, and since when.
+    reached: Option<(String, Stage, Instant)>,
+}
+
+/// Follows the record, and drives it on the leader. Ends with the server.
+pub async fn keep(registrar: &Registrar, stopping: &CancellationToken) {
+    let mut driver = Driver {
+        registrar,
+        reached: None,
+    };
+    let rounds = async {
+        loop {
+            let rotation = Rotation::under_way(&registrar.replica.view());
+            let Some(rotation) = rotation else {
+                sleep(AUTHORITIES_IDLE_PERIOD).await;
+                continue;
+            };
+            if !registrar.replica.leadership().ready {
+                // The leader asks too, and names a server that fails.
+                let _ = registrar.follow(&rotation);
+            } else if let Err(error) = driver.step().await {
+                tracing::warn!(%error, "the replacement of the authorities does not go on");
+                driver.report(&error).await;
+                sleep(AUTHORITIES_IDLE_PERIOD).await;
+            }
+            sleep(AUTHORITIES_PERIOD).await;
+        }
+    };
+    stopping.run_until_cancelled(Box::pin(rounds)).await;
+}
+
+impl Driver<'_> {
+    async fn step(&mut self) -> Result<(), RegistrarError> {
+        let registrar = self.registrar;
+        let view = registrar.view().await?;
+        let Some(mut rotation) = Rotation::under_way(&view) else {
+            return Ok(());
+        };
+        let held = registrar.held()?;
+        let new = match held.find(&rotation.generation) {
+            Some(new) => new,
+            None if rotation.stage == Stage::Handing => {
+                return self.generate(&view, rotation).await;
+            }
+            None => {
+                return Err(RegistrarError::Refused(
+                    "the leader lacks the new keys: run `pontoon cluster transfer`, and remove that server".into(),
+                ));
+            }
+        };
+        let waiting = self.awaited(&view, &rotation, new).await;
+        let transaction = if waiting.is_empty() {
+            rotation.waiting.clear();
+            self.advance(&view, rotation, new).await?
+        } else if waiting == rotation.waiting {
+            return Ok(());
+        } else {
+            Rotation {
+                waiting,
+                ..rotation
+            }
+            .written(&view)
+        };
+        registrar.commit(transaction).await.map(drop)
+    }
+
+    /// Shows whoever waits why nothing happens.
+    async fn report(&self, error: &RegistrarError) {
+        let (view, waiting) = (
+            self.registrar.replica.view(),
+            vec![format!("the leader ({error})")],
+        );
+        if let Some(rotation) = Rotation::under_way(&view).filter(|it| it.waiting != waiting) {
+            // The log has the error.
+            let _ = self
+                .registrar
+                .commit(
+                    Rotation {
+                        waiting,
+                        ..rotation
+                    }
+                    .written(&view),
+                )
+                .await;
+        }
+    }
+
+    /// Makes the new generation. One that an earlier leader made has signed nothing yet.
+    async fn generate(&self, view: &View, mut rotation: Rotation) -> Result<(), RegistrarError> {
+        let new = Authorities::generate(&self.registrar.world).map_err(failed)?;
+        rotation.generation = new.id();
+        match self.registrar.commit(rotation.written(view)).await? {
+            Some(()) => self.registrar.follow_newest(Some(new)).await,
+            None => Ok(()),
+        }
+    }
+
+    /// What the stage still waits for.
+    async fn awaited(
+        &mut self,
+        view: &View,
+        rotation: &Rotation,
+        new: &Authorities,
+    ) -> Vec<String> {
+        let this = &*self;
+        let asked = present(view).map(|(id, member)| async move {
+            let asked = this.ask(id, &member.peer_address, rotation, new);
+            let answer = timeout(AUTHORITIES_ANSWER, asked).await;
+            let why = answer.unwrap_or_else(|_| Err("no answer".into())).err()?;
+            Some(format!("member {id} ({why})"))
+        });
+        let mut waiting: Vec<String> = join_all(asked).await.into_iter().flatten().collect();
+        let stage = rotation.stage;
+        if matches!(stage, Stage::Announcing | Stage::Retiring) && !rotation.leaves_behind {
+            let late = nodes::awaited(view, rotation).take(AUTHORITIES_NAMED);
+            waiting.extend(late.map(|node| format!("node {node}")));
+        }
+        if !waiting.is_empty() {
+            return waiting;
+        }
+        let known = self.reached.take();
+        let known =
+            known.filter(|(id, reached, _)| (id, *reached) == (&rotation.generation, stage));
+        let since = known.map_or_else(Instant::now, |(_, _, since)| since);
+        self.reached = Some((rotation.generation.clone(), stage, since));
+        let (pause, what) = match stage {
+            Stage::PeersRetiring | Stage::Retiring => {
+                (AUTHORITIES_SETTLE, "old connections to end")
+            }
+            Stage::Announcing => (
+                Duration::from_secs(rotation.grace_seconds).max(AUTHORITIES_SETTLE),
+                "programs to read their files again",
+            ),
+            _ => return waiting,
+        };
+        Vec::from_iter((since.elapsed() < pause).then(|| format!("{what} ({} s)", pause.as_secs())))
+    }
+
+    /// Has a member follow. The keys go to the address in its record, and never to whoever asks:
+    /// the holder of the old keys can show the certificate of any member.
+    async fn ask(
+        &self,
+        member: u64,
+        address: &str,
+        rotation: &Rotation,
+        new: &Authorities,
+    ) -> Result<(), String> {
+        let registrar = self.registrar;
+        if member == registrar.membership.me() {
+            return registrar
+                .follow(rotation)
+                .map_err(|error| error.to_string());
+        }
+        let mut request = wire::FollowAuthoritiesRequest::default();
+        if rotation.stage == Stage::Handing {
+            let sent = |Handed { certificate, key }| Some(wire::Authority { certificate, key });
+            let (cluster, peers) = new.hand_over();
+            (request.cluster, request.peers) = (sent(cluster), sent(peers));
+        }
+        let followed = async {
+            let channel = registrar.local()?.dial(member, address).await?;
+            PeerAuthoritiesClient::new(channel).follow(request).await
+        };
+        followed
+            .await
+            .map(drop)
+            .map_err(|status| status.message().to_owned())
+    }
+
+    /// The writes that end a stage.
+    async fn advance(
+        &self,
+        view: &View,
+        mut rotation: Rotation,
+        new: &Authorities,
+    ) -> Result<Transaction, RegistrarError> {
+        let registrar = self.registrar;
+        let mut later = STAGES
+            .into_iter()
+            .filter(|(stage, _)| *stage > rotation.stage);
+        let Some((next, activity)) = later.next() else {
+            return Ok(self.finish(view, rotation));
+        };
+        tracing::info!(activity, "the replacement of the authorities goes on");
+        rotation.stage = next;
+        let certificate = new.cluster.certificate_pem();
+        match next {
+            Stage::Announcing => {
+                // Keys in the log and in the keyring are made only now: the old ones read neither.
+                registrar.keys.rotate(None).await?;
+                let issued = issue_time(
+                    view,
+                    &Target::User(ADMINISTRATOR.into()),
+                    registrar.world.now(),
+                );
+                let signed = new
+                    .cluster
+                    .administrator_of_request(&rotation.request, issued);
+                rotation.administrator = signed.map_err(failed)?;
+                let held = registrar.held()?;
+                announce(
+                    rotation.written(view),
+                    view,
+                    held.current().cluster.certificate_pem(),
+                    certificate,
+                )
+            }
+            Stage::Retiring => Ok(retire(rotation.written(view), view, certificate)),
+            _ => Ok(rotation.written(view)),
+        }
+    }
+
+    /// Ends the replacement, and with it all join tokens.
+    fn finish(&self, view: &View, mut rotation: Rotation) -> Transaction {
+        rotation.finished = self.registrar.world.now().to_string();
+        tracing::warn!("the certificate authorities are replaced");
+        let tokens = view.list(Token::RESOURCE, None);
+        tokens.fold(rotation.written(view), |all, token| {
+            all.delete(token.key.clone())
+        })
+    }
+}
+
+fn token_keys(view: &View) -> Vec<String> {
+    let found = records::TokenKeys::find(view, records::TokenKeys::NAME);
+    found.map(|(record, _)| record.keys).unwrap_or_default()
+}
+
+fn key_id(key: &str) -> Option<String> {
+    Some(TokenKeys::read([key]).ok()?.signing_id()?.to_owned())
+}
+
+fn with_trust(
+    all: Transaction,
+    view: &View,
+    bundle: &TrustBundle,
+    keys: Vec<String>,
+) -> Transaction {
+    let all = put(all, view, TrustBundle::NAME, bundle);
+    put(
+        all,
+        view,
+        records::TokenKeys::NAME,
+        &records::TokenKeys { keys },
+    )
+}
+
+/// Tells clients of both authorities, and adds a key that signs tokens from then on.
+fn announce(
+    all: Transaction,
+    view: &View,
+    old: &str,
+    new: &str,
+) -> Result<Transaction, RegistrarError> {
+    let (mut bundle, mut keys) = (TrustBundle::default(), token_keys(view));
+    old.clone_into(&mut bundle.certificates);
+    bundle.succeed(format!("{old}{new}"));
+    bundle.old_token_keys = keys.iter().filter_map(|key| key_id(key)).collect();
+    keys.push(TokenKeys::generate().map_err(failed)?);
+    Ok(with_trust(all, view, &bundle, keys))
+}
+
+/// Takes the old authority from clients, and removes the old keys for tokens.
+fn retire(all: Transaction, view: &View, new: &str) -> Transaction {
+    let (mut bundle, mut keys) = (TrustBundle::of(view).unwrap_or_default(), token_keys(view));
+    bundle.succeed(new.to_owned());
+    keys.retain(|key| key_id(key).is_some_and(|id| !bundle.old_token_keys.contains(&id)));
+    with_trust(all, view, &bundle, keys)
+}

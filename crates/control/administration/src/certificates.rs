@@ -1,0 +1,165 @@
+//! Revoked certificates, and the authorities that signed them.
+
+use super::succession::is_precaution;
+use super::{ATTEMPTS, Registrar, RegistrarError, busy};
+use crate::limits::{REVOCATION_TTL, REVOCATIONS};
+use jiff::{SignedDuration, Timestamp};
+use pontoon_api::Revision;
+use pontoon_identity::Identity;
+use pontoon_identity::{Authorities, Target};
+use pontoon_objects::VerbError;
+use pontoon_state::records::{Record as _, Revocation, Token};
+use pontoon_state::{Precondition, Transaction, View};
+use std::time::Duration;
+
+/// Revocations that one transaction forgets, at most.
+pub(super) const FORGOTTEN_AT_ONCE: usize = 64;
+
+/// The longest reason, in bytes: a sentence or two.
+const REASON_BYTES: usize = 512;
+
+/// What is to be revoked.
+#[derive(Debug, Clone)]
+pub struct Revoke {
+    /// Whose certificates, or which one.
+    pub target: Target,
+    /// For people.
+    pub reason: String,
+    /// When the certificate expires, if that is known.
+    pub expires: Option<Timestamp>,
+}
+
+impl Registrar {
+    /// Revokes certificates. A repeated call moves the time of the revocation. A node's join tokens
+    /// are removed too, because the node could join again with one of them.
+    ///
+    /// # Errors
+    /// See [`RegistrarError`].
+    pub async fn revoke(
+        &self,
+        wanted: &Revoke,
+        by: &Identity,
+    ) -> Result<(String, Revocation), RegistrarError> {
+        let name = wanted.target.to_string();
+        if wanted.reason.len() > REASON_BYTES {
+            return Err(RegistrarError::Invalid(format!(
+                "reason: at most {REASON_BYTES} bytes"
+            )));
+        }
+        for _ in 0..ATTEMPTS {
+            let view = self.view().await?;
+            let now = self.world.now();
+            let before = issue_time(&view, &wanted.target, now);
+            let record = Revocation {
+                before: before.to_string(),
+                reason: wanted.reason.clone(),
+                until: kept_until(now, wanted.expires)?.to_string(),
+                by: by.user.clone(),
+            };
+            let key = Revocation::key(&name);
+            let unchanged = match view.get(&key) {
+                Some(object) => Precondition::Revision(key.clone(), object.revision),
+                None => Precondition::Absent(key.clone()),
+            };
+            let mut transaction = Transaction::default().require(unchanged);
+            if listed(&view, now).count() >= REVOCATIONS {
+                return Err(RegistrarError::Refused(format!(
+                    "there are {REVOCATIONS} revocations that have not run out: see `pontoon cluster certificates list`"
+                )));
+            }
+            transaction = transaction.put(key, record.encoded(&name));
+            for (over, revision) in over(&view, now).filter(|(over, _)| *over != name) {
+                transaction = forget(transaction, &over, revision);
+            }
+            if let Target::Node(node) = &wanted.target {
+                for (token, _) in tokens_of(&view, node) {
+                    transaction = transaction.delete(Token::key(&token));
+                }
+            }
+            if self.commit(transaction).await?.is_some() {
+                tracing::warn!(
+                    revoked = name,
+                    by = by.user,
+                    reason = wanted.reason,
+                    "certificates are revoked"
+                );
+                return Ok((name, record));
+            }
+        }
+        Err(busy())
+    }
+
+    /// What is revoked, by name.
+    ///
+    /// # Errors
+    /// See [`RegistrarError`].
+    pub async fn list_revocations(&self) -> Result<Vec<(String, Revocation)>, RegistrarError> {
+        let now = self.world.now();
+        let view = self.view().await?;
+        Ok(listed(&view, now).collect())
+    }
+
+    /// The authorities with which the server started, and the time to judge them by.
+    ///
+    /// # Errors
+    /// [`RegistrarError::Refused`] where there are none.
+    pub fn known_authorities(&self) -> Result<(&Authorities, Timestamp), RegistrarError> {
+        Ok((&**self.first_authorities()?, self.world.now()))
+    }
+}
+
+/// The time of issue for a new certificate, and the time of the next revocation. It lies after
+/// every revocation of the owner, also when the clock of the revoking server was ahead.
+pub(crate) fn issue_time(view: &View, target: &Target, now: Timestamp) -> Timestamp {
+    let revoked = Revocation::find(view, &target.to_string())
+        .and_then(|(record, _)| record.before.parse::<Timestamp>().ok())
+        .and_then(|before| before.checked_add(Duration::from_secs(1)).ok());
+    revoked.map_or(now, |after| now.max(after))
+}
+
+pub(super) fn kept_until(
+    now: Timestamp,
+    expires: Option<Timestamp>,
+) -> Result<Timestamp, RegistrarError> {
+    let at_most = SignedDuration::try_from(REVOCATION_TTL)
+        .ok()
+        .and_then(|ttl| now.checked_add(ttl).ok())
+        .ok_or_else(|| VerbError::Internal("the clock's time is out of range".into()))?;
+    let day = Duration::from_secs(24 * 3_600);
+    let expires = expires.and_then(|expires| expires.checked_add(day).ok());
+    Ok(expires.map_or(at_most, |expires| expires.min(at_most)))
+}
+
+fn is_over(record: &Revocation, now: Timestamp) -> bool {
+    let until = record.until.parse::<Timestamp>();
+    until.is_ok_and(|until| until < now)
+}
+
+fn listed(view: &View, now: Timestamp) -> impl Iterator<Item = (String, Revocation)> {
+    Revocation::all(view).filter(move |(_, record)| !is_over(record, now) && !is_precaution(record))
+}
+
+/// Deletes a revocation, unless somebody has written it anew.
+pub(super) fn forget(transaction: Transaction, name: &str, revision: Revision) -> Transaction {
+    let key = Revocation::key(name);
+    transaction
+        .require(Precondition::Revision(key.clone(), revision))
+        .delete(key)
+}
+
+/// Revocations of what has expired by itself: nobody is let in with it.
+pub(super) fn over(view: &View, now: Timestamp) -> impl Iterator<Item = (String, Revision)> {
+    Revocation::all(view)
+        .filter(move |(_, record)| is_over(record, now))
+        .filter_map(move |(name, _)| {
+            let revision = view.get(&Revocation::key(&name))?.revision;
+            Some((name, revision))
+        })
+        .take(FORGOTTEN_AT_ONCE)
+}
+
+/// Tokens that a node used, or that are for it.
+pub(super) fn tokens_of(view: &View, node: &str) -> impl Iterator<Item = (String, Token)> {
+    let owner = format!("node/{node}");
+    Token::all(view).filter(move |(_, token)| token.used_by == owner || token.node_name == node)
+}

@@ -1,0 +1,62 @@
+//! The condition `ClockSkew`. A node has it only after its clock was once wrong.
+
+use super::Inner;
+use bytes::Bytes;
+use pontoon_state::Key;
+use serde_json::{Value, json};
+use tonic::Status;
+
+const CONDITION: &str = "ClockSkew";
+
+impl Inner {
+    /// Answers with the Unix time in seconds. The note is `null`, or the seconds by which the node is ahead.
+    pub(super) async fn compare_clocks(&self, node: &str, note: &[u8]) -> Result<Bytes, Status> {
+        let ahead: Option<i64> = serde_json::from_slice(note)
+            .map_err(|error| Status::invalid_argument(error.to_string()))?;
+        if let Some(ahead) = ahead
+            && let skewed = self.skewed_since(node)
+            && (ahead != 0 || skewed.is_some())
+        {
+            let (seconds, way) = (
+                ahead.unsigned_abs(),
+                if ahead > 0 { "ahead of" } else { "behind" },
+            );
+            let (status, reason, message) = match ahead {
+                0 => (
+                    "False",
+                    "ClocksAgree",
+                    "its clock agrees with its server's".to_owned(),
+                ),
+                _ => (
+                    "True",
+                    "ClocksDiffer",
+                    format!(
+                        "its clock is {seconds} s {way} its server's; run `timedatectl set-ntp true` on both"
+                    ),
+                ),
+            };
+            let now = json!(self.timestamp());
+            let since = skewed.as_ref().filter(|_| ahead != 0).unwrap_or(&now);
+            let conditions = json!([{
+                "type": CONDITION, "status": status, "reason": reason, "message": message,
+                "lastHeartbeatTime": now, "lastTransitionTime": since,
+            }]);
+            self.conditions(node, conditions.to_string().as_bytes())
+                .await?;
+        }
+        Ok(self.world.now().as_second().to_string().into())
+    }
+
+    fn skewed_since(&self, node: &str) -> Option<Value> {
+        let node = self
+            .replica
+            .view()
+            .get(&Key::new("nodes", "", node))?
+            .value()
+            .ok()?;
+        let mut conditions = node["status"]["conditions"].as_array()?.iter();
+        let skew =
+            conditions.find(|found| found["type"] == CONDITION && found["status"] == "True")?;
+        Some(skew["lastTransitionTime"].clone())
+    }
+}

@@ -1,0 +1,81 @@
+//! What all nodes share, at one revision.
+
+use crate::pod_routes::{self, NODES, Routes};
+use crate::services::{self, Published, SERVICES};
+use pontoon_services::Name;
+use pontoon_state::records::{Wish, members};
+use pontoon_state::{Change, Key, View};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// A session keeps the last one that it sent, and sends the difference to the next that it sees.
+#[derive(Default)]
+pub(crate) struct Round {
+    /// Where every server is reached. Empty in a cluster that keeps no members.
+    pub(crate) servers: Vec<String>,
+    pub(crate) routes: Routes,
+    pub(crate) services: Arc<Published>,
+}
+
+/// What has changed since the last round.
+#[derive(Default)]
+pub(super) struct Pending {
+    pub(super) is_due: bool,
+    services: BTreeSet<Name>,
+    with_new_service: BTreeSet<Arc<str>>,
+    nodes: BTreeSet<Key>,
+}
+
+impl Pending {
+    pub(super) fn everything(view: &View) -> Self {
+        let keys = |resource| view.list(resource, None).map(|object| &object.key);
+        let name = |key: &Key| Name::new(&key.namespace, &key.name);
+        Self {
+            is_due: true,
+            services: keys(SERVICES).map(name).collect(),
+            with_new_service: BTreeSet::new(),
+            nodes: keys(NODES).cloned().collect(),
+        }
+    }
+
+    /// Takes a change of a service or of a slice.
+    pub(super) fn add_service(&mut self, change: &Change) {
+        let key = &change.object().key;
+        if change.before.is_none() && &*key.resource == SERVICES {
+            self.with_new_service.insert(key.namespace.clone());
+        }
+        self.services.extend(services::concerned_by(change));
+        self.is_due |= !self.services.is_empty();
+    }
+
+    pub(super) fn has_new_service(&self, namespace: &str) -> bool {
+        self.with_new_service.contains(namespace)
+    }
+
+    pub(super) fn add_node(&mut self, change: &Change, view: &View) {
+        let [before, after] =
+            [&change.before, &change.after].map(|node| pod_routes::of(view, node.as_ref()?));
+        if before != after {
+            self.nodes.insert(change.object().key.clone());
+            self.is_due = true;
+        }
+    }
+
+    pub(super) fn into_round(self, last: &Round, view: &View) -> Round {
+        let mut routes = last.routes.clone();
+        for key in self.nodes {
+            match view.get(&key).and_then(|node| pod_routes::of(view, node)) {
+                Some(route) => routes.insert(key.name, route),
+                None => routes.remove(&key.name),
+            };
+        }
+        let present = members(view).into_iter().map(|(_, member)| member);
+        let present = present.filter(|it| it.wish != Wish::Removed && !it.api_address.is_empty());
+        let servers = present.map(|member| format!("https://{}", member.api_address));
+        Round {
+            servers: servers.collect(),
+            routes,
+            services: last.services.next(view, &self.services),
+        }
+    }
+}

@@ -1,0 +1,194 @@
+//! Events of agents: what repeats counts up one event, by the rules of [`pontoon_api::recorder`].
+
+use super::trust::may_tell;
+use super::{Inner, core_target};
+use crate::limits::EVENTS_PER_TRANSACTION;
+use bytes::Bytes;
+use k8s_openapi::api::core::v1::ObjectReference;
+use pontoon_api::recorder::{Occurrence, Telling};
+use pontoon_objects::Target;
+use pontoon_objects::VerbError;
+use pontoon_objects::json::fit_type;
+use pontoon_objects::{Draft, Drafted, Start, Stop};
+use pontoon_state::Key;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+
+/// An event that is about to be written, and how often it came.
+struct Ready {
+    target: Target,
+    event: Value,
+    count: i64,
+}
+
+/// What is read of every event. Most of a flood is dropped after that.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Outline {
+    r#type: Option<String>,
+    involved_object: ObjectReference,
+}
+
+impl Inner {
+    /// Writes what an agent has sent, as far as it is the node's to tell and within the budget.
+    pub(super) async fn write_reported_events(&self, node: &str, mut events: Vec<Bytes>) {
+        events.retain(|json| self.accepts(node, json));
+        self.write_events(node, &events).await;
+    }
+
+    fn accepts(&self, node: &str, json: &[u8]) -> bool {
+        let outline = serde_json::from_slice::<Outline>(json).ok();
+        let view = self.replica.view();
+        let Some(outline) = outline.filter(|it| may_tell(&view, node, &it.involved_object)) else {
+            return false;
+        };
+        let kind = outline.r#type.unwrap_or_default();
+        let namespace = outline.involved_object.namespace.unwrap_or_default();
+        let allowed = (self.event_budget.lock()).allows(&kind, &namespace, self.world.now());
+        if !allowed {
+            crate::metrics::event_dropped();
+        }
+        allowed
+    }
+
+    /// Writes events, many in one transaction. One that cannot be written is logged and dropped:
+    /// events are best effort.
+    pub(super) async fn write_events(&self, node: &str, events: &[Bytes]) {
+        let dropped = |error: &dyn Debug| tracing::debug!(node, ?error, "an event is dropped");
+        for chunk in events.chunks(EVENTS_PER_TRANSACTION) {
+            let mut ready = BTreeMap::<Key, Ready>::new();
+            for json in chunk {
+                match self.prepare(node, json) {
+                    Ok(Some(mut next)) => {
+                        let key = next.target.key();
+                        next.count += ready.get(&key).map_or(0, |earlier| earlier.count);
+                        ready.insert(key, next);
+                    }
+                    Ok(None) => {}
+                    Err(error) => dropped(&error),
+                }
+            }
+            let (ready, now) = (Vec::from_iter(ready.into_values()), self.timestamp());
+            if ready.is_empty() {
+                continue;
+            }
+            let (writer, request) = (self.host.writer(), self.own_request());
+            let written = writer.write_all(request, Start::Local, &ready, |draft, ready| {
+                let _ = put(draft, ready, &now).inspect_err(|error| dropped(error));
+                Ok(())
+            });
+            let _ = written.await.inspect_err(|error| dropped(error));
+        }
+    }
+
+    /// `None` for an event that is not to be written.
+    fn prepare(&self, node: &str, json: &[u8]) -> Result<Option<Ready>, VerbError> {
+        let unreadable = |error: serde_json::Error| VerbError::BadRequest(error.to_string());
+        let mut event: Value = serde_json::from_slice(json).map_err(unreadable)?;
+        // A list would have passed for the outline.
+        if !event["involvedObject"].is_object() {
+            return Err(VerbError::BadRequest("an event must be an object".into()));
+        }
+        let namespace = event["involvedObject"]["namespace"]
+            .as_str()
+            .filter(|name| !name.is_empty());
+        let namespace = namespace.unwrap_or("default").to_owned();
+        let is_combined = match self.told(node, &event) {
+            Telling::Dropped => return Ok(None),
+            Telling::Single => false,
+            Telling::Combined(message) => {
+                event["message"] = json!(message);
+                true
+            }
+        };
+        let name = name_of(node, &event, is_combined);
+        let now = self.timestamp();
+        event["metadata"] = json!({"name": name, "namespace": namespace});
+        for member in ["firstTimestamp", "lastTimestamp"] {
+            if event[member].is_null() {
+                event[member] = json!(now);
+            }
+        }
+        event["source"] = json!({"component": text(&event["source"]["component"]), "host": node});
+        let target = core_target("events", &namespace, &name);
+        fit_type(&target, &mut event)?;
+        Ok(Some(Ready {
+            target,
+            event,
+            count: 1,
+        }))
+    }
+
+    fn told(&self, node: &str, event: &Value) -> Telling {
+        let occurrence = Occurrence {
+            source: node,
+            about: text(&event["involvedObject"]["uid"]),
+            kind: text(&event["type"]),
+            reason: text(&event["reason"]),
+            message: text(&event["message"]),
+        };
+        let now = self.world.now();
+        self.recorder.lock().tell(&occurrence, now)
+    }
+}
+
+fn put(draft: &mut Draft<'_>, ready: &Ready, now: &str) -> Result<Drafted, Stop> {
+    let Ready {
+        target,
+        event,
+        count,
+    } = ready;
+    let Ok(current) = draft.current(target) else {
+        let mut first = event.clone();
+        first["count"] = json!(event["count"].as_i64().unwrap_or(1).max(*count));
+        return draft.create(target, first);
+    };
+    let mut counted = current.value.clone();
+    counted["count"] = json!(counted["count"].as_i64().unwrap_or(1) + count);
+    counted["lastTimestamp"] = json!(now);
+    counted["message"] = event["message"].clone();
+    Ok(draft.amend(target, &current, counted)?)
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// The same thing gets the same name: the object's name and a hash of what makes two events one.
+/// Combined events are one whatever their message.
+fn name_of(node: &str, event: &Value, is_combined: bool) -> String {
+    let mut hash = Sha256::new();
+    let involved = &event["involvedObject"];
+    let combined = json!("combined");
+    let message = if is_combined {
+        &combined
+    } else {
+        &event["message"]
+    };
+    for part in [
+        &involved["uid"],
+        &involved["fieldPath"],
+        &event["type"],
+        &event["reason"],
+        message,
+    ] {
+        hash.update(text(part).as_bytes());
+        hash.update([0]);
+    }
+    hash.update(node.as_bytes());
+    let hash = hash.finalize();
+    let hex: String = hash
+        .iter()
+        .take(8)
+        .fold(String::new(), |text, byte| text + &format!("{byte:02x}"));
+    let stem: String = involved["name"]
+        .as_str()
+        .unwrap_or("event")
+        .chars()
+        .take(200)
+        .collect();
+    format!("{stem}.{hex}")
+}

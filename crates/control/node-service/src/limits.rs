@@ -1,0 +1,135 @@
+//! Limits of sessions, tunnels and moves.
+
+use std::time::Duration;
+
+/// The volumes of a node from which on no forgotten one is added. It bounds what a node can make
+/// the cluster store, at about ten times its pods.
+pub const NODE_VOLUMES_FOR_ADOPTION: usize = 1_024;
+
+/// How often a node is told again of an order for a volume that is not done.
+pub const VOLUME_ORDER_PERIOD: Duration = Duration::from_secs(5);
+
+/// The note with a node's key, which every node gets. It has room for 10,000 host ports.
+pub const ANNOUNCEMENT_BYTES: usize = 64 << 10;
+
+/// How much of the annotation that asks for a new key is passed on. A date or a uuid fits.
+pub const ROTATION_BYTES: usize = 128;
+
+/// Keys of deleted nodes that are removed with each new one. So they go faster than they come.
+pub const STALE_KEYS: usize = 16;
+
+/// The largest report of usage: room for 10,000 containers on a node.
+pub const USAGE_BYTES: usize = 1 << 20;
+
+/// How long a report of usage counts: a node may miss a few, as when it changes its server.
+pub const USAGE_KEPT: Duration = Duration::from_secs(60);
+
+/// How often reports of usage go to the other servers, and how long that may take.
+pub const USAGE_SHARE_PERIOD: Duration = Duration::from_secs(2);
+
+/// What a refused client is told to wait.
+pub const RETRY_AFTER: Duration = Duration::from_secs(1);
+
+/// Frames that wait between a tunnel and its client: backpressure does the rest.
+pub const TUNNEL_FRAMES: usize = 32;
+
+/// Tunnels one node may have open or waiting, beside the reserves.
+pub const TUNNELS_PER_NODE: usize = 256;
+
+/// How long the agent has to answer an opened tunnel.
+pub const TUNNEL_OPEN: Duration = Duration::from_secs(10);
+
+/// Moves that copy at once. They share the leader's network and the disks of their nodes.
+pub(crate) const MOVES_AT_ONCE: usize = 4;
+
+/// How often the leader looks for moves and writes their progress, and how long a client waits for
+/// news of one.
+pub(crate) const MOVE_POLL: Duration = Duration::from_secs(1);
+
+/// Passes of a move while its pods run. A volume that changes faster than it is copied gains nothing
+/// from more.
+pub(crate) const MOVE_PASSES: usize = 3;
+
+/// After a pass that sent less, the pods stop. A link of 1 Gbit/s carries it in 0.1 s.
+pub(crate) const MOVE_REST_BYTES: u64 = 12 << 20;
+
+/// Attempts of a move that may break off under one leader. Each copies everything again.
+pub(crate) const MOVE_ATTEMPTS: u32 = 4;
+
+/// The pause before a move asks a node or a disruption budget again. Its pods may be stopped.
+pub(crate) const MOVE_RETRY: Duration = Duration::from_secs(2);
+
+/// How long a move waits for a node without a session: enough for a reboot.
+pub(crate) const MOVE_UNREACHABLE: Duration = Duration::from_secs(300);
+
+/// A node of a move is lost after this silence. It reports every second.
+pub(crate) const MOVE_SILENCE: Duration = Duration::from_secs(30);
+
+/// A move that reads nothing for so long says so. It is twice a pod's usual grace period.
+pub(crate) const MOVE_STALL: Duration = Duration::from_secs(60);
+
+/// Messages that wait for one agent's session: a slower agent waits on its stream, not here.
+pub const SESSION_MESSAGES: usize = 256;
+
+/// Heartbeats of agents: a tenth of what Kubernetes' node controller grants before it doubts a
+/// node.
+pub const HEARTBEAT: Duration = Duration::from_secs(4);
+
+/// How often a server tells the leader which nodes it has heard of: a fraction of the silence after
+/// which a node can be suspected, and cheap, since it is one message for all nodes.
+pub const SIGNS_PERIOD: Duration = Duration::from_millis(500);
+
+/// Nodes in one note of paths. Agents probe four.
+pub const PATHS_PER_NODE: usize = 16;
+
+/// The size of such a note, with the longest names.
+pub const PATHS_BYTES: usize = 8 << 10;
+
+/// How long such a note counts. Agents repeat it every two seconds.
+pub const PATHS_KEPT: Duration = Duration::from_secs(8);
+
+/// For the leader's answer to that.
+pub const SIGNS_DEADLINE: Duration = Duration::from_secs(2);
+
+/// How long a server may reach no leader before it sends its agents away: longer than an election
+/// takes, and short enough that an agent is heard of elsewhere long before its node's grace (50 s)
+/// is over.
+pub const CUT_OFF: Duration = Duration::from_secs(6);
+
+/// For another server to say whether a node has its session there. It looks into a map.
+pub const LOCATE_DEADLINE: Duration = Duration::from_secs(2);
+
+/// How long a server waits until all nodes have a change of services. Agents give up after three
+/// seconds.
+pub const SETTLED_DEADLINE: Duration = Duration::from_secs(5);
+
+/// After a round, the next one waits this long for each session. A round costs a server some
+/// 50 microseconds for each. With 1,000 nodes the pause is kube-proxy's `minSyncPeriod`.
+pub const ROUND_PAUSE_PER_SESSION: Duration = Duration::from_millis(1);
+
+/// The longest pause between rounds. A node waits three seconds for the others before it ends a pod.
+pub const ROUND_PAUSE: Duration = Duration::from_secs(2);
+
+/// Bytes of changes that are kept for the sessions that follow one topic. A session that is further
+/// behind computes the topic anew.
+pub const TOPIC_LOG_BYTES: usize = 8 << 20;
+
+/// Bytes of statuses and events that wait in one session: two statuses of each of a node's pods. Then
+/// the session is not read.
+pub const BACKLOG_BYTES: u32 = 512 << 10;
+
+/// Sessions that write statuses and events at once. They share a sync, and a client's request waits
+/// behind no more of them.
+pub const WRITING_SESSIONS: usize = 64;
+
+/// Events of a node written in one transaction.
+pub const EVENTS_PER_TRANSACTION: usize = 32;
+
+/// Pod reports written in one transaction.
+pub const REPORTS_PER_TRANSACTION: usize = 64;
+
+/// The entries of a topic go to an agent in messages of about this size, well below gRPC's limit.
+pub const FACTS_BYTES: usize = 512 * 1024;
+
+/// Sessions that a round wakes before other tasks get a turn: about two milliseconds of work.
+pub(crate) const SESSIONS_WOKEN: usize = 32;

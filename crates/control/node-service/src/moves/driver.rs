@@ -1,0 +1,298 @@
+//! Carries moves out on the leader. It keeps only what may be lost: the next leader begins a new
+//! attempt.
+
+use super::steps::{self, Verified};
+use super::transfer::{Counters, Transfer};
+use super::{Move, Stage, volume_key};
+use crate::Inner;
+use crate::limits::{
+    MOVE_ATTEMPTS, MOVE_PASSES, MOVE_POLL, MOVE_REST_BYTES, MOVE_RETRY, MOVE_STALL,
+    MOVE_UNREACHABLE, MOVES_AT_ONCE,
+};
+use futures::future::try_join_all;
+use pontoon_api::volume::local;
+use pontoon_api::{Revision, Term};
+use pontoon_objects::{Draft, Origin, Request, Start, Stop, User};
+use pontoon_state::records::Record as _;
+use pontoon_wire::node::v1::move_order::Order;
+use pontoon_wire::node::v1::{MoveReport, ReceiveVolume};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use tokio::time::{Instant, sleep};
+use tokio_util::task::AbortOnDropHandle;
+
+/// Gives each move a task while this server leads.
+pub(super) async fn run(inner: Arc<Inner>) {
+    let replica = &inner.replica;
+    let mut tasks: BTreeMap<String, (Term, AbortOnDropHandle<()>)> = BTreeMap::new();
+    loop {
+        sleep(MOVE_POLL).await;
+        let leadership = replica.leadership();
+        let term = leadership.term;
+        tasks.retain(|_, (of, task)| leadership.ready && *of == term && !task.is_finished());
+        if !leadership.ready {
+            continue;
+        }
+        let view = replica.view();
+        for (name, moving) in Move::all(&view) {
+            let is_due = match moving.stage {
+                Stage::Copying if tasks.len() < MOVES_AT_ONCE => true,
+                Stage::Stopped => true,
+                Stage::Copying => steps::obstacle(&view, &moving).is_some(),
+                Stage::Done | Stage::Failed => !steps::is_cordoned(&view, &moving.from),
+            };
+            if is_due && !tasks.contains_key(&name) {
+                let driver = Driver {
+                    inner: inner.clone(),
+                    name: name.clone(),
+                    term,
+                };
+                let task = AbortOnDropHandle::new(tokio::spawn(Box::pin(driver.run())));
+                tasks.insert(name, (term, task));
+            }
+        }
+    }
+}
+
+/// One move in one term.
+struct Driver {
+    inner: Arc<Inner>,
+    name: String,
+    term: Term,
+}
+
+/// The step of one transaction. Its type is erased, so that the writer is compiled once for each
+/// result.
+type Step<'a, T> = &'a (dyn Fn(&mut Draft<'_>, &str) -> Result<T, Stop> + Send + Sync);
+
+impl Driver {
+    fn request(&self, origin: Origin) -> Request {
+        let user = User::controller("volume-mover");
+        let mut request = Request::new(user, origin, &self.inner.world);
+        request.manager = "kube-controller-manager".into();
+        request.fence = Some(self.term);
+        request
+    }
+
+    async fn write_as<T: Send>(
+        &self,
+        request: Request,
+        step: Step<'_, T>,
+    ) -> Result<(T, Revision), String> {
+        let writer = self.inner.host.writer();
+        let done = writer.write(request, Start::Newest, |draft| step(draft, &self.name));
+        let done = Box::pin(done).await.map_err(|error| error.to_string())?;
+        Ok((done.result, done.revision))
+    }
+
+    async fn write<T: Send>(&self, step: Step<'_, T>) -> Result<T, String> {
+        Ok(self.write_as(self.request(Origin::Server), step).await?.0)
+    }
+
+    /// Nothing depends on what this writes, and each caller comes again.
+    async fn tell(&self, change: impl Fn(&mut Move) + Send + Sync) {
+        let step = |draft: &mut Draft<'_>, name: &str| steps::tell(draft, name, &change);
+        if let Err(error) = self.write(&step).await {
+            tracing::debug!(
+                name = self.name,
+                error,
+                "the state of a move was not written"
+            );
+        }
+    }
+
+    /// The move, and why it cannot go on.
+    fn look(&self) -> Option<(Move, Option<String>)> {
+        let view = self.inner.replica.view();
+        let (moving, _) = Move::find(&view, &self.name)?;
+        let obstacle = steps::obstacle(&view, &moving);
+        Some((moving, obstacle))
+    }
+
+    /// A write that fails here is made again by the next task.
+    async fn run(self) {
+        if self.look().is_some_and(|(moving, _)| moving.is_over()) {
+            let _ = self.write(&steps::forget).await;
+            return;
+        }
+        let (mut failures, mut reached) = (0, Instant::now());
+        let why = loop {
+            let moving = match self.look() {
+                Some((moving, None)) if !moving.is_over() => moving,
+                Some((moving, Some(why))) if !moving.is_over() => break why,
+                _ => return,
+            };
+            let open = |_| Transfer::open(&self.inner, &moving.from, &moving.to);
+            let why = match try_join_all((0..moving.parts.len()).map(open)).await {
+                Ok(transfers) => match Box::pin(self.attempt(transfers)).await {
+                    Ok(()) => return,
+                    Err(why) => {
+                        (failures, reached) = (failures + 1, Instant::now());
+                        tracing::warn!(name = self.name, why, "an attempt of a move has failed");
+                        why
+                    }
+                },
+                Err(why) => why,
+            };
+            if failures >= MOVE_ATTEMPTS || reached.elapsed() > MOVE_UNREACHABLE {
+                break why;
+            }
+            if self.look().is_some_and(|(_, obstacle)| obstacle.is_none()) {
+                self.tell(|moving| moving.problem.clone_from(&why)).await;
+                sleep(MOVE_RETRY).await;
+            }
+        };
+        let abandon = |draft: &mut Draft<'_>, name: &str| steps::abandon(draft, name, &why);
+        if let Ok(moving) = self.write(&abandon).await {
+            self.record(&moving, ("Warning", "MoveFailed"), &why).await;
+        }
+    }
+
+    async fn attempt(&self, mut transfers: Vec<Transfer>) -> Result<(), String> {
+        let moving = self.write(&steps::attempt).await?;
+        let counters = Counters::default();
+        let reports = tokio::select! {
+            reports = self.copy(&moving, &mut transfers, &counters) => reports?,
+            why = self.supervise(&counters) => return Err(why),
+        };
+        let copies = moving.parts.iter().zip(&reports);
+        let copies: Vec<Verified> = copies
+            .map(|(part, report)| Verified {
+                name: part.copy.clone(),
+                directory: report.directory.clone(),
+            })
+            .collect();
+        let step = |draft: &mut Draft<'_>, name: &str| steps::hand_over(draft, name, &copies);
+        let moving = self.write(&step).await?;
+        self.record(&moving, ("Normal", "Moved"), "done").await;
+        if let Some(report) = reports.iter().find(|it| !it.not_enforced.is_empty()) {
+            let why = format!("the size is not enforced there: {}", report.not_enforced);
+            self.record(&moving, ("Warning", "SizeNotEnforced"), &why)
+                .await;
+        }
+        Ok(())
+    }
+
+    /// All passes. Gives the last report of the destination for each volume.
+    async fn copy(
+        &self,
+        moving: &Move,
+        transfers: &mut [Transfer],
+        counters: &Counters,
+    ) -> Result<Vec<MoveReport>, String> {
+        for (transfer, part) in transfers.iter_mut().zip(&moving.parts) {
+            let copy = ReceiveVolume {
+                name: part.copy.clone(),
+                bytes: part.capacity_bytes,
+                enforce_size: self.enforces_size(&part.copy),
+                used_bytes: 0,
+            };
+            transfer.begin(&part.source, copy, counters).await?;
+        }
+        let revision = loop {
+            for _ in (0..MOVE_PASSES).filter(|_| moving.stage == Stage::Copying) {
+                pass(transfers, &Order::Pass(true), counters).await?;
+                if counters.sent_bytes.swap(0, Relaxed) < MOVE_REST_BYTES {
+                    break;
+                }
+            }
+            if let Some(revision) = self.stop().await {
+                break revision;
+            }
+        };
+        pass(transfers, &Order::LastPass(revision.0), counters).await
+    }
+
+    fn enforces_size(&self, volume: &str) -> bool {
+        let view = self.inner.replica.view();
+        let volume = view.get(&volume_key(volume)).and_then(|it| it.value().ok());
+        volume
+            .is_none_or(|it| it["spec"]["csi"]["volumeAttributes"][local::ENFORCE_SIZE] != "false")
+    }
+
+    /// Stops the pods, and gives a revision at which they are stopped. If that is refused, it waits
+    /// until it would not be, and gives nothing: the copy has aged meanwhile.
+    async fn stop(&self) -> Option<Revision> {
+        let mut is_trial = false;
+        loop {
+            // Webhooks may refuse an eviction.
+            let mut request = self.request(Origin::Controller);
+            request.dry_run = is_trial;
+            match self.write_as(request, &steps::stop).await {
+                Ok(((), revision)) => return (!is_trial).then_some(revision),
+                Err(why) => self.tell(|moving| moving.problem.clone_from(&why)).await,
+            }
+            is_trial = true;
+            sleep(MOVE_RETRY).await;
+        }
+    }
+
+    /// Writes the progress, and evicts pods that came after the stop. Ends when the move must.
+    async fn supervise(&self, counters: &Counters) -> String {
+        const STALLED: &str = "nothing happens: a pod does not end, or a disk does not answer";
+        let (mut read, mut since) = (0, Instant::now());
+        loop {
+            sleep(MOVE_POLL).await;
+            let moving = match self.look() {
+                Some((moving, None)) => moving,
+                Some((_, Some(why))) => return why,
+                None => return "the move is gone".to_owned(),
+            };
+            let now = counters.read_bytes.load(Relaxed);
+            if std::mem::replace(&mut read, now) != now {
+                since = Instant::now();
+            }
+            let total = counters.total_bytes.load(Relaxed);
+            let is_stalled = since.elapsed() > MOVE_STALL;
+            let change = |moving: &mut Move| {
+                (moving.done_bytes, moving.total_bytes) = (total.min(now / 2), total);
+                match &*moving.problem {
+                    "" if is_stalled => STALLED.clone_into(&mut moving.problem),
+                    STALLED if !is_stalled => moving.problem.clear(),
+                    _ => {}
+                }
+            };
+            self.tell(change).await;
+            if moving.stage == Stage::Stopped {
+                // It is tried again in the next round, and by the hand-over.
+                let _ = self.write(&steps::stop).await;
+            }
+        }
+    }
+
+    /// Tells of the move at its claims.
+    async fn record(&self, moving: &Move, (kind, reason): (&str, &str), what: &str) {
+        let message = format!(
+            "move from node {} to node {}: {what}",
+            moving.from, moving.to
+        );
+        tracing::info!(name = self.name, "{message}");
+        let events = moving.parts.iter().map(|part| {
+            let event = json!({
+                "apiVersion": "v1", "kind": "Event", "type": kind, "reason": reason,
+                "message": message, "source": {"component": local::DRIVER},
+                "involvedObject": {
+                    "apiVersion": "v1", "kind": "PersistentVolumeClaim",
+                    "namespace": moving.namespace, "name": part.claim, "uid": part.claim_uid,
+                },
+            });
+            event.to_string().into()
+        });
+        let events: Vec<_> = events.collect();
+        self.inner.write_events(&moving.to, &events).await;
+    }
+}
+
+async fn pass(
+    transfers: &mut [Transfer],
+    order: &Order,
+    counters: &Counters,
+) -> Result<Vec<MoveReport>, String> {
+    let mut passes = Vec::new();
+    for transfer in transfers {
+        passes.push(transfer.pass(order.clone(), counters));
+    }
+    try_join_all(passes).await
+}

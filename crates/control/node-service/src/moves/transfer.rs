@@ -1,0 +1,159 @@
+//! One volume on its way: the tunnels to its two nodes, joined. See `node/v1/moves.proto`.
+
+use crate::limits::MOVE_SILENCE;
+use crate::{Inner, Tunnel};
+use bytes::Bytes;
+use pontoon_identity::places::Holder;
+use pontoon_wire::MOVE_TUNNEL;
+use pontoon_wire::node::v1::move_order::Order;
+use pontoon_wire::node::v1::open_tunnel::Request;
+use pontoon_wire::node::v1::tunnel_frame::Frame;
+use pontoon_wire::node::v1::{ForwardTunnel, MoveOrder, MoveReport, ReceiveVolume, TunnelFrame};
+use prost::Message as _;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use tokio::sync::mpsc;
+
+/// Sums over the volumes of an attempt.
+#[derive(Debug, Default)]
+pub(super) struct Counters {
+    /// What the files take.
+    pub(super) total_bytes: AtomicU64,
+    /// What both nodes have read. The first pass reads each byte on each.
+    pub(super) read_bytes: AtomicU64,
+    pub(super) sent_bytes: AtomicU64,
+}
+
+pub(super) struct Transfer {
+    source: End,
+    destination: End,
+}
+
+struct End {
+    node: String,
+    tunnel: Tunnel,
+    read_bytes: u64,
+}
+
+enum Said {
+    Changes(Bytes),
+    Done(MoveReport),
+    End,
+}
+
+/// A node that takes no more says why in its own frames.
+async fn send(to: &mpsc::Sender<TunnelFrame>, bytes: Bytes) {
+    let frame = Some(Frame::Stdin(bytes));
+    let _ = to.send(TunnelFrame { frame }).await;
+}
+
+impl End {
+    async fn open(inner: &Inner, node: &str) -> Result<Self, String> {
+        let request = Request::Forward(ForwardTunnel {
+            pod_uid: MOVE_TUNNEL.to_owned(),
+            port: 0,
+        });
+        let tunnel = inner
+            .open_tunnel(node, request, Holder::system("moves"))
+            .await;
+        Ok(Self {
+            node: node.to_owned(),
+            tunnel: tunnel.map_err(|error| error.to_string())?,
+            read_bytes: 0,
+        })
+    }
+
+    async fn order(&self, order: Order) {
+        let order = MoveOrder { order: Some(order) };
+        send(&self.tunnel.send, order.encode_to_vec().into()).await;
+    }
+
+    async fn next(&mut self, counters: &Counters) -> Result<Said, String> {
+        let node = &self.node;
+        loop {
+            let frame = tokio::time::timeout(MOVE_SILENCE, self.tunnel.receive.recv()).await;
+            let frame = frame.map_err(|_| format!("node {node} does not answer"))?;
+            match frame.and_then(|frame| frame.frame) {
+                Some(Frame::Stdout(changes)) => return Ok(Said::Changes(changes)),
+                Some(Frame::Stderr(report)) => {
+                    let report = MoveReport::decode(report)
+                        .map_err(|error| format!("the report of node {node}: {error}"))?;
+                    let more = report.read_bytes.saturating_sub(self.read_bytes);
+                    self.read_bytes += more;
+                    counters.read_bytes.fetch_add(more, Relaxed);
+                    if report.done {
+                        return Ok(Said::Done(report));
+                    }
+                }
+                Some(Frame::ExitCode(0)) => return Ok(Said::End),
+                // It has looked for a pod with this uid.
+                Some(Frame::Error(why)) if why.starts_with(&format!("pod {MOVE_TUNNEL} ")) => {
+                    return Err(format!(
+                        "the agent of node {node} is too old to move volumes"
+                    ));
+                }
+                Some(Frame::Error(why)) => return Err(format!("node {node}: {why}")),
+                Some(Frame::Lost(why)) => return Err(why),
+                _ => return Err(format!("the stream from node {node} broke off")),
+            }
+        }
+    }
+
+    async fn done(&mut self, counters: &Counters) -> Result<MoveReport, String> {
+        match self.next(counters).await? {
+            Said::Done(report) => Ok(report),
+            _ => Err(format!("node {} did not do its step", self.node)),
+        }
+    }
+}
+
+impl Transfer {
+    pub(super) async fn open(inner: &Inner, from: &str, to: &str) -> Result<Self, String> {
+        let (source, destination) = tokio::try_join!(End::open(inner, from), End::open(inner, to))?;
+        Ok(Self {
+            source,
+            destination,
+        })
+    }
+
+    /// Tells each node its volume.
+    pub(super) async fn begin(
+        &mut self,
+        source: &str,
+        mut copy: ReceiveVolume,
+        counters: &Counters,
+    ) -> Result<(), String> {
+        self.source.order(Order::Send(source.to_owned())).await;
+        copy.used_bytes = self.source.done(counters).await?.used_bytes;
+        counters.total_bytes.fetch_add(copy.used_bytes, Relaxed);
+        self.destination.order(Order::Receive(copy)).await;
+        Ok(())
+    }
+
+    /// Carries a pass until the destination has stored it, and gives its report.
+    pub(super) async fn pass(
+        &mut self,
+        order: Order,
+        counters: &Counters,
+    ) -> Result<MoveReport, String> {
+        self.source.order(order).await;
+        let (source, to) = (&mut self.source, self.destination.tunnel.send.clone());
+        let carry = async {
+            loop {
+                match source.next(counters).await {
+                    Ok(Said::Changes(changes)) => {
+                        counters.sent_bytes.fetch_add(changes.len() as u64, Relaxed);
+                        send(&to, changes).await;
+                    }
+                    Ok(Said::Done(_)) => {}
+                    Ok(Said::End) => return std::future::pending().await,
+                    Err(why) => return why,
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            done = self.destination.done(counters) => done,
+            why = carry => Err(why),
+        }
+    }
+}

@@ -1,0 +1,228 @@
+//! A session's own Node object: made or refreshed by Hello, its conditions by heartbeats.
+
+use super::claims::{Source, first_form};
+use super::resources::with_extended;
+use super::{Inner, core_target};
+use pontoon_api::{Part, admission};
+use pontoon_objects::Target;
+use pontoon_objects::VerbError;
+use pontoon_objects::json::timestamp;
+use pontoon_objects::summaries::NodeSummary;
+use pontoon_objects::{Draft, Drafted, Start, Stop};
+use pontoon_state::Key;
+use serde_json::{Value, json};
+
+/// What of `Node.status` is the agent's to say.
+const STATUS: [&str; 7] = [
+    "daemonEndpoints",
+    "capacity",
+    "allocatable",
+    "addresses",
+    "nodeInfo",
+    "images",
+    "runtimeHandlers",
+];
+
+impl Inner {
+    /// Writes the node as its agent describes it; gives its pod range.
+    ///
+    /// # Errors
+    /// 400 or 422 when the description is not a Node, 503 when nothing can be written.
+    pub(super) async fn register(
+        &self,
+        name: &str,
+        source: Option<Source>,
+        sent: &Value,
+    ) -> Result<String, VerbError> {
+        let target = core_target("nodes", "", name);
+        let writer = self.host.writer();
+        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+            if draft.view.get(&target.key()).is_none() {
+                return self.new_node(draft, &target, source, sent);
+            }
+            let current = draft.current(&target)?;
+            let mut node = current.value.clone();
+            if range_of(&node).is_empty() {
+                let range =
+                    self.ranges
+                        .claim(draft.view, name, range_of(sent), &mut draft.transaction)?;
+                give_range(&mut node, &range);
+            }
+            let taken = self.permitted((draft.view, draft.request), (name, source), sent, &node);
+            refresh(&mut node, &taken);
+            Ok(draft.amend(&target, &current, checked(&target, node, &current.value)?)?)
+        });
+        Ok(range_of(&written.await?.result.object).to_owned())
+    }
+
+    fn new_node(
+        &self,
+        draft: &mut Draft<'_>,
+        target: &Target,
+        source: Option<Source>,
+        sent: &Value,
+    ) -> Result<Drafted, Stop> {
+        let range = self.ranges.claim(
+            draft.view,
+            &target.name,
+            range_of(sent),
+            &mut draft.transaction,
+        )?;
+        let context = (draft.view, draft.request);
+        draft.create_amended(target, first_form(&target.name, sent), |mut node| {
+            give_range(&mut node, &range);
+            // Creation clears status, as for any object; what the agent measured comes right back.
+            let taken = self.permitted(context, (&target.name, source), sent, &node);
+            refresh(&mut node, &taken);
+            if is_ready(&node) {
+                untaint(&mut node);
+            }
+            checked(target, node.clone(), &node)
+        })
+    }
+
+    /// Writes conditions that changed.
+    ///
+    /// # Errors
+    /// 400 when they are not conditions, 404 when the node is gone.
+    pub(super) async fn conditions(&self, name: &str, conditions: &[u8]) -> Result<(), VerbError> {
+        let sent: Vec<Value> = serde_json::from_slice(conditions).map_err(|error| {
+            VerbError::BadRequest(format!("conditions cannot be read: {error}"))
+        })?;
+        let target = core_target("nodes", "", name).part("status");
+        let writer = self.host.writer();
+        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+            let current = draft.current(&target)?;
+            let mut node = current.value.clone();
+            merge_node_conditions(&mut node, &sent);
+            Ok(draft.amend(&target, &current, checked(&target, node, &current.value)?)?)
+        });
+        written.await.map(|_| ())
+    }
+
+    /// Whether the node is taken for silent although its session is here: its condition is Unknown,
+    /// which no agent says.
+    pub(super) fn is_doubted(&self, name: &str) -> bool {
+        let view = self.replica.view();
+        let stored = view.get(&Key::new("nodes", "", name));
+        let summary = stored.map(|node| view.summary::<NodeSummary>(node));
+        summary.is_some_and(|summary| summary.is_ok_and(|it| it.is_unknown))
+    }
+
+    /// The present time as objects carry it.
+    pub(super) fn timestamp(&self) -> String {
+        timestamp(self.world.now())
+    }
+}
+
+/// The node after the kind's own look at its status.
+pub(super) fn checked(target: &Target, node: Value, stored: &Value) -> Result<Value, VerbError> {
+    let spec = node["spec"].clone();
+    let labels = node["metadata"]["labels"].clone();
+    let admitted = target
+        .kind
+        .update(node, stored, Part::Status)
+        .map_err(|refusal| target.refused(refusal))?;
+    let mut object = admitted.object;
+    // A status update leaves the spec alone; the pod range and the agent's labels are the server's
+    // to set.
+    if !spec.is_null() {
+        object["spec"] = spec;
+    }
+    if !labels.is_null() {
+        object["metadata"]["labels"] = labels;
+    }
+    Ok(object)
+}
+
+fn is_ready(node: &Value) -> bool {
+    let mut conditions = node["status"]["conditions"]
+        .as_array()
+        .into_iter()
+        .flatten();
+    conditions.any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
+}
+
+/// Takes back the taint that a new node gets: this one is ready from the start.
+fn untaint(node: &mut Value) {
+    let Some(spec) = node["spec"].as_object_mut() else {
+        return;
+    };
+    if let Some(Value::Array(taints)) = spec.get_mut("taints") {
+        taints.retain(|taint| !admission::is_not_ready(taint));
+        if taints.is_empty() {
+            spec.remove("taints");
+        }
+    }
+}
+
+/// Takes over what the agent measured. Labels, taints and annotations of people stay.
+fn refresh(node: &mut Value, sent: &Value) {
+    for (label, value) in sent["metadata"]["labels"].as_object().into_iter().flatten() {
+        if !node["metadata"]["labels"].is_object() {
+            node["metadata"]["labels"] = json!({});
+        }
+        node["metadata"]["labels"][label] = value.clone();
+    }
+    for member in STATUS {
+        if let Some(value) = sent["status"].get(member) {
+            node["status"][member] = with_extended(member, value, &node["status"][member]);
+        }
+    }
+    let conditions: Vec<Value> = sent["status"]["conditions"]
+        .as_array()
+        .cloned()
+        .unwrap_or_default();
+    if !conditions.is_empty() {
+        merge_node_conditions(node, &conditions);
+    }
+}
+
+/// Ready stays in the last place if the agent sends it there, because scripts look for it there.
+fn merge_node_conditions(node: &mut Value, sent: &[Value]) {
+    let stored = &mut node["status"]["conditions"];
+    // An agent that connects does not know since when a condition holds.
+    let mut sent = sent.to_vec();
+    for condition in sent.iter_mut().filter(|it| it.is_object()) {
+        let is_same =
+            |it: &&Value| it["type"] == condition["type"] && it["status"] == condition["status"];
+        let same = stored.as_array().into_iter().flatten().find(is_same);
+        if let Some(since) = same.and_then(|it| it.get("lastTransitionTime")) {
+            condition["lastTransitionTime"] = since.clone();
+        }
+    }
+    merge_conditions(stored, &sent);
+    if let Some(list) = stored.as_array_mut()
+        && sent.last().is_some_and(|last| last["type"] == "Ready")
+    {
+        list.sort_by_key(|condition| condition["type"] == "Ready");
+    }
+}
+
+/// Conditions by type: what is sent replaces, the rest stays.
+pub(super) fn merge_conditions(stored: &mut Value, sent: &[Value]) {
+    if !stored.is_array() {
+        *stored = json!([]);
+    }
+    let Some(list) = stored.as_array_mut() else {
+        return;
+    };
+    for condition in sent {
+        match list
+            .iter_mut()
+            .find(|found| found["type"] == condition["type"])
+        {
+            Some(found) => *found = condition.clone(),
+            None => list.push(condition.clone()),
+        }
+    }
+}
+
+fn range_of(node: &Value) -> &str {
+    node["spec"]["podCIDR"].as_str().unwrap_or("")
+}
+
+fn give_range(node: &mut Value, range: &str) {
+    node["spec"]["podCIDR"] = json!(range);
+    node["spec"]["podCIDRs"] = json!([range]);
+}

@@ -1,0 +1,180 @@
+//! The topic of network policies: a [`Tracker`] over the view.
+
+use super::pod_routes::NODES;
+use super::topics::{Entries, Kind, Topic};
+use pontoon_api::selector::LabelSelector;
+use pontoon_objects::summaries::PodSummary;
+use pontoon_policy::{Cluster, Endpoint, Labels, Name, Policy, RESOURCE, Touched, Tracker};
+use pontoon_state::{Change, ChangeSet, Key, Object, View};
+use std::sync::Arc;
+
+const PODS: &str = "pods";
+const NAMESPACES: &str = "namespaces";
+
+pub(super) const KIND: Kind = Kind {
+    name: pontoon_policy::TOPIC,
+    open: |node| Box::new(Policies::new(node)),
+    concerns: |change, view| match &*change.object().key.resource {
+        RESOURCE => true,
+        PODS => Stored(view).has_policies() && may_be_another_endpoint(change, view),
+        NODES => Stored(view).has_policies(),
+        NAMESPACES => is_relabelled(change),
+        _ => false,
+    },
+};
+
+struct Policies {
+    tracker: Tracker,
+    entries: Entries,
+}
+
+impl Policies {
+    fn new(node: &str) -> Self {
+        Self {
+            tracker: Tracker::new(node),
+            entries: Entries::new(),
+        }
+    }
+
+    fn update(&mut self, view: &View, touched: &Touched) -> Option<Entries> {
+        let changes = self.tracker.update(&Stored(view), touched);
+        if changes.is_empty() {
+            return None;
+        }
+        for (key, fact) in changes {
+            let json = fact
+                .map(|fact| serde_json::to_vec(&fact).expect("plain data can always be written"));
+            match json {
+                Some(json) => self.entries.insert(key, json.into()),
+                None => self.entries.remove(&key),
+            };
+        }
+        Some(self.entries.clone())
+    }
+}
+
+impl Topic for Policies {
+    fn present(&mut self, view: &View) -> Entries {
+        self.update(view, &Touched::default()).unwrap_or_default()
+    }
+
+    fn changed(&mut self, view: &View, sets: &[Arc<ChangeSet>]) -> Option<Entries> {
+        let mut touched = Touched::default();
+        for change in sets.iter().flat_map(|set| &set.changes) {
+            let key = &change.object().key;
+            match &*key.resource {
+                RESOURCE => touched.policies.insert(key.namespace.clone()),
+                _ if !self.tracker.is_active() => continue,
+                PODS => touched.endpoints.insert(name_of(change.object())),
+                NODES => touched.endpoints.insert(Name::Gateway(key.name.clone())),
+                NAMESPACES => touched.namespaces.insert(key.name.clone()),
+                _ => continue,
+            };
+        }
+        if touched == Touched::default() {
+            return None;
+        }
+        self.update(view, &touched)
+    }
+}
+
+/// Most changes of a pod are of its conditions, which no policy reads.
+fn may_be_another_endpoint(change: &Change, view: &View) -> bool {
+    let (Some(before), Some(after)) = (&change.before, &change.after) else {
+        return change.object().meta.node.is_some();
+    };
+    let [Ok(was), Ok(is)] = [before, after].map(|pod| view.summary::<PodSummary>(pod)) else {
+        return true;
+    };
+    before.meta != after.meta
+        || (&was.address, was.is_terminal(), was.assignment)
+            != (&is.address, is.is_terminal(), is.assignment)
+}
+
+fn is_relabelled(change: &Change) -> bool {
+    let both = change.before.as_ref().zip(change.after.as_ref());
+    both.is_none_or(|(before, after)| before.meta.labels != after.meta.labels)
+}
+
+fn name_of(pod: &Arc<Object>) -> Name {
+    Name::Pod(pod.key.namespace.clone(), pod.key.name.clone())
+}
+
+struct Stored<'a>(&'a View);
+
+impl Stored<'_> {
+    fn bound_pod(&self, name: &Name) -> Option<&Arc<Object>> {
+        let Name::Pod(namespace, name) = name else {
+            return None;
+        };
+        self.0
+            .get(&Key::new(PODS, namespace, name))
+            .filter(|pod| pod.meta.node.is_some())
+    }
+}
+
+impl Cluster for Stored<'_> {
+    fn has_policies(&self) -> bool {
+        self.0.list(RESOURCE, None).next().is_some()
+    }
+
+    fn policies(&self, namespace: &str) -> Vec<Policy> {
+        self.0
+            .list(RESOURCE, Some(namespace))
+            .filter_map(|policy| Policy::read(&policy.json))
+            .collect()
+    }
+
+    fn namespaces(&self) -> Vec<Arc<str>> {
+        self.0
+            .list(NAMESPACES, None)
+            .map(|namespace| namespace.key.name.clone())
+            .collect()
+    }
+
+    fn namespace_labels(&self, namespace: &str) -> Option<&Labels> {
+        Some(
+            &self
+                .0
+                .get(&Key::new(NAMESPACES, "", namespace))?
+                .meta
+                .labels,
+        )
+    }
+
+    fn pods(&self, namespace: &str, selector: &LabelSelector) -> Vec<Name> {
+        match selector.equality() {
+            Some((label, value)) => self
+                .0
+                .labelled(PODS, Some(namespace), label, value)
+                .map(name_of)
+                .collect(),
+            None => self.0.list(PODS, Some(namespace)).map(name_of).collect(),
+        }
+    }
+
+    fn pods_on(&self, node: &str) -> Vec<Name> {
+        self.0.on_node(node).map(name_of).collect()
+    }
+
+    fn gateways(&self) -> Vec<Name> {
+        self.0
+            .list(NODES, None)
+            .map(|node| Name::Gateway(node.key.name.clone()))
+            .collect()
+    }
+
+    fn glance(&self, pod: &Name) -> Option<(&Labels, &str)> {
+        let meta = &self.bound_pod(pod)?.meta;
+        Some((&meta.labels, meta.node.as_deref()?))
+    }
+
+    fn endpoint(&self, name: &Name) -> Option<Endpoint> {
+        match name {
+            Name::Gateway(node) => {
+                Endpoint::gateway_of(&self.0.get(&Key::new(NODES, "", node))?.json)
+            }
+            _ => Endpoint::of_pod(&self.bound_pod(name)?.json),
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! The topic of address pools: for each pool, its addresses and the nodes that may announce them.
+//! It does not say which nodes are alive. They find that out themselves.
+
+use super::pod_routes::NODES;
+use super::topics::{Entries, Kind, Topic};
+use pontoon_api::pool::{self, Announcers};
+use pontoon_objects::pools;
+use pontoon_state::{ChangeSet, Object, View};
+use std::sync::Arc;
+
+pub(super) const KIND: Kind = Kind {
+    name: pool::NAME,
+    open: |_| Box::<Pools>::default(),
+    concerns: |change, _| {
+        let key = &change.object().key;
+        let [before, after] =
+            [&change.before, &change.after].map(|node| node.as_ref().map(|node| &node.meta.labels));
+        pools::is_source(key) || (&*key.resource == NODES && before != after)
+    },
+};
+
+#[derive(Default)]
+struct Pools {
+    any: bool,
+}
+
+struct Told(Entries);
+
+impl Topic for Pools {
+    fn present(&mut self, view: &View) -> Entries {
+        let told = view.derived(&["configmaps", NODES], |view, _| Told(entries(view)));
+        self.any = !told.0.is_empty();
+        told.0.clone()
+    }
+
+    fn changed(&mut self, view: &View, sets: &[Arc<ChangeSet>]) -> Option<Entries> {
+        let mut changes = sets.iter().flat_map(|set| &set.changes);
+        let is_touched = self.any || changes.any(|it| pools::is_source(&it.object().key));
+        is_touched.then(|| self.present(view))
+    }
+}
+
+fn entries(view: &View) -> Entries {
+    let is_gateway = |node: &Object| label(node, pool::GATEWAY) == Some("true");
+    let entries = pools::of(view).into_iter().map(|(name, pool)| {
+        let names = |fits: &dyn Fn(&Object) -> bool| -> Vec<String> {
+            view.list(NODES, None)
+                .filter(|node| fits(node) && label(node, pool::EXCLUDED).is_none())
+                .filter(|node| pool.nodes.matches(|key| label(node, key)))
+                .map(|node| node.key.name.to_string())
+                .collect()
+        };
+        let any_labelled = view.list(NODES, None).any(|node| is_gateway(node));
+        let told = Announcers {
+            nodes: names(&|_| true),
+            gateways: any_labelled.then(|| names(&is_gateway)),
+            ranges: pool.ranges,
+        };
+        (
+            name,
+            serde_json::to_vec(&told).expect("names and addresses can be written"),
+        )
+    });
+    entries.collect()
+}
+
+fn label<'a>(node: &'a Object, key: &str) -> Option<&'a str> {
+    node.meta.labels.get(key).map(|value| &**value)
+}

@@ -1,0 +1,48 @@
+//! A node's extended resources: those of its device plugins, and those that an operator wrote.
+
+use super::node::checked;
+use super::{Inner, core_target};
+use bytes::Bytes;
+use pontoon_objects::Start;
+use pontoon_objects::VerbError;
+use serde_json::{Map, Value};
+use std::collections::BTreeMap;
+
+const LISTS: [&str; 2] = ["capacity", "allocatable"];
+
+impl Inner {
+    /// Takes a note with the capacity and the allocatable number of each kind of device.
+    pub(super) async fn count_devices(&self, name: &str, note: &[u8]) -> Result<Bytes, VerbError> {
+        let counts: BTreeMap<String, [u32; 2]> = serde_json::from_slice(note)
+            .map_err(|error| VerbError::BadRequest(format!("devices cannot be read: {error}")))?;
+        let target = core_target("nodes", "", name).part("status");
+        let writer = self.host.writer();
+        let written = writer.write(self.own_request(), Start::Newest, |draft| {
+            let current = draft.current(&target)?;
+            let mut node = current.value.clone();
+            for (resource, counts) in &counts {
+                for (list, count) in LISTS.into_iter().zip(counts) {
+                    node["status"][list][resource] = count.to_string().into();
+                }
+            }
+            Ok(draft.amend(&target, &current, checked(&target, node, &current.value)?)?)
+        });
+        written.await.map(|_| Bytes::from_static(b"null"))
+    }
+}
+
+/// A member of the status that an agent sent. It measures no extended resources, so those stay.
+pub(super) fn with_extended(member: &str, sent: &Value, stored: &Value) -> Value {
+    let Some(measured) = sent.as_object().filter(|_| LISTS.contains(&member)) else {
+        return sent.clone();
+    };
+    let extended = stored
+        .as_object()
+        .into_iter()
+        .flatten()
+        .filter(|(name, _)| name.contains('/'));
+    let all = extended
+        .chain(measured)
+        .map(|(name, amount)| (name.clone(), amount.clone()));
+    all.collect::<Map<_, _>>().into()
+}

@@ -1,0 +1,119 @@
+//! What nodes and their pods use. It is soft state and never in the log. Each server passes the
+//! reports of its agents on to all others, so every server answers from its own memory, and a new
+//! leader can scale at once.
+
+use super::{Inner, NodeService};
+use crate::limits::{USAGE_BYTES, USAGE_KEPT, USAGE_SHARE_PERIOD};
+use bytes::Bytes;
+use parking_lot::{Mutex, RwLock};
+use pontoon_api::usage::Report;
+use pontoon_wire::node::v1::relay_client::RelayClient;
+use pontoon_wire::node::v1::{NodeUsage, UsageRequest};
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tonic::Status;
+
+/// The last report of each node.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Readings {
+    /// With the monotonic time of its arrival.
+    last: RwLock<HashMap<String, (Duration, Arc<Report>)>>,
+    /// Those that the other servers have not been sent.
+    unshared: Mutex<HashMap<String, Bytes>>,
+}
+
+impl Readings {
+    /// The last report of a node, unless it is too old at this monotonic time.
+    pub fn of(&self, node: &str, now: Duration) -> Option<Arc<Report>> {
+        let (came, report) = self.last.read().get(node)?.clone();
+        (now < came + USAGE_KEPT).then_some(report)
+    }
+}
+
+impl NodeService {
+    /// Passes reports of usage on to the other servers, for as long as this one runs.
+    pub async fn share_usage(self) {
+        let inner = &self.inner;
+        let sharing = async {
+            loop {
+                tokio::time::sleep(USAGE_SHARE_PERIOD).await;
+                let now = inner.monotonic();
+                inner
+                    .usage
+                    .last
+                    .write()
+                    .retain(|_, (came, _)| now < *came + USAGE_KEPT);
+                let requests = requests(std::mem::take(&mut *inner.usage.unshared.lock()));
+                let sends = inner
+                    .others
+                    .ids()
+                    .into_iter()
+                    .map(|id| inner.share(id, &requests));
+                // A server that misses reports gets the next ones.
+                let _ = tokio::time::timeout(USAGE_SHARE_PERIOD, futures::future::join_all(sends))
+                    .await;
+            }
+        };
+        tokio::select! {
+            () = inner.stopping.cancelled() => {}
+            () = sharing => {}
+        }
+    }
+}
+
+impl Inner {
+    /// Takes the report of an agent that has its session here.
+    pub(super) fn take_usage(&self, node: &str, json: Bytes) {
+        if self.keep_usage(node, &json) {
+            self.usage.unshared.lock().insert(node.to_owned(), json);
+        }
+    }
+
+    pub(super) fn keep_usage(&self, node: &str, json: &[u8]) -> bool {
+        let Some(Ok(report)) = (json.len() <= USAGE_BYTES).then(|| serde_json::from_slice(json))
+        else {
+            tracing::warn!(
+                node,
+                bytes = json.len(),
+                "a report of usage is too large or malformed"
+            );
+            return false;
+        };
+        self.usage
+            .last
+            .write()
+            .insert(node.to_owned(), (self.monotonic(), Arc::new(report)));
+        true
+    }
+
+    async fn share(&self, member: u64, requests: &[UsageRequest]) -> Result<(), Status> {
+        for request in requests {
+            let mut client = RelayClient::new(self.others.channel(member).await?);
+            client.usage(request.clone()).await.inspect_err(|status| {
+                if status.code() != tonic::Code::Unimplemented {
+                    self.others.forget(member);
+                }
+            })?;
+        }
+        Ok(())
+    }
+}
+
+fn requests(reports: HashMap<String, Bytes>) -> Vec<UsageRequest> {
+    let mut requests: Vec<UsageRequest> = Vec::new();
+    let mut bytes = 0;
+    for (node, report) in reports {
+        bytes += node.len() + report.len();
+        let usage = NodeUsage { node, report };
+        match requests.last_mut() {
+            Some(request) if bytes <= USAGE_BYTES => request.nodes.push(usage),
+            _ => {
+                bytes = 0;
+                requests.push(UsageRequest { nodes: vec![usage] });
+            }
+        }
+    }
+    requests
+}
