@@ -78,6 +78,7 @@ fn run(directory: &ContainerDirectory, request: &Path) -> Result<u8, StartFailur
         plan: &plan,
         command: command.pid,
         marker: &marker,
+        start: own.start,
         code: None,
     };
     Ok(running.accompany(orders))
@@ -138,6 +139,8 @@ struct Running<'a> {
     plan: &'a LaunchPlan,
     command: Pid,
     marker: &'a str,
+    /// When this process started. Nothing older descends from the command.
+    start: u64,
     /// The command's exit code, once it has ended.
     code: Option<u8>,
 }
@@ -179,18 +182,35 @@ impl Running<'_> {
         }
     }
 
-    /// Kills the command and everything that it has started.
-    fn end(&mut self) {
-        let group = self.plan.cgroups.procs.first();
-        let candidates = || match group.and_then(|procs| fs::read_to_string(procs).ok()) {
-            Some(members) => members.lines().filter_map(|pid| pid.parse().ok()).collect(),
-            None => procfs::all().map(|process| process.pid).collect(),
-        };
-        marked::end_among(candidates, self.marker);
+    /// Kills the command's process group.
+    fn kill_command(&self) {
         if self.code.is_none() {
             // It is not reaped yet, so the number is still that of its process group.
             let _ = killpg(self.command, Signal::SIGKILL);
         }
+    }
+
+    /// Kills the command and everything that it has started.
+    fn end(&mut self) {
+        let (group, marker, start) = (self.plan.cgroups.procs.first(), self.marker, self.start);
+        let mut is_first_round = true;
+        let candidates = || {
+            // The search is long on a busy node without control groups. The first process of a pod
+            // cannot end before the command is reaped. The first round needs it as a parent.
+            if !std::mem::take(&mut is_first_round) {
+                self.kill_command();
+                self.reap(Some(WaitPidFlag::WNOHANG));
+            }
+            match group.and_then(|procs| fs::read_to_string(procs).ok()) {
+                Some(members) => members.lines().filter_map(|pid| pid.parse().ok()).collect(),
+                None => {
+                    let younger = procfs::all().filter(|process| process.start >= start);
+                    younger.map(|process| process.pid).collect()
+                }
+            }
+        };
+        marked::end_among(candidates, marker);
+        self.kill_command();
         for _ in 0..KILL_ROUNDS {
             let killed = family::kill_children();
             if (!killed && self.code.is_some()) || self.reap(None) {

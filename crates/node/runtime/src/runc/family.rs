@@ -94,7 +94,7 @@ pub fn end(group: &Group, marker: &str) {
 }
 
 /// As [`end`], among the processes that `candidates` lists anew for each round.
-pub fn end_among(candidates: impl Fn() -> Vec<i32>, marker: &str) {
+pub fn end_among(mut candidates: impl FnMut() -> Vec<i32>, marker: &str) {
     let mut ended = BTreeSet::new();
     for _ in 0..ROUNDS {
         let (mut members, mut is_certain) = (Vec::new(), true);
