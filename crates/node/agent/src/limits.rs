@@ -310,6 +310,10 @@ pub(crate) const VOLUME_NOTE_WAIT: Duration = Duration::from_secs(20);
 /// mounts of ended containers in the background.
 pub(crate) const VOLUME_DETACH_WAIT: Duration = Duration::from_secs(3);
 
+/// How long a volume may be busy when it is unmounted. A child of the agent has the agent's open
+/// files until it executes its program.
+pub(crate) const VOLUME_BUSY_WAIT: Duration = Duration::from_secs(2);
+
 /// How often the node looks whether a loop device or a volume that it waits for has gone.
 pub(crate) const VOLUME_GONE_POLL: Duration = Duration::from_millis(50);
 

@@ -92,6 +92,19 @@ fn a_volume_keeps_its_writes_on_a_full_disk_also_after_a_trim_and_growth() {
 }
 
 #[test]
+fn an_unmount_outlasts_a_file_that_is_open_for_a_moment_but_not_one_that_stays() {
+    let node = Node::on("ext4", 64);
+    let file = File::create(node.make("a", 16).join("rows")).unwrap();
+    let home = node.volumes.open("a").unwrap();
+    let refusal = Image(&home).unmount().unwrap_err();
+    assert_eq!(refusal.kind(), io::ErrorKind::ResourceBusy);
+    let holder = Command::new("sleep").arg("0.2").stdin(file).spawn();
+    Image(&home).unmount().unwrap();
+    assert!(!Image(&home).is_mounted());
+    holder.unwrap().wait().unwrap();
+}
+
+#[test]
 fn what_does_not_fit_is_refused_with_figures_and_takes_nothing() {
     let node = Node::on("ext4", 64);
     let refusal = node.volumes.make("a", Some(1 << 30)).unwrap_err();

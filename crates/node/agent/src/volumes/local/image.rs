@@ -6,7 +6,8 @@
 use super::Home;
 use super::device::{self, Device};
 use super::room::{self, Room};
-use crate::limits::VOLUME_IMAGE_MIN_BYTES;
+use crate::limits::{VOLUME_BUSY_WAIT, VOLUME_GONE_POLL, VOLUME_IMAGE_MIN_BYTES};
+use rustix::io::Errno;
 use rustix::mount::{UnmountFlags, unmount};
 use std::fs::{self, File};
 use std::io;
@@ -103,8 +104,15 @@ impl Image<'_> {
 
     /// Removing the mount point also ends the copies of the mount in other namespaces.
     pub(super) fn unmount(&self) -> io::Result<()> {
-        if self.is_mounted() {
-            unmount(self.mount_point(), UnmountFlags::empty())?;
+        let mut patience = VOLUME_BUSY_WAIT;
+        while self.is_mounted() {
+            match unmount(self.mount_point(), UnmountFlags::empty()) {
+                Err(Errno::BUSY) if !patience.is_zero() => {
+                    std::thread::sleep(VOLUME_GONE_POLL);
+                    patience = patience.saturating_sub(VOLUME_GONE_POLL);
+                }
+                unmounted => unmounted?,
+            }
         }
         match fs::remove_dir(self.mount_point()) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
