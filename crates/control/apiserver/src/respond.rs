@@ -72,4 +72,24 @@ mod tests {
         assert_eq!(status["reason"], "BadRequest");
         assert!(bytes.len() <= STATUS_TRAILER_BYTES);
     }
+
+    #[test]
+    fn the_headers_of_a_grpc_error_fit_into_the_8_kib_that_clients_take() {
+        for piece in ["a", "é", "\"", "\u{1}"] {
+            for count in [500, 3_000, 100_000] {
+                let text = piece.repeat(count);
+                let missing = VerbError::not_found(&pods(), &text);
+                for error in [missing, VerbError::BadRequest(text)] {
+                    let mut headers = http::HeaderMap::new();
+                    grpc(&error).add_header(&mut headers).unwrap();
+                    // RFC 9113, 6.5.2.
+                    let sizes = headers
+                        .iter()
+                        .map(|it| it.0.as_str().len() + it.1.len() + 32);
+                    let size: usize = sizes.sum();
+                    assert!(size < 8_000, "{count} of {piece:?}: {size}");
+                }
+            }
+        }
+    }
 }

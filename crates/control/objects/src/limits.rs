@@ -52,8 +52,15 @@ pub const SCHEMA_LEVELS_TYPE_CHECKED: usize = 16;
 /// Fields of a schema that take part in that check. A pod has about 1,500.
 pub const SCHEMA_NODES_TYPE_CHECKED: usize = 10_000;
 
-/// Bytes of the `Status` in a gRPC trailer: well below the 16 KiB of headers that clients take.
-pub const STATUS_TRAILER_BYTES: usize = 6 << 10;
+/// Bytes of the `Status` in a gRPC trailer. Base64 adds a third. Clients in Java and Python take
+/// 8 KiB of headers.
+pub const STATUS_TRAILER_BYTES: usize = 4 << 10;
+
+/// Bytes of the message beside it. Percent-encoding can triple them.
+pub const STATUS_MESSAGE_BYTES: usize = 768;
+
+/// Bytes of a name in a `Status` that does not fit. No object has a longer one.
+pub const STATUS_NAME_BYTES: usize = 253;
 
 /// Objects of an `Apply` that are worked on before the thread's other requests get their turn: some
 /// milliseconds.

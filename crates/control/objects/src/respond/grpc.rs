@@ -2,7 +2,7 @@
 
 use super::status;
 use crate::error::VerbError;
-use crate::limits::STATUS_TRAILER_BYTES;
+use crate::limits::{STATUS_MESSAGE_BYTES, STATUS_NAME_BYTES, STATUS_TRAILER_BYTES};
 use serde_json::{Value, json};
 use tonic::metadata::{BinaryMetadataValue, MetadataMap};
 
@@ -45,25 +45,39 @@ pub fn grpc_code(error: &VerbError) -> tonic::Code {
 #[must_use]
 pub fn grpc(error: &VerbError) -> tonic::Status {
     let mut object = status(error);
-    // Trailers are headers, and peers limit those: what does not fit loses its causes, then its text.
-    if object.to_string().len() > STATUS_TRAILER_BYTES
+    // Trailers are headers, and peers limit those: what does not fit loses its causes, then its name
+    // and its text.
+    let fits = |object: &Value| object.to_string().len() <= STATUS_TRAILER_BYTES;
+    if !fits(&object)
         && let Some(details) = object.get_mut("details").and_then(Value::as_object_mut)
     {
         details.remove("causes");
+        details.retain(|_, value| {
+            value
+                .as_str()
+                .is_none_or(|it| it.len() <= STATUS_NAME_BYTES)
+        });
     }
-    let mut message = error.to_string();
-    if message.len() > STATUS_TRAILER_BYTES / 2 {
-        let end = message.floor_char_boundary(STATUS_TRAILER_BYTES / 2);
-        message.truncate(end);
-        message.push('…');
-        object["message"] = json!(message);
+    let whole = error.to_string();
+    let mut length = STATUS_TRAILER_BYTES;
+    while !fits(&object) && length > 0 {
+        length = length * 3 / 4;
+        object["message"] = json!(shortened(&whole, length));
     }
+    let message = shortened(&whole, STATUS_MESSAGE_BYTES);
     let mut metadata = MetadataMap::new();
     metadata.insert_bin(
         STATUS_TRAILER,
         BinaryMetadataValue::from_bytes(object.to_string().as_bytes()),
     );
     tonic::Status::with_metadata(grpc_code(error), message, metadata)
+}
+
+fn shortened(text: &str, bytes: usize) -> String {
+    match text.len() > bytes {
+        true => format!("{}…", &text[..text.floor_char_boundary(bytes)]),
+        false => text.to_owned(),
+    }
 }
 
 impl From<VerbError> for tonic::Status {
