@@ -52,6 +52,12 @@ test-nfs: packages build ## Mounts NFS shares in pods, in a user-mode Linux: som
 test-s3: engines $(RCLONE) ## Runs the tests of backups against a real S3 server
 	PONTOON_RCLONE=$(abspath $(RCLONE)) $(CARGO) test --workspace --test s3
 
+.PHONY: differences
+differences: build clients ## Compares answers with those of the kube-apiserver at KUBE=PATH, as root. KINDS="Pod Job" compares a part
+	@test -x "$(KUBE)" && command -v etcd >/dev/null || { echo "Set KUBE to the path of a kube-apiserver, and install etcd" >&2; exit 1; }
+	unshare --net sh -c 'ip link set lo up && exec "$$@"' - \
+	  $(VENV)/bin/python -B tests/differences/compare.py $(TARGET)/debug/pontoon $(KUBE) $(TARGET)/differences.jsonl $(KINDS)
+
 .PHONY: quick
 quick: packages ## Runs the tests that need no cluster: about a minute after the build
 	$(CARGO) test --workspace --lib

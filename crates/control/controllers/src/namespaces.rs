@@ -63,7 +63,9 @@ impl Controller for NamespaceController {
         };
         let resources = view.resources_in(&key.name);
         if resources.is_empty() {
-            if namespace.meta.finalizers.is_empty() {
+            let spec = namespace.content::<Namespace>()?.spec;
+            let mut finalizers = spec.iter().flat_map(|it| it.finalizers.iter().flatten());
+            if namespace.meta.finalizers.is_empty() && finalizers.all(|it| it == "kubernetes") {
                 plan.writes.push(Intent::Remove(namespace.clone()));
             } else {
                 tell(&mut plan, view, namespace, &resources, context.now)?;

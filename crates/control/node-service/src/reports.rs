@@ -183,7 +183,7 @@ fn reported(
         status["conditions"].as_array().map_or(&[], Vec::as_slice),
     );
     status["conditions"] = conditions;
-    // The rules for a status read nothing else, and the rest is most of a pod.
+    // The rest is most of a pod. Without it, a node is not held to the restart policy: it says what runs.
     let [new, old] = [status, stored.clone()].map(|status| {
         let metadata = json!({"namespace": report.namespace, "name": report.name});
         let mut pod = json!({"metadata": metadata, "spec": {"nodeName": node}});

@@ -9,6 +9,7 @@ pub mod admission;
 mod api_service;
 mod autoscaler;
 mod certificate_request;
+mod conditions;
 mod config_map;
 mod controller_revision;
 mod cron_job;
@@ -60,6 +61,8 @@ mod workload;
 
 #[cfg(test)]
 mod golden;
+#[cfg(test)]
+mod mutations;
 #[cfg(test)]
 mod registry_tests;
 #[cfg(test)]

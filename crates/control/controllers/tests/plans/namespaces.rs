@@ -19,6 +19,14 @@ fn inside(kind: &str, name: &str, metadata: Value) -> Value {
 }
 
 #[test]
+fn an_empty_namespace_waits_for_the_finalizers_of_others_in_its_spec() {
+    let mut held = going(0);
+    held["spec"]["finalizers"] = json!(["example.com/hold", "kubernetes"]);
+    let writes = World::of([held]).writes(&NamespaceController, KEY);
+    assert_eq!(writes, [""; 0]);
+}
+
+#[test]
 fn pods_go_before_what_they_use() {
     let (pod, map) = (
         inside("Pod", "p", json!({})),

@@ -48,6 +48,7 @@ macro_rules! shared {
         type Object = $object;
 
         const GENERATION: bool = true;
+        const FINALIZER_DOMAINS: bool = false;
         const BEHAVIOUR: Behaviour = Behaviour {
             needs_version: true,
             ..Behaviour::USUAL

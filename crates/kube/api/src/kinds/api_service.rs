@@ -35,6 +35,7 @@ impl Definition for ApiServices {
     type Object = APIService;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const FINALIZER_DOMAINS: bool = false;
 
     fn prepare_create(object: &mut APIService) {
         let is_local = object

@@ -174,7 +174,11 @@ impl Definition for DriverNodes {
             if !names.insert(&driver.name) {
                 errors.push(FieldError::duplicate(&path.child("name"), &driver.name));
             }
+            let mut keys = BTreeSet::new();
             for key in driver.topology_keys.iter().flatten() {
+                if !keys.insert(key) {
+                    errors.push(FieldError::duplicate(&path, key));
+                }
                 validation::each(errors, &path, key, format::qualified_name(key));
             }
         }
@@ -295,7 +299,8 @@ impl Definition for Attachments {
 
     spec_and_status!();
 
-    fn validate(object: &VolumeAttachment, errors: &mut Errors) {
+    /// An update cannot change the spec.
+    fn validate_create(object: &VolumeAttachment, errors: &mut Errors) {
         let (spec, path) = (&object.spec, Path::new("spec"));
         storage::driver_name(&spec.attacher, &path.child("attacher"), errors);
         let field = path.child("source");

@@ -117,7 +117,7 @@ impl Definition for DaemonSets {
             ("numberUnavailable", status.number_unavailable),
             ("collisionCount", status.collision_count),
         ];
-        workload::non_negative(&Path::new("status"), &numbers, errors);
+        workload::counters(status.observed_generation, &numbers, errors);
     }
 
     fn warnings(object: &DaemonSet) -> Vec<String> {

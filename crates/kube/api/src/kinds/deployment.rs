@@ -110,6 +110,15 @@ impl Definition for Deployments {
 
     fn validate_status(object: &Deployment, errors: &mut Errors) {
         if let Some(status) = &object.status {
+            workload::counters(
+                status.observed_generation,
+                &[
+                    ("collisionCount", status.collision_count),
+                    ("terminatingReplicas", status.terminating_replicas),
+                    ("unavailableReplicas", status.unavailable_replicas),
+                ],
+                errors,
+            );
             workload::counts(
                 status.replicas.unwrap_or(0),
                 status.ready_replicas,

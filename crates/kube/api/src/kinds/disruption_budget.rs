@@ -2,9 +2,9 @@
 
 use super::duration::age;
 use super::typed::{Definition, spec_and_status};
-use super::{label_selector, workload};
+use super::{conditions, label_selector, workload};
 use crate::kind::{Behaviour, Column, Descriptor, Scope, Subresource, Verb};
-use crate::validation::{Errors, FieldError, Path};
+use crate::validation::{Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
@@ -36,6 +36,7 @@ impl Definition for DisruptionBudgets {
     type Object = PodDisruptionBudget;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const FINALIZER_DOMAINS: bool = false;
     const BEHAVIOUR: Behaviour = Behaviour {
         needs_version: true,
         ..Behaviour::USUAL
@@ -43,6 +44,22 @@ impl Definition for DisruptionBudgets {
     const GENERATION: bool = true;
 
     spec_and_status!();
+
+    fn name(name: &str) -> Vec<String> {
+        format::path_segment(name)
+    }
+
+    fn validate_status(object: &PodDisruptionBudget, errors: &mut Errors) {
+        let Some(status) = &object.status else { return };
+        conditions::validate(status.conditions.as_deref().unwrap_or_default(), errors);
+        let counts = [
+            ("disruptionsAllowed", status.disruptions_allowed),
+            ("currentHealthy", status.current_healthy),
+            ("desiredHealthy", status.desired_healthy),
+            ("expectedPods", status.expected_pods),
+        ];
+        workload::non_negative(&Path::new("status"), &counts, errors);
+    }
 
     fn complete(object: &mut PodDisruptionBudget, _old: Option<&PodDisruptionBudget>) -> Errors {
         // Clients require the counts, also before the controller has written them.

@@ -43,6 +43,7 @@ impl Definition for Events {
     type Object = Event;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const FINALIZER_DOMAINS: bool = false;
     const BEHAVIOUR: Behaviour = Behaviour {
         created_by_update: true,
         ..Behaviour::ORIGINAL
@@ -64,6 +65,10 @@ impl Definition for Events {
 
     fn default(object: &mut Event) {
         object.source.get_or_insert_default();
+    }
+
+    fn name(name: &str) -> Vec<String> {
+        format::path_segment(name)
     }
 
     fn validate(object: &Event, errors: &mut Errors) {

@@ -92,6 +92,30 @@ impl Definition for Ingresses {
         }
     }
 
+    fn validate_status(object: &Ingress, errors: &mut Errors) {
+        let balancer = object
+            .status
+            .iter()
+            .filter_map(|it| it.load_balancer.as_ref());
+        let field = Path::new("status.loadBalancer.ingress");
+        for (index, point) in balancer
+            .flat_map(|it| it.ingress.iter().flatten())
+            .enumerate()
+        {
+            let path = field.index(index);
+            if let Some(ip) = &point.ip {
+                validation::each(errors, &path.child("ip"), ip, format::ip_address(ip));
+            }
+            if let Some(name) = &point.hostname {
+                let mut problems = format::dns_subdomain(name);
+                if name.parse::<IpAddr>().is_ok() {
+                    problems.push("must be a DNS name, not an IP address".to_owned());
+                }
+                validation::each(errors, &path.child("hostname"), name, problems);
+            }
+        }
+    }
+
     fn validate_create(object: &Ingress, errors: &mut Errors) {
         let annotated = object
             .metadata
@@ -214,6 +238,7 @@ fn backend(backend: &IngressBackend, path: &Path<'_>, errors: &mut Errors) {
         (Some(service), None) => service,
         (None, Some(resource)) => {
             return reference(
+                resource.api_group.as_deref(),
                 &resource.kind,
                 &resource.name,
                 &path.child("resource"),
@@ -260,7 +285,21 @@ pub(super) fn port_number(number: i32, field: &Path<'_>, errors: &mut Errors) {
 }
 
 /// Finds what is wrong with a reference to an object of any kind.
-pub(super) fn reference(kind: &str, name: &str, path: &Path<'_>, errors: &mut Errors) {
+pub(super) fn reference(
+    group: Option<&str>,
+    kind: &str,
+    name: &str,
+    path: &Path<'_>,
+    errors: &mut Errors,
+) {
+    if let Some(group) = group {
+        validation::each(
+            errors,
+            &path.child("apiGroup"),
+            group,
+            format::dns_subdomain(group),
+        );
+    }
     for (field, text) in [("kind", kind), ("name", name)] {
         if text.is_empty() {
             errors.push(FieldError::required(&path.child(field), ""));

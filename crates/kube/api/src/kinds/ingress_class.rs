@@ -65,7 +65,13 @@ impl Definition for IngressClasses {
             return;
         };
         let path = Path::new("spec.parameters");
-        ingress::reference(&parameters.kind, &parameters.name, &path, errors);
+        ingress::reference(
+            parameters.api_group.as_deref(),
+            &parameters.kind,
+            &parameters.name,
+            &path,
+            errors,
+        );
         let field = path.child("namespace");
         match (
             parameters.scope.as_deref().unwrap_or_default(),

@@ -65,6 +65,11 @@ pub(super) fn is_empty(selector: &LabelSelector) -> bool {
 
 /// Whether labels satisfy a selector. None if the selector itself is broken.
 pub(super) fn matches(selector: &LabelSelector, labels: &BTreeMap<String, String>) -> Option<bool> {
+    let mut mistakes = Errors::new();
+    validate(selector, &Path::new(""), &mut mistakes);
+    if !mistakes.is_empty() {
+        return None;
+    }
     let mut all = selector
         .match_labels
         .iter()

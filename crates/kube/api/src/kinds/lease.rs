@@ -35,6 +35,7 @@ impl Definition for Leases {
     type Object = Lease;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const FINALIZER_DOMAINS: bool = false;
     const BEHAVIOUR: Behaviour = Behaviour {
         created_by_update: true,
         needs_version: true,

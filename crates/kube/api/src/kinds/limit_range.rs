@@ -162,5 +162,17 @@ fn bounds(item: &LimitRangeItem, path: &Path<'_>, errors: &mut Errors) {
                 "must be at least 1",
             ));
         }
+        let number = |it| amount(it).nanos() as f64;
+        let [low, high] = [min, max].map(|(_, list)| Some(number(list.as_ref()?.get(name)?)));
+        if let Some(most) = high.zip(low).map(|(high, low)| high / low)
+            && number(given) / 1e9 > most
+        {
+            let detail = format!("ratio {} is greater than max/min = {most}", given.0);
+            errors.push(FieldError::invalid(
+                &path.child(ratio.0).key(name),
+                given,
+                detail,
+            ));
+        }
     }
 }

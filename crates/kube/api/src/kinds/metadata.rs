@@ -127,6 +127,26 @@ pub(super) fn annotations(
     }
 }
 
+/// A template of claims has labels and annotations, and nothing else.
+pub(super) fn of_claim_template(metadata: &ObjectMeta, path: &Path<'_>, errors: &mut Errors) {
+    if let Some(given) = &metadata.labels {
+        labels(given, &path.child("labels"), errors);
+    }
+    if let Some(given) = &metadata.annotations {
+        annotations(given, &path.child("annotations"), errors);
+    }
+    let all = serde_json::to_value(metadata).unwrap_or_default();
+    for name in all.as_object().into_iter().flat_map(|all| all.keys()) {
+        let name = match name.as_str() {
+            "labels" | "annotations" => continue,
+            // Kubernetes' spelling.
+            "uid" => "uID",
+            name => name,
+        };
+        errors.push(FieldError::forbidden(&path.child(name), "cannot be set"));
+    }
+}
+
 fn owner_references(owners: &[OwnerReference], field: &Path<'_>, errors: &mut Errors) {
     let mut controller: Option<&OwnerReference> = None;
     // Kubernetes leaves the index out of these paths.
@@ -190,7 +210,7 @@ fn owner_references(owners: &[OwnerReference], field: &Path<'_>, errors: &mut Er
 const STANDARD_FINALIZERS: [&str; 3] = ["kubernetes", ORPHAN, FOREGROUND];
 
 fn finalizers(names: &[String], field: &Path<'_>, errors: &mut Errors) {
-    // Kubernetes leaves the index out of these paths, and not out of those below.
+    // Kubernetes leaves the index out of these paths.
     for name in names {
         validation::each(errors, field, name, format::qualified_name(name));
     }
@@ -199,11 +219,21 @@ fn finalizers(names: &[String], field: &Path<'_>, errors: &mut Errors) {
         let detail = format!("finalizer {ORPHAN} and {FOREGROUND} cannot be both set");
         errors.push(FieldError::invalid(field, names, detail));
     }
-    for (index, name) in names.iter().enumerate() {
-        if !name.contains('/') && !STANDARD_FINALIZERS.contains(&name.as_str()) {
-            let detail = "name is neither a standard finalizer name nor is it fully qualified";
-            errors.push(FieldError::invalid(&field.index(index), name, detail));
-        }
+}
+
+/// Finds finalizers without a domain. Only Kubernetes' older kinds refuse them, and many operators
+/// use none.
+pub(super) fn finalizer_domains(metadata: &ObjectMeta, errors: &mut Errors) {
+    let field = Path::new("metadata.finalizers");
+    for (index, name) in metadata.finalizers.iter().flatten().enumerate() {
+        finalizer_domain(name, &field.index(index), errors);
+    }
+}
+
+pub(super) fn finalizer_domain(name: &str, field: &Path<'_>, errors: &mut Errors) {
+    if !name.contains('/') && !STANDARD_FINALIZERS.contains(&name) {
+        let detail = "name is neither a standard finalizer name nor is it fully qualified";
+        errors.push(FieldError::invalid(field, name, detail));
     }
 }
 

@@ -1,9 +1,10 @@
 //! Namespace: a set of names.
 
 use super::duration::age;
+use super::metadata;
 use super::typed::{Definition, selectable};
 use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource, Verb};
-use crate::validation::format;
+use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, NamespaceStatus};
 use serde_json::Value;
@@ -84,6 +85,34 @@ impl Definition for Namespaces {
         object.spec.clone_from(&old.spec);
         if part == Part::Main {
             object.status.clone_from(&old.status);
+        }
+    }
+
+    fn validate(object: &Namespace, errors: &mut Errors) {
+        let field = Path::new("spec.finalizers");
+        for name in object
+            .spec
+            .iter()
+            .flat_map(|it| it.finalizers.iter().flatten())
+        {
+            validation::each(errors, &field, name, format::qualified_name(name));
+            metadata::finalizer_domain(name, &field, errors);
+        }
+    }
+
+    fn validate_status(object: &Namespace, errors: &mut Errors) {
+        let phase = object.status.as_ref().and_then(|it| it.phase.as_deref());
+        let (wanted, when) = match object.metadata.deletion_timestamp {
+            None => ("Active", "empty"),
+            Some(_) => ("Terminating", "not empty"),
+        };
+        if phase.unwrap_or("Active") != wanted {
+            let detail = format!("may only be '{wanted}' if `deletionTimestamp` is {when}");
+            errors.push(FieldError::invalid(
+                &Path::new("status.Phase"),
+                phase,
+                detail,
+            ));
         }
     }
 

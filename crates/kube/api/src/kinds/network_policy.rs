@@ -91,6 +91,14 @@ impl Definition for NetworkPolicies {
                 peer(one, &rule.child(side).index(index), errors);
             }
         }
+        if let Some(types) = spec.policy_types.as_ref().filter(|it| it.len() > 2) {
+            let detail = "may not specify more than two policyTypes";
+            return errors.push(FieldError::invalid(
+                &path.child("policyTypes"),
+                types,
+                detail,
+            ));
+        }
         for (index, name) in spec.policy_types.iter().flatten().enumerate() {
             workload::choice(
                 Some(name),

@@ -121,6 +121,12 @@ impl Definition for Nodes {
             let detail = "node updates may not change podCIDR except from \"\" to valid";
             errors.push(FieldError::forbidden(&path.child("podCIDRs"), detail));
         }
+        if new.external_id != old.external_id {
+            errors.push(FieldError::forbidden(
+                &path.child("externalID"),
+                "may not be updated",
+            ));
+        }
         if old.provider_id.is_some() && new.provider_id != old.provider_id {
             let detail = "node updates may not change providerID except from \"\" to valid";
             errors.push(FieldError::forbidden(&path.child("providerID"), detail));

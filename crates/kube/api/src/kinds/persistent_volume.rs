@@ -7,11 +7,11 @@ use super::typed::Definition;
 use super::without_effect::Patterns;
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::quantity::Quantity;
-use crate::validation::{self, Errors, FieldError, Path};
+use crate::validation::{self, Errors, FieldError, Path, format};
 use crate::volume;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{
-    PersistentVolume, PersistentVolumeSpec as Spec, PersistentVolumeStatus,
+    PersistentVolume, PersistentVolumeSpec as Spec, PersistentVolumeStatus, SecretReference,
 };
 use serde_json::Value;
 
@@ -269,6 +269,15 @@ fn capacity(spec: &Spec, field: &Path<'_>, errors: &mut Errors) {
     }
 }
 
+fn secret_reference(secret: &SecretReference, path: &Path<'_>, errors: &mut Errors) {
+    let mut check = |field, text: Option<&str>, format: fn(&str) -> Vec<String>| match text {
+        None => errors.push(FieldError::required(&path.child(field), "")),
+        Some(text) => validation::each(errors, &path.child(field), text, format(text)),
+    };
+    check("name", secret.name.as_deref(), format::dns_subdomain);
+    check("namespace", secret.namespace.as_deref(), format::dns_label);
+}
+
 fn source(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
     let sources = sources(spec);
     if sources.is_empty() {
@@ -296,6 +305,22 @@ fn source(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
         storage::driver_name(&source.driver, &path.child("csi.driver"), errors);
         if source.volume_handle.is_empty() {
             errors.push(FieldError::required(&path.child("csi.volumeHandle"), ""));
+        }
+        for (field, secret) in [
+            (
+                "csi.controllerPublishSecretRef",
+                &source.controller_publish_secret_ref,
+            ),
+            (
+                "csi.controllerExpandSecretRef",
+                &source.controller_expand_secret_ref,
+            ),
+            ("csi.nodePublishSecretRef", &source.node_publish_secret_ref),
+            ("csi.nodeExpandSecretRef", &source.node_expand_secret_ref),
+        ] {
+            if let Some(secret) = secret {
+                secret_reference(secret, &path.child(field), errors);
+            }
         }
     }
 }

@@ -69,6 +69,11 @@ impl Definition for ReplicaSets {
 
     fn validate_status(object: &ReplicaSet, errors: &mut Errors) {
         if let Some(status) = &object.status {
+            workload::counters(
+                status.observed_generation,
+                &[("terminatingReplicas", status.terminating_replicas)],
+                errors,
+            );
             workload::counts(
                 status.replicas,
                 status.ready_replicas,

@@ -85,6 +85,7 @@ impl Definition for ReplicationControllers {
     fn validate_status(object: &ReplicationController, errors: &mut Errors) {
         if let Some(status) = &object.status {
             let others = [("fullyLabeledReplicas", status.fully_labeled_replicas)];
+            workload::counters(status.observed_generation, &[], errors);
             workload::counts(
                 status.replicas,
                 status.ready_replicas,

@@ -70,7 +70,16 @@ impl Definition for ResourceQuotas {
             .flat_map(|selector| selector.match_expressions.iter().flatten())
         {
             requirement(selector, &path, errors);
-            selected.push(selector.scope_name.as_str());
+            let name = selector.scope_name.as_str();
+            if PLAIN_SCOPES.contains(&name) || CLASS_SCOPES.contains(&name) {
+                selected.push(name);
+            } else {
+                errors.push(FieldError::invalid(
+                    &path.child("scopeName"),
+                    name,
+                    "unsupported scope",
+                ));
+            }
         }
         scopes(spec, &selected, &path, errors);
     }
@@ -127,7 +136,7 @@ fn scopes(spec: &ResourceQuotaSpec, scopes: &[&str], path: &Path<'_>, errors: &m
             .hard
             .iter()
             .flatten()
-            .filter(|(name, _)| !name.contains('/'));
+            .filter(|(name, _)| resources::is_standard(name));
         let detail = if !PLAIN_SCOPES.contains(scope) && !CLASS_SCOPES.contains(scope) {
             "unsupported scope"
         } else if standard.any(|(name, _)| !can_limit(scope, name)) {

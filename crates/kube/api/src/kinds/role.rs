@@ -89,7 +89,15 @@ impl Definition for ClusterRoles {
             ));
         }
         for (index, selector) in selectors.iter().enumerate() {
-            label_selector::validate(selector, &path.index(index), errors);
+            let (path, before) = (path.index(index), errors.len());
+            label_selector::validate(selector, &path, errors);
+            if errors.len() > before {
+                errors.push(FieldError::invalid(
+                    &path,
+                    selector,
+                    "invalid label selector",
+                ));
+            }
         }
     }
 

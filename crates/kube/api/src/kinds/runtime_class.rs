@@ -6,10 +6,11 @@ use super::pod::{placement, resources};
 use super::typed::Definition;
 use crate::kind::Part;
 use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
-use crate::validation::{self, Errors, Path, format};
+use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::node::v1::RuntimeClass;
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 pub(super) struct RuntimeClasses;
 
@@ -35,6 +36,7 @@ impl Definition for RuntimeClasses {
     type Object = RuntimeClass;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
+    const FINALIZER_DOMAINS: bool = false;
     const BEHAVIOUR: Behaviour = Behaviour {
         created_by_update: true,
         needs_version: true,
@@ -48,17 +50,12 @@ impl Definition for RuntimeClasses {
             &object.handler,
             format::dns_label(&object.handler),
         );
-        let overhead = Path::new("overhead");
-        let field = overhead.child("podFixed");
-        for (name, quantity) in object
+        if let Some(fixed) = object
             .overhead
-            .iter()
-            .filter_map(|overhead| overhead.pod_fixed.as_ref())
-            .flatten()
+            .as_ref()
+            .and_then(|it| it.pod_fixed.as_ref())
         {
-            if resources::amount(quantity).is_negative() {
-                validation::non_negative(errors, &field.key(name), -1);
-            }
+            resources::overhead(fixed, &Path::new("overhead"), errors);
         }
         if let Some(scheduling) = &object.scheduling {
             let path = Path::new("scheduling");
@@ -66,7 +63,13 @@ impl Definition for RuntimeClasses {
                 metadata::labels(labels, &path.child("nodeSelector"), errors);
             }
             let tolerations = scheduling.tolerations.as_deref().unwrap_or_default();
-            placement::tolerations(tolerations, &path.child("tolerations"), errors);
+            let (field, mut seen) = (path.child("tolerations"), BTreeSet::new());
+            placement::tolerations(tolerations, &field, errors);
+            for (index, it) in tolerations.iter().enumerate() {
+                if !seen.insert([&it.key, &it.operator, &it.value, &it.effect]) {
+                    errors.push(FieldError::duplicate(&field.index(index), it));
+                }
+            }
         }
     }
 

@@ -48,6 +48,27 @@ impl Definition for StatefulSets {
         format::dns_label(name)
     }
 
+    /// Kubernetes does not read what kind a claim template says that it is.
+    fn repaired(body: &Value) -> Option<Value> {
+        const CLAIMS: &str = "/spec/volumeClaimTemplates";
+        let own = [("apiVersion", "v1"), ("kind", "PersistentVolumeClaim")];
+        let is_odd = |claim: &Value| {
+            own.iter()
+                .any(|(field, text)| claim[field].is_string() && claim[field] != *text)
+        };
+        let mut body = body
+            .pointer(CLAIMS)?
+            .as_array()?
+            .iter()
+            .any(is_odd)
+            .then(|| body.clone())?;
+        let claims = body.pointer_mut(CLAIMS)?.as_array_mut()?;
+        for claim in claims.iter_mut().filter_map(Value::as_object_mut) {
+            claim.extend(own.map(|(field, text)| (field.to_owned(), Value::from(text))));
+        }
+        Some(body)
+    }
+
     fn default(object: &mut StatefulSet) {
         let spec = object.spec.get_or_insert_default();
         pod::defaults::template(&mut spec.template);
@@ -113,11 +134,6 @@ impl Definition for StatefulSets {
                 );
             }
         }
-        let field = path.child("volumeClaimTemplates");
-        let claims = spec.volume_claim_templates.iter().flatten();
-        for (index, claim) in claims.filter_map(|claim| claim.spec.as_ref()).enumerate() {
-            volume_claim::validate_spec(claim, &field.index(index).child("spec"), errors);
-        }
         let numbers = [
             ("replicas", spec.replicas),
             ("minReadySeconds", spec.min_ready_seconds),
@@ -127,14 +143,6 @@ impl Definition for StatefulSets {
             ),
         ];
         workload::non_negative(&path, &numbers, errors);
-        if let Some(name) = spec.service_name.as_deref().filter(|name| !name.is_empty()) {
-            validation::each(
-                errors,
-                &path.child("serviceName"),
-                name,
-                format::dns_label(name),
-            );
-        }
         workload::selector(&spec.selector, "statefulset", errors);
         workload::lasting_template(
             &spec.selector,
@@ -144,12 +152,31 @@ impl Definition for StatefulSets {
         );
     }
 
+    /// An update cannot change these, beside a claim's size.
+    fn validate_create(object: &StatefulSet, errors: &mut Errors) {
+        let Some(spec) = &object.spec else { return };
+        let field = Path::new("spec.volumeClaimTemplates");
+        let claims = spec.volume_claim_templates.iter().flatten();
+        for (index, claim) in claims.filter_map(|claim| claim.spec.as_ref()).enumerate() {
+            volume_claim::validate_spec(claim, &field.index(index).child("spec"), errors);
+        }
+        if let Some(name) = spec.service_name.as_deref().filter(|name| !name.is_empty()) {
+            let field = Path::new("spec.serviceName");
+            validation::each(errors, &field, name, format::dns_label(name));
+        }
+    }
+
     fn validate_status(object: &StatefulSet, errors: &mut Errors) {
         if let Some(status) = &object.status {
             let others = [
                 ("currentReplicas", status.current_replicas),
                 ("updatedReplicas", status.updated_replicas),
             ];
+            workload::counters(
+                status.observed_generation,
+                &[("collisionCount", status.collision_count)],
+                errors,
+            );
             workload::counts(
                 status.replicas,
                 status.ready_replicas,

@@ -67,8 +67,20 @@ impl Definition for StorageClasses {
             Path::new("volumeBindingMode"),
         );
         storage::choice(mode, &["Immediate", "WaitForFirstConsumer"], &field, errors);
+        // Kubernetes counts a term without requirements as a duplicate.
+        let mut seen = BTreeSet::from([BTreeMap::new()]);
+        let field = Path::new("allowedTopologies");
         for (index, term) in object.allowed_topologies.iter().flatten().enumerate() {
-            topology(term, &Path::new("allowedTopologies").index(index), errors);
+            let path = field.index(index);
+            topology(term, &path, errors);
+            let requirements = term.match_label_expressions.iter().flatten();
+            let meaning = requirements.map(|it| (&it.key, BTreeSet::from_iter(&it.values)));
+            if !seen.insert(meaning.collect()) {
+                errors.push(FieldError::duplicate(
+                    &path.child("matchLabelExpressions"),
+                    "",
+                ));
+            }
         }
     }
 
@@ -202,6 +214,12 @@ fn topology(term: &TopologySelectorTerm, path: &Path<'_>, errors: &mut Errors) {
         let (path, key) = (field.index(index), &requirement.key);
         if requirement.values.is_empty() {
             errors.push(FieldError::required(&path.child("values"), ""));
+        }
+        let (field, mut values) = (path.child("values"), BTreeSet::new());
+        for (index, value) in requirement.values.iter().enumerate() {
+            if !values.insert(value) {
+                errors.push(FieldError::duplicate(&field.index(index), value));
+            }
         }
         validation::each(errors, &path.child("key"), key, format::qualified_name(key));
         if !keys.insert(key) {

@@ -30,6 +30,8 @@ pub(super) trait Definition: Sized + 'static {
     const BEHAVIOUR: Behaviour = Behaviour::USUAL;
     /// Whether a change of the spec is counted in `metadata.generation`.
     const GENERATION: bool = false;
+    /// Whether finalizers need a domain.
+    const FINALIZER_DOMAINS: bool = true;
     /// The names [`Definition::fields`] gives.
     const FIELDS: &'static [&'static str] = &[];
 
@@ -44,6 +46,11 @@ pub(super) trait Definition: Sized + 'static {
     /// What is wrong with a name, in Kubernetes' words.
     fn name(name: &str) -> Vec<String> {
         format::dns_subdomain(name)
+    }
+
+    /// Another body in place of one that Kubernetes reads and k8s-openapi does not.
+    fn repaired(_body: &Value) -> Option<Value> {
+        None
     }
 
     /// Fills in what the author left out. Idempotent; also run on updates.
@@ -129,7 +136,7 @@ impl<D: Definition> Typed<D> {
     }
 
     fn read(body: &Value) -> Result<(D::Object, Vec<String>), Refusal> {
-        reader::read(body).map_err(|error| {
+        reader::read(D::repaired(body).as_ref().unwrap_or(body)).map_err(|error| {
             let Descriptor { kind, version, .. } = D::DESCRIPTOR;
             Refusal::Malformed(format!(
                 "{kind} in version {version:?} cannot be handled as a {kind}: {error}"
@@ -141,6 +148,9 @@ impl<D: Definition> Typed<D> {
     fn mistakes(object: &D::Object, part: Part) -> Errors {
         let mut errors = Errors::new();
         metadata::validate(object.metadata(), D::DESCRIPTOR.scope, D::name, &mut errors);
+        if D::FINALIZER_DOMAINS {
+            metadata::finalizer_domains(object.metadata(), &mut errors);
+        }
         match part {
             Part::Status => D::validate_status(object, &mut errors),
             Part::Main | Part::Resize | Part::EphemeralContainers => {

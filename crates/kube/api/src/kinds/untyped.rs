@@ -138,7 +138,5 @@ fn read(descriptor: &Descriptor, object: &Value) -> Result<ObjectMeta, Refusal> 
 fn mistakes(descriptor: &Descriptor, new: &ObjectMeta) -> Errors {
     let mut errors = Errors::new();
     metadata::validate(new, descriptor.scope, format::dns_subdomain, &mut errors);
-    // Only Kubernetes' older kinds demand a slash in finalizers. Many operators use none.
-    errors.retain(|error| !error.field.starts_with("metadata.finalizers["));
     errors
 }

@@ -38,6 +38,23 @@ static DESCRIPTOR: Descriptor = Descriptor {
     ..storage::DESCRIPTOR
 };
 
+const RESIZE_STATES: [&str; 5] = [
+    "ControllerResizeInProgress",
+    "ControllerResizeInfeasible",
+    "NodeResizePending",
+    "NodeResizeInProgress",
+    "NodeResizeInfeasible",
+];
+
+/// Whether a claim may have this resource: storage, or one with a domain. If not, that is an error.
+fn is_resizable(name: &str, field: &Path<'_>, errors: &mut Errors) -> bool {
+    let is_foreign = name.contains('/') && !name.contains("kubernetes.io/");
+    if name != "storage" && !is_foreign {
+        errors.push(FieldError::not_supported(field, name, &["storage"]));
+    }
+    name == "storage" || is_foreign
+}
+
 impl Definition for VolumeClaims {
     type Object = Claim;
 
@@ -73,8 +90,28 @@ impl Definition for VolumeClaims {
     }
 
     fn validate_status(object: &Claim, errors: &mut Errors) {
-        let field = Path::new("status.capacity[storage]");
-        validation::non_negative(errors, &field, volume::granted(object).units());
+        let Some(status) = &object.status else { return };
+        let lists = [
+            ("capacity", &status.capacity),
+            ("allocatedResources", &status.allocated_resources),
+        ];
+        let path = Path::new("status");
+        for (field, list) in lists {
+            for (name, size) in list.iter().flatten() {
+                let path = path.child(field);
+                if field == "capacity" || is_resizable(name, &path, errors) {
+                    let units = pod::resources::amount(size).units();
+                    validation::non_negative(errors, &path.key(name), units);
+                }
+            }
+        }
+        let field = path.child("allocatedResourceStatuses");
+        for (name, state) in status.allocated_resource_statuses.iter().flatten() {
+            is_resizable(name, &field, errors);
+            if !RESIZE_STATES.contains(&state.as_str()) {
+                errors.push(FieldError::not_supported(&field, state, &RESIZE_STATES));
+            }
+        }
     }
 
     fn validate_update(new: &Claim, old: &Claim, _: Part, errors: &mut Errors) {

@@ -72,7 +72,8 @@ pub(super) fn lasting_template(
     kind: &str,
     errors: &mut Errors,
 ) {
-    if label_selector::matches(selector, &BTreeMap::new()).is_none() {
+    // Of a DaemonSet, Kubernetes says only what is wrong inside the selector.
+    if kind != "DaemonSet" && label_selector::matches(selector, &BTreeMap::new()).is_none() {
         return errors.push(FieldError::invalid(
             &Path::new("spec.selector"),
             selector,
@@ -153,6 +154,21 @@ pub(super) fn counts(
         let detail = "cannot be greater than readyReplicas";
         errors.push(FieldError::invalid(&field, available, detail));
     }
+}
+
+/// Checks the numbers of a workload's status that no other number bounds.
+pub(super) fn counters(
+    generation: Option<i64>,
+    others: &[(&str, Option<i32>)],
+    errors: &mut Errors,
+) {
+    let path = Path::new("status");
+    validation::non_negative(
+        errors,
+        &path.child("observedGeneration"),
+        generation.unwrap_or(0),
+    );
+    non_negative(&path, others, errors);
 }
 
 /// What the author of a template should be told.

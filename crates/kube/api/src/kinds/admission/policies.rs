@@ -25,7 +25,9 @@ pub(super) fn validate(spec: &Cursor<'_>, phase: Phase, errors: &mut Errors) {
         .require_one_of(&["Fail", "Ignore"], errors);
     let (params, constraints) = (spec.at("paramKind"), spec.at("matchConstraints"));
     if params.is_set() {
-        params.at("apiVersion").require(errors);
+        params
+            .at("apiVersion")
+            .require_format(group_version, errors);
         params
             .at("kind")
             .require_format(|kind| format::dns1035_label(&kind.to_lowercase()), errors);
@@ -50,6 +52,16 @@ pub(super) fn validate(spec: &Cursor<'_>, phase: Phase, errors: &mut Errors) {
     match phase {
         Phase::Mutating => mutations(spec, errors),
         Phase::Validating => validations(spec, errors),
+    }
+}
+
+fn group_version(text: &str) -> Vec<String> {
+    match text.split_once('/') {
+        None => format::dns1035_label(text),
+        Some(("", version)) => format::dns1035_label(version),
+        Some((group, version)) => {
+            [format::dns_subdomain(group), format::dns1035_label(version)].concat()
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use super::{Cursor, Phase, fill, matching};
 use crate::validation::{Errors, FieldError, Path, format};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 /// Finds the mistakes in a `WebhookClientConfig`.
 pub fn client_config(config: &Value, path: &Path<'_>, errors: &mut Errors) {
@@ -80,6 +81,13 @@ pub(super) fn validate(webhooks: &Cursor<'_>, phase: Phase, errors: &mut Errors)
             webhook.at("admissionReviewVersions"),
         );
         client_config(client.value, &client.path(), errors);
+        let mut seen = BTreeSet::new();
+        for version in versions.items() {
+            match seen.insert(version.text()) {
+                true => version.require_format(format::dns1035_label, errors),
+                false => errors.push(version.invalid("duplicate version")),
+            }
+        }
         if versions.require(errors) && !versions.has("v1") && !versions.has("v1beta1") {
             errors.push(versions.invalid("must include at least one of v1, v1beta1"));
         }

@@ -1,6 +1,6 @@
 //! What an autoscaler may ask for.
 
-use crate::kinds::pod::resources::amount;
+use crate::kinds::pod::resources::{self, amount};
 use crate::kinds::storage::choice;
 use crate::quantity::Quantity;
 use crate::validation::{self, Errors, FieldError, Path, format};
@@ -112,39 +112,38 @@ fn metric(metric: &MetricSpec, path: &Path<'_>, errors: &mut Errors) {
         let detail = "must populate information for the given metric source";
         return errors.push(FieldError::required(&path.child(expected), detail));
     }
-    if let Some(source) = &metric.object {
-        reference(
+    let others = super::sources(metric).filter(|(field, ..)| *field != expected);
+    for (field, ..) in others {
+        let detail = "must populate the given metric source only";
+        errors.push(FieldError::forbidden(&path.child(field), detail));
+    }
+    // Kubernetes checks the first source, whichever the type names.
+    let Some((field, name, given)) = super::sources(metric).next() else {
+        return;
+    };
+    let path = path.child(field);
+    match (field, &metric.object, &metric.container_resource) {
+        ("object", Some(source), _) => reference(
             &source.described_object,
-            &path.child("object.describedObject"),
+            &path.child("describedObject"),
             errors,
-        );
-    }
-    if let Some(source) = &metric.container_resource {
-        segment(
-            &source.container,
-            &path.child("containerResource.container"),
-            errors,
-        );
-    }
-    for (field, name, given) in super::sources(metric) {
-        let path = path.child(field);
-        if field != expected {
-            errors.push(FieldError::forbidden(
-                &path,
-                "must populate the given metric source only",
-            ));
-            continue;
+        ),
+        ("containerResource", _, Some(source)) => {
+            let (container, field) = (&source.container, path.child("container"));
+            validation::each(errors, &field, container, format::dns_label(container));
+            if !name.is_empty() {
+                resources::container_name(name, &path.child("name"), errors);
+            }
         }
-        if !metric.type_.ends_with("Resource") {
-            segment(name, &path.child("metric.name"), errors);
-        } else if name.is_empty() {
-            errors.push(FieldError::required(
-                &path.child("name"),
-                "must specify a resource name",
-            ));
-        }
-        target(given, field, &path.child("target"), errors);
+        _ => {}
     }
+    if !matches!(field, "resource" | "containerResource") {
+        segment(name, &path.child("metric.name"), errors);
+    } else if name.is_empty() {
+        let detail = "must specify a resource name";
+        errors.push(FieldError::required(&path.child("name"), detail));
+    }
+    target(given, field, &path.child("target"), errors);
 }
 
 fn target(target: &MetricTarget, source: &str, path: &Path<'_>, errors: &mut Errors) {

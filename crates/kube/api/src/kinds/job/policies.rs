@@ -162,7 +162,10 @@ fn success_rule(rule: &SuccessPolicyRule, completions: i32, path: &Path<'_>, err
         }
         Some(text) => match Indexes::parse(text, completions) {
             Ok(indexes) => most = indexes.count(),
-            Err(why) => errors.push(FieldError::invalid(&field, text, why)),
+            Err(why) => {
+                most = 0;
+                errors.push(FieldError::invalid(&field, text, why));
+            }
         },
     }
     if let Some(count) = rule

@@ -4,6 +4,7 @@ use crate::batch::{self, Indexes, holds};
 use crate::kinds::workload;
 use crate::validation::{Errors, FieldError, Path, immutable};
 use k8s_openapi::api::batch::v1::{JobSpec, JobStatus};
+use std::collections::BTreeSet;
 
 const PATH: Path<'static> = Path::new("status");
 
@@ -39,6 +40,7 @@ pub(super) fn validate(spec: &JobSpec, status: &JobStatus, errors: &mut Errors) 
         ));
     }
     conditions(status, errors);
+    uncounted(status, errors);
     let completions = spec
         .completions
         .filter(|_| batch::is_indexed(spec))
@@ -58,6 +60,28 @@ pub(super) fn validate(spec: &JobSpec, status: &JobStatus, errors: &mut Errors) 
             &status.failed_indexes,
             "overlaps completedIndexes",
         ));
+    }
+}
+
+/// Each pod that waits to be counted is named once.
+fn uncounted(status: &JobStatus, errors: &mut Errors) {
+    let Some(pods) = &status.uncounted_terminated_pods else {
+        return;
+    };
+    let (path, mut seen) = (PATH.child("uncountedTerminatedPods"), BTreeSet::new());
+    for (name, uids) in [("succeeded", &pods.succeeded), ("failed", &pods.failed)] {
+        let field = path.child(name);
+        for (index, uid) in uids.iter().flatten().enumerate() {
+            if uid.is_empty() {
+                errors.push(FieldError::invalid(
+                    &field.index(index),
+                    uid,
+                    "must not be empty",
+                ));
+            } else if !seen.insert(uid) {
+                errors.push(FieldError::duplicate(&field.index(index), uid));
+            }
+        }
     }
 }
 

@@ -15,6 +15,9 @@ pub(in crate::kinds) fn pod(pod: &mut Pod) {
     let spec = pod.spec.get_or_insert_default();
     pod_spec(spec);
     spec.enable_service_links.get_or_insert(true);
+    if let Some(seconds @ ..0) = &mut spec.termination_grace_period_seconds {
+        *seconds = 1;
+    }
     let host_network = spec.host_network == Some(true);
     for container in spec
         .containers

@@ -67,14 +67,14 @@ fn probe(probe: &Probe, path: &Path<'_>, errors: &mut Errors) {
         ("grpc", probe.grpc.is_some()),
     ];
     one_handler(&handlers, path, errors);
-    actions(
+    let is_other = actions(
         probe.exec.as_ref(),
         probe.http_get.as_ref(),
         probe.tcp_socket.as_ref(),
         path,
         errors,
     );
-    if let Some(GRPCAction { port, .. }) = &probe.grpc {
+    if let Some(GRPCAction { port, .. }) = probe.grpc.as_ref().filter(|_| !is_other) {
         port_number(i64::from(*port), &path.child("grpc").child("port"), errors);
     }
     for (name, value) in [
@@ -106,7 +106,7 @@ fn hook(hook: &LifecycleHandler, grace: i64, path: &Path<'_>, errors: &mut Error
         ("sleep", hook.sleep.is_some()),
     ];
     one_handler(&handlers, path, errors);
-    actions(
+    let is_other = actions(
         hook.exec.as_ref(),
         hook.http_get.as_ref(),
         hook.tcp_socket.as_ref(),
@@ -114,6 +114,7 @@ fn hook(hook: &LifecycleHandler, grace: i64, path: &Path<'_>, errors: &mut Error
         errors,
     );
     if let Some(sleep) = &hook.sleep
+        && !is_other
         && !(0..=grace).contains(&sleep.seconds)
     {
         let detail =
@@ -206,13 +207,16 @@ fn one_handler(handlers: &[(&str, bool)], path: &Path<'_>, errors: &mut Errors) 
     }
 }
 
+/// Checks the first of these handlers, because any other must go. Tells whether there is one.
 fn actions(
     exec: Option<&ExecAction>,
     http: Option<&HTTPGetAction>,
     tcp: Option<&TCPSocketAction>,
     path: &Path<'_>,
     errors: &mut Errors,
-) {
+) -> bool {
+    let http = http.filter(|_| exec.is_none());
+    let tcp = tcp.filter(|_| exec.is_none() && http.is_none());
     if exec.is_some_and(|exec| exec.command.as_ref().is_none_or(Vec::is_empty)) {
         errors.push(FieldError::required(
             &path.child("exec").child("command"),
@@ -250,6 +254,7 @@ fn actions(
     if let Some(tcp) = tcp {
         port(&tcp.port, &path.child("tcpSocket").child("port"), errors);
     }
+    exec.is_some() || http.is_some() || tcp.is_some()
 }
 
 fn port(port: &IntOrString, field: &Path<'_>, errors: &mut Errors) {

@@ -37,12 +37,15 @@ pub(in crate::kinds) fn amount(quantity: &resource::Quantity) -> Quantity {
     quantity.0.parse().unwrap_or(Quantity::ZERO)
 }
 
+/// Whether Kubernetes itself defines a name without a domain.
+pub(in crate::kinds) fn is_standard(name: &str) -> bool {
+    STANDARD.contains(&name) || is_container_resource(name.trim_start_matches("requests."))
+}
+
 /// Finds what is wrong with the name of a resource in a quota or a limit range.
 pub(in crate::kinds) fn name(name: &str, field: &Path<'_>, errors: &mut Errors) {
     validation::each(errors, field, name, format::qualified_name(name));
-    let is_standard =
-        STANDARD.contains(&name) || is_container_resource(name.trim_start_matches("requests."));
-    if !name.contains('/') && !is_standard {
+    if !name.contains('/') && !is_standard(name) {
         let detail = "must be a standard resource type or fully qualified";
         errors.push(FieldError::invalid(field, name, detail));
     }
@@ -79,7 +82,7 @@ pub(super) fn validate(resources: &ResourceRequirements, path: &Path<'_>, errors
 }
 
 /// Finds what is wrong with what a runtime takes for itself.
-pub(super) fn overhead(overhead: &Resources, path: &Path<'_>, errors: &mut Errors) {
+pub(in crate::kinds) fn overhead(overhead: &Resources, path: &Path<'_>, errors: &mut Errors) {
     let limits = Some(overhead.clone());
     let resources = ResourceRequirements {
         limits,
@@ -119,7 +122,8 @@ pub(in crate::kinds) fn quantity(
     }
 }
 
-fn resource(name: &str, quantity: &resource::Quantity, field: &Path<'_>, errors: &mut Errors) {
+/// Finds what is wrong with the name of a container's resource.
+pub(in crate::kinds) fn container_name(name: &str, field: &Path<'_>, errors: &mut Errors) {
     validation::each(errors, field, name, format::qualified_name(name));
     if !name.contains('/') && !is_container_resource(name) {
         if !STANDARD.contains(&name) {
@@ -135,6 +139,10 @@ fn resource(name: &str, quantity: &resource::Quantity, field: &Path<'_>, errors:
             "must be a standard resource for containers",
         ));
     }
+}
+
+fn resource(name: &str, quantity: &resource::Quantity, field: &Path<'_>, errors: &mut Errors) {
+    container_name(name, field, errors);
     self::quantity(name, quantity, field, errors);
     let value = amount(quantity);
     if let Some(size) = name.strip_prefix(HUGE_PAGES) {

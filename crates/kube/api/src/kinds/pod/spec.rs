@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 /// Finds what is wrong with a pod's spec, in a pod or in a template.
 pub(in crate::kinds) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     volumes::validate(spec, path, errors);
+    super::claims::validate(spec, path, errors);
     containers::validate(spec, path, errors);
     ephemeral::validate(spec, path, errors);
     containers::host_network(spec, path, errors);
@@ -58,7 +59,7 @@ pub(in crate::kinds) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut E
 /// Finds what is wrong with a pod's spec that a template may have.
 pub(super) fn validate_pod(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     if spec.service_account_name.is_none() {
-        volumes::tokens(spec, path, errors);
+        super::projected::tokens(spec, path, errors);
     }
     containers::images(spec, path, errors);
 }

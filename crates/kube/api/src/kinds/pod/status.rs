@@ -36,6 +36,7 @@ pub(super) fn validate(pod: &Pod, errors: &mut Errors) {
         validation::each(errors, &field, name, format::dns_subdomain(name));
     }
     addresses(status, &path, errors);
+    super::claims::validate_status(pod, errors);
 }
 
 fn addresses(status: &PodStatus, path: &Path<'_>, errors: &mut Errors) {
@@ -82,6 +83,9 @@ pub(super) fn validate_update(new: &Pod, old: &Pod, errors: &mut Errors) {
             &new_status.qos_class,
             &old_status.qos_class,
         );
+    }
+    if let Some(spec) = &old.spec {
+        super::transitions::validate(spec, new_status, old_status, errors);
     }
     let nominated = new_status.nominated_node_name.as_deref().unwrap_or("");
     let placed = old.spec.as_ref().and_then(|spec| spec.node_name.as_ref());

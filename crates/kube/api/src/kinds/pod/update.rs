@@ -107,12 +107,6 @@ fn mask(new: &PodSpec, old: &PodSpec) -> PodSpec {
     masked.active_deadline_seconds = old.active_deadline_seconds;
     masked.scheduling_gates.clone_from(&old.scheduling_gates);
     masked.tolerations.clone_from(&old.tolerations);
-    let negative = old
-        .termination_grace_period_seconds
-        .is_some_and(|seconds| seconds < 0);
-    if negative && new.termination_grace_period_seconds == Some(1) {
-        masked.termination_grace_period_seconds = old.termination_grace_period_seconds;
-    }
     masked
 }
 

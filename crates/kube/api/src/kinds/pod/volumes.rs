@@ -1,11 +1,11 @@
 //! Volumes and the mounts that use them.
 
-use super::env;
-use crate::kinds::volume_claim;
+use super::{env, projected};
+use crate::kinds::{metadata, storage, volume_claim};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
-    Container, DownwardAPIVolumeFile, KeyToPath, NFSVolumeSource, PodSpec, ProjectedVolumeSource,
-    Volume, VolumeDevice, VolumeMount, VolumeProjection,
+    CSIVolumeSource, Container, DownwardAPIVolumeFile, KeyToPath, NFSVolumeSource, PodSpec, Volume,
+    VolumeDevice, VolumeMount,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,23 +68,33 @@ pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     let mut names = BTreeSet::new();
     for (index, volume) in spec.volumes.iter().flatten().enumerate() {
         let path = field.index(index);
-        let name = path.child("name");
-        if volume.name.is_empty() {
-            errors.push(FieldError::required(&name, ""));
-        } else {
-            validation::each(errors, &name, &volume.name, format::dns_label(&volume.name));
-        }
+        self::volume(volume, &path, errors);
         if !names.insert(volume.name.as_str()) {
-            errors.push(FieldError::duplicate(&name, &volume.name));
+            errors.push(FieldError::duplicate(&path.child("name"), &volume.name));
         }
-        for more in sources(volume).iter().skip(1) {
-            errors.push(FieldError::forbidden(
-                &path.child(more),
-                "may not specify more than 1 volume type",
-            ));
-        }
-        source(volume, &path, errors);
     }
+}
+
+fn volume(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
+    let name = path.child("name");
+    if volume.name.is_empty() {
+        errors.push(FieldError::required(&name, ""));
+    } else {
+        validation::each(errors, &name, &volume.name, format::dns_label(&volume.name));
+    }
+    let sources = sources(volume);
+    for more in sources.iter().skip(1) {
+        let detail = "may not specify more than 1 volume type";
+        errors.push(FieldError::forbidden(&path.child(more), detail));
+    }
+    // What is wrong inside the others does not matter: they must go.
+    let mut found = Errors::new();
+    source(volume, path, &mut found);
+    if let [first, _, ..] = sources[..] {
+        let first = path.child(first).to_string();
+        found.retain(|error| error.field.starts_with(&first));
+    }
+    errors.extend(found);
 }
 
 fn source(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
@@ -130,7 +140,7 @@ fn source(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
         }
     }
     if let Some(source) = &volume.projected {
-        projected(source, &path.child("projected"), errors);
+        projected::validate(source, &path.child("projected"), errors);
     }
     elsewhere(volume, path, errors);
 }
@@ -148,10 +158,16 @@ fn elsewhere(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
     if let Some(source) = &volume.nfs {
         nfs(source, &path.child("nfs"), errors);
     }
+    if let Some(source) = &volume.csi {
+        csi(source, &path.child("csi"), errors);
+    }
     if let Some(source) = &volume.ephemeral {
         let path = path.child("ephemeral.volumeClaimTemplate");
         match &source.volume_claim_template {
             Some(template) => {
+                if let Some(given) = &template.metadata {
+                    metadata::of_claim_template(given, &path.child("metadata"), errors);
+                }
                 volume_claim::validate_spec(&template.spec, &path.child("spec"), errors)
             }
             None => errors.push(FieldError::required(&path, "")),
@@ -168,6 +184,28 @@ fn elsewhere(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
             let field = path.child("pullPolicy");
             errors.push(FieldError::not_supported(&field, policy, &known));
         }
+    }
+}
+
+fn csi(source: &CSIVolumeSource, path: &Path<'_>, errors: &mut Errors) {
+    storage::driver_name(&source.driver, &path.child("driver"), errors);
+    match source
+        .node_publish_secret_ref
+        .as_ref()
+        .map(|it| it.name.as_str())
+    {
+        None => {}
+        Some("") => errors.push(FieldError::required(
+            &path.child("nodePublishSecretRef.name"),
+            "",
+        )),
+        // Kubernetes leaves the reference out of this path.
+        Some(name) => validation::each(
+            errors,
+            &path.child("name"),
+            name,
+            format::dns_subdomain(name),
+        ),
     }
 }
 
@@ -227,7 +265,7 @@ pub(super) fn descending(text: &str, field: &Path<'_>, errors: &mut Errors) {
     no_backsteps(text, field, errors);
 }
 
-fn file_path(text: &str, field: &Path<'_>, errors: &mut Errors) {
+pub(super) fn file_path(text: &str, field: &Path<'_>, errors: &mut Errors) {
     if text.is_empty() {
         errors.push(FieldError::required(field, ""));
         return;
@@ -238,7 +276,7 @@ fn file_path(text: &str, field: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-fn mode(mode: Option<i32>, field: &Path<'_>, errors: &mut Errors) {
+pub(super) fn mode(mode: Option<i32>, field: &Path<'_>, errors: &mut Errors) {
     if mode.is_some_and(|mode| !(0..=0o777).contains(&mode)) {
         errors.push(FieldError::invalid(
             field,
@@ -248,7 +286,7 @@ fn mode(mode: Option<i32>, field: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-fn items(items: Option<&[KeyToPath]>, path: &Path<'_>, errors: &mut Errors) {
+pub(super) fn items(items: Option<&[KeyToPath]>, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("items");
     for (index, item) in items.unwrap_or_default().iter().enumerate() {
         let path = field.index(index);
@@ -260,7 +298,7 @@ fn items(items: Option<&[KeyToPath]>, path: &Path<'_>, errors: &mut Errors) {
     }
 }
 
-fn downward_file(file: &DownwardAPIVolumeFile, path: &Path<'_>, errors: &mut Errors) {
+pub(super) fn downward_file(file: &DownwardAPIVolumeFile, path: &Path<'_>, errors: &mut Errors) {
     file_path(&file.path, &path.child("path"), errors);
     env::downward_file(
         file.field_ref.as_ref(),
@@ -269,93 +307,6 @@ fn downward_file(file: &DownwardAPIVolumeFile, path: &Path<'_>, errors: &mut Err
         errors,
     );
     mode(file.mode, &path.child("mode"), errors);
-}
-
-fn projected(source: &ProjectedVolumeSource, path: &Path<'_>, errors: &mut Errors) {
-    mode(source.default_mode, &path.child("defaultMode"), errors);
-    let field = path.child("sources");
-    for (index, projection) in source.sources.iter().flatten().enumerate() {
-        self::projection(projection, &field.index(index), errors);
-    }
-}
-
-fn projection(projection: &VolumeProjection, path: &Path<'_>, errors: &mut Errors) {
-    let set = [
-        ("secret", projection.secret.is_some()),
-        ("configMap", projection.config_map.is_some()),
-        ("downwardAPI", projection.downward_api.is_some()),
-        (
-            "serviceAccountToken",
-            projection.service_account_token.is_some(),
-        ),
-        (
-            "clusterTrustBundle",
-            projection.cluster_trust_bundle.is_some(),
-        ),
-        ("podCertificate", projection.pod_certificate.is_some()),
-    ];
-    for (name, _) in set.iter().filter(|(_, set)| *set).skip(1) {
-        errors.push(FieldError::forbidden(
-            &path.child(name),
-            "may not specify more than 1 volume type per source",
-        ));
-    }
-    if set.iter().all(|(_, set)| !set) {
-        errors.push(FieldError::required(path, "must specify a source"));
-    }
-    if let Some(secret) = &projection.secret {
-        let path = path.child("secret");
-        if secret.name.is_empty() {
-            errors.push(FieldError::required(&path.child("name"), ""));
-        }
-        items(secret.items.as_deref(), &path, errors);
-    }
-    if let Some(map) = &projection.config_map {
-        let path = path.child("configMap");
-        if map.name.is_empty() {
-            errors.push(FieldError::required(&path.child("name"), ""));
-        }
-        items(map.items.as_deref(), &path, errors);
-    }
-    if let Some(downward) = &projection.downward_api {
-        let path = path.child("downwardAPI");
-        for file in downward.items.iter().flatten() {
-            downward_file(file, &path, errors);
-        }
-    }
-    if let Some(token) = &projection.service_account_token {
-        let path = path.child("serviceAccountToken");
-        let seconds = token.expiration_seconds.unwrap_or(3600);
-        if seconds < 600 {
-            let detail = "may not specify a duration less than 10 minutes";
-            errors.push(FieldError::invalid(
-                &path.child("expirationSeconds"),
-                seconds,
-                detail,
-            ));
-        }
-        file_path(&token.path, &path.child("path"), errors);
-    }
-}
-
-/// Finds volumes with a token of a service account that the pod does not name.
-pub(super) fn tokens(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
-    let field = path.child("volumes");
-    for (index, volume) in spec.volumes.iter().flatten().enumerate() {
-        let path = field.index(index);
-        let path = path.child("projected");
-        let field = path.child("sources");
-        let sources = volume.projected.iter();
-        let sources = sources.flat_map(|source| source.sources.iter().flatten());
-        for (index, source) in sources.enumerate() {
-            if source.service_account_token.is_some() {
-                let path = field.index(index);
-                let detail = "must not be specified when serviceAccountName is not set";
-                let field = path.child("serviceAccountToken");
-                errors.push(FieldError::forbidden(&field, detail));
-            }
-        }
-    }
 }
 
 /// Finds what is wrong with a container's mounts and block devices.
@@ -406,11 +357,13 @@ pub(super) fn mounts(
     self::devices(devices, volumes, &path.child("volumeDevices"), errors);
 }
 
-/// The volumes of a pod by name. Of two with one name, the first counts.
+/// The volumes of a pod by name. Of two with one name, the first counts. As in Kubernetes, one with
+/// several sources cannot be mounted.
 pub(super) type Volumes<'a> = BTreeMap<&'a str, &'a Volume>;
 
 pub(super) fn by_name(spec: &PodSpec) -> Volumes<'_> {
     let volumes = spec.volumes.iter().flatten().rev();
+    let volumes = volumes.filter(|volume| sources(volume).len() < 2);
     volumes.map(|volume| (&*volume.name, volume)).collect()
 }
 

@@ -1,0 +1,56 @@
+//! The rules for conditions in Kubernetes' standard form (`metav1.Condition`).
+
+use crate::validation::{self, Errors, FieldError, Path, format};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use std::collections::BTreeSet;
+
+/// Kubernetes' limits.
+const REASON_BYTES: usize = 1024;
+const MESSAGE_BYTES: usize = 32 << 10;
+
+pub(super) fn validate(conditions: &[Condition], errors: &mut Errors) {
+    let (field, mut seen) = (Path::new("status.conditions"), BTreeSet::new());
+    for (index, condition) in conditions.iter().enumerate() {
+        let (path, name) = (field.index(index), &condition.type_);
+        validation::each(
+            errors,
+            &path.child("type"),
+            name,
+            format::qualified_name(name),
+        );
+        if !seen.insert(name) {
+            errors.push(FieldError::duplicate(&path.child("type"), name));
+        }
+        let known = ["False", "True", "Unknown"];
+        if !known.contains(&condition.status.as_str()) {
+            errors.push(FieldError::not_supported(
+                &path.child("status"),
+                &condition.status,
+                &known,
+            ));
+        }
+        let generation = condition.observed_generation.unwrap_or(0);
+        validation::non_negative(errors, &path.child("observedGeneration"), generation);
+        reason(&condition.reason, &path.child("reason"), errors);
+        if condition.message.len() > MESSAGE_BYTES {
+            errors.push(FieldError::too_long(&path.child("message"), MESSAGE_BYTES));
+        }
+    }
+}
+
+fn reason(text: &str, field: &Path<'_>, errors: &mut Errors) {
+    let is_word = |it: char| it.is_ascii_alphanumeric() || it == '_';
+    let is_valid = text.starts_with(|it: char| it.is_ascii_alphabetic())
+        && text.ends_with(is_word)
+        && text
+            .chars()
+            .all(|it| is_word(it) || matches!(it, ',' | ':'));
+    if text.is_empty() {
+        errors.push(FieldError::required(field, ""));
+    } else if text.len() > REASON_BYTES {
+        errors.push(FieldError::too_long(field, REASON_BYTES));
+    } else if !is_valid {
+        let detail = "must start with a letter, have only letters, digits, '_', ',' and ':', and not end with ',' or ':'";
+        errors.push(FieldError::invalid(field, text, detail));
+    }
+}

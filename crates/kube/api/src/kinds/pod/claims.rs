@@ -1,0 +1,116 @@
+//! A pod's claims of devices (dynamic resource allocation), and where it refers to them.
+
+use crate::validation::{self, Errors, FieldError, Path, format};
+use k8s_openapi::api::core::v1::{Container, Pod, PodSpec};
+use std::collections::BTreeSet;
+
+pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+    let (field, mut names) = (path.child("resourceClaims"), BTreeSet::new());
+    for (index, claim) in spec.resource_claims.iter().flatten().enumerate() {
+        let path = field.index(index);
+        let (name, field) = (claim.name.as_str(), path.child("name"));
+        if name.is_empty() {
+            errors.push(FieldError::required(&field, ""));
+        } else if names.insert(name) {
+            validation::each(errors, &field, name, format::dns_label(name));
+        } else {
+            errors.push(FieldError::duplicate(&field, name));
+        }
+        let sources = [
+            ("resourceClaimName", &claim.resource_claim_name),
+            (
+                "resourceClaimTemplateName",
+                &claim.resource_claim_template_name,
+            ),
+        ];
+        if sources[0].1.is_some() == sources[1].1.is_some() {
+            let detail = "must specify one of: `resourceClaimName`, `resourceClaimTemplateName`";
+            errors.push(FieldError::invalid(&path, claim, detail));
+        }
+        for (field, name) in sources {
+            if let Some(name) = name {
+                validation::each(
+                    errors,
+                    &path.child(field),
+                    name,
+                    format::dns_subdomain(name),
+                );
+            }
+        }
+    }
+    let init = spec.init_containers.as_deref().unwrap_or_default();
+    for (list, containers) in [
+        ("containers", &spec.containers[..]),
+        ("initContainers", init),
+    ] {
+        for (index, container) in containers.iter().enumerate() {
+            let list = path.child(list);
+            uses(
+                container,
+                &names,
+                &list.index(index).child("resources.claims"),
+                errors,
+            );
+        }
+    }
+}
+
+fn uses(container: &Container, known: &BTreeSet<&str>, field: &Path<'_>, errors: &mut Errors) {
+    let claims = container
+        .resources
+        .iter()
+        .flat_map(|it| it.claims.iter().flatten());
+    let (mut named, mut taken) = (BTreeSet::new(), BTreeSet::new());
+    for (index, claim) in claims.enumerate() {
+        let (path, name) = (field.index(index), claim.name.as_str());
+        if name.is_empty() {
+            errors.push(FieldError::required(&path, ""));
+            continue;
+        }
+        let request = claim.request.as_deref();
+        if let Some(request) = request {
+            validation::each(
+                errors,
+                &path.child("request"),
+                request,
+                format::dns_label(request),
+            );
+        }
+        // A claim without a request stands for all its requests.
+        let overlaps = !named.insert(name) && (request.is_none() || taken.contains(&(name, None)));
+        if !taken.insert((name, request)) || overlaps {
+            errors.push(FieldError::duplicate(&path, name));
+        }
+        if !known.contains(name) {
+            errors.push(FieldError::not_found(&path, name));
+        }
+    }
+}
+
+pub(super) fn validate_status(pod: &Pod, errors: &mut Errors) {
+    let claims = pod
+        .spec
+        .iter()
+        .flat_map(|it| it.resource_claims.iter().flatten());
+    let mut left: BTreeSet<_> = claims.map(|claim| &claim.name).collect();
+    let statuses = pod
+        .status
+        .iter()
+        .flat_map(|it| it.resource_claim_statuses.iter().flatten());
+    let field = Path::new("status.resourceClaimStatuses");
+    for (index, status) in statuses.enumerate() {
+        let path = field.index(index);
+        if !left.remove(&status.name) {
+            let detail = "must match the name of an entry in `spec.resourceClaims`, once";
+            errors.push(FieldError::invalid(
+                &path.child("name"),
+                &status.name,
+                detail,
+            ));
+        }
+        if let Some(name) = &status.resource_claim_name {
+            let field = path.child("resourceClaimName");
+            validation::each(errors, &field, name, format::dns_subdomain(name));
+        }
+    }
+}
