@@ -12,12 +12,12 @@ use crate::endpoints::{EndpointSliceController, EndpointsController, MirrorContr
 use crate::event_expiry::EventExpiry;
 use crate::finished_pods::FinishedPods;
 use crate::flow_control::FlowControl;
+use crate::garbage_collector::GarbageCollector;
 use crate::gateways::GatewayController;
 use crate::job::JobController;
 use crate::load_balancers::LoadBalancers;
 use crate::namespaces::NamespaceController;
 use crate::node_health::{NodeHealthController, SilenceController, SuspicionController};
-use crate::owners::GarbageCollector;
 use crate::pods::PodCleanup;
 use crate::policy_status::PolicyStatus;
 use crate::priority_classes::BuiltInPriorities;

@@ -5,9 +5,9 @@
 //! the template, so a rollback does not start the same rollout again.
 
 use crate::controller::{Context, Controller, EventType, Plan, PlanError};
-use crate::glance::mentions;
+use crate::summaries::{RolloutAnnotations, may};
 use crate::{daemon_set, deployment, stateful_set};
-use pontoon_api::rollout::{CONFIG, ON_CONFIG_CHANGE, PREFIX};
+use pontoon_api::rollout::{CONFIG, ON_CONFIG_CHANGE};
 use pontoon_objects::json::config_sources;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
@@ -33,10 +33,17 @@ impl Controller for ConfigRollout {
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
         if matches!(&*key.resource, "configmaps" | "secrets") {
+            let entry = format!("{}/{}=", key.resource, key.name);
+            let uses = |it: &RolloutAnnotations| {
+                let mut known = it.0.get(CONFIG).into_iter().flat_map(|all| all.split(','));
+                known.any(|known| known.starts_with(&entry))
+            };
             annotated(view, Some(&key.namespace))
-                .filter(|workload| mentions(workload, &key.name))
+                .filter(|workload| may(view, workload, uses))
                 .for_each(|workload| wake(workload.key.clone()));
-        } else if WORKLOADS.contains(&&*key.resource) && mentions(change.object(), PREFIX) {
+        } else if WORKLOADS.contains(&&*key.resource)
+            && may(view, change.object(), RolloutAnnotations::exist)
+        {
             wake(key.clone());
         }
     }
@@ -109,7 +116,7 @@ fn annotated<'a>(
     let workloads = WORKLOADS
         .into_iter()
         .flat_map(move |resource| view.list(resource, namespace));
-    workloads.filter(|workload| mentions(workload, PREFIX))
+    workloads.filter(|workload| may(view, workload, RolloutAnnotations::exist))
 }
 
 /// A Secret's digest includes its uid, so who reads only the workload cannot test guesses of it.

@@ -34,7 +34,7 @@ impl Controller for DaemonSetController {
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         KIND.wakes(&[PODS, revisions::RESOURCE], change, view, wake);
-        if nodes::matters(change) {
+        if nodes::matters(change, view) {
             KIND.keys(view).into_iter().for_each(wake);
         }
     }

@@ -2,8 +2,8 @@
 //! objects go before they do.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::garbage_collector::{has_finalizer, owner_key, without_finalizer};
 use crate::limits::PLAN_BYTES;
-use crate::owners::{has_finalizer, owner_key, without_finalizer};
 use pontoon_api::Part;
 use pontoon_api::deletion::{CLEANUP, Options};
 use pontoon_custom::Definition;

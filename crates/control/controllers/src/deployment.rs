@@ -16,13 +16,13 @@ pub(crate) use history::template_hash;
 pub(crate) use rollout::resolve;
 
 use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
-use crate::glance::mentions;
 use crate::ownership::{OwnerKind, OwnerOf, claim, selector};
 use crate::replica_set;
+use crate::summaries::{RolloutAnnotations, may};
 use history::Revisions;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec, ReplicaSet};
 use pontoon_api::Part;
-use pontoon_api::rollout::{PREFIX, STANDING};
+use pontoon_api::rollout::STANDING;
 use pontoon_state::{Change, Key, Object, View};
 use std::sync::Arc;
 
@@ -52,7 +52,7 @@ impl Controller for DeploymentController {
         if let Some(set) = replica_set::KIND
             .controller_of(change.object())
             .and_then(|key| view.get(&key))
-            && (change.after.is_none() || mentions(set, PREFIX))
+            && (change.after.is_none() || may(view, set, RolloutAnnotations::exist))
             && let Some(deployment) = KIND.controller_of(set)
         {
             wake(deployment);

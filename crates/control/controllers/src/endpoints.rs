@@ -50,7 +50,7 @@ fn wake_services_of_node(change: &Change, view: &View, wake: &mut dyn FnMut(Key)
         node.as_ref()
             .map(|node| node.meta.labels.get(members::ZONE).cloned())
     };
-    if zone(&change.before) == zone(&change.after) && !suspicion::turns(change) {
+    if zone(&change.before) == zone(&change.after) && !suspicion::turns(change, view) {
         return;
     }
     let selectors = Selectors::of(view);

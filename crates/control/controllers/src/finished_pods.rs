@@ -3,10 +3,9 @@
 //! Follows Kubernetes' pod garbage collector (`--terminated-pod-gc-threshold`). All pods are one key, looked at from time to time.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
-use crate::glance::mentions;
-use crate::pod;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::deletion::Options;
+use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, View};
 use std::time::Duration;
 
@@ -49,12 +48,9 @@ impl Controller for FinishedPods {
         }
         let mut ended = Vec::new();
         for object in view.list(PODS, None).filter(|pod| !pod.meta.deleting) {
-            if mentions(object, "\"Succeeded\"") || mentions(object, "\"Failed\"") {
-                let pod: Pod = object.decode()?;
-                if pod::is_terminal(&pod) {
-                    let made = pod.metadata.creation_timestamp.map(|time| time.0);
-                    ended.push((made, object));
-                }
+            if view.summary::<PodSummary>(object)?.is_terminal() {
+                let pod: Pod = object.content()?;
+                ended.push((pod.metadata.creation_timestamp.map(|time| time.0), object));
             }
         }
         ended.sort_by(|a, b| (a.0, &a.1.key).cmp(&(b.0, &b.1.key)));

@@ -10,15 +10,16 @@ mod tally;
 mod verdict;
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
-use crate::glance::mentions;
-use crate::owners::{has_finalizer, without_finalizer};
+use crate::garbage_collector::{has_finalizer, without_finalizer};
 use crate::ownership::{OwnerKind, claim, selector};
 use crate::pod;
+use crate::summaries::may;
 use crate::workload::{self, PODS, Step, count, nonzero, time};
 use attempt::{Attempt, Outcome};
 use k8s_openapi::api::batch::v1::{Job, JobCondition, JobSpec, JobStatus};
 use pontoon_api::batch::{self, Indexes};
 use pontoon_api::deletion::{Options, Propagation};
+use pontoon_objects::summaries::{Phase, PodSummary};
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::json;
 use verdict::Verdict;
@@ -181,7 +182,11 @@ fn pods(
     let may_back_off = status.failed.is_some() || spec.pod_failure_policy.is_some();
     let pods = claimed.owned.iter().chain(unselected);
     pods.filter(|pod| {
-        may_back_off || has_finalizer(pod, TRACKING) || !mentions(pod, r#""phase":"Succeeded""#)
+        may_back_off
+            || has_finalizer(pod, TRACKING)
+            || may(step.view, pod, |it: &PodSummary| {
+                it.phase != Phase::Succeeded
+            })
     })
     .map(|pod| Attempt::read(pod, spec).map(Some))
     .collect()

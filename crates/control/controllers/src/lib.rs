@@ -23,6 +23,7 @@ pub mod access;
 pub mod api_services;
 pub mod autoscaler;
 pub mod catalog;
+mod compat;
 pub mod config_rollout;
 pub mod controller;
 pub mod cron_job;
@@ -34,6 +35,7 @@ pub mod endpoints;
 pub mod event_expiry;
 pub mod finished_pods;
 mod flow_control;
+pub mod garbage_collector;
 pub mod gateways;
 mod glance;
 pub mod job;
@@ -41,7 +43,6 @@ pub mod limits;
 pub mod load_balancers;
 pub mod namespaces;
 pub mod node_health;
-pub mod owners;
 mod ownership;
 mod pod;
 pub mod pods;
@@ -56,10 +57,12 @@ pub mod service_accounts;
 pub mod service_ranges;
 pub mod stateful_set;
 pub mod successors;
+mod summaries;
 pub mod traffic;
 pub mod volumes;
 mod workload;
 
+pub use compat::owners;
 pub use controller::{
     Context, Controller, EventNote, EventType, Intent, Liveness, Plan, PlanError, Requeue,
 };

@@ -12,6 +12,7 @@
 
 mod eviction;
 mod silence;
+mod summary;
 mod survey;
 pub(crate) mod suspicion;
 mod taints;
@@ -19,9 +20,9 @@ mod timing;
 mod witnesses;
 
 use crate::controller::{Context, Controller, EventNote, EventType, Intent, Plan, PlanError};
-use crate::glance::mentions;
 use crate::limits::PLAN_BYTES;
 use crate::pod;
+use crate::summaries::may;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Node, NodeCondition};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
@@ -33,6 +34,7 @@ use std::time::Duration;
 
 pub(crate) use eviction::stays_on_lost_node;
 pub use silence::SilenceController;
+pub(crate) use summary::NodeHealth;
 pub use survey::Survey;
 pub use timing::Timing;
 pub use witnesses::{Reach, SuspicionController};
@@ -79,7 +81,7 @@ impl Controller for NodeHealthController {
                     let key = Key::new(RESOURCE, "", node);
                     if view
                         .get(&key)
-                        .is_some_and(|node| mentions(node, "NoExecute"))
+                        .is_some_and(|node| may(view, node, NodeHealth::evicts))
                     {
                         wake(key);
                     }

@@ -6,18 +6,16 @@
 //! that was never there. Finalizers are honoured: only the node is not waited for.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
-use crate::glance::mentions;
+use crate::node_health::NodeHealth;
 use crate::pod;
-use k8s_openapi::api::core::v1::{Node, Pod};
+use crate::summaries::may;
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::deletion::Options;
 use pontoon_state::{Change, Key, Object, View};
 use std::time::Duration;
 
 const NODES: &str = "nodes";
 const PODS: &str = "pods";
-
-/// The taint by which a person says that nothing runs on a node any more (KEP-2268).
-const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
 
 /// How long a node must have been gone: `quarantineTime` of Kubernetes' pod garbage collector.
 pub const QUARANTINE: Duration = Duration::from_secs(40);
@@ -43,7 +41,7 @@ impl Controller for PodCleanup {
             PODS if change.after.as_ref().is_some_and(|pod| is_left(view, pod)) => {
                 wake(object.key.clone());
             }
-            NODES if change.after.is_none() || mentions(object, OUT_OF_SERVICE) => {
+            NODES if change.after.is_none() || may(view, object, NodeHealth::is_out_of_service) => {
                 view.on_node(&object.key.name)
                     .filter(|pod| is_left(view, pod))
                     .for_each(|pod| wake(pod.key.clone()));
@@ -66,7 +64,7 @@ impl Controller for PodCleanup {
         };
         let node = object.meta.node.as_deref().unwrap_or_default();
         if let Some(found) = view.get(&Key::new(NODES, "", node)) {
-            if object.meta.deleting && is_out_of_service(found)? {
+            if object.meta.deleting && view.summary::<NodeHealth>(found)?.is_out_of_service() {
                 plan.writes.push(Intent::Delete {
                     base: object.clone(),
                     options: AT_ONCE,
@@ -98,22 +96,13 @@ impl Controller for PodCleanup {
     }
 }
 
-/// Whether a pod may be one to look at: its node is gone or out of service. Costs no parsing, for
-/// this is asked of every change of every pod.
+/// Whether a pod may be one to look at: its node is gone or out of service.
 fn is_left(view: &View, pod: &Object) -> bool {
     let Some(node) = &pod.meta.node else {
         return false;
     };
     match view.find(NODES, "", node) {
         None => true,
-        Some(node) => pod.meta.deleting && mentions(node, OUT_OF_SERVICE),
+        Some(node) => pod.meta.deleting && may(view, node, NodeHealth::is_out_of_service),
     }
-}
-
-pub(crate) fn is_out_of_service(node: &Object) -> Result<bool, PlanError> {
-    let taints = node.decode::<Node>()?.spec.and_then(|spec| spec.taints);
-    Ok(taints
-        .iter()
-        .flatten()
-        .any(|taint| taint.key == OUT_OF_SERVICE))
 }

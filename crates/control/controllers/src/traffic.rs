@@ -8,8 +8,10 @@ mod report;
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::glance::mentions;
 use crate::limits::{PLAN_BYTES, TRAFFIC_RECORDS_PER_PLAN};
+use crate::summaries::may;
 use pontoon_objects::json::namespace_key;
 use pontoon_objects::routing;
+use pontoon_objects::summaries::PodSummary;
 use pontoon_objects::traffic::{self, ports};
 use pontoon_routes::Kind;
 use pontoon_routes::tenancy::{Excuse, RESOURCE, Record};
@@ -43,7 +45,8 @@ impl Controller for TrafficController {
             SERVICES if both.any(|it| mentions(it, "LoadBalancer")) => true,
             // It changes nothing but the list.
             resource
-                if report::is_key(&object.key) || (resource == PODS && has_host_port(object)) =>
+                if report::is_key(&object.key)
+                    || (resource == PODS && has_host_port(view, object)) =>
             {
                 return wake(report::key());
             }
@@ -108,8 +111,8 @@ fn has_routes(view: &View) -> bool {
     resources.any(|resource| view.list(resource, None).next().is_some())
 }
 
-fn has_host_port(pod: &Object) -> bool {
-    mentions(pod, "\"hostPort\"")
+fn has_host_port(view: &View, pod: &Arc<Object>) -> bool {
+    may(view, pod, |it: &PodSummary| it.has_host_port)
 }
 
 /// The object of an excuse, while it exists.
@@ -123,7 +126,9 @@ fn on_gateway_ports<'a>(
     view: &'a View,
     namespace: Option<&str>,
 ) -> impl Iterator<Item = (&'a Key, u16)> + use<'a> {
-    let pods = view.list(PODS, namespace).filter(|pod| has_host_port(pod));
+    let pods = view
+        .list(PODS, namespace)
+        .filter(|pod| has_host_port(view, pod));
     pods.filter_map(move |pod| {
         let mut taken = ports::of_pod(&pod.value().ok()?).into_iter();
         Some((&pod.key, taken.find(|it| ports::is_gateways(view, *it))?))

@@ -27,11 +27,12 @@ pub use ephemeral::EphemeralClaims;
 pub use phases::VolumeController;
 
 use crate::controller::{EventType, Intent, Plan, PlanError};
-use crate::glance::mentions;
+use crate::summaries::may;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_api::{Part, volume};
+use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Key, Object, View};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -135,22 +136,22 @@ fn claim_keys(pod: &Pod) -> impl Iterator<Item = Key> {
     volume::claims_of(pod).map(move |(_, name)| Key::new(volume::CLAIMS, namespace, &name))
 }
 
-/// Decodes a pod if it may have claims. Most have none.
-fn with_claims(pod: &Object) -> Option<Pod> {
-    let may = mentions(pod, "\"claimName\"") || mentions(pod, "\"volumeClaimTemplate\"");
-    may.then(|| pod.decode().ok()).flatten()
+/// Decodes a pod if it has claims. Most have none.
+fn with_claims(view: &View, pod: &Arc<Object>) -> Result<Option<Pod>, PlanError> {
+    let has_claims = !view.summary::<PodSummary>(pod)?.claims.is_empty();
+    Ok(has_claims.then(|| pod.content()).transpose()?)
 }
 
-/// The pods on nodes whose text suggests that they have this claim.
+/// The pods on nodes that name this claim.
 fn possible_users<'a>(
     view: &'a View,
     claim: &Key,
-) -> impl Iterator<Item = (&'a Arc<Object>, Pod)> + use<'a> {
-    let (name, quoted) = (claim.name.clone(), format!("\"{}\"", claim.name));
+) -> Result<Vec<(&'a Arc<Object>, Pod)>, PlanError> {
+    let names = |pod: &PodSummary| pod.claims.iter().any(|name| **name == *claim.name);
     view.list("pods", Some(&claim.namespace))
-        .filter(|pod| pod.meta.node.is_some())
-        .filter(move |pod| name.starts_with(&*pod.key.name) || mentions(pod, &quoted))
-        .filter_map(|pod| Some((pod, with_claims(pod)?)))
+        .filter(|pod| pod.meta.node.is_some() && may(view, pod, names))
+        .map(|pod| Ok((pod, pod.content()?)))
+        .collect()
 }
 
 fn keys_of(view: &View, resource: &str) -> Vec<Key> {

@@ -56,4 +56,5 @@ pub use explain::Explanation;
 pub use pending::{PendingPod, is_pending, unsupported};
 pub use place::{Decision, schedule};
 pub use queue::Queue;
+pub use shape::tolerates;
 pub use wake::Wake;

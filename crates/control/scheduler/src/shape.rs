@@ -165,6 +165,13 @@ impl Toleration {
     }
 }
 
+/// Whether a toleration matches a taint. Placement and eviction both go by it.
+#[must_use]
+pub fn tolerates(toleration: &ApiToleration, taint: &ApiTaint) -> bool {
+    let both = Toleration::read(toleration).zip(Taint::read(taint));
+    both.is_some_and(|(toleration, taint)| toleration.tolerates(&taint))
+}
+
 /// What depends on a node's description alone, not on what runs there. Verdicts are remembered
 /// per value of this.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

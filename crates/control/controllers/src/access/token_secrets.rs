@@ -4,6 +4,7 @@
 
 use super::{delete, only, update};
 use crate::controller::{Context, Controller, Plan, PlanError};
+use crate::summaries::{SecretType, may};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use pontoon_api::Part;
 use pontoon_objects::access::Issuer;
@@ -23,15 +24,16 @@ pub(super) struct TokenSecrets {
     pub(super) root_certificate: String,
 }
 
-/// A search for the text spares decoding all other secrets.
-fn may_be_one(secret: &Object) -> bool {
-    memchr::memmem::find(&secret.json, TYPE.as_bytes()).is_some()
+fn may_be_one(view: &View, secret: &Arc<Object>) -> bool {
+    may(view, secret, |it: &SecretType| {
+        it.name.as_deref() == Some(TYPE)
+    })
 }
 
 fn candidates(view: &View, namespace: Option<&str>) -> Vec<Key> {
     let found = view
         .list(SECRETS, namespace)
-        .filter(|secret| may_be_one(secret));
+        .filter(|secret| may_be_one(view, secret));
     found.map(|secret| secret.key.clone()).collect()
 }
 
@@ -43,7 +45,7 @@ impl Controller for TokenSecrets {
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
         match &*key.resource {
-            SECRETS if may_be_one(change.object()) => wake(key.clone()),
+            SECRETS if may_be_one(view, change.object()) => wake(key.clone()),
             ACCOUNTS => candidates(view, Some(&key.namespace))
                 .into_iter()
                 .for_each(wake),

@@ -1,11 +1,11 @@
 //! Which nodes suit a DaemonSet, and which of its pods belong to which node.
 
 use crate::controller::PlanError;
-use crate::glance::mentions;
+use crate::node_health::NodeHealth;
 use crate::pod;
 use crate::workload::Member;
 use k8s_openapi::api::core::v1::{
-    Node, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, Pod, PodSpec, Taint, Toleration,
+    NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, Pod, PodSpec, Taint, Toleration,
 };
 use pontoon_scheduler::suitability::{NodeRules, Suitability};
 use pontoon_state::{Change, Object, View};
@@ -48,14 +48,15 @@ impl Post {
 }
 
 /// Whether a change can alter which nodes suit a set. A node's heartbeat cannot.
-pub(super) fn matters(change: &Change) -> bool {
+pub(super) fn matters(change: &Change, view: &View) -> bool {
     &*change.object().key.resource == NODES
         && change
             .before
             .as_ref()
             .zip(change.after.as_ref())
             .is_none_or(|(before, after)| {
-                before.meta.labels != after.meta.labels || taints(before).ok() != taints(after).ok()
+                before.meta.labels != after.meta.labels
+                    || taints(view, before).ok() != taints(view, after).ok()
             })
 }
 
@@ -76,7 +77,7 @@ pub(super) fn posts(
     let mut posts = BTreeMap::new();
     for node in view.list(NODES, None) {
         let name = &node.key.name;
-        let suitability = rules.judge(name, &node.meta.labels, &taints(node)?);
+        let suitability = rules.judge(name, &node.meta.labels, &taints(view, node)?);
         posts.insert(name.clone(), post(name.clone(), suitability));
     }
     for object in pods {
@@ -109,21 +110,10 @@ pub(super) fn posts(
 }
 
 /// The taints that count. A node that has never reported gets its pod, which waits for it.
-fn taints(object: &Object) -> Result<Vec<Taint>, PlanError> {
-    if !mentions(object, "\"taints\"") {
-        return Ok(Vec::new());
-    }
-    let node: Node = object.decode()?;
-    let conditions = node
-        .status
-        .and_then(|status| status.conditions)
-        .unwrap_or_default();
-    let has_reported = conditions
-        .iter()
-        .any(|condition| condition.type_ == "Ready");
-    let mut taints = node.spec.and_then(|spec| spec.taints).unwrap_or_default();
-    taints.retain(|taint| has_reported || taint.key != NOT_READY);
-    Ok(taints)
+fn taints(view: &View, node: &Arc<Object>) -> Result<Vec<Taint>, PlanError> {
+    let node = view.summary::<NodeHealth>(node)?;
+    let counts = |taint: &&Taint| node.ready.is_some() || taint.key != NOT_READY;
+    Ok(node.taints.iter().filter(counts).cloned().collect())
 }
 
 pub(super) fn tolerate_troubles(spec: &mut PodSpec) {

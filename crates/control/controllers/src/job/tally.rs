@@ -3,7 +3,7 @@
 use super::attempt::{Action, Attempt, Outcome};
 use super::{Run, TRACKING, Verdict};
 use crate::controller::PlanError;
-use crate::owners::{has_finalizer, without_finalizer};
+use crate::garbage_collector::{has_finalizer, without_finalizer};
 use crate::workload::{Step, nonzero};
 use pontoon_api::batch;
 use std::collections::BTreeSet;

@@ -9,6 +9,7 @@ use crate::pod;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{Node, Pod, PodSpec, Taint, Toleration};
 use pontoon_api::deletion::Options;
+use pontoon_scheduler::tolerates;
 use pontoon_state::{Object, View};
 use std::sync::Arc;
 use std::time::Duration;
@@ -112,16 +113,6 @@ pub(crate) fn stays_on_lost_node(spec: &PodSpec) -> bool {
     let all = spec.tolerations.iter().flatten();
     let mut matching = all.filter(|it| tolerates(it, &lost)).peekable();
     matching.peek().is_some() && matching.all(|it| it.toleration_seconds.is_none())
-}
-
-fn tolerates(toleration: &Toleration, taint: &Taint) -> bool {
-    let effect = toleration.effect.as_deref().unwrap_or_default();
-    let key = toleration.key.as_deref().unwrap_or_default();
-    let exists = toleration.operator.as_deref() == Some("Exists");
-    let value = toleration.value.as_deref().unwrap_or_default()
-        == taint.value.as_deref().unwrap_or_default();
-    (effect.is_empty() || effect == taint.effect)
-        && ((key.is_empty() && exists) || (key == taint.key && (exists || value)))
 }
 
 #[cfg(test)]

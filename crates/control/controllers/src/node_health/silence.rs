@@ -3,22 +3,18 @@
 //!
 //! It is true or absent, and only a few nodes have it at a time. So a mass loss costs a few writes.
 
-use super::suspicion::Suspicion;
-use super::witnesses::is_watched;
-use super::{RESOURCE, keys_of_nodes, ready, silence, wake_node, write_condition};
+use super::{NodeHealth, RESOURCE, keys_of_nodes, silence, wake_node, write_condition};
 use crate::controller::{Context, Controller, Plan, PlanError};
-use crate::glance::mentions;
 use crate::limits::{
     AGENT_SILENCE, AGENT_SILENCE_ALONE, AGENT_SILENCE_NEW_LEADER, SILENT_AGENTS_COUNT,
     SUSPICION_POLL,
 };
-use k8s_openapi::api::core::v1::Node;
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_state::{Change, Key, View};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 
-const AGENT_SILENT: &str = "AgentSilent";
+pub(super) const AGENT_SILENT: &str = "AgentSilent";
 
 /// See the module.
 #[derive(Debug, Clone, Copy)]
@@ -42,13 +38,14 @@ impl Controller for SilenceController {
         let Some(node) = view.get(key) else {
             return Ok(plan);
         };
-        let Some(left) = time_left(node, context) else {
+        let health = view.summary::<NodeHealth>(node)?;
+        let Some(left) = time_left(&key.name, &health, context) else {
             return Ok(plan);
         };
-        if is_marked(node) {
+        if health.is_marked_silent {
             // A new leader has heard nobody yet, and changes nothing.
             let is_back = !left.is_zero() && context.liveness.last_heard(&key.name).is_some();
-            if is_back || is_unknown(node) {
+            if is_back || health.is_unknown() {
                 plan.writes.push(write_condition(node, AGENT_SILENT, None)?);
             } else {
                 plan.look_again(SUSPICION_POLL);
@@ -72,7 +69,7 @@ impl Controller for SilenceController {
             });
             plan.writes
                 .push(write_condition(node, AGENT_SILENT, Some(condition))?);
-        } else if !is_told_otherwise(node) {
+        } else if !is_told_otherwise(&health) {
             plan.look_again(AGENT_SILENCE);
         }
         Ok(plan)
@@ -81,39 +78,31 @@ impl Controller for SilenceController {
 
 /// The nodes that get the condition next.
 pub(super) fn due(view: &View, context: &Context<'_>) -> Vec<Arc<str>> {
-    let nodes = || view.list(RESOURCE, None);
-    let marked = nodes().filter(|node| is_marked(node)).count();
-    let is_due = |node: &Object| {
-        time_left(node, context) == Some(Duration::ZERO)
-            && !is_marked(node)
-            && !is_told_otherwise(node)
+    let nodes = || {
+        let all = view.list(RESOURCE, None);
+        all.map(|node| (&node.key.name, NodeHealth::or_unreported(view, node)))
     };
-    let due = nodes().filter(|node| is_due(node));
+    let marked = nodes().filter(|(_, node)| node.is_marked_silent).count();
+    let due = nodes().filter(|(name, node)| {
+        time_left(name, node, context) == Some(Duration::ZERO)
+            && !node.is_marked_silent
+            && !is_told_otherwise(node)
+    });
     let due = due.take(SILENT_AGENTS_COUNT.saturating_sub(marked));
-    due.map(|node| node.key.name.clone()).collect()
+    due.map(|(name, _)| name.clone()).collect()
 }
 
 /// How much longer a node may be silent. `None` for one whose signs of life may be far apart.
-fn time_left(node: &Object, context: &Context<'_>) -> Option<Duration> {
-    let name = &node.key.name;
+fn time_left(name: &str, node: &NodeHealth, context: &Context<'_>) -> Option<Duration> {
     let patience = match context.liveness.last_heard(name) {
-        _ if !mentions(node, "\"PodsUnreachable\"") && !is_marked(node) => return None,
+        _ if !node.probes && !node.is_marked_silent => return None,
         None => AGENT_SILENCE_NEW_LEADER,
-        Some(_) if is_watched(node) => AGENT_SILENCE,
+        Some(_) if node.is_watched => AGENT_SILENCE,
         Some(_) => AGENT_SILENCE_ALONE,
     };
     Some(patience.saturating_sub(silence(name, context)))
 }
 
-fn is_marked(node: &Object) -> bool {
-    mentions(node, "\"type\":\"AgentSilent\"")
-}
-
-fn is_unknown(node: &Object) -> bool {
-    let is_unknown = |node: Node| ready(&node).is_some_and(|ready| ready.status == "Unknown");
-    mentions(node, "\"Unknown\"") && node.decode().is_ok_and(is_unknown)
-}
-
-fn is_told_otherwise(node: &Object) -> bool {
-    is_unknown(node) || Suspicion::of(node).is_some_and(|suspicion| suspicion.holds)
+fn is_told_otherwise(node: &NodeHealth) -> bool {
+    node.is_unknown() || node.suspicion.as_ref().is_some_and(|it| it.holds)
 }

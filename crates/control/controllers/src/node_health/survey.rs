@@ -1,10 +1,8 @@
 //! Whether so many nodes are unwell that the fault is probably here.
 
-use super::witnesses::is_watched;
-use super::{ready, silence};
+use super::{NodeHealth, silence};
 use crate::controller::Context;
-use k8s_openapi::api::core::v1::Node;
-use pontoon_state::{Object, View};
+use pontoon_state::View;
 use std::cell::OnceCell;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,8 +40,8 @@ impl Survey {
     /// [`Survey::is_disrupted`] in the seconds of a suspicion, for the nodes that can be suspected.
     pub(crate) fn is_mass_loss(&self, view: &View, context: &Context<'_>) -> bool {
         let timing = context.liveness.timing();
-        let patience = |node: &Object| match timing.suspect {
-            Some(after) if is_watched(node) => after * 2 / 3,
+        let patience = |node: &NodeHealth| match timing.suspect {
+            Some(after) if node.is_watched => after * 2 / 3,
             _ => timing.grace / 2,
         };
         *self
@@ -55,13 +53,12 @@ impl Survey {
 fn most_are_unwell(
     view: &View,
     context: &Context<'_>,
-    patience: impl Fn(&Object) -> Duration,
+    patience: impl Fn(&NodeHealth) -> Duration,
 ) -> bool {
     let (mut all, mut unwell) = (0, 0);
     for object in view.list(super::RESOURCE, None) {
-        let is_ready = |node: Node| ready(&node).is_some_and(|ready| ready.status == "True");
-        let is_well = silence(&object.key.name, context) < patience(object)
-            && object.decode().is_ok_and(is_ready);
+        let node = NodeHealth::or_unreported(view, object);
+        let is_well = silence(&object.key.name, context) < patience(&node) && node.is_ready();
         all += 1;
         unwell += usize::from(!is_well);
     }

@@ -3,12 +3,12 @@
 //! Pods of a suspected node are not changed. Whoever reads them looks at their node, so the end of
 //! a suspicion is one write and needs no report of the agent.
 
-use crate::glance::mentions;
+use super::NodeHealth;
 use crate::limits::{FLAP_WINDOW, SPARES_KEPT};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{NodeCondition, Pod};
-use pontoon_state::{Change, DecodeError, Object, Summary, View};
-use serde::Deserialize;
+use pontoon_state::{Change, Object, View};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The type of the condition.
@@ -29,48 +29,27 @@ pub(crate) struct Suspicion {
     pub(super) message: String,
 }
 
-#[derive(Deserialize)]
-struct Outline {
-    status: Conditions,
-}
-
-#[derive(Deserialize)]
-struct Conditions {
-    conditions: Vec<NodeCondition>,
-}
-
-struct Stored(Option<Suspicion>);
-
-impl Summary for Stored {
-    fn of(node: &Object) -> Result<Self, DecodeError> {
-        Ok(Self(Suspicion::of(node)))
-    }
-}
-
 impl Suspicion {
-    /// `None` for a node that was never suspected. That answer costs no parsing.
-    pub(crate) fn of(node: &Object) -> Option<Self> {
-        if !mentions(node, SUSPECTED) {
-            return None;
+    pub(super) fn read(condition: &NodeCondition) -> Self {
+        let since = condition.last_transition_time.as_ref();
+        Self {
+            holds: condition.status == "True",
+            since: since.map_or(Timestamp::UNIX_EPOCH, |time| time.0),
+            flaps: condition.reason.as_deref() == Some(FLAPPING),
+            answers_since: condition.last_heartbeat_time.as_ref().map(|time| time.0),
+            message: condition.message.clone().unwrap_or_default(),
         }
-        let conditions = node.decode::<Outline>().ok()?.status.conditions;
-        let found = conditions.into_iter().find(|it| it.type_ == SUSPECTED)?;
-        Some(Self {
-            holds: found.status == "True",
-            since: found
-                .last_transition_time
-                .map_or(Timestamp::UNIX_EPOCH, |time| time.0),
-            flaps: found.reason.as_deref() == Some(FLAPPING),
-            answers_since: found.last_heartbeat_time.map(|time| time.0),
-            message: found.message.unwrap_or_default(),
-        })
+    }
+
+    /// `None` for a node that was never suspected.
+    fn of(view: &View, node: &Arc<Object>) -> Option<Self> {
+        NodeHealth::or_unreported(view, node).suspicion.clone()
     }
 
     /// That of a pod's node.
     pub(crate) fn of_pod(view: &View, pod: &Object) -> Option<Self> {
         let name = pod.meta.node.as_ref()?;
-        let node = view.find(super::RESOURCE, "", name)?;
-        view.summary::<Stored>(node).ok()?.0.clone()
+        Self::of(view, view.find(super::RESOURCE, "", name)?)
     }
 
     /// How long after its end the spare pods stay.
@@ -80,9 +59,9 @@ impl Suspicion {
 }
 
 /// Whether a change of a node begins or ends a suspicion, or removes a node that had one.
-pub(crate) fn turns(change: &Change) -> bool {
+pub(crate) fn turns(change: &Change, view: &View) -> bool {
     let [before, after] = [&change.before, &change.after]
-        .map(|node| Suspicion::of(node.as_ref()?).map(|it| (it.holds, it.since)));
+        .map(|node| Suspicion::of(view, node.as_ref()?).map(|it| (it.holds, it.since)));
     before != after
 }
 

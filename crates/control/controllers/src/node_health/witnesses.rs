@@ -4,10 +4,10 @@
 //! leader, which knows nothing yet, changes nothing. Signs of life are soft state and wake no key:
 //! each plan says when the answer can be another.
 
+use super::NodeHealth;
 use super::suspicion::{FLAPPING, SUSPECTED, Suspicion, left};
 use super::{keys_of_nodes, silence, wake_node, write_condition};
 use crate::controller::{Context, Controller, EventType, Plan, PlanError};
-use crate::glance::mentions;
 use crate::limits::{
     FLAP_WINDOW, RETURN_WAIT, RETURN_WAIT_FLAPPING, SUSPICION_POLL, SUSPICION_REVIEW, WITNESS_LEAD,
 };
@@ -55,22 +55,17 @@ impl Controller for SuspicionController {
             context,
             plan: Plan::default(),
         };
-        match (Suspicion::of(node), context.liveness.timing().suspect) {
+        let health = view.summary::<NodeHealth>(node)?;
+        match (health.suspicion.clone(), context.liveness.timing().suspect) {
             (Some(stored), Some(after)) if stored.holds => case.review(stored, after)?,
             (Some(stored), None) if stored.holds => {
                 case.acquit(stored, "The servers are set to suspect no node.")?;
             }
-            (stored, Some(after)) if is_watched(node) => case.judge(view, stored, after)?,
+            (stored, Some(after)) if health.is_watched => case.judge(view, stored, after)?,
             _ => {}
         }
         Ok(case.plan)
     }
-}
-
-/// Whether a node's agent probes other nodes. Only such an agent sends signs of life so often that
-/// seconds of silence mean something.
-pub(super) fn is_watched(node: &Object) -> bool {
-    mentions(node, "\"PodsUnreachable\"") && !mentions(node, "\"NoOtherNodes\"")
 }
 
 /// One plan for one node.

@@ -105,7 +105,7 @@ impl Spares {
 pub(super) fn wakes(kind: OwnerKind, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
     let object = change.object();
     match (&*object.key.resource, &change.before, &change.after) {
-        ("nodes", ..) if suspicion::turns(change) => {
+        ("nodes", ..) if suspicion::turns(change, view) => {
             let pods = view.on_node(&object.key.name);
             pods.filter_map(|pod| kind.controller_of(pod))
                 .for_each(wake);

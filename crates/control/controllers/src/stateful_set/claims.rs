@@ -3,8 +3,8 @@
 
 use super::{KIND, Set};
 use crate::controller::{Intent, PlanError};
-use crate::glance::mentions;
 use crate::ownership::{OwnerOf, add_reference, drop_references};
+use crate::summaries::{Requested, may};
 use crate::workload::Step;
 use k8s_openapi::api::core::v1::{
     PersistentVolumeClaim, PersistentVolumeClaimVolumeSource, PodSpec, Volume,
@@ -183,12 +183,12 @@ impl Set<'_> {
     pub(super) fn grow_claims(&self, step: &mut Step<'_>) -> Result<(), PlanError> {
         for (name, template) in self.templates() {
             let size = requested(template);
-            let grown = format!(r#""requests":{{"storage":"{size}"}}"#);
+            let is_smaller = |it: &Requested| it.0.is_none_or(|it| it.nanos() < size.nanos());
             let mut stuck = None;
             for (_, member) in self.pods.range(self.wanted.clone()) {
                 let found = claim_of(step, name, &member.object.key.name);
                 let Some(object) =
-                    found.filter(|claim| !claim.meta.deleting && !mentions(claim, &grown))
+                    found.filter(|claim| !claim.meta.deleting && may(step.view, claim, is_smaller))
                 else {
                     continue;
                 };
@@ -197,7 +197,7 @@ impl Set<'_> {
                     .status
                     .as_ref()
                     .and_then(|status| status.phase.as_deref());
-                if phase != Some("Bound") || requested(&claim).nanos() >= size.nanos() {
+                if phase != Some("Bound") {
                     continue;
                 }
                 if !may_grow(step.view, &claim) {

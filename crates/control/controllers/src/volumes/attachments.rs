@@ -8,10 +8,10 @@
 
 use super::{Claim, DRIVERS, Stored, Volume, claim_keys, possible_users, with_claims};
 use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
-use crate::glance::mentions;
 use crate::limits::ATTACHMENT_WAIT_PERIOD;
+use crate::node_health::NodeHealth;
 use crate::pod;
-use crate::pods::is_out_of_service;
+use crate::summaries::{Binding, may};
 use k8s_openapi::api::core::v1::{Node, Pod};
 use k8s_openapi::api::storage::v1::{CSIDriver, VolumeAttachment};
 use pontoon_api::deletion::Options;
@@ -49,13 +49,13 @@ impl Controller for AttachController {
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let object = change.object();
         match &*object.key.resource {
-            VOLUMES if may_attach(object) => wake(object.key.clone()),
+            VOLUMES if may_attach(view, object) => wake(object.key.clone()),
             CLAIMS => volume_of(view, &object.key).into_iter().for_each(wake),
             DRIVERS => self.keys(view).into_iter().for_each(wake),
             "nodes" => wake_node(view, &object.key.name, wake),
             "pods" => {
                 if let Some(node) = &object.meta.node
-                    && let Some(pod) = with_claims(object)
+                    && let Ok(Some(pod)) = with_claims(view, object)
                 {
                     claim_keys(&pod)
                         .filter_map(|claim| volume_of(view, &claim))
@@ -77,7 +77,7 @@ impl Controller for AttachController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let volumes = view.list(VOLUMES, None).filter(|it| may_attach(it));
+        let volumes = view.list(VOLUMES, None).filter(|it| may_attach(view, it));
         volumes
             .chain(view.list(ATTACHMENTS, None))
             .map(|it| it.key.clone())
@@ -143,10 +143,11 @@ fn detach(view: &View, attachment: &Attachment) -> Result<Plan, PlanError> {
     if in_use.iter().any(|it| it == name) {
         return Ok(plan);
     }
-    let pods = view
-        .on_node(attachment.node())
-        .filter_map(|pod| with_claims(pod));
-    let wanted = pods
+    let pods = view.on_node(attachment.node());
+    let pods: Result<Vec<_>, _> = pods.map(|pod| with_claims(view, pod)).collect();
+    let wanted = pods?
+        .into_iter()
+        .flatten()
         .filter(|pod| !has_ended(pod))
         .flat_map(|pod| Vec::from_iter(claim_keys(&pod)))
         .filter_map(|claim| Volume::get(view, &volume_of(view, &claim)?).ok()?)
@@ -188,9 +189,13 @@ fn users<'a>(
     let Some(claim) = claim.filter(is_bound) else {
         return Ok(Vec::new());
     };
-    let users = possible_users(view, &claim.base.key).filter(|(base, pod)| {
-        !base.meta.deleting && !has_ended(pod) && claim_keys(pod).any(|key| key == claim.base.key)
-    });
+    let users = possible_users(view, &claim.base.key)?
+        .into_iter()
+        .filter(|(base, pod)| {
+            !base.meta.deleting
+                && !has_ended(pod)
+                && claim_keys(pod).any(|key| key == claim.base.key)
+        });
     Ok(users
         .filter_map(|(base, _)| Some((base, base.meta.node.as_deref()?)))
         .collect())
@@ -202,18 +207,20 @@ fn has_ended(pod: &Pod) -> bool {
 
 fn in_service(view: &View, node: &str) -> Result<Option<Node>, PlanError> {
     match view.get(&Key::new("nodes", "", node)) {
-        Some(node) if !is_out_of_service(node)? => Ok(Some(node.decode()?)),
+        Some(node) if !view.summary::<NodeHealth>(node)?.is_out_of_service() => {
+            Ok(Some(node.decode()?))
+        }
         _ => Ok(None),
     }
 }
 
-fn may_attach(volume: &Object) -> bool {
-    !volume.meta.labels.contains_key(local::NODE) && mentions(volume, "\"volumeHandle\"")
+fn may_attach(view: &View, volume: &Arc<Object>) -> bool {
+    !volume.meta.labels.contains_key(local::NODE) && may(view, volume, Binding::is_csi)
 }
 
 fn volume_of(view: &View, claim: &Key) -> Option<Key> {
     let key = Claim::get(view, claim).ok()??.volume_key()?;
-    may_attach(view.get(&key)?).then_some(key)
+    may_attach(view, view.get(&key)?).then_some(key)
 }
 
 fn wake_node(view: &View, node: &str, wake: &mut dyn FnMut(Key)) {

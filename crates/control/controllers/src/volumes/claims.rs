@@ -7,7 +7,7 @@ use super::{
 };
 use crate::controller::EventType::{Normal, Warning};
 use crate::controller::{Context, Controller, Plan, PlanError};
-use crate::glance::mentions;
+use crate::summaries::{Binding, may};
 use k8s_openapi::api::core::v1::PersistentVolumeClaimCondition;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::Part;
@@ -37,13 +37,14 @@ impl Controller for ClaimController {
                 versions
                     .filter_map(|it| Volume::of(it).ok()?.claim_key())
                     .for_each(&mut *wake);
-                helps_any = !mentions(object, "\"claimRef\"");
+                helps_any = may(view, object, |it: &Binding| !it.is_reserved());
             }
             CLASSES => helps_any = true,
             "nodes" => helps_any = change.after.is_none(),
             "pods" if change.after.is_none() || object.meta.deleting => {
-                with_claims(object)
+                with_claims(view, object)
                     .iter()
+                    .flatten()
                     .flat_map(claim_keys)
                     .for_each(&mut *wake);
             }
@@ -52,7 +53,7 @@ impl Controller for ClaimController {
         if helps_any {
             let unbound = view
                 .list(CLAIMS, None)
-                .filter(|it| !mentions(it, "\"phase\":\"Bound\""));
+                .filter(|it| may(view, it, |it: &Binding| !it.is_bound()));
             unbound.for_each(|claim| wake(claim.key.clone()));
         }
     }
@@ -243,7 +244,8 @@ fn follow(mut claim: Claim, mut volume: Volume, context: &Context<'_>) -> Result
 /// Lets a deleted claim go once no pod uses it. The same transaction dooms its local volume, if
 /// the policy says so: a claim that is merely missing is no reason to delete data.
 fn release(view: &View, mut claim: Claim) -> Result<Plan, PlanError> {
-    if !hold(&mut claim.object.metadata, volume::CLAIM_PROTECTION, false) || is_used(view, &claim) {
+    if !hold(&mut claim.object.metadata, volume::CLAIM_PROTECTION, false) || is_used(view, &claim)?
+    {
         return Ok(Plan::default());
     }
     let mut plan = claim.write(Part::Main)?;
@@ -259,13 +261,13 @@ fn release(view: &View, mut claim: Claim) -> Result<Plan, PlanError> {
     Ok(plan)
 }
 
-fn is_used(view: &View, claim: &Claim) -> bool {
+fn is_used(view: &View, claim: &Claim) -> Result<bool, PlanError> {
     let key = &claim.base.key;
-    possible_users(view, key).any(|(_, pod)| {
+    Ok(possible_users(view, key)?.into_iter().any(|(_, pod)| {
         // A pod that is deleted in the foreground waits for its ephemeral claims.
         let has_ended = pod.metadata.deletion_grace_period_seconds == Some(0);
         let is_own = !has_ended && volume::is_made_for(&claim.object, &pod);
         volume::claims_of(&pod)
             .any(|(it, name)| *name == *key.name && (it.ephemeral.is_none() || is_own))
-    })
+    }))
 }

@@ -2,7 +2,7 @@
 
 use super::{Stored, hold, keys_of};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
-use crate::glance::mentions;
+use crate::summaries::{Binding, may};
 use k8s_openapi::api::storage::v1::VolumeAttributesClass;
 use pontoon_api::Part;
 use pontoon_api::volume::{self, ATTRIBUTES_CLASSES, CLAIMS, CLASSES, VOLUMES, local};
@@ -92,10 +92,9 @@ impl Controller for AttributesProtection {
         let Some(mut class) = Stored::<VolumeAttributesClass>::get(view, key)? else {
             return Ok(Plan::default());
         };
-        // The names of all fields that name such a class end alike.
-        let naming = format!("AttributesClassName\":\"{}\"", key.name);
+        let uses = |it: &Binding| it.uses_attributes(&key.name);
         let mut users = view.list(CLAIMS, None).chain(view.list(VOLUMES, None));
-        let stays = !class.base.meta.deleting || users.any(|user| mentions(user, &naming));
+        let stays = !class.base.meta.deleting || users.any(|user| may(view, user, uses));
         if hold(
             &mut class.object.metadata,
             volume::ATTRIBUTES_PROTECTION,

@@ -2,19 +2,21 @@
 
 use super::{Claim, Stored};
 use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
-use crate::glance::mentions;
 use crate::ownership::OwnerOf;
+use crate::summaries::may;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::volume::{self, CLAIMS};
+use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::json;
+use std::sync::Arc;
 
 /// Makes the claims of ephemeral volumes.
 #[derive(Debug, Clone, Copy)]
 pub struct EphemeralClaims;
 
-fn has_template(pod: &Object) -> bool {
-    !pod.meta.deleting && mentions(pod, "\"volumeClaimTemplate\"")
+fn has_template(view: &View, pod: &Arc<Object>) -> bool {
+    !pod.meta.deleting && may(view, pod, |it: &PodSummary| it.has_ephemeral_volume)
 }
 
 impl Controller for EphemeralClaims {
@@ -22,10 +24,12 @@ impl Controller for EphemeralClaims {
         "ephemeral-volume-controller"
     }
 
-    fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
+    fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
         match &*key.resource {
-            "pods" if change.before.is_none() && has_template(change.object()) => wake(key.clone()),
+            "pods" if change.before.is_none() && has_template(view, change.object()) => {
+                wake(key.clone())
+            }
             // The name is `POD-VOLUME`, and both may have hyphens.
             CLAIMS if change.after.is_none() => {
                 for (at, _) in key.name.match_indices('-') {
@@ -37,13 +41,15 @@ impl Controller for EphemeralClaims {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let pods = view.list("pods", None).filter(|pod| has_template(pod));
+        let pods = view
+            .list("pods", None)
+            .filter(|pod| has_template(view, pod));
         pods.map(|pod| pod.key.clone()).collect()
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
-        let Some(base) = view.get(key).filter(|pod| has_template(pod)) else {
+        let Some(base) = view.get(key).filter(|pod| has_template(view, pod)) else {
             return Ok(plan);
         };
         let pod = Stored::<Pod>::of(base)?;

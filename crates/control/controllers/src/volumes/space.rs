@@ -10,10 +10,12 @@
 use super::classes::DIRECTORY_CLASS;
 use super::needs::{Stage, Wanted};
 use super::{Claim, provision, slots};
+use crate::summaries::Binding;
 use pontoon_api::quantity::Quantity;
 use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
 use pontoon_objects::volumes::{left_on, space_of};
 use pontoon_scheduler::volumes::Need;
+use pontoon_state::Summary as _;
 use pontoon_state::{Change, Key, View};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -129,7 +131,7 @@ impl Shortage {
         };
         match (&*before.key.resource, &change.after) {
             (CLAIMS | VOLUMES, None) => true,
-            (VOLUMES, Some(after)) => crate::glance::mentions(after, "\"phase\":\"Released\""),
+            (VOLUMES, Some(after)) => Binding::of(after).map_or(true, |it| it.is_released()),
             ("nodes", Some(after)) => space_of(before) != space_of(after),
             _ => false,
         }

@@ -1,7 +1,7 @@
 //! Which volumes are free, which are reserved, and which of them fit a claim.
 
 use super::{BOUND_BY_CONTROLLER, Claim, Volume, annotate};
-use crate::glance::mentions;
+use crate::summaries::{Binding, may};
 use k8s_openapi::api::core::v1::ObjectReference;
 use pontoon_api::selector::LabelSelector;
 use pontoon_api::volume::{self, CLAIMS, VOLUMES};
@@ -24,7 +24,7 @@ impl Stock {
         view.derived(&[VOLUMES], |view, before: Option<&Self>| {
             let mut stock = Self::default();
             for base in view.list(VOLUMES, None) {
-                if base.meta.deleting || mentions(base, "\"phase\":\"Bound\"") {
+                if base.meta.deleting || may(view, base, Binding::is_bound) {
                     continue;
                 }
                 let known = before.and_then(|before| before.by_name.get(&base.key.name));

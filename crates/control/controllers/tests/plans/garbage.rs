@@ -1,5 +1,5 @@
 use crate::world::{World, ago, object, owner};
-use pontoon_controllers::owners::GarbageCollector;
+use pontoon_controllers::garbage_collector::GarbageCollector;
 use serde_json::{Value, json};
 
 fn map(name: &str, owners: &[Value]) -> Value {

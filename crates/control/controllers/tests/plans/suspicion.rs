@@ -70,6 +70,21 @@ fn a_node_is_suspected_only_when_it_is_silent_and_no_witness_reaches_it() {
 }
 
 #[test]
+fn labels_that_read_like_conditions_decide_no_suspicion() {
+    let suspects = |mut node: Value, word: &str| {
+        node["metadata"]["labels"] = json!({"note": word});
+        let world = cluster(node, [])
+            .silent("a", 2)
+            .witnessed("a", "b", lost(2));
+        !world.writes(&SuspicionController, "nodes//a").is_empty()
+    };
+    assert!(suspects(node("a"), "NoOtherNodes"));
+    let mut kubelet = node("a");
+    kubelet["status"]["conditions"][0]["type"] = json!("Other");
+    assert!(!suspects(kubelet, "PodsUnreachable"));
+}
+
+#[test]
 fn a_silent_witness_neither_accuses_nor_defends() {
     let world = || cluster(node("a"), []).silent("a", 3).silent("b", 3);
     assert_eq!(verdict(&world().witnessed("a", "b", lost(3))), None);

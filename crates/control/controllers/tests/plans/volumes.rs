@@ -1,8 +1,10 @@
 //! Claims, volumes, and pods that need them.
 
 use crate::world::{World, ago, looks_again, object, told, written};
+use pontoon_controllers::Controller as _;
 use pontoon_controllers::scheduling::Scheduling;
 use pontoon_controllers::volumes::{AttachController, ClaimController, VolumeController};
+use pontoon_state::Change;
 use serde_json::{Value, json};
 
 const DATA: &str = "persistentvolumeclaims/default/data";
@@ -414,4 +416,25 @@ fn a_new_volume_is_planned_where_its_driver_has_room() {
             roomy
         );
     }
+}
+
+#[test]
+fn labels_that_read_like_a_status_neither_hide_a_volume_nor_a_claim() {
+    let labels = json!({"phase": "Bound", "claimRef": "none"});
+    let (mut claim, mut volume) = (claim("data"), volume("v", "1Gi", "a"));
+    claim["metadata"]["labels"] = labels.clone();
+    volume["metadata"]["labels"] = labels;
+    let world = World::of([claim, volume]);
+    let plan = world.plan(&ClaimController, DATA);
+    assert_eq!(written(&plan, 0)["spec"]["volumeName"], "v");
+    let after = world.view.find("persistentvolumes", "", "v").cloned();
+    let (change, mut woken) = (
+        Change {
+            before: None,
+            after,
+        },
+        Vec::new(),
+    );
+    ClaimController.wakes(&change, &world.view, &mut |key| woken.push(key.to_string()));
+    assert_eq!(woken, [DATA]);
 }

@@ -4,7 +4,9 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_state::{DecodeError, Object, Summary};
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::value::RawValue;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -59,6 +61,12 @@ pub struct PodSummary {
     pub assignment: u64,
     /// Whether the status gives a container other requests than the spec asks for.
     pub is_resizing: bool,
+    /// The names of its claims. That of an ephemeral volume is `POD-VOLUME`.
+    pub claims: Box<[Box<str>]>,
+    /// Whether one of them is made from a template of the pod.
+    pub has_ephemeral_volume: bool,
+    /// Whether a container takes a port of its node.
+    pub has_host_port: bool,
 }
 
 impl PodSummary {
@@ -80,6 +88,8 @@ struct Pod<'a> {
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Metadata<'a> {
+    #[serde(default)]
+    name: Cow<'a, str>,
     #[serde(borrow)]
     annotations: Option<&'a RawValue>,
     deletion_timestamp: Option<&'a RawValue>,
@@ -95,6 +105,21 @@ struct Spec<'a> {
     containers: Option<Vec<Container<'a>>>,
     init_containers: Option<Vec<Container<'a>>>,
     readiness_gates: Option<Vec<Gate>>,
+    volumes: Option<Vec<Volume>>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default, rename_all = "camelCase")]
+struct Volume {
+    name: String,
+    ephemeral: Option<IgnoredAny>,
+    persistent_volume_claim: Option<ClaimSource>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default, rename_all = "camelCase")]
+struct ClaimSource {
+    claim_name: Box<str>,
 }
 
 #[derive(Deserialize)]
@@ -129,6 +154,7 @@ struct Port {
     name: Option<Box<str>>,
     protocol: Option<Box<str>>,
     container_port: i32,
+    host_port: Option<i32>,
 }
 
 #[derive(Deserialize, Default)]
@@ -181,6 +207,13 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
         status.hash(&mut assignment);
     }
     let (ready, is_resizing) = (condition("Ready"), is_resizing(&spec, &status));
+    let has_host_port = has_host_port(&spec);
+    let volumes = spec.volumes.unwrap_or_default();
+    let has_ephemeral_volume = volumes.iter().any(|it| it.ephemeral.is_some());
+    let claims = volumes.into_iter().filter_map(|it| match it.ephemeral {
+        Some(_) => Some(format!("{}-{}", metadata.name, it.name).into()),
+        None => Some(it.persistent_volume_claim?.claim_name),
+    });
     let init = spec.init_containers.into_iter().flatten();
     let sidecars = init.filter(|it| it.restart_policy.as_deref() == Some("Always"));
     let containers = spec.containers.into_iter().flatten().chain(sidecars);
@@ -201,8 +234,21 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
         named_ports: named_ports.collect(),
         assignment: assignment.finish(),
         is_resizing,
+        claims: claims.collect(),
+        has_ephemeral_volume,
+        has_host_port,
         address: status.pod_ip.filter(|address| !address.is_empty()),
     })
+}
+
+fn has_host_port(spec: &Spec<'_>) -> bool {
+    let containers = spec
+        .init_containers
+        .iter()
+        .chain(&spec.containers)
+        .flatten();
+    let mut ports = containers.flat_map(|it| it.ports.iter().flatten());
+    ports.any(|port| port.host_port.is_some_and(|number| number != 0))
 }
 
 fn is_resizing(spec: &Spec<'_>, status: &Status<'_>) -> bool {

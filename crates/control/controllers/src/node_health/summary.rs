@@ -1,0 +1,84 @@
+//! What controllers ask of a Node at every change, or of all nodes at once.
+
+use super::silence::AGENT_SILENT;
+use super::suspicion::{SUSPECTED, Suspicion};
+use k8s_openapi::api::core::v1::{NodeCondition, Taint};
+use pontoon_state::{DecodeError, Object, Summary, View};
+use serde::Deserialize;
+use std::sync::Arc;
+
+/// The taint by which a person says that nothing runs on a node any more (KEP-2268).
+const OUT_OF_SERVICE: &str = "node.kubernetes.io/out-of-service";
+
+/// The taints of a node, and what its conditions say.
+#[derive(Debug, Default)]
+pub(crate) struct NodeHealth {
+    pub(crate) taints: Vec<Taint>,
+    /// The status of the condition Ready. `None` for a node that has never reported.
+    pub(crate) ready: Option<String>,
+    pub(super) suspicion: Option<Suspicion>,
+    /// Whether it has the condition `AgentSilent`.
+    pub(super) is_marked_silent: bool,
+    /// Whether its agent probes other nodes, if there are any.
+    pub(super) probes: bool,
+    /// Whether there are. Only then does the agent send signs of life so often that seconds of
+    /// silence mean something.
+    pub(super) is_watched: bool,
+}
+
+#[derive(Deserialize)]
+struct Node {
+    spec: Option<Spec>,
+    status: Option<Status>,
+}
+
+#[derive(Deserialize)]
+struct Spec {
+    taints: Option<Vec<Taint>>,
+}
+
+#[derive(Deserialize)]
+struct Status {
+    conditions: Option<Vec<NodeCondition>>,
+}
+
+impl Summary for NodeHealth {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        let Node { spec, status } = object.decode()?;
+        let conditions = status.and_then(|it| it.conditions).unwrap_or_default();
+        let condition = |name: &str| conditions.iter().find(|it| it.type_ == name);
+        let probes = condition("PodsUnreachable");
+        Ok(Self {
+            taints: spec.and_then(|it| it.taints).unwrap_or_default(),
+            ready: condition("Ready").map(|it| it.status.clone()),
+            suspicion: condition(SUSPECTED).map(Suspicion::read),
+            is_marked_silent: condition(AGENT_SILENT).is_some(),
+            probes: probes.is_some(),
+            is_watched: probes.is_some_and(|it| it.reason.as_deref() != Some("NoOtherNodes")),
+        })
+    }
+}
+
+impl NodeHealth {
+    /// For questions about other objects than this node. One that cannot be read counts as one that
+    /// has never reported. The node controller reports its error.
+    pub(crate) fn or_unreported(view: &View, node: &Arc<Object>) -> Arc<Self> {
+        view.summary(node).unwrap_or_default()
+    }
+
+    pub(super) fn is_ready(&self) -> bool {
+        self.ready.as_deref() == Some("True")
+    }
+
+    pub(super) fn is_unknown(&self) -> bool {
+        self.ready.as_deref() == Some("Unknown")
+    }
+
+    pub(super) fn evicts(&self) -> bool {
+        self.taints.iter().any(|taint| taint.effect == "NoExecute")
+    }
+
+    pub(crate) fn is_out_of_service(&self) -> bool {
+        self.taints.iter().any(|taint| taint.key == OUT_OF_SERVICE)
+    }
+}

@@ -1,0 +1,138 @@
+//! The few facts by which controllers see that an object is none of their business. A view reads
+//! them once for each version.
+
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use pontoon_api::quantity::Quantity;
+use pontoon_api::rollout;
+use pontoon_state::{DecodeError, Object, Summary, View};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// Whether an object passes a test. One that cannot be read passes too: whoever goes on to decode
+/// it meets the error, and reports it.
+pub(crate) fn may<T: Summary>(
+    view: &View,
+    object: &Arc<Object>,
+    test: impl FnOnce(&T) -> bool,
+) -> bool {
+    view.summary(object).map_or(true, |summary| test(&summary))
+}
+
+/// A claim or a volume.
+#[derive(Debug, Deserialize)]
+pub(crate) struct Binding {
+    #[serde(default)]
+    spec: BindingSpec,
+    #[serde(default)]
+    status: BindingStatus,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct BindingSpec {
+    claim_ref: Option<IgnoredAny>,
+    csi: Option<IgnoredAny>,
+    volume_attributes_class_name: Option<Box<str>>,
+}
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct BindingStatus {
+    phase: Option<Box<str>>,
+    current_volume_attributes_class_name: Option<Box<str>>,
+    modify_volume_status: Option<Modification>,
+}
+
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Modification {
+    target_volume_attributes_class_name: Option<Box<str>>,
+}
+
+impl Summary for Binding {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        object.decode()
+    }
+}
+
+impl Binding {
+    pub(crate) fn is_bound(&self) -> bool {
+        self.status.phase.as_deref() == Some("Bound")
+    }
+
+    pub(crate) fn is_released(&self) -> bool {
+        self.status.phase.as_deref() == Some("Released")
+    }
+
+    /// Whether a volume names a claim.
+    pub(crate) const fn is_reserved(&self) -> bool {
+        self.spec.claim_ref.is_some()
+    }
+
+    /// Whether a volume is that of a CSI driver.
+    pub(crate) const fn is_csi(&self) -> bool {
+        self.spec.csi.is_some()
+    }
+
+    /// Whether it has, wants or is getting this VolumeAttributesClass.
+    pub(crate) fn uses_attributes(&self, class: &str) -> bool {
+        let modification = self.status.modify_volume_status.iter();
+        let target = modification.map(|it| &it.target_volume_attributes_class_name);
+        let wanted = &self.spec.volume_attributes_class_name;
+        let names = target.chain([wanted, &self.status.current_volume_attributes_class_name]);
+        names.flatten().any(|name| **name == *class)
+    }
+}
+
+/// The storage that a claim requests.
+pub(crate) struct Requested(pub(crate) Option<Quantity>);
+
+impl Summary for Requested {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        let claim: PersistentVolumeClaim = object.content()?;
+        let requests = claim.spec.and_then(|spec| spec.resources?.requests);
+        let amounts = pontoon_api::pod::amounts(requests.as_ref());
+        Ok(Self(amounts.get("storage").copied()))
+    }
+}
+
+/// The annotations of a workload that steer its rollouts.
+pub(crate) struct RolloutAnnotations(pub(crate) BTreeMap<String, String>);
+
+impl Summary for RolloutAnnotations {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        #[derive(Deserialize)]
+        struct Workload {
+            metadata: Metadata,
+        }
+        #[derive(Deserialize)]
+        struct Metadata {
+            annotations: Option<BTreeMap<String, String>>,
+        }
+        let all = object.decode::<Workload>()?.metadata.annotations;
+        let all = all.into_iter().flatten();
+        let own = all.filter(|(name, _)| name.starts_with(rollout::PREFIX));
+        Ok(Self(own.collect()))
+    }
+}
+
+impl RolloutAnnotations {
+    pub(crate) fn exist(&self) -> bool {
+        !self.0.is_empty()
+    }
+}
+
+/// The `type` of a Secret.
+#[derive(Deserialize)]
+pub(crate) struct SecretType {
+    #[serde(rename = "type")]
+    pub(crate) name: Option<Box<str>>,
+}
+
+impl Summary for SecretType {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        object.decode()
+    }
+}
