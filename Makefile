@@ -26,7 +26,7 @@ images: ## Builds nginx, an API and PostgreSQL from Debian's packages into image
 
 .PHONY: test
 test: engines clients images guest ## Runs all tests: unit, property, scripted, and end to end with real clients
-	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace
+	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace --no-fail-fast
 
 .PHONY: test-guest
 test-guest: guest ## Runs the whole suites of the runtimes with control groups v2. CASES="limits:: stop::" runs a part

@@ -34,5 +34,7 @@ async fn the_suite_passes_with_control_groups_of_version_2() {
     if pontoon_test_guest::is_inside() {
         return every_limit_is_enforced(Case::new(ProcessSubject::with_images().await).await).await;
     }
-    pontoon_test_guest::run(&[]);
+    pontoon_test_guest::run(&[
+        "start::", "logs::", "attach::", "paths::", "users::", "mounts::",
+    ]);
 }

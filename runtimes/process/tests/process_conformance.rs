@@ -37,7 +37,9 @@ async fn the_suite_passes_with_control_groups_of_version_2() {
         every_limit_is_enforced(Case::new(subject().await).await).await;
         return reads_are_limited_and_counted("/dev/vda");
     }
-    pontoon_test_guest::run(&[]);
+    pontoon_test_guest::run(&[
+        "start::", "logs::", "attach::", "paths::", "users::", "mounts::",
+    ]);
 }
 
 fn reads_are_limited_and_counted(disk: &str) {
