@@ -4,15 +4,20 @@
 mod annotations;
 mod canary;
 mod hosts;
+mod pod_tls;
+mod redirects;
+mod rules;
 mod spec;
+mod traefik;
 pub(crate) mod wishes;
 
 use crate::compile::Compiler;
-use crate::limits::PATHS;
+use crate::limits::{PATHS, REPEATED_BYTES};
 use crate::sites::{Rank, SiteAddress, exact, segments};
+use crate::steps::Step;
 use crate::store::Reader;
 use crate::tenancy::Author;
-use crate::{Backend, Filter, Kind, Name, Redirect, Store, Text, services};
+use crate::{Backend, Filter, Kind, Name, Redirect, Sticky, Store, Text, services};
 use annotations::Settings;
 use hosts::Hosts;
 use serde::Deserialize as _;
@@ -43,7 +48,8 @@ struct Claim<'a> {
 
 #[derive(Clone)]
 enum Action {
-    Forward(Backend),
+    /// With the cookie that the service asks for.
+    Forward(Backend, Option<Sticky>),
     Answer(Filter),
 }
 
@@ -71,6 +77,12 @@ pub(crate) fn compile(compiler: &mut Compiler<'_>) {
         });
     let mut served: Vec<Served> = served.collect();
     served.sort_by_key(|one| one.settings.canary.is_some());
+    for one in &mut served {
+        if let Err(problem) = one.resolve(compiler) {
+            compiler.complain(&one.name, format!("{problem}; so the Ingress answers 403"));
+            one.settings.close();
+        }
+    }
     let mut hosts = Hosts::default();
     for one in &served {
         compiler.report(&one.name).classless = one.ingress.class().is_none();
@@ -98,6 +110,35 @@ pub(crate) fn compile(compiler: &mut Compiler<'_>) {
 }
 
 impl Served {
+    fn is_of_class(&self, class: &str) -> bool {
+        self.ingress.class() == Some(class)
+    }
+
+    /// Adds the steps that need other objects.
+    fn resolve(&mut self, compiler: &mut Compiler<'_>) -> Result<(), String> {
+        let (namespace, paths) = (&self.name.namespace, self.paths());
+        let settings = &mut self.settings;
+        if let Some(tls) = &settings.pod_tls {
+            let tls = tls.resolve(compiler, namespace)?;
+            settings.changes.push(Step::PodTls(tls));
+        }
+        let carried = (settings.answers.iter()).chain(&settings.changes);
+        let carried = carried.filter(|step| !matches!(step, Step::Filter(_)));
+        let bytes: usize = carried.map(|step| json!(step).to_string().len()).sum();
+        if bytes * paths * 2 > REPEATED_BYTES {
+            return Err(
+                "it has too many paths for its annotations and Secrets: split it".to_owned(),
+            );
+        }
+        Ok(())
+    }
+
+    fn paths(&self) -> usize {
+        let rules = self.ingress.spec.rules.iter();
+        let paths: usize = rules.map(|rule| rule.http.paths.len().max(1)).sum();
+        paths * (1 + self.settings.aliases.len())
+    }
+
     /// Whether it may use a host. If not, it is told why.
     fn may_use(&self, compiler: &mut Compiler<'_>, host: &str, detail: &str) -> bool {
         let checked = self.check_host(compiler, host, detail);
@@ -118,9 +159,7 @@ impl Served {
     }
 
     fn check(&self, compiler: &mut Compiler<'_>) -> Result<(), String> {
-        let rules = self.ingress.spec.rules.iter();
-        let paths: usize = rules.map(|rule| rule.http.paths.len().max(1)).sum();
-        if paths * (1 + self.settings.aliases.len()) > PATHS {
+        if self.paths() > PATHS {
             return Err(format!("it has more than {PATHS} paths; split it"));
         }
         let pattern = self
@@ -155,8 +194,13 @@ impl Served {
                     action,
                 });
             }
-            if let Some(backend) = &spec.default_backend {
-                let action = self.forward(compiler, backend);
+            let action = match &spec.default_backend {
+                Some(backend) => Some(self.forward(compiler, backend)),
+                None => self
+                    .only_redirects(host)
+                    .then_some(Action::Answer(Filter::Respond(404))),
+            };
+            if let Some(action) = action {
                 claims.push(Claim {
                     by: self,
                     host,
@@ -187,6 +231,20 @@ impl Served {
             });
         claims.extend(aliased.collect::<Vec<_>>());
         claims
+    }
+
+    /// A host that has moved needs no path and no service.
+    fn only_redirects(&self, host: &str) -> bool {
+        let rules = || self.ingress.spec.rules.iter().filter(|it| it.host == host);
+        let is_redirect = |step: &Step| {
+            matches!(
+                step,
+                Step::Redirect { .. } | Step::Filter(Filter::Redirect(_))
+            )
+        };
+        !host.is_empty()
+            && self.settings.answers.iter().any(is_redirect)
+            && rules().all(|rule| rule.http.paths.is_empty())
     }
 
     fn claim<'a>(
@@ -251,7 +309,7 @@ impl Served {
         };
         let namespace = &self.name.namespace;
         let found = compiler.backend(Kind::Ingress, namespace, &service.name, &service.port);
-        let backend = found.unwrap_or_else(|problem| {
+        let mut backend = found.unwrap_or_else(|problem| {
             compiler.complain(&self.name, problem);
             // It has no endpoints, so the answer is 503.
             services::backend(namespace, &service.name, service.port.text())
@@ -262,6 +320,15 @@ impl Served {
             compiler.complain(&self.name, objection);
             return Action::Answer(Filter::Respond(503));
         }
-        Action::Forward(backend)
+        if self.is_of_class("nginx") {
+            return Action::Forward(backend, None);
+        }
+        let sticky = traefik::adapt(
+            compiler,
+            &self.name,
+            &mut backend,
+            self.is_of_class("traefik"),
+        );
+        Action::Forward(backend, sticky)
     }
 }

@@ -1,7 +1,7 @@
 //! The table by which a node routes HTTP and TLS from outside.
 //!
 //! Servers compile Ingresses, Gateways and routes into [`Entry`] values, and send them to nodes as
-//! the topic [`TOPIC`]. The crate is pure. Fields that come later need `#[serde(default)]`.
+//! the topic [`TOPIC`]. The crate is pure. The table keeps its form: see [`steps`].
 #![cfg_attr(
     not(test),
     deny(
@@ -20,6 +20,7 @@ mod secrets;
 mod services;
 mod sites;
 mod status;
+pub mod steps;
 mod store;
 mod table;
 pub mod tenancy;

@@ -40,3 +40,16 @@ pub(crate) const NAME_BYTES: usize = 253;
 
 /// One use in an excuse, such as a path. With [`PATHS`] of them a record stays far below 1 MiB.
 pub(crate) const USE_BYTES: usize = 384;
+
+/// What rules take from one Secret. Each path gets a copy.
+pub(crate) const SECRET_BYTES: usize = 32 << 10;
+
+/// What all paths of an Ingress repeat, on both ports. Beyond it the Ingress is closed: if rules were
+/// left out instead, an open Ingress with a shorter path would get their requests.
+pub(crate) const REPEATED_BYTES: usize = OBJECT_BYTES / 2;
+
+/// nginx's time for a request in which no byte moves.
+pub(crate) const NGINX_IDLE_MILLIS: u64 = 60_000;
+
+/// The same in the class `traefik`. Traefik has no limit, but a silent client must go some time.
+pub(crate) const TRAEFIK_IDLE_MILLIS: u64 = 3_600_000;

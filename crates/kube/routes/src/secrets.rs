@@ -1,4 +1,4 @@
-//! Certificates and ACME challenges, which are kept in Secrets.
+//! Certificates, ACME challenges and what else is kept in Secrets.
 
 use crate::compile::Compiler;
 use crate::{Certificate, Challenge, Entry, Kind, Query};
@@ -6,6 +6,7 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use serde::Deserialize;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 pub(crate) const CHALLENGE_LABEL: &str = "acme.pontoon/challenge";
 
@@ -13,7 +14,7 @@ pub(crate) const CHALLENGE_LABEL: &str = "acme.pontoon/challenge";
 pub(crate) const SYSTEM: &str = "kube-system";
 
 #[derive(Deserialize)]
-struct Secret {
+pub(crate) struct Secret {
     #[serde(default)]
     data: BTreeMap<String, String>,
 }
@@ -29,11 +30,11 @@ impl From<Secret> for Checked {
 }
 
 impl Secret {
-    fn text(&self, key: &str) -> Option<String> {
+    pub(crate) fn text(&self, key: &str) -> Option<String> {
         String::from_utf8(BASE64_STANDARD.decode(self.data.get(key)?).ok()?).ok()
     }
 
-    fn certificate(&self) -> Result<Certificate, &'static str> {
+    pub(crate) fn certificate(&self) -> Result<Certificate, &'static str> {
         let [chain, key] = ["tls.crt", "tls.key"].map(|key| self.text(key).unwrap_or_default());
         let certificates: Result<Vec<_>, _> =
             CertificateDer::pem_slice_iter(chain.as_bytes()).collect();
@@ -66,6 +67,20 @@ impl Secret {
 }
 
 impl Compiler<'_> {
+    /// The Secret that an annotation names as `NAME` or `NAMESPACE/NAME`.
+    pub(crate) fn own_secret(
+        &mut self,
+        namespace: &str,
+        text: &str,
+    ) -> Result<Arc<Secret>, String> {
+        let (named, name) = text.split_once('/').unwrap_or((namespace, text));
+        if named != namespace {
+            return Err(format!("Secret {text} is in another namespace"));
+        }
+        let secret = self.reader.one(Kind::Secret, namespace, name);
+        secret.ok_or_else(|| format!("Secret {namespace}/{name} does not exist"))
+    }
+
     /// Puts the certificate of a Secret into the table, and gives the key of its entry.
     pub(crate) fn certificate(&mut self, namespace: &str, name: &str) -> Result<String, String> {
         let wrong = |why: &str| format!("Secret {namespace}/{name} {why}");

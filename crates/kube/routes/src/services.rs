@@ -1,6 +1,7 @@
 //! Services as backends, and as holders of addresses.
 
 use crate::compile::Compiler;
+use crate::store::Metadata;
 use crate::{Backend, Kind, Protocol, Target};
 use serde::Deserialize;
 use serde_json::Value;
@@ -16,7 +17,8 @@ pub(crate) struct PortName {
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Service {
+pub(crate) struct Service {
+    pub(crate) metadata: Metadata,
     spec: Spec,
 }
 
@@ -36,6 +38,20 @@ struct Port {
     port: u16,
     protocol: String,
     app_protocol: String,
+}
+
+impl Service {
+    /// Traefik takes the number 443, and a name that begins with `https`, for TLS. `port` is that of
+    /// a [`Target`].
+    pub(crate) fn looks_encrypted(&self, port: &str) -> bool {
+        let mut ports = self.spec.ports.iter();
+        match ports.find(|it| it.name == port || it.port.to_string() == port) {
+            Some(it) => {
+                it.app_protocol.is_empty() && (it.port == 443 || it.name.starts_with("https"))
+            }
+            None => port == "443",
+        }
+    }
 }
 
 impl PortName {

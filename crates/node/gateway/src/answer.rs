@@ -5,7 +5,8 @@ use crate::pod::Lease;
 use crate::refusal::Refusal;
 use crate::upload::Upload;
 use bytes::Bytes;
-use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE};
+use http::header::{CONTENT_TYPE, LOCATION};
+use http::{HeaderValue, Response, StatusCode};
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -79,6 +80,13 @@ impl Content {
         let mut answer = Response::new(Self::Own(Bytes::new()));
         *answer.status_mut() = status;
         answer
+    }
+
+    pub(crate) fn redirect(status: StatusCode, location: &str) -> Result<Response<Self>, Refusal> {
+        let mut answer = Self::empty(status);
+        let location = location.parse().map_err(|_| Refusal::BAD_ROUTE)?;
+        answer.headers_mut().insert(LOCATION, location);
+        Ok(answer)
     }
 
     pub(crate) fn text(status: StatusCode, text: String) -> Response<Self> {

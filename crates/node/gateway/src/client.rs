@@ -1,5 +1,6 @@
 //! One connection of a client, from its first byte to its end.
 
+use crate::escaping::Escaping;
 use crate::gateway::Shared;
 use crate::limits::{
     BUFFER_BYTES, CANCELS_COUNT, CLIENT_IDLE_SHORT_TIMEOUT, CLIENT_IDLE_TIMEOUT, DEAD_PEER_TIMEOUT,
@@ -168,8 +169,8 @@ impl Client {
                 .store(request.version() == Version::HTTP_2, Relaxed);
             request::serve(Arc::clone(&client), request)
         });
-        let mut connection =
-            pin!(builder.serve_connection_with_upgrades(TokioIo::new(stream), service));
+        let stream = TokioIo::new(Escaping::new(stream));
+        let mut connection = pin!(builder.serve_connection_with_upgrades(stream, service));
         let mut check = pin!(sleep(WATCH_PERIOD));
         let (mut idle, mut patience) = (Duration::ZERO, GREETING_TIMEOUT);
         loop {

@@ -77,6 +77,10 @@ impl Exchange {
         exchange
     }
 
+    pub(crate) const fn scheme(&self) -> &'static str {
+        if self.secure { "https" } else { "http" }
+    }
+
     /// Notes progress, and whose turn it is. A client is not idle while it waits for a pod.
     pub(crate) fn wait_for_pod(&mut self, waits: bool) {
         self.client.moved.store(true, Relaxed);

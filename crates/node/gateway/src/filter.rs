@@ -2,13 +2,15 @@
 
 use crate::answer::Content;
 use crate::exchange::Exchange;
+use crate::pod_tls::PodTls;
 use crate::refusal::Refusal;
 use crate::rule::Rule;
 use crate::settings::{contains, range};
-use crate::{cors, headers, path};
-use http::header::{CONTENT_LENGTH, HOST, LOCATION};
+use crate::{cors, headers, path, template};
+use http::header::{CONTENT_LENGTH, HOST};
 use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, request::Parts};
 use ipnet::IpNet;
+use pontoon_routes::steps::{Step, Template};
 use pontoon_routes::{self as routes, Cors, PathChange, Redirect};
 
 pub(crate) enum Filter {
@@ -21,6 +23,13 @@ pub(crate) enum Filter {
     Deny(Vec<IpNet>),
     Respond(StatusCode),
     Cors(Cors),
+    RedirectTo {
+        status: StatusCode,
+        location: Template,
+        keeps_query: bool,
+    },
+    BufferBody,
+    PodTls(PodTls),
     /// It may have been meant to keep somebody out, so nothing passes.
     Invalid,
 }
@@ -32,18 +41,30 @@ pub(crate) struct Edits {
 }
 
 impl Filter {
-    pub(crate) fn new(filter: routes::Filter) -> Result<Self, String> {
+    pub(crate) fn new(step: Step) -> Result<Self, String> {
+        Ok(match step {
+            Step::Filter(filter) => Self::of_filter(filter)?,
+            Step::Redirect {
+                status: code,
+                location,
+                keeps_query,
+            } => Self::RedirectTo {
+                status: status(code)?,
+                location,
+                keeps_query,
+            },
+            Step::BufferBody => Self::BufferBody,
+            Step::PodTls(tls) => Self::PodTls(PodTls::new(&tls)?),
+            _ => return Err("it has a step that is not known".to_owned()),
+        })
+    }
+
+    fn of_filter(filter: routes::Filter) -> Result<Self, String> {
         let ranges = |texts: Vec<String>| {
             texts
                 .iter()
                 .map(|text| range(text))
                 .collect::<Result<_, _>>()
-        };
-        let status = |code| {
-            let status = StatusCode::from_u16(code)
-                .ok()
-                .filter(|status| !status.is_informational());
-            status.ok_or_else(|| format!("{code} is not the status of an answer"))
         };
         Ok(match filter {
             routes::Filter::RequestHeaders(edits) => Self::RequestHeaders(Edits::new(&edits)?),
@@ -56,6 +77,14 @@ impl Filter {
             routes::Filter::Respond(code) => Self::Respond(status(code)?),
             routes::Filter::Cors(cors) => Self::Cors(cors),
         })
+    }
+
+    /// Whether it is there to keep clients out.
+    pub(crate) fn is_guard(&self) -> bool {
+        match self {
+            Self::Respond(status) => matches!(status.as_u16(), 403 | 500),
+            _ => matches!(self, Self::Allow(_) | Self::Deny(_) | Self::Invalid),
+        }
     }
 
     /// Changes a request, or answers it.
@@ -78,19 +107,30 @@ impl Filter {
             Self::Redirect(_, to)
                 if is_done_by_proxy(to, exchange) && !rule.backends.is_empty() => {}
             Self::Redirect(status, to) => {
-                let location = location(to, rule, head, exchange)?.parse();
-                let mut answer = Content::empty(*status);
-                answer
-                    .headers_mut()
-                    .insert(LOCATION, location.map_err(|_| Refusal::BAD_ROUTE)?);
-                return Ok(Some(answer));
+                return Content::redirect(*status, &location(to, rule, head, exchange)?).map(Some);
+            }
+            Self::RedirectTo {
+                status,
+                location,
+                keeps_query,
+            } => {
+                let mut location = template::expand(location, rule, head, exchange)?;
+                if *keeps_query {
+                    path::append_query(&mut location, &head.uri);
+                }
+                return Content::redirect(*status, &location).map(Some);
             }
             Self::Respond(status) => return Ok(Some(Content::empty(*status))),
             Self::Cors(_) if cors::is_preflight(head) => {
                 return Ok(Some(Content::empty(StatusCode::NO_CONTENT)));
             }
             Self::Invalid => return Err(Refusal::BAD_ROUTE),
-            Self::Allow(_) | Self::Deny(_) | Self::Cors(_) | Self::ResponseHeaders(_) => {}
+            Self::Allow(_)
+            | Self::Deny(_)
+            | Self::Cors(_)
+            | Self::ResponseHeaders(_)
+            | Self::BufferBody
+            | Self::PodTls(_) => {}
         }
         Ok(None)
     }
@@ -177,6 +217,12 @@ impl Edits {
             headers.remove(name);
         }
     }
+}
+
+fn status(code: u16) -> Result<StatusCode, String> {
+    let status = StatusCode::from_u16(code).ok();
+    let status = status.filter(|status| !status.is_informational());
+    status.ok_or_else(|| format!("{code} is not the status of an answer"))
 }
 
 fn name(text: &str) -> Result<HeaderName, String> {

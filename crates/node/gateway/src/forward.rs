@@ -5,6 +5,7 @@ use crate::exchange::Exchange;
 use crate::headers;
 use crate::limits::{IDLE_TIMEOUT, POOL_FRESH_TIMEOUT, SENDS_COUNT, TRIES_COUNT};
 use crate::pod::{Kind, Lease, Pod, Sender};
+use crate::pod_tls::PodTls;
 use crate::refusal::Refusal;
 use crate::service::Service;
 use crate::upload::{Replay, Upload};
@@ -32,7 +33,10 @@ pub(crate) struct Forward<'a> {
     pub(crate) options: &'a Options,
     pub(crate) service: &'a Service,
     pub(crate) protocol: Protocol,
+    pub(crate) tls: Option<&'a PodTls>,
     pub(crate) upload: Upload,
+    /// When the request was ready for a pod.
+    pub(crate) began: Instant,
     /// The pod that the client's cookie names.
     pub(crate) named: Option<Arc<Pod>>,
 }
@@ -120,7 +124,12 @@ impl Forward<'_> {
             head.uri = uri.build().map_err(|_| Refusal::BAD_HOST)?;
         }
         let bulky = upgrades || !(http2 || self.upload.is_small());
-        Ok(Kind { http2, tls, bulky })
+        Ok(Kind {
+            http2,
+            tls,
+            tls_id: self.tls.map(|own| own.id),
+            bulky,
+        })
     }
 
     async fn try_pod(
@@ -129,7 +138,7 @@ impl Forward<'_> {
         kind: Kind,
         unreachable: &[SocketAddr],
     ) -> Result<(Response<Incoming>, Lease, Deadline), Failure> {
-        let began = self.exchange.began;
+        let began = self.began;
         let repeatable = self.head.method.is_idempotent() && self.upload.is_small();
         let (now, age) = match self.exchange.pod.replace(pod.address) {
             Some(_) => (Instant::now(), Duration::ZERO),
@@ -172,13 +181,17 @@ impl Forward<'_> {
                 self.options.connect_millis,
                 self.service.patience(unreachable),
             );
-        let (cause, failure) =
-            match timeout_at(due.min(end), pod.open(&self.exchange.client, kind)).await {
-                Ok(Ok(lease)) => return Ok(lease),
-                Ok(Err(error)) => (error, Failure::Unreachable),
-                Err(late) if due < end => (late.into(), Failure::Unreachable),
-                Err(late) => (late.into(), Failure::Final(Refusal::SLOW_POD)),
-            };
+        let (cause, failure) = match timeout_at(
+            due.min(end),
+            pod.open(&self.exchange.client, kind, self.tls),
+        )
+        .await
+        {
+            Ok(Ok(lease)) => return Ok(lease),
+            Ok(Err(error)) => (error, Failure::Unreachable),
+            Err(late) if due < end => (late.into(), Failure::Unreachable),
+            Err(late) => (late.into(), Failure::Final(Refusal::SLOW_POD)),
+        };
         pod.suspect();
         self.exchange.cause = Some(format!("connecting to {}: {cause}", pod.address));
         Err(failure)

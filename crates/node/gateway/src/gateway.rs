@@ -1,7 +1,7 @@
 //! The gateway as a whole, and how its table changes.
 
 use crate::access_log::AccessLog;
-use crate::limits::CONNECTIONS_COUNT;
+use crate::limits::{ALL_GATHERED_COUNT, CONNECTIONS_COUNT};
 use crate::metrics::{Counts, Tally};
 use crate::ports::{Placement, Ports, Sockets, address_of};
 use crate::rule::Compiler;
@@ -51,6 +51,8 @@ pub(crate) struct Shared {
     /// One for each connection that may still come.
     pub(crate) places: Arc<Semaphore>,
     pub(crate) capacity: usize,
+    /// One for each part of a body that may still be read ahead.
+    pub(crate) gathering: Arc<Semaphore>,
     /// Those under way.
     pub(crate) requests: AtomicUsize,
     pub(crate) retries: AtomicU64,
@@ -87,6 +89,7 @@ impl Shared {
             logs_all: settings.access_log,
             places: Arc::new(Semaphore::new(capacity)),
             capacity,
+            gathering: Arc::new(Semaphore::new(ALL_GATHERED_COUNT)),
             requests: AtomicUsize::new(0),
             retries: AtomicU64::new(0),
             unrouted: Counts::default(),

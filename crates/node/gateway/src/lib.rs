@@ -5,7 +5,7 @@
 //!
 //! Invariants:
 //! - a request sees one table from its start to its end, and no change closes a busy connection;
-//! - a pod gets the path that the rules matched, in a message that was framed here;
+//! - a pod gets a path that leads to the same rule as the normalised one, in a message framed here;
 //! - a request that may have reached a pod is sent again only if its method is idempotent;
 //! - a connection and its connections to pods stay on one thread.
 
@@ -13,6 +13,7 @@ mod access_log;
 mod answer;
 mod client;
 mod cors;
+mod escaping;
 mod exchange;
 mod filter;
 mod forward;
@@ -26,6 +27,7 @@ mod linger;
 pub mod metrics;
 mod path;
 mod pod;
+mod pod_tls;
 mod ports;
 mod process;
 mod refusal;
@@ -34,6 +36,7 @@ mod rule;
 mod service;
 mod settings;
 mod table;
+mod template;
 mod tls;
 mod upload;
 

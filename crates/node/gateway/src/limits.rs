@@ -17,6 +17,14 @@ pub(crate) const WORKERS_COUNT: usize = 16;
 pub(crate) const BUFFER_BYTES: usize = 64 * 1024;
 /// Headers of a request. It is hyper's limit for HTTP/1.
 pub(crate) const HEADERS_COUNT: usize = 100;
+/// Headers of an answer. Some applications set a cookie or a link for each of many things.
+pub(crate) const ANSWER_HEADERS_COUNT: usize = 500;
+/// The start of a line in a request that tells where its body ends. Such lines are half as long.
+pub(crate) const FRAMING_LINE_BYTES: usize = 64;
+/// What is read of a body of unknown length before it is sent. It is kept in memory.
+pub(crate) const GATHERED_BYTES: u64 = 16 * 1024 * 1024;
+/// The same for all requests together, in parts of [`BUFFER_BYTES`]: 128 MiB. Further bodies stream.
+pub(crate) const ALL_GATHERED_COUNT: usize = 2048;
 /// Streams of one HTTP/2 connection: the least that RFC 9113 recommends.
 pub(crate) const STREAMS_COUNT: u32 = 100;
 /// What a pod may send ahead on one stream of HTTP/2.

@@ -3,9 +3,10 @@
 use crate::Stream;
 use crate::client::Client;
 use crate::limits::{
-    BUFFER_BYTES, CONNECT_SHORT_TIMEOUT, DEAD_PEER_TIMEOUT, DEAD_POD_TIMEOUT, POOL_COUNT,
-    POOL_FRESH_TIMEOUT, POOL_PERIOD, PROBE_PERIOD, STREAM_WINDOW_BYTES, STREAMS_COUNT,
+    ANSWER_HEADERS_COUNT, BUFFER_BYTES, CONNECT_SHORT_TIMEOUT, DEAD_PEER_TIMEOUT, DEAD_POD_TIMEOUT,
+    POOL_COUNT, POOL_FRESH_TIMEOUT, POOL_PERIOD, PROBE_PERIOD, STREAM_WINDOW_BYTES, STREAMS_COUNT,
 };
+use crate::pod_tls::{PodTls, with_abrupt_end};
 use crate::ports::tune;
 use crate::upload::Replay;
 use hyper::client::conn::{http1, http2};
@@ -50,6 +51,8 @@ struct Pooled {
 pub(crate) struct Kind {
     pub(crate) http2: bool,
     pub(crate) tls: bool,
+    /// That of the rule's [`PodTls`].
+    pub(crate) tls_id: Option<u128>,
     /// More may be sent than the pod's kernel takes while the pod does not read.
     pub(crate) bulky: bool,
 }
@@ -133,7 +136,12 @@ impl Pod {
         })
     }
 
-    pub(crate) async fn open(self: &Arc<Self>, client: &Client, kind: Kind) -> io::Result<Lease> {
+    pub(crate) async fn open(
+        self: &Arc<Self>,
+        client: &Client,
+        kind: Kind,
+        own: Option<&PodTls>,
+    ) -> io::Result<Lease> {
         let stream = self
             .connect(if kind.bulky {
                 DEAD_PEER_TIMEOUT
@@ -142,8 +150,11 @@ impl Pod {
             })
             .await?;
         let stream: Box<dyn Stream> = if kind.tls {
-            let tls = client.shared.tls.to_pods(kind.http2);
-            Box::new(tls.connect(self.address.ip().into(), stream).await?)
+            let usual = client.shared.tls.to_pods(kind.http2);
+            let tls = own.map_or_else(|| usual.clone(), |own| own.connector(usual));
+            let name = own.and_then(|own| own.name.clone());
+            let name = name.unwrap_or_else(|| self.address.ip().into());
+            Box::new(with_abrupt_end(tls.connect(name, stream).await?))
         } else {
             Box::new(stream)
         };
@@ -252,6 +263,7 @@ async fn handshake(stream: Box<dyn Stream>, kind: Kind) -> hyper::Result<Sender>
     }
     let (sender, connection) = http1::Builder::new()
         .max_buf_size(BUFFER_BYTES)
+        .max_headers(ANSWER_HEADERS_COUNT)
         .writev(false)
         .handshake(stream)
         .await?;

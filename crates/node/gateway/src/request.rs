@@ -11,9 +11,10 @@ use crate::{headers, path};
 use http::header::{CONNECTION, HOST};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Version, request::Parts};
 use hyper::body::Incoming;
-use std::borrow::Cow;
+use pontoon_routes::Protocol;
 use std::convert::Infallible;
 use std::sync::Arc;
+use tokio::time::Instant;
 
 enum Found {
     Rule(Arc<Rule>),
@@ -72,7 +73,8 @@ fn find(head: &mut Parts, exchange: &mut Exchange) -> Result<Found, Refusal> {
     }
     exchange.host = headers::authority(head).ok_or(Refusal::BAD_HOST)?;
     let path = path::normalise(head.uri.path())?;
-    if matches!(path, Cow::Owned(_)) || head.uri.authority().is_some() {
+    let sent = (path != head.uri.path()).then(|| head.uri.path().to_owned());
+    if sent.is_some() || head.uri.authority().is_some() {
         head.uri = path::replace(&head.uri, path.into_owned())?;
     }
     headers::clean(head)?;
@@ -80,10 +82,19 @@ fn find(head: &mut Parts, exchange: &mut Exchange) -> Result<Found, Refusal> {
     headers::forwarded(&mut head.headers, exchange)?;
     let (host, _) = headers::host_and_port(&exchange.host).ok_or(Refusal::BAD_HOST)?;
     let table = exchange.client.shared.table.load();
-    match table.proof(&host, head.uri.path()) {
-        Some(proof) => Ok(Found::Proof(proof.to_owned())),
-        None => table.rule(&exchange.client, &host, head).map(Found::Rule),
+    if let Some(proof) = table.proof(&host, head.uri.path()) {
+        return Ok(Found::Proof(proof.to_owned()));
     }
+    let (site, greeted_another) = table.site(&exchange.client, &host)?;
+    let rule = site.rule(&host, head)?;
+    // Gateway API asks for this. nginx and Traefik go by the host alone.
+    if greeted_another && !rule.is_of_ingress() {
+        return Err(Refusal::MISDIRECTED);
+    }
+    if let Some(sent) = sent.filter(|sent| site.allows_spelling(&host, head, sent, rule)) {
+        head.uri = path::replace(&head.uri, sent)?;
+    }
+    Ok(Found::Rule(Arc::clone(rule)))
 }
 
 async fn follow<'a>(
@@ -106,13 +117,24 @@ async fn follow<'a>(
         }
     }
     let backend = chosen.ok_or(Refusal::NO_BACKEND)?;
+    let service = backend.service.as_ref().ok_or(Refusal::NO_BACKEND)?;
+    let mut upload = Upload::new(body, rule.options.body_bytes)?;
+    let mut began = exchange.began;
+    // HTTP/2 needs no length, and its streams may flow both ways.
+    let needs_length = matches!(backend.protocol, Protocol::Http1 | Protocol::Https);
+    if upload.length.is_none() && needs_length && rule.buffers_body() {
+        Box::pin(upload.gather(&exchange.client.shared.gathering)).await?;
+        began = Instant::now();
+    }
     let forward = Forward {
+        began,
+        tls: rule.pod_tls(),
         exchange,
         head,
         options: &rule.options,
-        service: backend.service.as_ref().ok_or(Refusal::NO_BACKEND)?,
+        service,
         protocol: backend.protocol,
-        upload: Upload::new(body, rule.options.body_bytes)?,
+        upload,
         named,
     };
     forward.run().await

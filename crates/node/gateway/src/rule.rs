@@ -3,14 +3,17 @@
 use crate::filter::Filter;
 use crate::limits::REGEX_BYTES;
 use crate::metrics::Counts;
+use crate::path::Spellings;
 use crate::pod::Pod;
+use crate::pod_tls::PodTls;
 use crate::refusal::Refusal;
 use crate::service::Service;
 use crate::{headers, path};
 use http::request::Parts;
 use percent_encoding::percent_decode_str;
+use pontoon_routes::steps::Step;
 use pontoon_routes::{self as routes, Options, PathChange, Protocol, Target};
-use regex::{Regex, RegexBuilder};
+use regex::{Match, Regex, RegexBuilder};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -69,13 +72,14 @@ impl Compiler {
             .ok()
     }
 
-    fn try_rule(&mut self, rule: routes::Rule) -> Result<Arc<Rule>, regex::Error> {
+    fn try_rule(&mut self, mut rule: routes::Rule) -> Result<Arc<Rule>, regex::Error> {
         let named = |list: Vec<(String, routes::Text)>| {
             let list = list
                 .into_iter()
                 .map(|(name, text)| Ok((name, Text::new(text)?)));
             list.collect::<Result<_, regex::Error>>()
         };
+        let steps = rule.take_steps();
         let matches = rule.matches;
         Ok(Arc::new(Rule {
             one_label: matches.one_label,
@@ -85,7 +89,7 @@ impl Compiler {
             query: named(matches.query)?,
             cookies: named(matches.cookies)?,
             counts: Arc::clone(self.counts.entry(rule.source.clone()).or_default()),
-            filters: self.filters(&rule.source, rule.filters),
+            filters: self.filters(&rule.source, steps),
             backends: self.backends(&rule.source, rule.backends),
             options: rule.options,
             source: rule.source,
@@ -99,7 +103,7 @@ impl Compiler {
                 .target
                 .map(|target| Arc::clone(self.services.entry(target).or_default())),
             protocol: backend.protocol,
-            filters: self.filters(source, backend.filters),
+            filters: self.filters(source, backend.filters.into_iter().map(Step::Filter)),
             weight: backend.weight.into(),
         });
         Backends {
@@ -108,22 +112,43 @@ impl Compiler {
         }
     }
 
-    fn filters(&mut self, source: &str, filters: Vec<routes::Filter>) -> Vec<Filter> {
+    fn filters(&mut self, source: &str, steps: impl IntoIterator<Item = Step>) -> Vec<Filter> {
         let mut invalid = |why| {
             self.problems
                 .push(format!("{source}: a rule answers 500: {why}"));
             Filter::Invalid
         };
-        filters
+        steps
             .into_iter()
-            .map(|filter| Filter::new(filter).unwrap_or_else(&mut invalid))
+            .map(|step| Filter::new(step).unwrap_or_else(&mut invalid))
             .collect()
     }
 }
 
 impl Rule {
+    pub(crate) fn is_of_ingress(&self) -> bool {
+        self.source.starts_with("Ingress/")
+    }
+
+    /// Whether it keeps some clients out.
+    pub(crate) fn is_guarded(&self) -> bool {
+        let own = self.backends.all.iter().flat_map(|it| &it.filters);
+        self.filters.iter().chain(own).any(Filter::is_guard)
+    }
+
+    pub(crate) fn buffers_body(&self) -> bool {
+        (self.filters.iter()).any(|it| matches!(it, Filter::BufferBody))
+    }
+
+    pub(crate) fn pod_tls(&self) -> Option<&PodTls> {
+        self.filters.iter().find_map(|filter| match filter {
+            Filter::PodTls(tls) => Some(tls),
+            _ => None,
+        })
+    }
+
     /// `labels` is how many labels the `*` of the host stands for.
-    pub(crate) fn matches(&self, head: &Parts, labels: usize) -> bool {
+    pub(crate) fn matches(&self, head: &Parts, path: &Spellings<'_>, labels: usize) -> bool {
         let header = |(name, text): &(String, Text)| {
             let mut values = head.headers.get_all(name).iter();
             values.any(|value| text.matches(&String::from_utf8_lossy(value.as_bytes())))
@@ -143,7 +168,7 @@ impl Rule {
             && self
                 .path
                 .as_ref()
-                .is_none_or(|path| path.matches(head.uri.path()))
+                .is_none_or(|text| text.matches_path(path))
             && self
                 .method
                 .as_ref()
@@ -154,6 +179,7 @@ impl Rule {
     }
 
     pub(crate) fn rewrite(&self, change: &PathChange, old: &str) -> Result<String, Refusal> {
+        let old = &path::normalise(old)?;
         let mut new = match change {
             PathChange::Full(new) => new.clone(),
             PathChange::Prefix(new) => match self.after_prefix(old) {
@@ -176,26 +202,41 @@ impl Rule {
     fn after_prefix<'a>(&self, path: &'a str) -> &'a str {
         match &self.path {
             Some(Text::Exact(prefix) | Text::Segments(prefix) | Text::Prefix(prefix)) => {
+                let spellings = Spellings::of(path);
+                if spellings.decoded.starts_with(prefix.as_str()) {
+                    return &path[spellings.position(prefix.len())..];
+                }
                 path.strip_prefix(prefix.as_str()).unwrap_or(path)
             }
             Some(Text::Regex(_)) | None => path,
         }
     }
 
+    /// The groups of the expression that matched a normalised path, as they are spelled there.
+    pub(crate) fn groups<'a>(&self, path: &'a str) -> Vec<&'a str> {
+        let Some(Text::Regex(regex)) = &self.path else {
+            return Vec::new();
+        };
+        let spellings = Spellings::of(path);
+        if let Some(groups) = regex.captures(&spellings.decoded) {
+            let spelled =
+                |it: Match<'_>| &path[spellings.position(it.start())..spellings.position(it.end())];
+            return groups.iter().map(|it| it.map_or("", spelled)).collect();
+        }
+        let groups = regex.captures(path);
+        let groups = groups.iter().flat_map(|groups| groups.iter());
+        groups.map(|it| it.map_or("", |it| it.as_str())).collect()
+    }
+
     /// As in nginx, `$1a` is the first group and a letter. For `regex` it would be a name.
     fn expand(&self, template: &str, path: &str) -> String {
-        let groups = match &self.path {
-            Some(Text::Regex(regex)) => regex.captures(path),
-            _ => None,
-        };
+        let groups = self.groups(path);
         let mut parts = template.split('$');
         let mut new = parts.next().unwrap_or_default().to_owned();
         for part in parts {
             if let Some(digit @ b'1'..=b'9') = part.bytes().next() {
-                let group = groups
-                    .as_ref()
-                    .and_then(|all| all.get((digit - b'0').into()));
-                new.extend([group.map_or("", |group| group.as_str()), &part[1..]]);
+                let group = groups.get(usize::from(digit - b'0'));
+                new.extend([group.copied().unwrap_or_default(), &part[1..]]);
             } else {
                 new.extend(["$", part]);
             }
@@ -216,15 +257,21 @@ impl Text {
         })
     }
 
-    /// Spells escapes as they are in the paths of requests.
+    /// Decodes escapes as in the paths of requests.
     fn of_path(text: routes::Text) -> Result<Self, regex::Error> {
         let mut text = Self::new(text)?;
         if let Self::Exact(path) | Self::Segments(path) | Self::Prefix(path) = &mut text
             && let Some(normal) = path::decode_unreserved(path)
         {
-            *path = normal;
+            *path = path::decode_reserved(&normal).into_owned();
         }
         Ok(text)
+    }
+
+    /// An expression may be written for either spelling.
+    fn matches_path(&self, path: &Spellings<'_>) -> bool {
+        self.matches(&path.decoded)
+            || (path.decoded.len() != path.encoded.len() && self.matches(path.encoded))
     }
 
     fn matches(&self, text: &str) -> bool {

@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::hosts::Hosts;
+use crate::path::{self, Spellings};
 use crate::refusal::Refusal;
 use crate::rule::{Backends, Compiler, Rule};
 use crate::tls;
@@ -38,6 +39,7 @@ pub(crate) struct Site {
     place: (u16, Option<IpAddr>),
     host: String,
     rules: Hosts<Vec<Arc<Rule>>>,
+    has_ingress: bool,
 }
 
 pub(crate) enum Tls {
@@ -63,14 +65,11 @@ impl Entry {
 impl Site {
     fn new(site: routes::Site, compiler: &mut Compiler) -> Self {
         let targets = site.targets().cloned().collect();
-        let mut rules = Hosts::default();
+        let (mut rules, mut has_ingress) = (Hosts::default(), false);
         for (pattern, list) in site.hosts {
-            rules.insert(
-                &pattern,
-                list.into_iter()
-                    .filter_map(|rule| compiler.rule(rule))
-                    .collect(),
-            );
+            let list = Vec::from_iter(list.into_iter().filter_map(|rule| compiler.rule(rule)));
+            has_ingress |= list.iter().any(|rule| rule.is_of_ingress());
+            rules.insert(&pattern, list);
         }
         let tls = match site.tls {
             routes::Tls::None => Tls::None,
@@ -83,7 +82,54 @@ impl Site {
             place: (site.port, site.address),
             host: site.host,
             rules,
+            has_ingress,
         }
+    }
+
+    /// The rule for a request whose path is normalised. A path that a pod may read as that of another,
+    /// guarded rule has none.
+    pub(crate) fn rule(&self, host: &str, head: &Parts) -> Result<&Arc<Rule>, Refusal> {
+        let path = head.uri.path();
+        let rule = self.find(host, head, path).ok_or(Refusal::NO_ROUTE)?;
+        for reading in path::other_readings(path) {
+            if let Some(other) = self.find(host, head, &reading)
+                && other.is_guarded()
+                && !Arc::ptr_eq(other, rule)
+                // All paths of an Ingress have the same guards.
+                && !(other.source == rule.source && rule.is_of_ingress() && rule.is_guarded())
+            {
+                return Err(Refusal::BAD_PATH);
+            }
+        }
+        Ok(rule)
+    }
+
+    /// Whether the pod may get the path as it was sent: each way to read it must lead to `rule`.
+    pub(crate) fn allows_spelling(
+        &self,
+        host: &str,
+        head: &Parts,
+        sent: &str,
+        rule: &Arc<Rule>,
+    ) -> bool {
+        let leads_there =
+            |path: &str| (self.find(host, head, path)).is_some_and(|it| Arc::ptr_eq(it, rule));
+        let slashed = sent.replace('\\', "/");
+        !path::has_dot_segment(sent)
+            && leads_there(sent)
+            && path::without_authority(&slashed).is_none_or(|rest| {
+                let normal = path::normalise(rest).unwrap_or_default();
+                leads_there(&normal)
+                    && path::other_readings(&normal)
+                        .iter()
+                        .all(|it| leads_there(it))
+            })
+    }
+
+    fn find(&self, host: &str, head: &Parts, path: &str) -> Option<&Arc<Rule>> {
+        let path = Spellings::of(path);
+        let mut lists = self.rules.matching(host);
+        lists.find_map(|(rules, labels)| rules.iter().find(|it| it.matches(head, &path, labels)))
     }
 }
 
@@ -136,12 +182,8 @@ impl Table {
         self.place(client)?.secure.as_ref()
     }
 
-    pub(crate) fn rule(
-        &self,
-        client: &Client,
-        host: &str,
-        head: &Parts,
-    ) -> Result<Arc<Rule>, Refusal> {
+    /// The site for a host, and whether the client has greeted another one.
+    pub(crate) fn site(&self, client: &Client, host: &str) -> Result<(&Site, bool), Refusal> {
         let place = self.place(client).ok_or(Refusal::NO_ROUTE)?;
         let sites = match client.server_name {
             None => place.plain.as_ref().ok_or(Refusal::NEEDS_TLS),
@@ -156,13 +198,10 @@ impl Table {
                     .next()
                     .is_none_or(|(greeted, _)| !Arc::ptr_eq(greeted, site))
         });
-        if greeted_another || matches!(site.tls, Tls::Pass(_)) {
+        if matches!(site.tls, Tls::Pass(_)) || (greeted_another && !site.has_ingress) {
             return Err(Refusal::MISDIRECTED);
         }
-        let mut lists = site.rules.matching(host);
-        let rule =
-            lists.find_map(|(rules, labels)| rules.iter().find(|rule| rule.matches(head, labels)));
-        rule.cloned().ok_or(Refusal::NO_ROUTE)
+        Ok((site, greeted_another))
     }
 
     pub(crate) fn certificate(&self, key: &str) -> Option<&Arc<CertifiedKey>> {

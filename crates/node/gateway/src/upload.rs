@@ -1,14 +1,16 @@
 //! The body of a request. It streams to the pod, and its start is kept for another try.
 
-use crate::limits::{BUFFER_BYTES, REPLAY_FRAMES_COUNT};
+use crate::limits::{BUFFER_BYTES, GATHERED_BYTES, IDLE_TIMEOUT, REPLAY_FRAMES_COUNT};
 use crate::refusal::Refusal;
 use bytes::Bytes;
+use http_body_util::BodyExt as _;
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use parking_lot::Mutex;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
-use tokio::time::Instant;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{Instant, timeout};
 
 pub(crate) struct Upload {
     /// `None` without a body.
@@ -17,7 +19,10 @@ pub(crate) struct Upload {
 }
 
 struct State {
-    rest: Incoming,
+    /// `None` when all of it was read ahead.
+    rest: Option<Incoming>,
+    /// For what was read ahead.
+    room: Vec<OwnedSemaphorePermit>,
     /// All that was read. `None` when that is too much.
     kept: Option<Vec<Bytes>>,
     read: u64,
@@ -52,7 +57,8 @@ impl Upload {
             return Err(Refusal::LARGE_BODY);
         }
         let state = State {
-            rest: body,
+            rest: Some(body),
+            room: Vec::new(),
             kept: Some(Vec::new()),
             read: 0,
             limit,
@@ -65,6 +71,46 @@ impl Upload {
             state: Some(Arc::new(Mutex::new(state))),
             length,
         })
+    }
+
+    /// Reads to the end, so that the length is known. Where there is no room for that, it stops, and
+    /// the rest streams. Call it before the first try.
+    pub(crate) async fn gather(&mut self, room: &Arc<Semaphore>) -> Result<(), Refusal> {
+        let Some(state) = self.state.as_mut().and_then(Arc::get_mut) else {
+            return Ok(());
+        };
+        let state = state.get_mut();
+        let (mut parts, mut part) = (Vec::new(), Vec::new());
+        while let Some(rest) = &mut state.rest {
+            let next = timeout(IDLE_TIMEOUT, rest.frame()).await;
+            let Some(frame) = next.map_err(|_| Refusal::SLOW_CLIENT)? else {
+                (state.rest, self.length) = (None, Some(state.read));
+                break;
+            };
+            // A message with a length has no trailers.
+            let data = frame.map_err(|_| Refusal::BAD_BODY)?.into_data();
+            let data = data.unwrap_or_default();
+            state.read += data.len() as u64;
+            if state.read > state.limit {
+                return Err(Refusal::LARGE_BODY);
+            }
+            let is_full = !part.is_empty() && part.len() + data.len() > BUFFER_BYTES;
+            if is_full {
+                parts.push(std::mem::take(&mut part).into_boxed_slice().into());
+            }
+            part.extend_from_slice(&data);
+            if is_full {
+                match Arc::clone(room).try_acquire_owned() {
+                    Ok(permit) if state.read <= GATHERED_BYTES => {
+                        state.room.push(permit);
+                    }
+                    _ => break,
+                }
+            }
+        }
+        parts.extend((!part.is_empty()).then(|| Bytes::from(part)));
+        (state.kept, state.moved) = (Some(parts), Instant::now());
+        Ok(())
     }
 
     /// Whether all of it can be kept.
@@ -111,6 +157,13 @@ impl Upload {
 }
 
 impl State {
+    fn poll_rest(&mut self, cx: &mut Context<'_>) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+        match &mut self.rest {
+            Some(rest) => Pin::new(rest).poll_frame(cx),
+            None => Poll::Ready(None),
+        }
+    }
+
     fn note(&mut self, frame: Frame<Bytes>) -> Result<Frame<Bytes>, Refusal> {
         self.moved = Instant::now();
         self.read += frame.data_ref().map_or(0, Bytes::len) as u64;
@@ -146,7 +199,7 @@ impl Body for Replay {
         state.waiting = None;
         let frame = match state.kept.as_ref().and_then(|kept| kept.get(this.position)) {
             Some(data) => Frame::data(data.clone()),
-            None => match Pin::new(&mut state.rest).poll_frame(cx) {
+            None => match state.poll_rest(cx) {
                 Poll::Pending => {
                     state.waiting = Some(cx.waker().clone());
                     return Poll::Pending;

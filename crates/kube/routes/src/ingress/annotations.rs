@@ -4,9 +4,12 @@
 //! answers 403 when an annotation that may restrict access is not understood.
 
 use super::canary::Canary;
-use crate::limits::{ALIASES, ANNOTATION_BYTES};
+use super::pod_tls::PodTlsSettings;
+use super::redirects;
+use crate::limits::{ALIASES, ANNOTATION_BYTES, NGINX_IDLE_MILLIS};
+use crate::steps::Step;
 use crate::store::Metadata;
-use crate::{Cors, Filter, Headers, Options, Protocol, Redirect, Sticky};
+use crate::{Cors, Filter, Headers, Options, Protocol, Sticky};
 use std::collections::BTreeMap;
 
 const NGINX: &str = "nginx.ingress.kubernetes.io/";
@@ -40,7 +43,12 @@ pub(super) struct Settings {
     pub(super) warnings: Vec<String>,
     /// The filters that keep clients out. They come before all others.
     pub(super) guards: Vec<Filter>,
-    pub(super) filters: Vec<Filter>,
+    /// The steps that can answer in place of a pod.
+    pub(super) answers: Vec<Step>,
+    /// The steps that prepare a request for its pod.
+    pub(super) changes: Vec<Step>,
+    pub(super) pod_tls: Option<PodTlsSettings>,
+    pub(super) buffers_body: Option<bool>,
     pub(super) options: Options,
     pub(super) protocol: Option<Protocol>,
     pub(super) regex: bool,
@@ -81,13 +89,16 @@ impl Settings {
         let mut settings = Self {
             warnings: Vec::new(),
             guards: given.sources(),
-            filters: given.filters(),
+            answers: given.answers(),
+            changes: given.changes(),
+            pod_tls: PodTlsSettings::read(&mut given),
+            buffers_body: given.take("proxy-request-buffering", "on or off", switch),
             options: given.options(),
             protocol: given.take("backend-protocol", "HTTP, HTTPS, GRPC or GRPCS", protocol),
             regex: given.is_on("use-regex"),
             rewrite: given.take(
                 "rewrite-target",
-                "a path with no variables but $1 to $9",
+                "a URL, or a path with no variables but $1 to $9",
                 rewrite,
             ),
             app_root: given.take("app-root", "a path below /", |text| {
@@ -118,11 +129,19 @@ impl Settings {
             }
         }
         if given.closed {
-            settings.guards = vec![Filter::Respond(403)];
-            settings.passthrough = false;
+            settings.close();
         }
         settings.warnings = given.warnings;
         settings
+    }
+
+    /// Has every path answer 403.
+    pub(super) fn close(&mut self) {
+        self.guards = vec![Filter::Respond(403)];
+        self.answers.clear();
+        self.changes.clear();
+        self.pod_tls = None;
+        self.passthrough = false;
     }
 }
 
@@ -142,6 +161,10 @@ impl Annotations<'_> {
 
     pub(super) fn number<T: std::str::FromStr>(&mut self, name: &str) -> Option<T> {
         self.take(name, "a whole number", |text| text.parse().ok())
+    }
+
+    pub(super) fn text(&mut self, name: &str) -> Option<String> {
+        self.take(name, "text", |text| Some(text.to_owned()))
     }
 
     /// The name of a header or cookie.
@@ -213,12 +236,18 @@ impl Annotations<'_> {
         filters.into_iter().flatten().collect()
     }
 
-    fn filters(&mut self) -> Vec<Filter> {
+    fn answers(&mut self) -> Vec<Step> {
+        let steps = [
+            self.cors().map(Step::Filter),
+            redirects::read(self, "temporal-redirect", 302),
+            redirects::read(self, "permanent-redirect", 301),
+        ];
+        steps.into_iter().flatten().collect()
+    }
+
+    fn changes(&mut self) -> Vec<Step> {
         let prefix = self.take("x-forwarded-prefix", "a path without variables", word);
         let filters = [
-            self.cors(),
-            self.redirect("temporal-redirect", 302),
-            self.redirect("permanent-redirect", 301),
             self.take("upstream-vhost", "a host name", |text| {
                 made_of(text, "-_.:")
             })
@@ -230,18 +259,7 @@ impl Annotations<'_> {
                 })
             }),
         ];
-        filters.into_iter().flatten().collect()
-    }
-
-    fn redirect(&mut self, name: &str, usual: u16) -> Option<Filter> {
-        let status = self.take(&format!("{name}-code"), "from 300 to 308", |text| {
-            text.parse().ok().filter(|code| (300..=308).contains(code))
-        });
-        let redirect = self.take(name, "a URL, or SCHEME://HOST$request_uri", location)?;
-        Some(Filter::Redirect(Redirect {
-            status: status.unwrap_or(usual),
-            ..redirect
-        }))
+        filters.into_iter().flatten().map(Step::Filter).collect()
     }
 
     /// The defaults are those of ingress-nginx.
@@ -275,11 +293,8 @@ impl Annotations<'_> {
     }
 
     fn options(&mut self) -> Options {
-        for name in ["proxy-buffering", "proxy-request-buffering"] {
-            self.take(name, "off, because bodies are always streamed", |text| {
-                (text == "off").then_some(())
-            });
-        }
+        // Answers are always streamed, which no client can tell from a buffer.
+        self.take("proxy-buffering", "on or off", switch);
         let sticky = Sticky {
             cookie: self
                 .token("session-cookie-name")
@@ -293,9 +308,11 @@ impl Annotations<'_> {
                 Some(u64::from(text.trim_end_matches('s').parse::<u32>().ok()?) * 1_000)
             })
         };
+        let (read, send) = (millis("proxy-read-timeout"), millis("proxy-send-timeout"));
         Options {
             connect_millis: millis("proxy-connect-timeout"),
-            idle_millis: millis("proxy-read-timeout").max(millis("proxy-send-timeout")),
+            // One limit stands for both directions, so the longer one holds.
+            idle_millis: read.or(send.map(|_| NGINX_IDLE_MILLIS)).max(send),
             body_bytes: self.take("proxy-body-size", "a size such as 8m", size),
             access_log: self.flag("enable-access-log"),
             sticky: self.take("affinity", "cookie", |text| {
@@ -314,46 +331,36 @@ fn list(text: &str) -> impl Iterator<Item = &str> {
     text.split([',', ' ', '\n']).filter(|item| !item.is_empty())
 }
 
+pub(super) fn switch(text: &str) -> Option<bool> {
+    matches!(text, "on" | "off").then_some(text == "on")
+}
+
 fn flag(text: &str) -> Option<bool> {
     text.to_ascii_lowercase().parse().ok()
 }
 
-fn made_of(text: &str, signs: &str) -> Option<String> {
+pub(super) fn made_of(text: &str, signs: &str) -> Option<String> {
     text.chars()
         .all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
         .then(|| text.to_owned())
 }
 
 /// Text without spaces and without variables of nginx.
-fn word(text: &str) -> Option<String> {
+pub(super) fn word(text: &str) -> Option<String> {
     text.chars()
         .all(|c| c.is_ascii_graphic() && c != '$')
         .then(|| text.to_owned())
 }
 
 fn rewrite(text: &str) -> Option<String> {
+    if redirects::of_rewrite(text).is_some() {
+        return Some(text.to_owned());
+    }
     let mut parts = text.split('$');
     let begin = word(parts.next()?)?;
     let numbered =
         parts.all(|part| matches!(part.bytes().next(), Some(b'1'..=b'9')) && word(part).is_some());
     (numbered && (begin.is_empty() || begin.starts_with('/'))).then(|| text.to_owned())
-}
-
-fn location(text: &str) -> Option<Redirect> {
-    let (scheme, rest) = text
-        .split_once("://")
-        .filter(|(scheme, _)| matches!(*scheme, "http" | "https"))?;
-    Some(match rest.strip_suffix("$request_uri") {
-        Some(host) => Redirect {
-            scheme: Some(scheme.to_owned()),
-            host: Some(made_of(host, "-.")?),
-            ..Redirect::default()
-        },
-        None => Redirect {
-            url: Some(word(text)?),
-            ..Redirect::default()
-        },
-    })
 }
 
 fn aliases(text: &str) -> Option<Vec<String>> {

@@ -4,7 +4,7 @@ use super::{Action, Claim, Served};
 use crate::compile::Compiler;
 use crate::sites::{Rank, SiteAddress};
 use crate::tenancy::Author;
-use crate::{Backend, Filter, Match, PathChange, Redirect, Rule, Text, Tls};
+use crate::{Filter, Match, Redirect, Rule, Tls};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Another ACME client must be able to answer here before there is a certificate.
@@ -127,7 +127,7 @@ impl<'a> Hosts<'a> {
             certificates.extend(only_named.remove(name).unwrap_or_default());
             let oldest = &host.claims[0].0;
             let tls = match &oldest.action {
-                Action::Forward(backend) if oldest.by.settings.passthrough => {
+                Action::Forward(backend, _) if oldest.by.settings.passthrough => {
                     Tls::Pass(vec![backend.clone()])
                 }
                 _ => Tls::Terminate(certificates),
@@ -247,64 +247,6 @@ impl<'a> Claim<'a> {
             (true, self.written)
         } else {
             (false, self.written.trim_end_matches('/'))
-        }
-    }
-
-    fn rule(&self, filters: Vec<Filter>) -> Rule {
-        Rule {
-            source: self.by.name.source(),
-            matches: Match {
-                one_label: self.host.starts_with('*'),
-                path: self.path.clone(),
-                ..Match::default()
-            },
-            filters,
-            backends: Vec::new(),
-            options: self.by.settings.options.clone(),
-        }
-    }
-
-    fn rules(&self, canary: Option<&Self>) -> Vec<Rule> {
-        let settings = &self.by.settings;
-        let mut rule = self.rule([&settings.guards[..], &settings.filters].concat());
-        let spoken = |backend: &Backend| Backend {
-            protocol: settings.protocol.unwrap_or(backend.protocol),
-            ..backend.clone()
-        };
-        match &self.action {
-            Action::Answer(filter) => rule.filters.push(filter.clone()),
-            Action::Forward(backend) => rule.backends.push(spoken(backend)),
-        }
-        rule.filters.extend(self.rewrite().map(Filter::RewritePath));
-        if let Some(Claim {
-            by,
-            action: Action::Forward(backend),
-            ..
-        }) = canary
-            && let Some(canary) = &by.settings.canary
-        {
-            return canary.split(
-                &rule,
-                &Backend {
-                    filters: by.settings.guards.clone(),
-                    ..spoken(backend)
-                },
-            );
-        }
-        vec![rule]
-    }
-
-    /// As in ingress-nginx, a target that equals the path changes nothing.
-    fn rewrite(&self) -> Option<PathChange> {
-        let target = self
-            .by
-            .settings
-            .rewrite
-            .clone()
-            .filter(|target| target != self.written)?;
-        match self.path.as_ref()? {
-            Text::Regex(_) => Some(PathChange::Captures(target)),
-            _ => (!target.contains('$')).then_some(PathChange::Full(target)),
         }
     }
 }

@@ -11,6 +11,7 @@
 //! wait SECONDS
 //! before-upgrade             no rule about owners holds until `upgrade`
 //! excused => FACTS           what works only because it is older than the upgrade
+//! rules => FACTS             protocol and time limit of each rule
 //! permits => FACTS           the ExternalName services that nodes may follow
 //! order KIND NAME HOST => FACTS   `allowed`, or why it gets no certificate
 //! at ADDRESS                 later requests go to this address
@@ -62,6 +63,7 @@ fn play_case(title: &str, steps: &str) -> Vec<String> {
             ["before-upgrade"] => objects.set_upgraded(false),
             ["upgrade"] => objects.set_upgraded(true),
             ["excused"] => seen.extend(objects.compile_changes().tenancy.notices().clone()),
+            ["rules"] => seen = objects.rules(),
             ["permits"] => seen = objects.permits(),
             ["order", kind, name, host] => seen.push(objects.order(kind, name, host)),
             ["at", address] => traffic.address = Some(address.parse().unwrap()),

@@ -3,7 +3,7 @@
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use pontoon_routes::tenancy::{Alias, Record};
-use pontoon_routes::{Compiled, Kind, Name, Query, Stated, Store};
+use pontoon_routes::{Compiled, Entry, Kind, Name, Query, Stated, Store};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -69,7 +69,8 @@ impl Objects {
         object["spec"] = spec;
         let json = object
             .to_string()
-            .replace("\"nginx/", "\"nginx.ingress.kubernetes.io/");
+            .replace("\"nginx/", "\"nginx.ingress.kubernetes.io/")
+            .replace("\"traefik/", "\"traefik.ingress.kubernetes.io/");
         self.all.insert(name, json.into());
     }
 
@@ -122,6 +123,19 @@ impl Objects {
         let tenancy = &self.compile_changes().tenancy;
         let refusal = tenancy.certificate_refusal(&named(kind, name), host);
         refusal.unwrap_or_else(|| "allowed".to_owned())
+    }
+
+    pub fn rules(&mut self) -> Vec<String> {
+        let mut lines = Vec::new();
+        for entry in self.compile_changes().entries.values() {
+            let Entry::Site(site) = entry else { continue };
+            for rule in site.hosts.values().flatten() {
+                let backends = rule.backends.iter().filter(|it| it.weight > 0);
+                lines.extend(backends.map(|it| format!("{:?}", it.protocol)));
+                lines.extend(rule.options.idle_millis.map(|it| format!("idle={it}")));
+            }
+        }
+        lines
     }
 
     pub fn permits(&mut self) -> Vec<String> {

@@ -32,6 +32,13 @@ async fn no_spelling_of_a_path_gets_around_its_rule() {
         "/x\\..\\admin",
         "/%%36%31dmin",
         "/admin%00",
+        "/admin%2fx",
+        "/%2Fadmin",
+        "/.%2Fadmin",
+        "/admin%5Cx",
+        "/admin;a/x",
+        "/;a/admin",
+        "/\\x/admin",
         "/%+1",
         "/%",
         "*",
@@ -42,6 +49,42 @@ async fn no_spelling_of_a_path_gets_around_its_rule() {
         &gateway.get("/a%2fb/.c//%7e/./?q=/../%zz").await,
         "GET /a%2Fb/.c/~/?q=/../%zz ",
     );
+}
+
+#[tokio::test]
+async fn a_path_stays_as_it_was_sent_unless_a_pod_could_read_that_of_another_rule() {
+    let rules = vec![
+        rule("/admin/open", vec![]),
+        rule("/admin", vec![Filter::Respond(403)]),
+        rule("/", vec![]),
+    ];
+    let gateway = serving(rules, &[echo("a").await.address]);
+    for (sent, wanted) in [
+        ("/plain/https://a.test//%7e%2f;b", None),
+        ("/admin/open//x", None),
+        ("//x/y", None),
+        ("//x/admin", Some("/x/admin")),
+        ("//x/%61dmin;a", Some("/x/admin;a")),
+        ("/admin//open", Some("/admin/open")),
+        ("/admin/%6fpen", Some("/admin/open")),
+        ("/admin/../x//y", Some("/x/y")),
+    ] {
+        has(
+            &gateway.get(sent).await,
+            &format!("GET {} ", wanted.unwrap_or(sent)),
+        );
+    }
+}
+
+#[tokio::test]
+async fn raw_characters_in_a_target_are_escaped_in_each_request_of_a_connection() {
+    let gateway = guarded().await;
+    let first = "POST /<é>?q=up{a=\"b\"} HTTP/1.1\nHost: a.test\nContent-Length: 7\n\nGET /<>";
+    let second = "GET /?q=1>0 HTTP/1.1\nHost: a.test\nConnection: close\n\n";
+    let answers = talk(gateway.dial(80).await, &format!("{first}{second}")).await;
+    has(&answers, "POST /%3C%C3%A9%3E?q=up{a=%22b%22} ");
+    has(&answers, "[GET /<>]");
+    has(&answers, "GET /?q=1%3E0 ");
 }
 
 #[tokio::test]

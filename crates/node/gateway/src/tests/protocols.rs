@@ -1,10 +1,14 @@
 //! TLS, HTTP/2, trailers and upgrades.
 
 use super::*;
+use crate::limits::ALL_GATHERED_COUNT;
 use crate::tls;
+use pontoon_routes::steps::{PodTls, Step};
 use pontoon_routes::{Certificate, Challenge, Protocol, Tls};
 use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject as _};
-use rustls::{ClientConfig, SupportedProtocolVersion, version};
+use rustls::server::WebPkiClientVerifier;
+use rustls::sign::SingleCertAndKey;
+use rustls::{ClientConfig, ServerConfig, SupportedProtocolVersion, version};
 use tokio_rustls::{TlsAcceptor, TlsConnector, client::TlsStream};
 
 fn certificate(name: &str) -> Certificate {
@@ -124,12 +128,140 @@ async fn the_server_name_chooses_a_certificate_or_a_pod_that_does_tls() {
         &format!("{body:?}"),
         "GET /x HTTP/1.1 {cookie: a=1; b=2, host: a.test",
     );
+}
 
-    gateway.put("own", secure("a.test", Tls::Terminate(vec![])));
-    has(
-        &talk(dial(&gateway, "b.test", &b).await, GET).await,
-        "421 Misdirected",
-    );
+#[tokio::test]
+async fn only_gateway_api_needs_the_server_name_to_fit_the_host() {
+    let own = certificate("b.test");
+    let gateway = serving(vec![rule("/", vec![])], &[echo("a").await.address]);
+    gateway.put("b", Entry::Certificate(own.clone()));
+    gateway.put("other", secure("b.test", Tls::Terminate(vec!["b".into()])));
+    for (sources, wanted) in [
+        (["Ingress/a/b", "Ingress/a/b"], "200 OK"),
+        (["HTTPRoute/a/b", "HTTPRoute/a/b"], "421 Misdirected"),
+        (["HTTPRoute/a/b", "Ingress/a/b"], "421 Misdirected"),
+    ] {
+        let rules = sources.map(|source| Rule {
+            source: source.into(),
+            ..rule("/", vec![])
+        });
+        let site = Site {
+            port: 443,
+            host: "a.test".into(),
+            tls: Tls::Terminate(vec![]),
+            ..site(rules.into())
+        };
+        gateway.put("own", Entry::Site(site));
+        has(
+            &talk(dial(&gateway, "b.test", &own).await, GET).await,
+            wanted,
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_rule_names_its_pods_checks_them_and_shows_its_certificate() {
+    let [server, client] = ["pod.test", "gateway.test"].map(certificate);
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let verifier =
+        WebPkiClientVerifier::builder_with_provider(roots(&client).into(), provider.clone());
+    let config = ServerConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_client_cert_verifier(verifier.build().unwrap())
+        .with_cert_resolver(Arc::new(SingleCertAndKey::from(
+            tls::read(&server).unwrap(),
+        )));
+    let acceptor = TlsAcceptor::from(Arc::new(config));
+    let strict = pod(move |stream| {
+        let accepted = acceptor.accept(stream);
+        async {
+            if let Ok(stream) = accepted.await {
+                let is_named = stream.get_ref().1.server_name() == Some("pod.test");
+                echo_on(Box::new(stream), if is_named { "named" } else { "unnamed" }).await;
+            }
+        }
+    });
+    let gateway = serving(Vec::new(), &[strict.await.address]);
+    // The first connection stays open, and no other settings may use it.
+    for (name, sends_name, trusted, shown, wanted) in [
+        ("pod.test", true, &server, Some(&client), "<named>"),
+        ("pod.test", false, &server, Some(&client), "<unnamed>"),
+        ("other.test", true, &server, Some(&client), "502 Bad"),
+        ("pod.test", true, &client, Some(&client), "502 Bad"),
+        ("pod.test", true, &server, None, "502 Bad"),
+    ] {
+        let mut tls = PodTls::default();
+        (tls.name, tls.sends_name) = (Some(name.into()), sends_name);
+        (tls.roots, tls.certificate) = (Some(trusted.chain.clone()), shown.cloned());
+        let mut rule = rule("/", vec![]);
+        rule.backends[0].protocol = Protocol::Https;
+        rule.set_steps(&[Step::PodTls(tls)]);
+        gateway.put("site", Entry::Site(site(vec![rule])));
+        has(&gateway.get("/").await, wanted);
+    }
+}
+
+#[tokio::test]
+async fn a_pod_may_end_an_answer_by_closing_without_a_word_in_tls() {
+    let own = certificate("127.0.0.1");
+    let configs = tls::Configs::new(&trusting(RootCertStore::empty())).unwrap();
+    let acceptor = TlsAcceptor::from(configs.serving(Some(&tls::read(&own).unwrap())));
+    let abrupt = pod(move |stream| {
+        let accepted = acceptor.accept(stream);
+        async {
+            let mut stream = accepted.await.unwrap();
+            hear(&mut stream, "\r\n\r\n").await;
+            say(&mut stream, "HTTP/1.0 200 OK\n\nwhole").await;
+            stream.flush().await.unwrap();
+        }
+    });
+    let mut rule = rule("/", vec![]);
+    rule.backends[0].protocol = Protocol::Https;
+    let shared = shared(&Settings::default(), roots(&own));
+    let gateway = serving_with(shared, vec![rule], &[abrupt.await.address]);
+    has(&gateway.get("/").await, "whole\r\n0\r\n\r\n");
+}
+
+#[tokio::test]
+async fn a_body_of_unknown_length_gets_one_while_there_is_room() {
+    let mut buffering = rule("/", vec![]);
+    buffering.options.body_bytes = Some(300_000);
+    buffering.set_steps(&[Step::BufferBody]);
+    let shared = shared(&Settings::default(), RootCertStore::empty());
+    let room = Arc::clone(&shared.gathering);
+    let gateway = serving_with(shared, vec![buffering], &[echo("a").await.address]);
+    let post = async |count: usize| {
+        let parts = Vec::from_iter((0..count).map(|it| format!("{it:01000}")));
+        let chunks = parts
+            .iter()
+            .fold(String::new(), |all, it| all + "3e8\n" + it + "\n");
+        let more = format!("Transfer-Encoding: chunked\n\n{chunks}0\n\n");
+        let answer = gateway.ask("POST /", &more).await;
+        assert!(count > 300 || answer.ends_with(&format!("[{}]", parts.concat())));
+        answer
+    };
+    has(&post(1).await, "content-length: 1000}");
+    has(&post(200).await, "content-length: 200000}");
+    has(&post(301).await, "413 ");
+    let _all = room.acquire_many(ALL_GATHERED_COUNT as u32).await.unwrap();
+    has(&post(1).await, "content-length: 1000}");
+    has(&post(200).await, "transfer-encoding: chunked}");
+}
+
+#[tokio::test]
+async fn an_answer_may_have_hundreds_of_headers() {
+    let wordy = pod(|mut stream| async move {
+        hear(&mut stream, "\r\n\r\n").await;
+        let cookies = "Set-Cookie: a=b\n".repeat(300);
+        say(
+            &mut stream,
+            &format!("HTTP/1.1 204 No Content\n{cookies}\n"),
+        )
+        .await;
+    });
+    let gateway = serving(vec![rule("/", vec![])], &[wordy.await.address]);
+    assert_eq!(gateway.get("/").await.matches("set-cookie").count(), 300);
 }
 
 #[tokio::test]

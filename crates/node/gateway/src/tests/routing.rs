@@ -75,6 +75,36 @@ async fn paths_are_rewritten_and_redirected_with_their_query() {
 }
 
 #[tokio::test]
+async fn rules_match_the_decoded_path_and_rewrites_keep_its_escapes() {
+    let rewrite = |change| vec![Filter::RewritePath(change)];
+    let expression = |pattern: &str| {
+        let mut rule = rule("", rewrite(PathChange::Captures("/$1/group".into())));
+        rule.matches.path = Some(Text::Regex(pattern.into()));
+        rule
+    };
+    let prefix = |path| rule(path, rewrite(PathChange::Prefix("/new".into())));
+    let rules = vec![
+        prefix("/café"),
+        prefix("/@team"),
+        prefix("/a%20b"),
+        expression("^/thé/(.*)"),
+        expression("^/c%20d/(.*)"),
+    ];
+    let gateway = serving(rules, &[echo("a").await.address]);
+    for (sent, wanted) in [
+        ("/caf%c3%a9/%FF%2B", "GET /new/%FF%2B "),
+        ("/café", "GET /new "),
+        ("/%40team/%40", "GET /new/%40 "),
+        ("/a%20b/c", "GET /new/c "),
+        ("/th%C3%A9/%3F%25%0A%C3%A9", "GET /%3F%25%0A%C3%A9/group "),
+        ("/c%20d/%20", "GET /%20/group "),
+        ("/%2540team", "404 Not"),
+    ] {
+        has(&gateway.get(sent).await, wanted);
+    }
+}
+
+#[tokio::test]
 async fn weights_share_requests_and_a_cookie_keeps_a_client_with_its_pod() {
     let mut canary = rule("/", vec![]);
     canary.backends = vec![backend("web", 9), backend("never", 0), backend("canary", 1)];

@@ -1,0 +1,71 @@
+//! The annotations `proxy-ssl-*`: how the gateway greets pods that speak TLS.
+
+use super::annotations::{Annotations, switch};
+use crate::compile::Compiler;
+use crate::limits::SECRET_BYTES;
+use crate::steps::PodTls;
+use rustls::RootCertStore;
+use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject as _};
+
+pub(super) struct PodTlsSettings {
+    name: Option<String>,
+    sends_name: bool,
+    verifies: bool,
+    secret: Option<String>,
+}
+
+impl PodTlsSettings {
+    pub(super) fn read(given: &mut Annotations<'_>) -> Option<Self> {
+        let mut is_on = |name| given.take(name, "on or off", switch) == Some(true);
+        let settings = Self {
+            sends_name: is_on("proxy-ssl-server-name"),
+            verifies: is_on("proxy-ssl-verify"),
+            name: given.take("proxy-ssl-name", "a host name", |text| {
+                ServerName::try_from(text).ok().map(|_| text.to_owned())
+            }),
+            secret: given.text("proxy-ssl-secret"),
+        };
+        // Chains of every length are followed.
+        given.number::<u8>("proxy-ssl-verify-depth");
+        (settings.sends_name || settings.verifies || settings.secret.is_some()).then_some(settings)
+    }
+
+    pub(super) fn resolve(
+        &self,
+        compiler: &mut Compiler<'_>,
+        namespace: &str,
+    ) -> Result<PodTls, String> {
+        if self.verifies && (self.name.is_none() || self.secret.is_none()) {
+            return Err("proxy-ssl-verify needs proxy-ssl-name and proxy-ssl-secret".to_owned());
+        }
+        let mut tls = PodTls {
+            name: self.name.clone(),
+            sends_name: self.sends_name,
+            ..PodTls::default()
+        };
+        let Some(name) = &self.secret else {
+            return Ok(tls);
+        };
+        let secret = compiler.own_secret(namespace, name)?;
+        let wrong = |why: &str| format!("Secret {name} {why}");
+        let [roots, chain, key] = ["ca.crt", "tls.crt", "tls.key"].map(|key| secret.text(key));
+        let texts = [&roots, &chain, &key].into_iter().flatten();
+        if texts.map(String::len).sum::<usize>() > SECRET_BYTES {
+            return Err(wrong(&format!("has more than {SECRET_BYTES} bytes")));
+        }
+        if chain.is_some() {
+            tls.certificate = Some(secret.certificate().map_err(wrong)?);
+        }
+        if self.verifies {
+            let roots = roots.filter(|pem| has_authority(pem));
+            tls.roots = Some(roots.ok_or_else(|| wrong("has no certificate in PEM under ca.crt"))?);
+        }
+        Ok(tls)
+    }
+}
+
+fn has_authority(pem: &str) -> bool {
+    let certificates = CertificateDer::pem_slice_iter(pem.as_bytes()).map_while(Result::ok);
+    let (usable, _) = RootCertStore::empty().add_parsable_certificates(certificates);
+    usable > 0
+}

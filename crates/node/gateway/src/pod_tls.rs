@@ -1,0 +1,87 @@
+//! TLS to pods: for a rule that names a server, checks a certificate or shows one, and how it ends.
+
+use crate::{Stream, tls};
+use pontoon_routes::steps;
+use ring::digest::{SHA256, digest};
+use rustls::client::{Resumption, WebPkiServerVerifier};
+use rustls::crypto::ring::default_provider;
+use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject as _};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{ClientConfig, RootCertStore};
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use tokio::io::{AsyncRead, ReadBuf};
+use tokio_rustls::TlsConnector;
+
+pub(crate) struct PodTls {
+    /// Equal settings have the same one, and share connections.
+    pub(crate) id: u128,
+    pub(crate) name: Option<ServerName<'static>>,
+    sends_name: bool,
+    verifier: Option<Arc<WebPkiServerVerifier>>,
+    certificate: Option<Arc<CertifiedKey>>,
+}
+
+struct Abrupt<R>(R);
+
+impl PodTls {
+    pub(crate) fn new(given: &steps::PodTls) -> Result<Self, String> {
+        let json = serde_json::to_vec(given).map_err(|error| error.to_string())?;
+        let hash = digest(&SHA256, &json);
+        let name = given.name.clone().map(ServerName::try_from);
+        Ok(Self {
+            id: (hash.as_ref().first_chunk().copied()).map_or(0, u128::from_be_bytes),
+            name: name.transpose().map_err(|error| error.to_string())?,
+            sends_name: given.sends_name,
+            verifier: given.roots.as_deref().map(verifier).transpose()?,
+            certificate: given.certificate.as_ref().map(tls::read).transpose()?,
+        })
+    }
+
+    pub(crate) fn connector(&self, usual: &TlsConnector) -> TlsConnector {
+        let mut config = ClientConfig::clone(usual.config());
+        // A resumed session would skip the certificates of both sides.
+        config.resumption = Resumption::disabled();
+        config.enable_sni = self.sends_name;
+        if let Some(verifier) = self.verifier.clone() {
+            config.dangerous().set_certificate_verifier(verifier);
+        }
+        if let Some(certificate) = self.certificate.clone() {
+            config.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(certificate));
+        }
+        TlsConnector::from(Arc::new(config))
+    }
+}
+
+/// Many servers close without `close_notify`. That counts as the end, as it does without TLS.
+pub(crate) fn with_abrupt_end(stream: impl Stream) -> impl Stream {
+    let (reader, writer) = tokio::io::split(stream);
+    tokio::io::join(Abrupt(reader), writer)
+}
+
+impl<R: AsyncRead + Unpin> AsyncRead for Abrupt<R> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        match Pin::new(&mut self.0).poll_read(cx, buffer) {
+            Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
+                Poll::Ready(Ok(()))
+            }
+            other => other,
+        }
+    }
+}
+
+fn verifier(pem: &str) -> Result<Arc<WebPkiServerVerifier>, String> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(
+        CertificateDer::pem_slice_iter(pem.as_bytes()).map_while(Result::ok),
+    );
+    WebPkiServerVerifier::builder_with_provider(roots.into(), default_provider().into())
+        .build()
+        .map_err(|error| error.to_string())
+}
