@@ -2,6 +2,7 @@
 //! and each path belongs to the oldest one that names it.
 
 mod annotations;
+mod authentication;
 mod canary;
 mod hosts;
 mod pod_tls;
@@ -9,6 +10,7 @@ mod redirects;
 mod rules;
 mod spec;
 mod traefik;
+mod url;
 pub(crate) mod wishes;
 
 use crate::compile::Compiler;
@@ -16,7 +18,7 @@ use crate::limits::{PATHS, REPEATED_BYTES};
 use crate::sites::{Rank, SiteAddress, exact, segments};
 use crate::steps::Step;
 use crate::store::Reader;
-use crate::tenancy::Author;
+use crate::tenancy::{Author, OwnHosts};
 use crate::{Backend, Filter, Kind, Name, Redirect, Sticky, Store, Text, services};
 use annotations::Settings;
 use hosts::Hosts;
@@ -77,8 +79,9 @@ pub(crate) fn compile(compiler: &mut Compiler<'_>) {
         });
     let mut served: Vec<Served> = served.collect();
     served.sort_by_key(|one| one.settings.canary.is_some());
+    let own_hosts: OwnHosts = served.iter().flat_map(Served::hosts).collect();
     for one in &mut served {
-        if let Err(problem) = one.resolve(compiler) {
+        if let Err(problem) = one.resolve(compiler, &own_hosts) {
             compiler.complain(&one.name, format!("{problem}; so the Ingress answers 403"));
             one.settings.close();
         }
@@ -114,15 +117,23 @@ impl Served {
         self.ingress.class() == Some(class)
     }
 
+    fn hosts(&self) -> impl Iterator<Item = (String, String)> {
+        let rules = self.ingress.spec.rules.iter();
+        rules.map(|rule| (self.name.namespace.clone(), rule.host.clone()))
+    }
+
     /// Adds the steps that need other objects.
-    fn resolve(&mut self, compiler: &mut Compiler<'_>) -> Result<(), String> {
+    fn resolve(&mut self, compiler: &mut Compiler<'_>, own_hosts: &OwnHosts) -> Result<(), String> {
         let (namespace, paths) = (&self.name.namespace, self.paths());
         let settings = &mut self.settings;
         if let Some(tls) = &settings.pod_tls {
             let tls = tls.resolve(compiler, namespace)?;
             settings.changes.push(Step::PodTls(tls));
         }
-        let carried = (settings.answers.iter()).chain(&settings.changes);
+        settings.checks = (settings.authentication).resolve(compiler, &self.name, own_hosts)?;
+        let carried = [&settings.answers, &settings.checks, &settings.changes]
+            .into_iter()
+            .flatten();
         let carried = carried.filter(|step| !matches!(step, Step::Filter(_)));
         let bytes: usize = carried.map(|step| json!(step).to_string().len()).sum();
         if bytes * paths * 2 > REPEATED_BYTES {
@@ -279,7 +290,7 @@ impl Served {
             && let Err(problem) = compiler.reader.check_pattern(pattern)
         {
             compiler.complain(&self.name, problem);
-            if self.settings.guards.is_empty() {
+            if !self.settings.is_guarded() {
                 return None;
             }
             // Otherwise a shorter path of an open Ingress would get the guarded requests.

@@ -53,3 +53,7 @@ pub(crate) const NGINX_IDLE_MILLIS: u64 = 60_000;
 
 /// The same in the class `traefik`. Traefik has no limit, but a silent client must go some time.
 pub(crate) const TRAEFIK_IDLE_MILLIS: u64 = 3_600_000;
+
+/// The dearest hashes of passwords. Anyone can have a node compute one, and these take about a second.
+pub(crate) const BCRYPT_COST: u32 = 14;
+pub(crate) const SHA_CRYPT_ROUNDS: u32 = 1_000_000;

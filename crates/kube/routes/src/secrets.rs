@@ -16,7 +16,7 @@ pub(crate) const SYSTEM: &str = "kube-system";
 #[derive(Deserialize)]
 pub(crate) struct Secret {
     #[serde(default)]
-    data: BTreeMap<String, String>,
+    pub(crate) data: BTreeMap<String, String>,
 }
 
 #[derive(Deserialize)]

@@ -7,8 +7,12 @@
 //!
 //! To add a step, add a variant, choose its stand-in, and give it an arm in the gateway's `Filter`.
 
+mod authentication;
+mod password;
 mod template;
 
+pub use authentication::{BasicAuth, ForwardAuth};
+pub use password::Password;
 pub use template::{Part, Template};
 
 use crate::{Backend, Certificate, Filter, Headers, Rule};
@@ -34,6 +38,10 @@ pub enum Step {
     BufferBody,
     /// How pods that speak TLS are greeted.
     PodTls(PodTls),
+    /// Asks for a password.
+    BasicAuth(BasicAuth),
+    /// Asks another server.
+    ForwardAuth(Box<ForwardAuth>),
 }
 
 /// TLS from the gateway to a pod.
@@ -78,6 +86,15 @@ impl Rule {
             filters: vec![Filter::DenySources(vec![json])],
             ..Backend::default()
         });
+        // Nodes follow the endpoints of every backend.
+        for step in steps {
+            if let Step::ForwardAuth(auth) = step {
+                self.backends.push(Backend {
+                    target: auth.server.clone(),
+                    ..Backend::default()
+                });
+            }
+        }
     }
 
     /// Takes the filters out, and puts each step in the place of its stand-in.

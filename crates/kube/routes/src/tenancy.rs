@@ -11,6 +11,7 @@ mod external_names;
 pub(crate) mod names;
 mod owners;
 mod records;
+mod servers;
 mod wishes;
 
 pub use external_names::{
@@ -18,6 +19,7 @@ pub use external_names::{
 };
 pub use names::is_grant;
 pub use records::{Claim, Excuse, RESOURCE, Record};
+pub(crate) use servers::OwnHosts;
 pub use wishes::Wish;
 pub(crate) use wishes::Wishes;
 
@@ -165,7 +167,7 @@ impl Tenancy {
         &self.excuses.notices
     }
 
-    /// The ExternalName services that nodes may resolve.
+    /// The ExternalName services and the hosts of authentication servers that nodes may resolve.
     #[must_use]
     pub const fn permits(&self) -> &BTreeMap<Target, Permit> {
         &self.permits

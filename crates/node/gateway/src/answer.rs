@@ -89,6 +89,22 @@ impl Content {
         Ok(answer)
     }
 
+    /// The whole body, if it has at most `limit` bytes.
+    pub(crate) async fn read(self, limit: usize) -> Result<Bytes, Refusal> {
+        let mut download = match self {
+            Self::Own(text) => return Ok(text),
+            Self::Pod(download) => download,
+        };
+        let mut body = Vec::new();
+        while let Some(frame) = std::future::poll_fn(|cx| download.poll(cx)).await {
+            body.extend_from_slice(&frame?.into_data().unwrap_or_default());
+            if body.len() > limit {
+                return Err(Refusal::BROKEN);
+            }
+        }
+        Ok(body.into())
+    }
+
     pub(crate) fn text(status: StatusCode, text: String) -> Response<Self> {
         let mut answer = Self::empty(status).map(|_| Self::Own(text.into()));
         answer.headers_mut().insert(

@@ -1,10 +1,11 @@
 //! The record of one request. It is counted and logged when it is dropped, however it ended.
 
+use crate::answer::Content;
 use crate::client::Client;
 use crate::limits::{LOG_TEXT_BYTES, REQUESTS_COUNT};
 use crate::refusal::Refusal;
 use crate::rule::Rule;
-use http::{HeaderValue, Method, Uri, request::Parts};
+use http::{HeaderValue, Method, Response, Uri, request::Parts};
 use serde::Serialize;
 use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
@@ -75,6 +76,12 @@ impl Exchange {
         });
         exchange.wait_for_pod(true);
         exchange
+    }
+
+    /// Notes a refusal, and gives its answer.
+    pub(crate) fn refuse(&mut self, refusal: Refusal) -> Response<Content> {
+        self.refusal = Some(refusal);
+        Content::text(refusal.0, format!("{}: {refusal}\n", refusal.0))
     }
 
     pub(crate) const fn scheme(&self) -> &'static str {

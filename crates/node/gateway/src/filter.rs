@@ -1,11 +1,13 @@
 //! Filters: what a rule changes in a request and in its answer.
 
 use crate::answer::Content;
+use crate::basic_auth::BasicAuth;
 use crate::exchange::Exchange;
+use crate::forward_auth::ForwardAuth;
 use crate::pod_tls::PodTls;
 use crate::refusal::Refusal;
-use crate::rule::Rule;
-use crate::settings::{contains, range};
+use crate::rule::{Rule, Services};
+use crate::settings::{contains, ranges};
 use crate::{cors, headers, path, template};
 use http::header::{CONTENT_LENGTH, HOST};
 use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, request::Parts};
@@ -30,6 +32,8 @@ pub(crate) enum Filter {
     },
     BufferBody,
     PodTls(PodTls),
+    BasicAuth(Box<BasicAuth>),
+    ForwardAuth(Box<ForwardAuth>),
     /// It may have been meant to keep somebody out, so nothing passes.
     Invalid,
 }
@@ -41,7 +45,7 @@ pub(crate) struct Edits {
 }
 
 impl Filter {
-    pub(crate) fn new(step: Step) -> Result<Self, String> {
+    pub(crate) fn new(step: Step, services: &mut Services) -> Result<Self, String> {
         Ok(match step {
             Step::Filter(filter) => Self::of_filter(filter)?,
             Step::Redirect {
@@ -55,25 +59,27 @@ impl Filter {
             },
             Step::BufferBody => Self::BufferBody,
             Step::PodTls(tls) => Self::PodTls(PodTls::new(&tls)?),
+            Step::BasicAuth(auth) => Self::BasicAuth(BasicAuth::new(auth)?.into()),
+            Step::ForwardAuth(auth) => {
+                let service = auth
+                    .server
+                    .clone()
+                    .map(|it| services.entry(it).or_default().clone());
+                Self::ForwardAuth(ForwardAuth::new(*auth, service)?.into())
+            }
             _ => return Err("it has a step that is not known".to_owned()),
         })
     }
 
     fn of_filter(filter: routes::Filter) -> Result<Self, String> {
-        let ranges = |texts: Vec<String>| {
-            texts
-                .iter()
-                .map(|text| range(text))
-                .collect::<Result<_, _>>()
-        };
         Ok(match filter {
             routes::Filter::RequestHeaders(edits) => Self::RequestHeaders(Edits::new(&edits)?),
             routes::Filter::ResponseHeaders(edits) => Self::ResponseHeaders(Edits::new(&edits)?),
             routes::Filter::Redirect(to) => Self::Redirect(status(to.status)?, to),
             routes::Filter::RewriteHost(host) => Self::RewriteHost(value("Host", &host)?),
             routes::Filter::RewritePath(change) => Self::RewritePath(change),
-            routes::Filter::AllowSources(texts) => Self::Allow(ranges(texts)?),
-            routes::Filter::DenySources(texts) => Self::Deny(ranges(texts)?),
+            routes::Filter::AllowSources(texts) => Self::Allow(ranges(&texts)?),
+            routes::Filter::DenySources(texts) => Self::Deny(ranges(&texts)?),
             routes::Filter::Respond(code) => Self::Respond(status(code)?),
             routes::Filter::Cors(cors) => Self::Cors(cors),
         })
@@ -83,11 +89,12 @@ impl Filter {
     pub(crate) fn is_guard(&self) -> bool {
         match self {
             Self::Respond(status) => matches!(status.as_u16(), 403 | 500),
+            Self::BasicAuth(_) | Self::ForwardAuth(_) => true,
             _ => matches!(self, Self::Allow(_) | Self::Deny(_) | Self::Invalid),
         }
     }
 
-    /// Changes a request, or answers it.
+    /// Changes a request, or answers it. An authentication must be awaited instead, and refuses here.
     pub(crate) fn on_request(
         &self,
         rule: &Rule,
@@ -124,7 +131,9 @@ impl Filter {
             Self::Cors(_) if cors::is_preflight(head) => {
                 return Ok(Some(Content::empty(StatusCode::NO_CONTENT)));
             }
-            Self::Invalid => return Err(Refusal::BAD_ROUTE),
+            Self::Invalid | Self::BasicAuth(_) | Self::ForwardAuth(_) => {
+                return Err(Refusal::BAD_ROUTE);
+            }
             Self::Allow(_)
             | Self::Deny(_)
             | Self::Cors(_)
@@ -225,12 +234,12 @@ fn status(code: u16) -> Result<StatusCode, String> {
     status.ok_or_else(|| format!("{code} is not the status of an answer"))
 }
 
-fn name(text: &str) -> Result<HeaderName, String> {
+pub(crate) fn name(text: &str) -> Result<HeaderName, String> {
     text.parse()
         .map_err(|_| format!("{text:?} is not the name of a header"))
 }
 
-fn value(name: &str, text: &str) -> Result<HeaderValue, String> {
+pub(crate) fn value(name: &str, text: &str) -> Result<HeaderValue, String> {
     text.parse()
         .map_err(|_| format!("the value of the header {name} has a control character"))
 }

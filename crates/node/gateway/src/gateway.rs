@@ -36,7 +36,7 @@ pub struct Change {
 
 /// Serves a table. When it is dropped, it stops accepting and its connections drain.
 pub struct Gateway {
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
     state: Mutex<State>,
 }
 
@@ -51,6 +51,8 @@ pub(crate) struct Shared {
     /// One for each connection that may still come.
     pub(crate) places: Arc<Semaphore>,
     pub(crate) capacity: usize,
+    /// One for each core that may hash a password.
+    pub(crate) hashing: Arc<Semaphore>,
     /// One for each part of a body that may still be read ahead.
     pub(crate) gathering: Arc<Semaphore>,
     /// Those under way.
@@ -80,6 +82,7 @@ impl Shared {
         let trusted = settings.trusted_proxies.iter().map(|text| range(text));
         Ok(Self {
             table: ArcSwap::default(),
+            hashing: Arc::new(Semaphore::new(workers.len().div_ceil(2))),
             workers,
             tls: tls::Configs::new(to_pods)?,
             trusted_proxies: trusted
@@ -231,6 +234,7 @@ impl State {
         self.compiler
             .services
             .retain(|target, _| used.contains(&target));
+        (self.compiler.usage).retain(|_, usage| Arc::strong_count(usage) > 1);
     }
 }
 

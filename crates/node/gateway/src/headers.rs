@@ -4,7 +4,7 @@ use crate::exchange::Exchange;
 use crate::limits::{HEADERS_COUNT, HOPS_COUNT};
 use crate::refusal::Refusal;
 use crate::settings::contains;
-use http::header::{CONNECTION, COOKIE, HOST, TE, TRANSFER_ENCODING, UPGRADE};
+use http::header::{CONNECTION, COOKIE, HOST, TE, TRAILER, TRANSFER_ENCODING, UPGRADE};
 use http::{HeaderMap, HeaderName, HeaderValue, Version, request::Parts};
 pub(crate) use pontoon_routes::hop_by_hop::{is_hop_by_hop, strip};
 use std::borrow::Cow;
@@ -59,6 +59,31 @@ fn is_claim(name: &HeaderName) -> bool {
     let name = name.as_str();
     is_forwarding(name)
         || (name.starts_with('x') && name.contains('_') && is_forwarding(&name.replace('_', "-")))
+}
+
+/// Removes headers that the gateway sets, in each spelling. Trailers could bring them back.
+pub(crate) fn reserve(headers: &mut HeaderMap, names: &[HeaderName]) {
+    fn dashed(name: &HeaderName) -> impl Iterator<Item = u8> {
+        (name.as_str().bytes()).map(|byte| if byte == b'_' { b'-' } else { byte })
+    }
+    remove_all(headers, |found| {
+        names
+            .iter()
+            .any(|name| found == TRAILER || dashed(name).eq(dashed(found)))
+    });
+}
+
+/// Replaces all claims by those for a request that `source` has sent to the gateway itself.
+pub(crate) fn restate(headers: &mut HeaderMap, source: IpAddr, secure: bool, port: u16) {
+    remove_all(headers, is_claim);
+    let scheme = HeaderValue::from_static(if secure { "https" } else { "http" });
+    headers.insert(FORWARDED_FOR, text_of(source));
+    headers.insert(REAL_IP, text_of(source));
+    headers.insert(FORWARDED_PROTO, scheme);
+    headers.insert(FORWARDED_PORT, port.into());
+    if let Some(host) = headers.get(HOST).cloned() {
+        headers.insert(FORWARDED_HOST, host);
+    }
 }
 
 fn remove_all(headers: &mut HeaderMap, unwanted: impl Fn(&HeaderName) -> bool) {

@@ -6,17 +6,20 @@
 //! Invariants:
 //! - a request sees one table from its start to its end, and no change closes a busy connection;
 //! - a pod gets a path that leads to the same rule as the normalised one, in a message framed here;
+//! - a request passes an authentication only on its clear consent;
 //! - a request that may have reached a pod is sent again only if its method is idempotent;
 //! - a connection and its connections to pods stay on one thread.
 
 mod access_log;
 mod answer;
+mod basic_auth;
 mod client;
 mod cors;
 mod escaping;
 mod exchange;
 mod filter;
 mod forward;
+mod forward_auth;
 #[doc(hidden)]
 pub mod fuzz;
 mod gateway;
@@ -25,6 +28,7 @@ mod hosts;
 mod limits;
 mod linger;
 pub mod metrics;
+mod password;
 mod path;
 mod pod;
 mod pod_tls;
@@ -39,6 +43,7 @@ mod table;
 mod template;
 mod tls;
 mod upload;
+mod usage;
 
 pub use gateway::{Change, Gateway};
 pub use process::{Supervisor, process_main};

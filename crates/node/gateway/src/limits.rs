@@ -66,6 +66,15 @@ pub(crate) const SENDS_COUNT: usize = 3;
 /// Parts of a body that are kept for another try. Each can hold a whole buffer in memory.
 pub(crate) const REPLAY_FRAMES_COUNT: usize = 16;
 
+/// For the whole answer of an authentication server, or for a turn to check a password.
+pub(crate) const AUTH_TIMEOUT: Duration = Duration::from_secs(10);
+/// The body of that answer. A page to sign in fits.
+pub(crate) const AUTH_BODY_BYTES: usize = 256 * 1024;
+/// A password. The work for some hashes grows with its length.
+pub(crate) const PASSWORD_BYTES: usize = 256;
+/// Right passwords that one Ingress remembers, so that each is hashed once.
+pub(crate) const PASSWORDS_COUNT: usize = 1024;
+
 /// Unused connections of one thread to one pod. More are closed.
 pub(crate) const POOL_COUNT: usize = 256;
 /// An unused connection to a pod is closed after one to two of these.

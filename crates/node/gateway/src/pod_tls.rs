@@ -40,6 +40,13 @@ impl PodTls {
         })
     }
 
+    /// Names the server, and checks nothing.
+    pub(crate) fn naming(host: &str) -> Option<Self> {
+        let mut given = steps::PodTls::default();
+        (given.name, given.sends_name) = (Some(host.to_owned()), true);
+        Self::new(&given).ok()
+    }
+
     pub(crate) fn connector(&self, usual: &TlsConnector) -> TlsConnector {
         let mut config = ClientConfig::clone(usual.config());
         // A resumed session would skip the certificates of both sides.

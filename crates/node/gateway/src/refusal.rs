@@ -20,6 +20,8 @@ refusals! {
     BAD_PATH: BAD_REQUEST, "the path is invalid or ambiguous";
     BAD_BODY: BAD_REQUEST, "the body of the request is invalid or incomplete";
     NEEDS_TLS: BAD_REQUEST, "this port serves HTTPS, but the request is plain HTTP";
+    UNAUTHORIZED: UNAUTHORIZED, "the route needs authentication";
+    DENIED: FORBIDDEN, "the authentication server refuses this request";
     SOURCE: FORBIDDEN, "the route does not allow this client address";
     NO_ROUTE: NOT_FOUND, "no route matches this request";
     CONNECT: METHOD_NOT_ALLOWED, "CONNECT is not supported";
@@ -29,11 +31,13 @@ refusals! {
     MANY_HEADERS: REQUEST_HEADER_FIELDS_TOO_LARGE, "the request has too many headers";
     BAD_ROUTE: INTERNAL_SERVER_ERROR, "the route has an invalid filter";
     NO_BACKEND: INTERNAL_SERVER_ERROR, "the route has no valid backend";
+    NO_AUTH: INTERNAL_SERVER_ERROR, "the authentication server gives no usable answer";
     ENCODING: NOT_IMPLEMENTED, "the only supported transfer encoding is chunked";
     UNREACHABLE: BAD_GATEWAY, "no pod of the service accepts a connection";
     BROKEN: BAD_GATEWAY, "the answer of the pod is invalid or incomplete";
     NO_POD: SERVICE_UNAVAILABLE, "the service has no ready pod";
     FULL: SERVICE_UNAVAILABLE, "too many requests are under way";
+    MANY_PASSWORDS: SERVICE_UNAVAILABLE, "too many passwords wait to be checked";
     SLOW_POD: GATEWAY_TIMEOUT, "the pod did not answer in time";
     LOOP: LOOP_DETECTED, "the route leads back to the gateway";
 }

@@ -3,11 +3,12 @@
 use crate::answer::{Answer, Content};
 use crate::client::Client;
 use crate::exchange::Exchange;
+use crate::filter::Filter;
 use crate::forward::Forward;
 use crate::refusal::Refusal;
 use crate::rule::{Backend, Rule};
 use crate::upload::Upload;
-use crate::{headers, path};
+use crate::{forward_auth, headers, path};
 use http::header::{CONNECTION, HOST};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Version, request::Parts};
 use hyper::body::Incoming;
@@ -29,13 +30,14 @@ pub(crate) async fn serve(
     let (mut head, body) = request.into_parts();
     let mut exchange = Exchange::begin(client, &head);
     let mut answer = match find(&mut head, &mut exchange) {
-        Err(refusal) => refuse(refusal, &mut exchange),
+        Err(refusal) => exchange.refuse(refusal),
         Ok(Found::Proof(proof)) => Content::text(StatusCode::OK, proof),
         Ok(Found::Rule(rule)) => {
             exchange.rule = Some(Arc::clone(&rule));
             let mut backend = None;
             let answer = follow(&rule, &mut backend, &mut head, body, &mut exchange).await;
-            let mut answer = answer.unwrap_or_else(|refusal| refuse(refusal, &mut exchange));
+            let mut answer = answer.unwrap_or_else(|refusal| exchange.refuse(refusal));
+            forward_auth::set_cookies(&mut head, &mut answer);
             let own = backend.into_iter().flat_map(|backend| &backend.filters);
             for filter in rule.filters.iter().chain(own) {
                 filter.on_answer(&head, answer.headers_mut());
@@ -56,11 +58,6 @@ pub(crate) async fn serve(
         text.clear();
     }
     Ok(answer.map(|content| Answer { content, exchange }))
-}
-
-fn refuse(refusal: Refusal, exchange: &mut Exchange) -> Response<Content> {
-    exchange.refusal = Some(refusal);
-    Content::text(refusal.0, format!("{}: {refusal}\n", refusal.0))
 }
 
 /// Checks and normalises a request, and looks it up.
@@ -111,15 +108,23 @@ async fn follow<'a>(
         .unzip();
     *chosen = backend.or_else(|| rule.backends.choose());
     let own = chosen.iter().flat_map(|backend| &backend.filters);
+    let mut began = exchange.began;
     for filter in rule.filters.iter().chain(own) {
-        if let Some(answer) = filter.on_request(rule, head, exchange)? {
+        let answer = match filter {
+            Filter::BasicAuth(auth) => Box::pin(auth.check(&rule.usage, head, exchange)).await,
+            Filter::ForwardAuth(auth) => Box::pin(auth.check(rule, head, exchange)).await,
+            _ => filter.on_request(rule, head, exchange),
+        };
+        if let Some(answer) = answer? {
             return Ok(answer);
+        }
+        if matches!(filter, Filter::BasicAuth(_) | Filter::ForwardAuth(_)) {
+            began = Instant::now();
         }
     }
     let backend = chosen.ok_or(Refusal::NO_BACKEND)?;
     let service = backend.service.as_ref().ok_or(Refusal::NO_BACKEND)?;
     let mut upload = Upload::new(body, rule.options.body_bytes)?;
-    let mut began = exchange.began;
     // HTTP/2 needs no length, and its streams may flow both ways.
     let needs_length = matches!(backend.protocol, Protocol::Http1 | Protocol::Https);
     if upload.length.is_none() && needs_length && rule.buffers_body() {

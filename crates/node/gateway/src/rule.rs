@@ -8,6 +8,7 @@ use crate::pod::Pod;
 use crate::pod_tls::PodTls;
 use crate::refusal::Refusal;
 use crate::service::Service;
+use crate::usage::Usage;
 use crate::{headers, path};
 use http::request::Parts;
 use percent_encoding::percent_decode_str;
@@ -21,6 +22,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 pub(crate) struct Rule {
     pub(crate) source: String,
     pub(crate) counts: Arc<Counts>,
+    pub(crate) usage: Arc<Usage>,
     pub(crate) filters: Vec<Filter>,
     pub(crate) backends: Backends,
     pub(crate) options: Options,
@@ -53,10 +55,14 @@ pub(crate) struct Backend {
     weight: u64,
 }
 
+pub(crate) type Services = BTreeMap<Target, Arc<Service>>;
+
 /// Makes rules, and keeps what outlives them.
 #[derive(Default)]
 pub(crate) struct Compiler {
-    pub(crate) services: BTreeMap<Target, Arc<Service>>,
+    pub(crate) services: Services,
+    /// By source.
+    pub(crate) usage: BTreeMap<String, Arc<Usage>>,
     pub(crate) counts: BTreeMap<String, Arc<Counts>>,
     pub(crate) problems: Vec<String>,
 }
@@ -89,6 +95,7 @@ impl Compiler {
             query: named(matches.query)?,
             cookies: named(matches.cookies)?,
             counts: Arc::clone(self.counts.entry(rule.source.clone()).or_default()),
+            usage: Arc::clone(self.usage.entry(rule.source.clone()).or_default()),
             filters: self.filters(&rule.source, steps),
             backends: self.backends(&rule.source, rule.backends),
             options: rule.options,
@@ -120,7 +127,7 @@ impl Compiler {
         };
         steps
             .into_iter()
-            .map(|step| Filter::new(step).unwrap_or_else(&mut invalid))
+            .map(|step| Filter::new(step, &mut self.services).unwrap_or_else(&mut invalid))
             .collect()
     }
 }
@@ -128,6 +135,10 @@ impl Compiler {
 impl Rule {
     pub(crate) fn is_of_ingress(&self) -> bool {
         self.source.starts_with("Ingress/")
+    }
+
+    pub(crate) fn namespace(&self) -> Option<&str> {
+        self.source.split('/').nth(1)
     }
 
     /// Whether it keeps some clients out.

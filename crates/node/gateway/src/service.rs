@@ -3,6 +3,7 @@
 use crate::limits::{CONNECT_SHORT_TIMEOUT, CONNECT_TIMEOUT};
 use crate::pod::Pod;
 use arc_swap::ArcSwap;
+use pontoon_routes::Target;
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -59,6 +60,11 @@ impl Service {
             self.turn.fetch_add(skipped, Relaxed);
         }
         Some(Arc::clone(pod))
+    }
+
+    /// Whether it is the host of a URL, and that name leads to the gateway itself.
+    pub(crate) fn is_gateway(&self) -> bool {
+        matches!(&self.pods.load()[..], [only] if only.address.ip() == Target::OWN_ADDRESS)
     }
 
     pub(crate) fn named(&self, id: u64) -> Option<Arc<Pod>> {

@@ -50,6 +50,10 @@ pub(crate) fn range(text: &str) -> Result<IpNet, String> {
         .map_err(|_| format!("{text:?} is not an IP address or a range such as 10.0.0.0/8"))
 }
 
+pub(crate) fn ranges(texts: &[String]) -> Result<Vec<IpNet>, String> {
+    texts.iter().map(|text| range(text)).collect()
+}
+
 pub(crate) fn contains(ranges: &[IpNet], address: IpAddr) -> bool {
     ranges.iter().any(|range| range.contains(&address))
 }

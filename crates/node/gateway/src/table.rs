@@ -204,6 +204,14 @@ impl Table {
         Ok((site, greeted_another))
     }
 
+    /// The site for a URL at the addresses of the nodes.
+    pub(crate) fn shared_site(&self, port: u16, tls: bool, host: &str) -> Result<&Site, Refusal> {
+        let place = self.places.get(&(port, None)).ok_or(Refusal::NO_ROUTE)?;
+        let sites = if tls { &place.secure } else { &place.plain };
+        let found = sites.as_ref().and_then(|it| it.matching(host).next());
+        Ok(found.ok_or(Refusal::NO_ROUTE)?.0)
+    }
+
     pub(crate) fn certificate(&self, key: &str) -> Option<&Arc<CertifiedKey>> {
         self.certificates.get(key)
     }

@@ -1,6 +1,7 @@
 //! A gateway between clients and pods of this process, on the loopback interface.
 #![allow(clippy::unwrap_used)]
 
+mod authentication;
 mod bad_input;
 mod faults;
 mod protocols;

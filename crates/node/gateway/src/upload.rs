@@ -44,12 +44,16 @@ pub(crate) struct Replay {
 }
 
 impl Upload {
+    pub(crate) const fn empty() -> Self {
+        Self {
+            state: None,
+            length: Some(0),
+        }
+    }
+
     pub(crate) fn new(body: Incoming, limit: Option<u64>) -> Result<Self, Refusal> {
         if body.is_end_stream() {
-            return Ok(Self {
-                state: None,
-                length: Some(0),
-            });
+            return Ok(Self::empty());
         }
         let limit = limit.filter(|limit| *limit > 0).unwrap_or(u64::MAX);
         let length = body.size_hint().exact();

@@ -3,6 +3,7 @@
 //! Each one that works is taken out of a map, and those that remain are warned about. An Ingress
 //! answers 403 when an annotation that may restrict access is not understood.
 
+use super::authentication::Authentication;
 use super::canary::Canary;
 use super::pod_tls::PodTlsSettings;
 use super::redirects;
@@ -45,6 +46,9 @@ pub(super) struct Settings {
     pub(super) guards: Vec<Filter>,
     /// The steps that can answer in place of a pod.
     pub(super) answers: Vec<Step>,
+    pub(super) authentication: Authentication,
+    /// The steps that it gives.
+    pub(super) checks: Vec<Step>,
     /// The steps that prepare a request for its pod.
     pub(super) changes: Vec<Step>,
     pub(super) pod_tls: Option<PodTlsSettings>,
@@ -86,9 +90,12 @@ impl Settings {
         if given.left.is_empty() {
             return Self::default();
         }
+        let mut guards = given.sources();
         let mut settings = Self {
             warnings: Vec::new(),
-            guards: given.sources(),
+            authentication: Authentication::read(&mut given, &mut guards),
+            checks: Vec::new(),
+            guards,
             answers: given.answers(),
             changes: given.changes(),
             pod_tls: PodTlsSettings::read(&mut given),
@@ -123,6 +130,12 @@ impl Settings {
                 "cannot be combined with ssl-passthrough",
             );
         }
+        if settings.passthrough && settings.authentication.is_asked() {
+            given.refuse(
+                &format!("{NGINX}auth-*"),
+                "cannot be combined with ssl-passthrough",
+            );
+        }
         for (name, value) in std::mem::take(&mut given.left) {
             if !(is_guard(name) && matches!(value, "false" | "off")) {
                 given.refuse(name, "is not supported");
@@ -135,10 +148,16 @@ impl Settings {
         settings
     }
 
+    pub(super) fn is_guarded(&self) -> bool {
+        !self.guards.is_empty() || !self.checks.is_empty()
+    }
+
     /// Has every path answer 403.
     pub(super) fn close(&mut self) {
         self.guards = vec![Filter::Respond(403)];
         self.answers.clear();
+        self.authentication = Authentication::default();
+        self.checks.clear();
         self.changes.clear();
         self.pod_tls = None;
         self.passthrough = false;
@@ -153,6 +172,10 @@ impl Annotations<'_> {
         parse: impl FnOnce(&str) -> Option<T>,
     ) -> Option<T> {
         self.take_whole(&format!("{NGINX}{name}"), expected, parse)
+    }
+
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.left.contains_key(&*format!("{NGINX}{name}"))
     }
 
     pub(super) fn is_on(&mut self, name: &str) -> bool {
@@ -268,7 +291,7 @@ impl Annotations<'_> {
         let max_age_seconds = self.number("cors-max-age").unwrap_or(1_728_000);
         // A list that cannot be read is empty: the default would allow more than was meant.
         let mut words = |name: &str, usual: &str| -> Vec<String> {
-            if !self.left.contains_key(&*format!("{NGINX}{name}")) {
+            if !self.has(name) {
                 return list(usual).map(str::to_owned).collect();
             }
             self.take(name, "a list without variables", |text| {
@@ -327,7 +350,7 @@ fn is_guard(name: &str) -> bool {
     GUARDS.iter().any(|part| name.contains(part))
 }
 
-fn list(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn list(text: &str) -> impl Iterator<Item = &str> {
     text.split([',', ' ', '\n']).filter(|item| !item.is_empty())
 }
 

@@ -97,6 +97,14 @@ impl<'a> Hosts<'a> {
                 claims.push((claim, None));
             }
             (Some((main, canary)), Some(_)) if main.by.name.namespace == by.name.namespace => {
+                // The steps of the main Ingress hold for both.
+                let checks = &by.settings.checks;
+                if !checks.is_empty() && *checks != main.by.settings.checks {
+                    return Err(format!(
+                        "it is a canary with another authentication than {}, so it gets no requests",
+                        main.by.name
+                    ));
+                }
                 *canary = Some(claim)
             }
             (_, Some(_)) => {

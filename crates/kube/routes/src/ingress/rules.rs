@@ -65,10 +65,12 @@ impl Claim<'_> {
         let target = target.filter(|_| self.path.is_some());
         let redirect = target.and_then(redirects::of_rewrite);
         if let Action::Answer(filter) = &self.action {
+            steps.extend_from_slice(&settings.checks);
             steps.push(Step::Filter(filter.clone()));
         } else if let Some(redirect) = redirect {
             steps.push(redirect);
         } else {
+            steps.extend_from_slice(&settings.checks);
             steps.extend_from_slice(&settings.changes);
             let change = target.and_then(|target| self.rewrite(target.to_owned()));
             steps.extend(change.map(|change| Step::Filter(Filter::RewritePath(change))));

@@ -15,6 +15,7 @@
 //! permits => FACTS           the ExternalName services that nodes may follow
 //! order KIND NAME HOST => FACTS   `allowed`, or why it gets no certificate
 //! at ADDRESS                 later requests go to this address
+//! older-gateway              later requests go to a gateway that knows no steps
 //! status KIND NAME => FACTS  conditions, counts and problems
 //! METHOD URL HEADER... => FACTS
 //! shares URL => FACTS        how many tenths of 100 requests each service got
@@ -63,6 +64,7 @@ fn play_case(title: &str, steps: &str) -> Vec<String> {
             ["before-upgrade"] => objects.set_upgraded(false),
             ["upgrade"] => objects.set_upgraded(true),
             ["excused"] => seen.extend(objects.compile_changes().tenancy.notices().clone()),
+            ["older-gateway"] => traffic.is_older = true,
             ["rules"] => seen = objects.rules(),
             ["permits"] => seen = objects.permits(),
             ["order", kind, name, host] => seen.push(objects.order(kind, name, host)),
@@ -126,4 +128,9 @@ fn a_host_belongs_to_the_namespace_that_had_it_first() {
 #[test]
 fn ingresses_are_served_and_explained() {
     play("ingress.txt");
+}
+
+#[test]
+fn authentication_holds_or_closes_the_ingress() {
+    play("authentication.txt");
 }

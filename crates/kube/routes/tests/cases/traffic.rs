@@ -22,6 +22,8 @@ const HANDSHAKE: u8 = 22;
 pub struct Traffic {
     /// The address that 127.0.0.1 stands for.
     pub address: Option<IpAddr>,
+    /// Whether the gateway is of a version that knows no steps.
+    pub is_older: bool,
     gateway: Gateway,
     pods: BTreeMap<String, SocketAddr>,
     trusted: tempfile::NamedTempFile,
@@ -38,6 +40,7 @@ impl Traffic {
         let gateway = runtime.block_on(async { Gateway::on_loopback() });
         Self {
             address: None,
+            is_older: false,
             gateway,
             pods: BTreeMap::new(),
             trusted: tempfile::NamedTempFile::new().unwrap(),
@@ -69,6 +72,9 @@ impl Traffic {
             if let Entry::Site(site) = &mut entry {
                 if site.address.is_some() && site.address == self.address {
                     site.address = Some(Ipv4Addr::LOCALHOST.into());
+                }
+                for rule in site.hosts.values_mut().flatten().filter(|_| self.is_older) {
+                    rule.backends.retain(|backend| backend.weight > 0);
                 }
                 for target in site.targets().filter(|target| target.port == PORT_NAME) {
                     let name =
@@ -179,6 +185,9 @@ async fn echo(head: String, request: Request<Incoming>) -> std::io::Result<Respo
     if request.uri().path() == "/hang" {
         std::future::pending::<()>().await;
     }
+    if request.uri().path() == "/auth" {
+        return Ok(authenticate(&head, &request));
+    }
     let mut body = format!(
         "{head}\n> {:?}\n> {}\n",
         request.version(),
@@ -194,4 +203,32 @@ async fn echo(head: String, request: Request<Incoming>) -> std::io::Result<Respo
         body += &format!("> {name}: {}\n", values.join(","));
     }
     Ok(Response::new(body))
+}
+
+/// Goes by the cookie `user`, and tells in `Asked` what it was told.
+fn authenticate(name: &str, request: &Request<Incoming>) -> Response<String> {
+    let header = |name| {
+        request
+            .headers()
+            .get(name)
+            .map_or("-", |it| it.to_str().unwrap())
+    };
+    let told = [
+        "host",
+        "x-original-method",
+        "x-original-url",
+        "x-forwarded-uri",
+        "x-extra",
+    ];
+    let asked = format!("{name} {} {}", request.method(), told.map(header).join(" "));
+    let answer = Response::builder()
+        .header("asked", asked)
+        .header("set-cookie", "session=new");
+    let answer = match header("cookie") {
+        "user=ann" => answer.status(202).header("remote-user", "ann"),
+        "user=bob" => answer.status(403),
+        "user=new" => answer.status(302).header("location", "https://login.test/"),
+        _ => answer.status(401).header("www-authenticate", "Bearer"),
+    };
+    answer.body("verdict".to_owned()).unwrap()
 }

@@ -1,6 +1,6 @@
-//! The addresses behind an ExternalName service.
+//! The addresses behind an ExternalName service, or behind the URL of an authentication server.
 
-use super::inside::is_inside;
+use super::inside::{is_gateway, is_inside};
 use crate::context::Context;
 use crate::limits::{EXTERNAL_NAME_FIRST_MAX, EXTERNAL_NAME_PERIOD};
 use crate::topics::Known;
@@ -45,9 +45,10 @@ impl Lookup {
     pub(super) fn start(context: Arc<Context>, target: &Target, name: String, port: u16) -> Self {
         let (sender, found) = watch::channel(Ok(Vec::new()));
         let (key, own) = (Permit::key(target), name.clone());
+        let is_url = target.host().is_some();
         let task = tokio::spawn(async move {
             let mut permits = context.topics.follow(EXTERNAL_NAMES_TOPIC);
-            let reach_in = |known: &Known| Reach::of(known, &key, &own);
+            let reach_in = |known: &Known| Reach::of(known, &key, &own, is_url);
             // A changed service can arrive a moment before its permit.
             let permitted = permits.wait_for(|it| reach_in(it) != Reach::Nowhere);
             let _ = timeout(EXTERNAL_NAME_FIRST_MAX / 2, permitted)
@@ -55,7 +56,7 @@ impl Lookup {
                 .map(drop);
             loop {
                 let reach = reach_in(&permits.borrow());
-                let _ = sender.send(resolve(&context, &own, port, reach).await);
+                let _ = sender.send(resolve(&context, &own, port, reach, is_url).await);
                 let changed = permits.wait_for(|it| reach_in(it) != reach);
                 let _ = timeout(EXTERNAL_NAME_PERIOD, changed).await.map(drop);
             }
@@ -87,13 +88,13 @@ impl Lookup {
     pub(super) fn problem(&self) -> Option<String> {
         let found = self.found.borrow();
         let (Failure::Unresolved(why) | Failure::Forbidden(why)) = found.as_ref().err()?;
-        Some(format!("externalName {} {why}", self.name))
+        Some(format!("{} {why}", self.name))
     }
 }
 
 impl Reach {
-    fn of(permits: &Known, key: &str, name: &str) -> Self {
-        if !permits.entries.contains_key(EXTERNAL_NAMES_ENFORCED) {
+    fn of(permits: &Known, key: &str, name: &str, is_url: bool) -> Self {
+        if !is_url && !permits.entries.contains_key(EXTERNAL_NAMES_ENFORCED) {
             return Self::Anywhere;
         }
         let json = permits.entries.get(key);
@@ -105,7 +106,7 @@ impl Reach {
     }
 }
 
-async fn resolve(context: &Context, name: &str, port: u16, reach: Reach) -> Found {
+async fn resolve(context: &Context, name: &str, port: u16, reach: Reach, is_url: bool) -> Found {
     if reach == Reach::Nowhere {
         return Err(Failure::Forbidden("is not allowed by a server".into()));
     }
@@ -123,6 +124,9 @@ async fn resolve(context: &Context, name: &str, port: u16, reach: Reach) -> Foun
         return Err(Failure::Forbidden(
             "has only loopback or link-local addresses, which routes may not lead to".into(),
         ));
+    }
+    if is_url && found.iter().all(|address| is_gateway(context, *address)) {
+        return Ok(vec![(Target::OWN_ADDRESS, port).into()]);
     }
     found.retain(|address| reach == Reach::Anywhere || !is_inside(context, *address));
     if found.is_empty() {

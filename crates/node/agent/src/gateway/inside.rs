@@ -2,6 +2,7 @@
 
 use crate::context::Context;
 use ipnet::IpNet;
+use pontoon_network::dataplane::ServiceKey;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 /// Whether an address is that of a pod, a service, a load balancer or a node. Node ports and host
@@ -19,6 +20,24 @@ pub(super) fn is_inside(context: &Context, address: SocketAddr) -> bool {
         || ip == context.dataplane.node_address()
         || context.services.has_address(ip)
         || is_local(SocketAddr::new(ip, address.port()))
+}
+
+/// Whether a client would meet the Ingresses at an address: at a node, or where all nodes share one.
+pub(super) fn is_gateway(context: &Context, address: SocketAddr) -> bool {
+    let ip = address.ip().to_canonical();
+    let shared = ServiceKey {
+        namespace: "kube-system".to_owned(),
+        name: "pontoon-gateway".to_owned(),
+    };
+    matches!(address.port(), 80 | 443)
+        && (context
+            .nodes
+            .all()
+            .into_iter()
+            .any(|node| ip == node.address)
+            || ip == context.dataplane.node_address()
+            || context.services.is_balanced_at(&shared, ip)
+            || is_local(SocketAddr::new(ip, address.port())))
 }
 
 /// The kernel reaches an address of this machine from that address. No packet is sent.

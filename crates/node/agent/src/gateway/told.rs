@@ -72,7 +72,11 @@ impl Told {
                 name: target.service.clone(),
             };
             self.external.remove(&target);
-            match self.context.services.destination(&key, &target.port) {
+            let destination = match target.host() {
+                Some((name, port)) => Some(Destination::Name(name.to_owned(), port)),
+                None => self.context.services.destination(&key, &target.port),
+            };
+            match destination {
                 None => change.endpoints.push((target, Vec::new())),
                 Some(Destination::Pods(pods)) => change.endpoints.push((target, pods)),
                 Some(Destination::Name(name, port)) => {
@@ -92,12 +96,14 @@ impl Told {
 
     pub(super) fn problems(&self) -> impl Iterator<Item = String> {
         let names = self.external.iter().filter_map(|(target, lookup)| {
-            Some(format!(
-                "Service {}/{}: {}",
-                target.namespace,
-                target.service,
-                lookup.problem()?
-            ))
+            let (namespace, problem) = (&target.namespace, lookup.problem()?);
+            Some(match target.host() {
+                Some(_) => format!("in namespace {namespace}, the authentication server {problem}"),
+                None => format!(
+                    "Service {namespace}/{}: externalName {problem}",
+                    target.service
+                ),
+            })
         });
         names.chain(
             self.unreadable

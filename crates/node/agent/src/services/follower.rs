@@ -73,6 +73,13 @@ impl Services {
             .ok()
     }
 
+    /// Whether a load balancer has given one service this address.
+    pub(crate) fn is_balanced_at(&self, key: &ServiceKey, address: IpAddr) -> bool {
+        let (state, address) = (self.state.lock(), Some(address.to_string()));
+        let known = state.table.get(&name_of(key));
+        known.is_some_and(|known| balancer::ingress(known.object()).any(|it| it.ip == address))
+    }
+
     /// Whether a service has this address, as its cluster IP or from a load balancer.
     pub(crate) fn has_address(&self, address: IpAddr) -> bool {
         let (state, address) = (self.state.lock(), address.to_string());
