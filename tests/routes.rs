@@ -42,6 +42,14 @@ fn ingresses_and_routes_are_served_and_explained() {
     cluster.wait("condition=Programmed", "gateway/web");
     says("why gateway/web", "Listener http has 1 route.");
     says("why httproute/web", "is accepted by 1 parent.");
+    let _ = cluster.apply(
+        "apiVersion: gateway.networking.k8s.io/v1\nkind: TCPRoute\nmetadata: {name: db}\n\
+         spec: {parentRefs: [{name: web}], rules: [{backendRefs: [{name: late, port: 8080}]}]}",
+    );
+    says(
+        "get tcproute db -o json",
+        "does not serve this kind of route",
+    );
     let pod = run(&cluster, "get pod web -o jsonpath={.status.podIP}");
     for name in ["manual", "both"] {
         let slice = json!({

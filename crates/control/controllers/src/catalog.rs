@@ -27,6 +27,7 @@ use crate::root_ca::RootCaPublisher;
 use crate::service_accounts::ServiceAccountController;
 use crate::successors::SuccessorController;
 use crate::traffic::TrafficController;
+use crate::unserved_routes::UnservedRoutes;
 use crate::volumes;
 
 /// The controllers of roles and credentials, which a server runs beside those of [`of_cluster`].
@@ -46,6 +47,7 @@ pub fn of_cluster(root_certificate: String) -> Vec<Box<dyn Controller>> {
     controllers.push(Box::new(LocalApiServices));
     controllers.push(Box::new(FlowControl));
     controllers.push(Box::new(TrafficController));
+    controllers.push(Box::new(UnservedRoutes));
     controllers.push(Box::new(SuspicionController));
     controllers.push(Box::new(SilenceController));
     controllers.push(Box::new(RootCaPublisher::new(root_certificate)));

@@ -57,6 +57,7 @@ pub mod service_ranges;
 pub mod stateful_set;
 pub mod successors;
 pub mod traffic;
+mod unserved_routes;
 pub mod volumes;
 mod workload;
 

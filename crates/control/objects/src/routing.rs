@@ -14,6 +14,7 @@ pub static SOURCES: LazyLock<Vec<&str>> = LazyLock::new(|| {
     let kinds = Kind::ALL.into_iter().map(Kind::resource);
     kinds
         .chain([tenancy::RESOURCE, pontoon_policy::RESOURCE])
+        .chain(pontoon_routes::CUSTOM_RESOURCES.iter().copied())
         .collect()
 });
 
@@ -40,6 +41,11 @@ impl Store for Objects<'_> {
     fn records(&self) -> Vec<Bytes> {
         let records = self.0.list(tenancy::RESOURCE, None);
         records.map(|record| record.json.clone()).collect()
+    }
+
+    fn custom(&self, resource: &str) -> Vec<Bytes> {
+        let objects = self.0.list(resource, None);
+        objects.map(|object| object.json.clone()).collect()
     }
 
     fn isolation(&self, alias: &Alias) -> Option<String> {
@@ -80,6 +86,7 @@ pub fn touches(change: &Change, compiled: &Compiled) -> bool {
     match &*key.resource {
         tenancy::RESOURCE => true,
         pontoon_policy::RESOURCE | "services" if compiled.leads_into(&key.namespace) => true,
+        resource if compiled.depends_on_custom(resource) => true,
         resource => Kind::of(resource)
             .is_some_and(|kind| compiled.depends_on(kind, &key.namespace, &key.name, has_label)),
     }

@@ -1,6 +1,6 @@
 //! From the objects of a cluster to the table, and to what their authors are told.
 
-use crate::gateway::Gateways;
+use crate::gateway::{Gateways, Unserved};
 use crate::limits::{PROBLEM_BYTES, PROBLEMS};
 use crate::secrets::{CHALLENGE_LABEL, SYSTEM};
 use crate::sites::Sites;
@@ -50,6 +50,7 @@ pub struct Compiled {
     pub shared_ports: BTreeSet<u16>,
     /// Who owns which host name.
     pub tenancy: Tenancy,
+    pub(crate) unserved: Unserved,
     reads: Reads,
 }
 
@@ -57,6 +58,7 @@ pub(crate) struct Compiler<'a> {
     pub(crate) reader: Reader<'a>,
     pub(crate) sites: Sites,
     pub(crate) tenancy: Tenancy,
+    pub(crate) unserved: Unserved,
     /// Certificates and challenges.
     pub(crate) entries: BTreeMap<String, Entry>,
     reports: BTreeMap<Name, Report>,
@@ -69,6 +71,7 @@ impl Compiled {
         let mut reader = Reader::new(store, earlier.map(|earlier| &earlier.reads));
         let mut compiler = Compiler {
             tenancy: Tenancy::read(&mut reader),
+            unserved: Unserved::read(&mut reader),
             reader,
             sites: Sites::default(),
             entries: BTreeMap::new(),
@@ -80,6 +83,7 @@ impl Compiled {
         ingress::compile(&mut compiler);
         gateways.attach(&mut compiler, Kind::HTTPRoute);
         gateways.attach(&mut compiler, Kind::GRPCRoute);
+        gateways.decline(&mut compiler);
         gateways.report(&mut compiler);
         for (name, problem) in compiler.sites.separate(&mut compiler.tenancy) {
             compiler.complain(&name, problem);
@@ -94,6 +98,7 @@ impl Compiled {
             shared_address,
             shared_ports,
             tenancy: compiler.tenancy,
+            unserved: compiler.unserved,
             reads: compiler.reader.reads,
         }
     }
@@ -106,7 +111,14 @@ impl Compiled {
         let reads = &self.reads;
         (reads.answers.iter()).all(|(query, answer)| same(&store.answer(query), answer))
             && same(&store.records(), &reads.records)
+            && (reads.custom.iter()).all(|(resource, all)| same(&store.custom(resource), all))
             && (reads.isolations.iter()).all(|(alias, policy)| store.isolation(alias) == *policy)
+    }
+
+    /// Whether the objects of one of the [`CUSTOM_RESOURCES`](crate::CUSTOM_RESOURCES) can change the result.
+    #[must_use]
+    pub fn depends_on_custom(&self, resource: &str) -> bool {
+        self.reads.custom.contains_key(resource)
     }
 
     /// Whether the network policies and services of a namespace can change the result.

@@ -9,7 +9,11 @@ mod listeners;
 mod routes;
 mod rules;
 mod spec;
+mod unserved;
 pub(crate) mod wishes;
+
+pub use unserved::UNSERVED;
+pub(crate) use unserved::Unserved;
 
 use crate::compile::Compiler;
 use crate::store::Object;

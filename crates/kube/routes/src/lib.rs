@@ -26,9 +26,10 @@ mod table;
 pub mod tenancy;
 
 pub use compile::{Compiled, Name, Report};
+pub use gateway::UNSERVED;
 pub use ingress::ingress_warnings;
 pub use status::Stated;
-pub use store::{Kind, Query, Store};
+pub use store::{CUSTOM_RESOURCES, Kind, Query, Store};
 pub use table::*;
 
 /// The topic of a node's session that carries the table.

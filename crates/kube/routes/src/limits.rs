@@ -57,3 +57,6 @@ pub(crate) const TRAEFIK_IDLE_MILLIS: u64 = 3_600_000;
 /// The dearest hashes of passwords. Anyone can have a node compute one, and these take about a second.
 pub(crate) const BCRYPT_COST: u32 = 14;
 pub(crate) const SHA_CRYPT_ROUNDS: u32 = 1_000_000;
+
+/// Gateways in the status of a policy: the limit of its definition.
+pub(crate) const ANCESTORS: usize = 16;

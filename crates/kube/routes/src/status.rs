@@ -150,7 +150,7 @@ fn gateway(report: &Report, old: &Value, shared: &[String], now: &str) -> Value 
 }
 
 /// `new` with the times of its conditions, and with the conditions that others gave to `old`.
-fn dated(new: &Value, old: &Value, now: &str) -> Value {
+pub(crate) fn dated(new: &Value, old: &Value, now: &str) -> Value {
     let old = items(&old["conditions"]);
     let own = items(&new["conditions"])
         .iter()

@@ -1,6 +1,7 @@
 //! How the compiler reads objects. It records each query, so that callers know which changes
 //! matter, and it parses each version of an object once.
 
+use crate::gateway::UNSERVED;
 use crate::limits::REGEX_BYTES;
 use crate::tenancy::Alias;
 use bytes::Bytes;
@@ -26,6 +27,9 @@ pub enum Kind {
     Namespace,
 }
 
+/// Plural and group of what the compiler reads beside the [`Kind`]s.
+pub const CUSTOM_RESOURCES: &[&str] = UNSERVED;
+
 /// A question to the store.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Query {
@@ -44,6 +48,11 @@ pub trait Store {
 
     /// The JSON of all [records](crate::tenancy::Record). Without any, no name has an owner.
     fn records(&self) -> Vec<Bytes> {
+        Vec::new()
+    }
+
+    /// The JSON of all objects of one of the [`CUSTOM_RESOURCES`].
+    fn custom(&self, _resource: &str) -> Vec<Bytes> {
         Vec::new()
     }
 
@@ -81,6 +90,7 @@ type Parsed = BTreeMap<(usize, TypeId), Arc<dyn Any + Send + Sync>>;
 pub(crate) struct Reads {
     pub(crate) answers: BTreeMap<Query, Vec<Bytes>>,
     pub(crate) records: Vec<Bytes>,
+    pub(crate) custom: BTreeMap<&'static str, Vec<Bytes>>,
     pub(crate) isolations: BTreeMap<Alias, Option<String>>,
     parsed: Parsed,
     patterns: BTreeMap<String, Result<(), String>>,
@@ -177,6 +187,17 @@ impl<'a> Reader<'a> {
     pub(crate) fn records<T: DeserializeOwned + Any + Send + Sync>(&mut self) -> Vec<Arc<T>> {
         self.reads.records = self.store.records();
         parse(&self.reads.records, &mut self.reads.parsed, self.earlier)
+    }
+
+    pub(crate) fn custom<T: DeserializeOwned + Any + Send + Sync>(
+        &mut self,
+        resource: &'static str,
+    ) -> Vec<Arc<T>> {
+        let Reads { custom, parsed, .. } = &mut self.reads;
+        let all = custom
+            .entry(resource)
+            .or_insert_with(|| self.store.custom(resource));
+        parse(all, parsed, self.earlier)
     }
 
     pub(crate) fn isolation(&mut self, alias: Alias) -> Option<String> {

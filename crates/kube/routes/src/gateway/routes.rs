@@ -39,6 +39,7 @@ impl Gateways {
                 continue;
             };
             let rules = rules.get_or_insert_with(|| Rules::of(compiler, &self.grants, name, spec));
+            compiler.unserved.note_parent(name, &gateway.name);
             let (refused, partly) = match gateway.take(compiler, parent, spec, rules) {
                 Ok(lost) => (None, rules.dropped.clone().or(lost)),
                 Err(fault) => (Some(fault), None),

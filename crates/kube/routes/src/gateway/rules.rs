@@ -110,9 +110,11 @@ impl<'a> Rules<'a> {
             name: String::new(),
             number: to.port.unwrap_or(0),
         };
-        compiler
+        let backend = compiler
             .backend(self.route.kind, namespace, &to.name, &port)
-            .map_err(|problem| Fault::new("BackendNotFound", problem))
+            .map_err(|problem| Fault::new("BackendNotFound", problem))?;
+        compiler.unserved.check(self.route, &backend)?;
+        Ok(backend)
     }
 
     fn filters(&mut self, specs: &[FilterSpec]) -> Vec<Filter> {

@@ -10,6 +10,8 @@ use std::collections::BTreeMap;
 #[derive(Default)]
 pub struct Objects {
     all: BTreeMap<Name, Bytes>,
+    /// By kind and name, for the kinds that are no [`Kind`].
+    custom: BTreeMap<(String, String), Bytes>,
     writes: u32,
     /// Empty until the rules about owners begin.
     records: BTreeMap<String, Bytes>,
@@ -37,6 +39,14 @@ impl Store for Objects {
         self.records.values().cloned().collect()
     }
 
+    fn custom(&self, resource: &str) -> Vec<Bytes> {
+        let found = self
+            .custom
+            .iter()
+            .filter(|((kind, _), _)| resource_of(kind) == Some(resource));
+        found.map(|(_, json)| json.clone()).collect()
+    }
+
     fn isolation(&self, alias: &Alias) -> Option<String> {
         (alias.namespace == "closed").then(|| "shut".to_owned())
     }
@@ -44,6 +54,9 @@ impl Store for Objects {
 
 impl Objects {
     pub fn write(&mut self, kind: &str, name: &str, mut spec: Value) {
+        if resource_of(kind).is_some() {
+            return self.write_custom(kind, name, &spec);
+        }
         let name = named(kind, name);
         let mut object = self.get(&name);
         self.writes += 1;
@@ -72,6 +85,42 @@ impl Objects {
             .replace("\"nginx/", "\"nginx.ingress.kubernetes.io/")
             .replace("\"traefik/", "\"traefik.ingress.kubernetes.io/");
         self.all.insert(name, json.into());
+    }
+
+    fn write_custom(&mut self, kind: &str, whole: &str, spec: &Value) {
+        let (namespace, name) = whole.split_once('/').unwrap_or(("default", whole));
+        self.writes += 1;
+        let metadata = json!({"namespace": namespace, "name": name, "generation": 1, "creationTimestamp": format!("{:05}", self.writes)});
+        let json = json!({"metadata": metadata, "spec": spec}).to_string();
+        self.custom
+            .insert((kind.to_owned(), whole.to_owned()), json.into());
+    }
+
+    /// As [`Self::status`]. The object has an item of another controller, which must stay.
+    fn custom_status(&mut self, kind: &str, name: &str, resource: &str) -> Vec<String> {
+        let mut object: Value =
+            serde_json::from_slice(&self.custom[&(kind.to_owned(), name.to_owned())]).unwrap();
+        let foreign = json!([{"controllerName": "other"}]);
+        object["status"] = json!({"parents": foreign, "ancestors": foreign});
+        let compiled = self.compile_changes();
+        let Some(status) = compiled.unserved_status(resource, &object, "now") else {
+            return vec!["untouched".to_owned()];
+        };
+        object["status"] = status.clone();
+        assert_eq!(compiled.unserved_status(resource, &object, "later"), None);
+        let holders = items(&status["parents"]).chain(items(&status["ancestors"]));
+        let lines = holders.chain([&status]).flat_map(|holder| {
+            let whose = [&holder["parentRef"], &holder["ancestorRef"]]
+                .map(|it| text(&it["name"]))
+                .concat();
+            let conditions = items(&holder["conditions"]).map(move |it| {
+                let [kind, status, reason] =
+                    ["type", "status", "reason"].map(|field| text(&it[field]));
+                format!("{whose}.{kind}={status}/{reason}")
+            });
+            conditions.chain([text(&holder["controllerName"]).to_owned()])
+        });
+        lines.collect()
     }
 
     pub fn secret(&mut self, name: &str, (chain, key): (String, String)) {
@@ -174,6 +223,9 @@ impl Objects {
     /// A condition is `TYPE` when all is well, and else `TYPE=STATUS/REASON`. One of another
     /// generation is `stale`.
     pub fn status(&mut self, kind: &str, name: &str) -> Vec<String> {
+        if let Some(resource) = resource_of(kind) {
+            return self.custom_status(kind, name, resource);
+        }
         let name = named(kind, name);
         let mut lines = self
             .compile_changes()
@@ -221,6 +273,12 @@ impl Objects {
             .get(name)
             .map_or(Value::Null, |json| serde_json::from_slice(json).unwrap())
     }
+}
+
+fn resource_of(kind: &str) -> Option<&'static str> {
+    let stem = kind.trim_end_matches('y').to_ascii_lowercase();
+    let mut all = pontoon_routes::CUSTOM_RESOURCES.iter().copied();
+    all.find(|resource| resource.starts_with(&stem))
 }
 
 fn named(kind: &str, name: &str) -> Name {
