@@ -1,10 +1,13 @@
 //! An authority as the operator has described it.
 
-use crate::dns::NameServer;
+use crate::cloudflare::{self, Cloudflare};
+use crate::dns::{Dns, Provider};
 use crate::limits::{DNS_WAIT_MAX_SECONDS, DNS_WAIT_SECONDS};
+use crate::name_server::NameServer;
 use crate::{AUTHORITY, NAMESPACE, secret};
 use base64::prelude::{BASE64_STANDARD, BASE64_URL_SAFE_NO_PAD, Engine as _};
 use hickory_proto::rr::{Name, TSigner, rdata::tsig::TsigAlgorithm};
+use http::HeaderValue;
 use instant_acme::{ChallengeType, ExternalAccountKey, LetsEncrypt};
 use pontoon_trust::Trust;
 use reqwest::Url;
@@ -15,7 +18,7 @@ use std::time::Duration;
 /// The name of an authority's Secret begins so.
 pub(crate) const PREFIX: &str = "acme-authority-";
 
-const KEYS: [&str; 13] = [
+const KEYS: [&str; 15] = [
     "directory",
     "email",
     "ca",
@@ -29,6 +32,8 @@ const KEYS: [&str; 13] = [
     "tsig-name",
     "tsig-algorithm",
     "tsig-key",
+    "cloudflare-token",
+    "cloudflare-url",
 ];
 
 /// How far the clock of a name server may differ, in seconds (RFC 8945, section 10).
@@ -52,7 +57,7 @@ pub struct Authority {
     /// They replace the roots of the system.
     pub(crate) roots: Option<Trust>,
     pub(crate) binding: Option<ExternalAccountKey>,
-    pub(crate) name_server: Option<NameServer>,
+    pub(crate) dns: Option<Dns>,
     /// A digest of the settings that an account is made with.
     pub(crate) account: String,
     /// A digest of all settings.
@@ -107,7 +112,7 @@ impl Settings {
             email: email.map(str::to_owned),
             roots,
             binding: self.binding()?,
-            name_server: self.name_server()?,
+            dns: self.dns()?,
             challenges: self.challenges()?,
             domains: self.list("domains"),
             namespaces: self.list("namespaces"),
@@ -159,7 +164,10 @@ impl Settings {
     }
 
     fn challenges(&self) -> Result<Vec<ChallengeType>, SettingsError> {
-        let has_dns = self.get("dns-server").is_some();
+        let has_dns = self
+            .get("dns-server")
+            .or(self.get("cloudflare-token"))
+            .is_some();
         let usual = if has_dns {
             "dns-01"
         } else {
@@ -170,13 +178,65 @@ impl Settings {
             "http-01" => Ok(ChallengeType::Http01),
             "tls-alpn-01" => Ok(ChallengeType::TlsAlpn01),
             "dns-01" if has_dns => Ok(ChallengeType::Dns01),
-            "dns-01" => Err(wrong("dns-server", "is needed for dns-01")),
+            "dns-01" => Err(wrong(
+                "dns-server",
+                "or cloudflare-token is needed for dns-01",
+            )),
             _ => Err(wrong(
                 "challenges",
                 "must list http-01, tls-alpn-01 or dns-01",
             )),
         });
         challenges.collect()
+    }
+
+    fn dns(&self) -> Result<Option<Dns>, SettingsError> {
+        let provider = match (self.name_server()?, self.cloudflare()?) {
+            (None, None) => return Ok(None),
+            (Some(server), None) => Provider::NameServer(server),
+            (None, Some(api)) => Provider::Cloudflare(api),
+            (Some(_), Some(_)) => {
+                return Err(wrong(
+                    "cloudflare-token",
+                    "cannot be combined with dns-server",
+                ));
+            }
+        };
+        match self
+            .get("dns-wait-seconds")
+            .map_or(Ok(DNS_WAIT_SECONDS), str::parse)
+        {
+            Ok(seconds @ ..=DNS_WAIT_MAX_SECONDS) => Ok(Some(Dns {
+                provider,
+                wait: Duration::from_secs(seconds),
+            })),
+            _ => Err(wrong(
+                "dns-wait-seconds",
+                &format!("must be from 0 to {DNS_WAIT_MAX_SECONDS}"),
+            )),
+        }
+    }
+
+    fn cloudflare(&self) -> Result<Option<Cloudflare>, SettingsError> {
+        let Some(token) = self.get("cloudflare-token") else {
+            return match self.get("cloudflare-url") {
+                Some(_) => Err(wrong("cloudflare-token", "is needed with cloudflare-url")),
+                None => Ok(None),
+            };
+        };
+        let is_word = token.bytes().all(|byte| byte.is_ascii_graphic());
+        let mut authorization = (HeaderValue::try_from(format!("Bearer {token}")).ok())
+            .filter(|_| is_word)
+            .ok_or_else(|| wrong("cloudflare-token", "must be an API token, and nothing else"))?;
+        authorization.set_sensitive(true);
+        let is_private = |url: &Url| match url.scheme() {
+            "http" => matches!(url.host_str(), Some("localhost" | "127.0.0.1" | "[::1]")),
+            scheme => scheme == "https",
+        };
+        let url = Url::parse(self.get("cloudflare-url").unwrap_or(cloudflare::URL)).ok();
+        let url = (url.filter(is_private))
+            .ok_or_else(|| wrong("cloudflare-url", "must be an https:// URL"))?;
+        Ok(Some(Cloudflare { url, authorization }))
     }
 
     fn name_server(&self) -> Result<Option<NameServer>, SettingsError> {
@@ -212,23 +272,7 @@ impl Settings {
                     "must be hmac-sha256, hmac-sha384 or hmac-sha512",
                 )
             })?;
-        let wait = match self
-            .get("dns-wait-seconds")
-            .map_or(Ok(DNS_WAIT_SECONDS), str::parse)
-        {
-            Ok(seconds @ ..=DNS_WAIT_MAX_SECONDS) => Duration::from_secs(seconds),
-            _ => {
-                return Err(wrong(
-                    "dns-wait-seconds",
-                    &format!("must be from 0 to {DNS_WAIT_MAX_SECONDS}"),
-                ));
-            }
-        };
-        Ok(Some(NameServer {
-            address,
-            signer,
-            wait,
-        }))
+        Ok(Some(NameServer { address, signer }))
     }
 }
 
@@ -242,9 +286,9 @@ impl Authority {
             ))
         } else if !self.domains.is_empty() && !self.domains.iter().any(within) {
             Some(format!("{host} is outside the authority's domains"))
-        } else if host.starts_with('*') && self.name_server.is_none() {
+        } else if host.starts_with('*') && self.dns.is_none() {
             Some(format!(
-                "{host} needs DNS-01, and the authority has no dns-server"
+                "{host} needs DNS-01, and the authority has no dns-server or cloudflare-token"
             ))
         } else {
             None
@@ -290,6 +334,7 @@ pub(crate) mod tests {
             "tsig-key=!",
             "tsig-algorithm=hmac-sha1",
             "dns-wait-seconds=9999",
+            "cloudflare-token=beside-a-name-server",
         ] {
             let error = settings(&format!("{dns} {pair}"))
                 .check()
@@ -297,6 +342,15 @@ pub(crate) mod tests {
                 .expect(pair);
             assert!(pair.starts_with(&error.key), "{pair}: {error}");
         }
+    }
+
+    #[test]
+    fn a_token_for_cloudflare_allows_wildcards_and_is_never_sent_in_the_clear() {
+        let authority = settings("cloudflare-token=t").check().unwrap();
+        assert_eq!(authority.refusal("a", "*.shop.test"), None);
+        assert_eq!(authority.challenge(0), ChallengeType::Dns01);
+        let plain = settings("cloudflare-token=t cloudflare-url=http://proxy.test").check();
+        assert_eq!(plain.err().unwrap().key, "cloudflare-url");
     }
 
     #[test]

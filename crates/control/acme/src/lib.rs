@@ -4,17 +4,19 @@
 //! the challenges on ports 80 and 443; this crate only publishes them.
 //!
 //! Invariants:
-//! - requests go only to the host of a directory that the operator has named;
+//! - requests go only to the directory and the DNS provider that the operator has named;
 //! - an attempt is stored before it begins, so a change of leader does not shorten a back-off;
 //! - a Secret without the label [`MANAGED`] is never written.
 
 mod account;
 mod authority;
 mod certificate;
+mod cloudflare;
 mod dns;
 mod driver;
 mod failure;
 mod limits;
+mod name_server;
 mod order;
 mod progress;
 mod proof;

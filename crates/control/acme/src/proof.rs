@@ -33,18 +33,17 @@ pub(crate) async fn publish(
 ) -> Result<(), Failure> {
     let (mut last_on_nodes, mut dns_wait) = (None, None);
     for proof in proofs {
-        match &wish.authority.name_server {
+        match &wish.authority.dns {
             _ if !proof.is_needed => {}
-            Some(server) if proof.kind == ChallengeType::Dns01 => {
-                server
-                    .update(
-                        Update::Add,
-                        &proof.host,
-                        &proof.answer.dns_value(),
-                        context.world.now(),
-                    )
-                    .await?;
-                dns_wait = Some(server.wait);
+            Some(dns) if proof.kind == ChallengeType::Dns01 => {
+                dns.update(
+                    Update::Add,
+                    &proof.host,
+                    &proof.answer.dns_value(),
+                    context.world.now(),
+                )
+                .await?;
+                dns_wait = Some(dns.wait);
             }
             _ => {
                 // One for each host, because TLS-ALPN-01 has no token to choose by.
@@ -69,9 +68,9 @@ pub(crate) async fn publish(
 /// Removes the records from DNS, also those of an earlier leader.
 pub(crate) async fn withdraw(context: &Context, wish: &Wish, proofs: &[Proof]) {
     for proof in proofs {
-        if let Some(server) = &wish.authority.name_server
+        if let Some(dns) = &wish.authority.dns
             && proof.kind == ChallengeType::Dns01
-            && let Err(failure) = server
+            && let Err(failure) = dns
                 .update(
                     Update::Remove,
                     &proof.host,

@@ -33,6 +33,17 @@ pub(crate) fn client() -> ClientBuilder {
         .redirect(redirect::Policy::none())
 }
 
+pub(crate) async fn body(answer: &mut reqwest::Response) -> Result<Bytes, Trouble> {
+    let mut body = BytesMut::new();
+    while let Some(chunk) = answer.chunk().await? {
+        body.extend_from_slice(&chunk);
+        if body.len() > ANSWER_BYTES {
+            return Err(format!("the answer exceeds {ANSWER_BYTES} bytes").into());
+        }
+    }
+    Ok(body.freeze())
+}
+
 impl Transport {
     pub(crate) fn new(authority: &Authority) -> Result<Self, Failure> {
         let mut builder = client();
@@ -85,13 +96,7 @@ impl Transport {
         let mut answer = request.body(body).send().await?;
         let (mut parts, ()) = http::Response::new(()).into_parts();
         (parts.status, parts.headers) = (answer.status(), answer.headers().clone());
-        let mut body = BytesMut::new();
-        while let Some(chunk) = answer.chunk().await? {
-            body.extend_from_slice(&chunk);
-            if body.len() > ANSWER_BYTES {
-                return Err(format!("the authority's answer exceeds {ANSWER_BYTES} bytes").into());
-            }
-        }
+        let body = self::body(&mut answer).await?;
         if !parts.status.is_success() {
             let header = parts.headers.get(http::header::RETRY_AFTER);
             *self.retry_after.lock() = header
@@ -103,7 +108,7 @@ impl Transport {
         }
         Ok(BytesResponse {
             parts,
-            body: Box::new(body.freeze()),
+            body: Box::new(body),
         })
     }
 }

@@ -19,7 +19,7 @@ pub struct AcmeArgs {
     /// The roots of the directory's own certificate in PEM [default: the system's].
     #[arg(long, value_name = "FILE")]
     ca_file: Option<PathBuf>,
-    /// Of http-01, tls-alpn-01 and dns-01, tried in turn [default: dns-01 with --dns-server, else the other two].
+    /// Of http-01, tls-alpn-01 and dns-01, tried in turn [default: dns-01 with --dns-server or Cloudflare, else the other two].
     #[arg(long, value_name = "LIST")]
     challenges: Option<String>,
     /// Order only for these domains and the names below them.
@@ -37,7 +37,7 @@ pub struct AcmeArgs {
     /// The name server that takes updates (RFC 2136), for dns-01.
     #[arg(long, value_name = "HOST[:PORT]")]
     dns_server: Option<String>,
-    /// How long its secondaries need to copy a record [default: 60].
+    /// How long all name servers need to get a record [default: 60].
     #[arg(long, value_name = "N")]
     dns_wait_seconds: Option<String>,
     /// The name of the key that signs updates.
@@ -49,6 +49,12 @@ pub struct AcmeArgs {
     /// Its secret in base64.
     #[arg(long, value_name = "FILE")]
     tsig_key_file: Option<PathBuf>,
+    /// An API token of Cloudflare, for dns-01 instead of --dns-server.
+    #[arg(long, value_name = "FILE")]
+    cloudflare_token_file: Option<PathBuf>,
+    /// Where that API is [default: Cloudflare's own].
+    #[arg(long, value_name = "URL")]
+    cloudflare_url: Option<String>,
 }
 
 impl AcmeArgs {
@@ -104,6 +110,11 @@ impl AcmeArgs {
             ("tsig-name", self.tsig_name),
             ("tsig-algorithm", self.tsig_algorithm),
             ("tsig-key", self.tsig_key_file.map(read).transpose()?),
+            (
+                "cloudflare-token",
+                self.cloudflare_token_file.map(read).transpose()?,
+            ),
+            ("cloudflare-url", self.cloudflare_url),
         ];
         let given = all
             .into_iter()
