@@ -30,7 +30,7 @@ fn ingresses_and_routes_are_served_and_explained() {
     run(&cluster, "cluster enable-gateway-api");
     let applied = cluster.kubectl(["apply", "-f", testdata("routes.yaml").to_str().unwrap()]);
     assert!(
-        applied.stderr.contains("limit-rps is not supported"),
+        applied.stderr.contains("limit-rate is not supported"),
         "{}",
         applied.stderr
     );

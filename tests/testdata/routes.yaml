@@ -21,7 +21,7 @@ items:
 - {apiVersion: v1, kind: Service, metadata: {name: both}, spec: {clusterIP: None, ports: [{port: 80}]}}
 - apiVersion: networking.k8s.io/v1
   kind: Ingress
-  metadata: {name: web, annotations: {nginx.ingress.kubernetes.io/limit-rps: "5"}}
+  metadata: {name: web, annotations: {nginx.ingress.kubernetes.io/limit-rate: "5"}}
   spec:
     rules: [{host: ingress.test}]
     defaultBackend: {service: {name: late, port: {number: 8080}}}

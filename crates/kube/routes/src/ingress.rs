@@ -4,7 +4,9 @@
 mod annotations;
 mod authentication;
 mod canary;
+mod client_limits;
 mod hosts;
+pub(crate) mod middlewares;
 mod pod_tls;
 mod redirects;
 mod rules;
@@ -14,7 +16,7 @@ mod url;
 pub(crate) mod wishes;
 
 use crate::compile::Compiler;
-use crate::limits::{PATHS, REPEATED_BYTES};
+use crate::limits::{CANARY_RULES, PATHS, REPEATED_BYTES};
 use crate::sites::{Rank, SiteAddress, exact, segments};
 use crate::steps::Step;
 use crate::store::Reader;
@@ -22,6 +24,7 @@ use crate::tenancy::{Author, OwnHosts};
 use crate::{Backend, Filter, Kind, Name, Redirect, Sticky, Store, Text, services};
 use annotations::Settings;
 use hosts::Hosts;
+use middlewares::Middlewares;
 use serde::Deserialize as _;
 use serde_json::json;
 use spec::{BackendRef, Classes, Ingress, PathRule};
@@ -58,13 +61,20 @@ enum Action {
 /// What the author of an Ingress is told when it is written: the annotations that do not work.
 #[must_use]
 pub fn ingress_warnings(store: &dyn Store, ingress: &serde_json::Value) -> Vec<String> {
-    let classes = Classes::read(&mut Reader::new(store, None));
+    let mut reader = Reader::new(store, None);
+    let classes = Classes::read(&mut reader);
     let served = Ingress::deserialize(ingress)
         .ok()
         .filter(|ingress| classes.serve(ingress));
-    served
-        .map(|ingress| Settings::of(&ingress.metadata).warnings)
-        .unwrap_or_default()
+    let settings = served
+        .map(|it| Settings::of(&it.metadata))
+        .unwrap_or_default();
+    let all = Middlewares::read(&mut reader, !settings.middlewares.is_empty());
+    let missing = settings.middlewares.iter().find(|name| !all.has(name));
+    let missing = missing.map(|name| {
+        format!("Middleware {name} does not exist; until it does, the Ingress answers 403")
+    });
+    missing.into_iter().chain(settings.warnings).collect()
 }
 
 pub(crate) fn compile(compiler: &mut Compiler<'_>) {
@@ -80,8 +90,16 @@ pub(crate) fn compile(compiler: &mut Compiler<'_>) {
     let mut served: Vec<Served> = served.collect();
     served.sort_by_key(|one| one.settings.canary.is_some());
     let own_hosts: OwnHosts = served.iter().flat_map(Served::hosts).collect();
+    let has_middlewares = served
+        .iter()
+        .any(|one| !one.settings.middlewares.is_empty());
+    let middlewares = Middlewares::read(&mut compiler.reader, has_middlewares);
+    let canaries = served.iter().filter(|one| one.settings.canary.is_some());
+    let split: BTreeSet<String> = canaries.map(|one| one.name.namespace.clone()).collect();
     for one in &mut served {
-        if let Err(problem) = one.resolve(compiler, &own_hosts) {
+        let resolved = one.resolve(compiler, &own_hosts, &middlewares);
+        if let Err(problem) = resolved.and_then(|()| one.fits(split.contains(&one.name.namespace)))
+        {
             compiler.complain(&one.name, format!("{problem}; so the Ingress answers 403"));
             one.settings.close();
         }
@@ -123,20 +141,41 @@ impl Served {
     }
 
     /// Adds the steps that need other objects.
-    fn resolve(&mut self, compiler: &mut Compiler<'_>, own_hosts: &OwnHosts) -> Result<(), String> {
-        let (namespace, paths) = (&self.name.namespace, self.paths());
+    fn resolve(
+        &mut self,
+        compiler: &mut Compiler<'_>,
+        own_hosts: &OwnHosts,
+        middlewares: &Middlewares,
+    ) -> Result<(), String> {
         let settings = &mut self.settings;
         if let Some(tls) = &settings.pod_tls {
-            let tls = tls.resolve(compiler, namespace)?;
+            let tls = tls.resolve(compiler, &self.name.namespace)?;
             settings.changes.push(Step::PodTls(tls));
         }
         settings.checks = (settings.authentication).resolve(compiler, &self.name, own_hosts)?;
-        let carried = [&settings.answers, &settings.checks, &settings.changes]
-            .into_iter()
-            .flatten();
-        let carried = carried.filter(|step| !matches!(step, Step::Filter(_)));
-        let bytes: usize = carried.map(|step| json!(step).to_string().len()).sum();
-        if bytes * paths * 2 > REPEATED_BYTES {
+        let steps = middlewares.steps(compiler, &self.name, &settings.middlewares, own_hosts)?;
+        settings.checks.extend(steps);
+        Ok(())
+    }
+
+    /// Whether its rules have room, if they protect something. `may_split` if a canary may repeat them.
+    fn fits(&self, may_split: bool) -> Result<(), String> {
+        let (settings, spec) = (&self.settings, &self.ingress.spec);
+        if settings.checks.is_empty() && settings.pod_tls.is_none() {
+            return Ok(());
+        }
+        // As a rule carries them: JSON in a string.
+        let steps = json!([
+            settings.guards,
+            settings.answers,
+            settings.checks,
+            settings.changes
+        ]);
+        let bytes = json!(steps.to_string()).to_string().len();
+        let for_each_host =
+            usize::from(spec.default_backend.is_some()) + usize::from(settings.app_root.is_some());
+        let claims = self.paths() + for_each_host * (spec.rules.len() + settings.aliases.len());
+        if bytes * claims * 2 * if may_split { CANARY_RULES } else { 1 } > REPEATED_BYTES {
             return Err(
                 "it has too many paths for its annotations and Secrets: split it".to_owned(),
             );

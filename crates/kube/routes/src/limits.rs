@@ -48,6 +48,9 @@ pub(crate) const SECRET_BYTES: usize = 32 << 10;
 /// left out instead, an open Ingress with a shorter path would get their requests.
 pub(crate) const REPEATED_BYTES: usize = OBJECT_BYTES / 2;
 
+/// The rules that a canary makes of one: two by header, two by cookie, and one by weight.
+pub(crate) const CANARY_RULES: usize = 5;
+
 /// nginx's time for a request in which no byte moves.
 pub(crate) const NGINX_IDLE_MILLIS: u64 = 60_000;
 
@@ -60,3 +63,10 @@ pub(crate) const SHA_CRYPT_ROUNDS: u32 = 1_000_000;
 
 /// Gateways in the status of a policy: the limit of its definition.
 pub(crate) const ANCESTORS: usize = 16;
+
+/// Middlewares of one Ingress, with those of chains. It ends a chain that names itself.
+pub(crate) const MIDDLEWARES: usize = 32;
+
+/// What replaces a match in a path or URL. Each group can repeat all of that.
+pub(crate) const REPLACEMENT_BYTES: usize = 2 << 10;
+pub(crate) const REPLACEMENT_GROUPS: usize = 16;

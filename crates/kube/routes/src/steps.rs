@@ -38,6 +38,26 @@ pub enum Step {
     BufferBody,
     /// How pods that speak TLS are greeted.
     PodTls(PodTls),
+    /// Redirects if the expression is found in the URL and its replacement changes that.
+    ReplaceUrl {
+        /// The expression.
+        pattern: String,
+        /// With groups such as `${1}`.
+        replacement: String,
+        /// 301 instead of 302. Other methods than `GET` get 308 instead of 307.
+        permanent: bool,
+    },
+    /// Changes the path where the expression is found in it.
+    ReplacePath {
+        /// The expression.
+        pattern: String,
+        /// With groups such as `${1}`.
+        replacement: String,
+    },
+    /// Moves the first of these that the path begins with into `X-Forwarded-Prefix`.
+    StripPrefix(Vec<String>),
+    /// Refuses a client address that sends too much.
+    Limit(Limit),
     /// Asks for a password.
     BasicAuth(BasicAuth),
     /// Asks another server.
@@ -59,11 +79,29 @@ pub struct PodTls {
     pub certificate: Option<Certificate>,
 }
 
+/// What one client address may send to all paths of an Ingress, at one node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct Limit {
+    /// The requests that may come at once.
+    pub at_once: u32,
+    /// The time after which there is room for one more. `None` is the end of an earlier one.
+    pub interval_micros: Option<u64>,
+    /// The status for further requests.
+    pub status: u16,
+    /// Clients in these ranges have no limit.
+    pub exempt: Vec<String>,
+}
+
 impl Step {
     fn stand_in(&self) -> Filter {
         match self {
             Self::Filter(filter) => filter.clone(),
-            Self::Redirect { .. } | Self::BufferBody | Self::PodTls(PodTls { roots: None, .. }) => {
+            Self::Redirect { .. }
+            | Self::BufferBody
+            | Self::Limit(_)
+            | Self::PodTls(PodTls { roots: None, .. }) => {
                 Filter::RequestHeaders(Headers::default())
             }
             _ => Filter::Respond(403),

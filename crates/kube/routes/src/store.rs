@@ -2,6 +2,7 @@
 //! matter, and it parses each version of an object once.
 
 use crate::gateway::UNSERVED;
+use crate::ingress::middlewares::RESOURCES as MIDDLEWARES;
 use crate::limits::REGEX_BYTES;
 use crate::tenancy::Alias;
 use bytes::Bytes;
@@ -28,7 +29,14 @@ pub enum Kind {
 }
 
 /// Plural and group of what the compiler reads beside the [`Kind`]s.
-pub const CUSTOM_RESOURCES: &[&str] = UNSERVED;
+pub const CUSTOM_RESOURCES: &[&str] = &[
+    UNSERVED[0],
+    UNSERVED[1],
+    UNSERVED[2],
+    UNSERVED[3],
+    MIDDLEWARES[0],
+    MIDDLEWARES[1],
+];
 
 /// A question to the store.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

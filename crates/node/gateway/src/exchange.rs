@@ -2,6 +2,7 @@
 
 use crate::answer::Content;
 use crate::client::Client;
+use crate::client_limit::Slot;
 use crate::limits::{LOG_TEXT_BYTES, REQUESTS_COUNT};
 use crate::refusal::Refusal;
 use crate::rule::Rule;
@@ -32,6 +33,8 @@ pub(crate) struct Exchange {
     pub(crate) cause: Option<String>,
     /// Whether the gateway has room for it.
     pub(crate) admitted: bool,
+    /// Its place among the requests of its client.
+    pub(crate) slot: Option<Slot>,
     method: Method,
     uri: Uri,
     waits: bool,
@@ -68,6 +71,7 @@ impl Exchange {
             bytes: 0,
             refusal: None,
             cause: None,
+            slot: None,
             admitted: client.shared.requests.fetch_add(1, Relaxed) < REQUESTS_COUNT,
             method: head.method.clone(),
             uri: head.uri.clone(),

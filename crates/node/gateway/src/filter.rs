@@ -2,10 +2,12 @@
 
 use crate::answer::Content;
 use crate::basic_auth::BasicAuth;
+use crate::client_limit::ClientLimit;
 use crate::exchange::Exchange;
 use crate::forward_auth::ForwardAuth;
 use crate::pod_tls::PodTls;
 use crate::refusal::Refusal;
+use crate::replace::{self, Replace};
 use crate::rule::{Rule, Services};
 use crate::settings::{contains, ranges};
 use crate::{cors, headers, path, template};
@@ -32,6 +34,13 @@ pub(crate) enum Filter {
     },
     BufferBody,
     PodTls(PodTls),
+    ReplaceUrl {
+        replace: Replace,
+        permanent: bool,
+    },
+    ReplacePath(Replace),
+    StripPrefix(Vec<String>),
+    Limit(ClientLimit),
     BasicAuth(Box<BasicAuth>),
     ForwardAuth(Box<ForwardAuth>),
     /// It may have been meant to keep somebody out, so nothing passes.
@@ -59,6 +68,20 @@ impl Filter {
             },
             Step::BufferBody => Self::BufferBody,
             Step::PodTls(tls) => Self::PodTls(PodTls::new(&tls)?),
+            Step::ReplaceUrl {
+                pattern,
+                replacement,
+                permanent,
+            } => Self::ReplaceUrl {
+                replace: Replace::new(&pattern, replacement)?,
+                permanent,
+            },
+            Step::ReplacePath {
+                pattern,
+                replacement,
+            } => Self::ReplacePath(Replace::new(&pattern, replacement)?),
+            Step::StripPrefix(prefixes) => Self::StripPrefix(prefixes),
+            Step::Limit(limit) => Self::Limit(ClientLimit::new(&limit)?),
             Step::BasicAuth(auth) => Self::BasicAuth(BasicAuth::new(auth)?.into()),
             Step::ForwardAuth(auth) => {
                 let service = auth
@@ -95,6 +118,7 @@ impl Filter {
     }
 
     /// Changes a request, or answers it. An authentication must be awaited instead, and refuses here.
+    /// Limits are not counted here.
     pub(crate) fn on_request(
         &self,
         rule: &Rule,
@@ -107,6 +131,11 @@ impl Filter {
             Self::RewritePath(change) => {
                 head.uri = path::replace(&head.uri, rule.rewrite(change, head.uri.path())?)?;
             }
+            Self::ReplaceUrl { replace, permanent } => {
+                return replace.redirect(*permanent, head, exchange);
+            }
+            Self::ReplacePath(replace) => replace.change_path(head)?,
+            Self::StripPrefix(prefixes) => replace::strip_prefix(prefixes, head)?,
             Self::Allow(ranges) if !contains(ranges, exchange.source) => {
                 return Err(Refusal::SOURCE);
             }
@@ -138,6 +167,7 @@ impl Filter {
             | Self::Deny(_)
             | Self::Cors(_)
             | Self::ResponseHeaders(_)
+            | Self::Limit(_)
             | Self::BufferBody
             | Self::PodTls(_) => {}
         }
@@ -228,7 +258,7 @@ impl Edits {
     }
 }
 
-fn status(code: u16) -> Result<StatusCode, String> {
+pub(crate) fn status(code: u16) -> Result<StatusCode, String> {
     let status = StatusCode::from_u16(code).ok();
     let status = status.filter(|status| !status.is_informational());
     status.ok_or_else(|| format!("{code} is not the status of an answer"))

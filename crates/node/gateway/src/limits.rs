@@ -75,6 +75,11 @@ pub(crate) const PASSWORD_BYTES: usize = 256;
 /// Right passwords that one Ingress remembers, so that each is hashed once.
 pub(crate) const PASSWORDS_COUNT: usize = 1024;
 
+/// Client addresses whose rates one Ingress keeps: about 3 MiB. Beyond it, all begin anew.
+pub(crate) const RATES_COUNT: usize = 32_768;
+/// Matches of an expression that are replaced in one path or URL.
+pub(crate) const REPLACEMENTS_COUNT: usize = 64;
+
 /// Unused connections of one thread to one pod. More are closed.
 pub(crate) const POOL_COUNT: usize = 256;
 /// An unused connection to a pod is closed after one to two of these.

@@ -153,6 +153,14 @@ pub(crate) fn has_dot_segment(path: &str) -> bool {
     decode_unreserved(path).is_none_or(|it| it.split('/').any(|name| matches!(name, "." | "..")))
 }
 
+/// A rewritten path with its first slash. `/files../secret` must not become `/public/../secret`.
+pub(crate) fn rooted(mut new: String) -> Result<String, Refusal> {
+    if !new.starts_with('/') {
+        new.insert(0, '/');
+    }
+    (!climbs(&new)).then_some(new).ok_or(Refusal::BAD_PATH)
+}
+
 /// Another path with the query of `uri`. The path may bring parameters of its own.
 pub(crate) fn replace(uri: &Uri, mut path: String) -> Result<Uri, Refusal> {
     append_query(&mut path, uri);

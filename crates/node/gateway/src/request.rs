@@ -113,6 +113,7 @@ async fn follow<'a>(
         let answer = match filter {
             Filter::BasicAuth(auth) => Box::pin(auth.check(&rule.usage, head, exchange)).await,
             Filter::ForwardAuth(auth) => Box::pin(auth.check(rule, head, exchange)).await,
+            Filter::Limit(limit) => limit.admit(&rule.usage, exchange).map(|()| None),
             _ => filter.on_request(rule, head, exchange),
         };
         if let Some(answer) = answer? {

@@ -1,7 +1,7 @@
 //! Rules in the form that requests use: expressions compiled, services and counters looked up.
 
 use crate::filter::Filter;
-use crate::limits::REGEX_BYTES;
+use crate::limits::{BUFFER_BYTES, REGEX_BYTES};
 use crate::metrics::Counts;
 use crate::path::Spellings;
 use crate::pod::Pod;
@@ -191,7 +191,7 @@ impl Rule {
 
     pub(crate) fn rewrite(&self, change: &PathChange, old: &str) -> Result<String, Refusal> {
         let old = &path::normalise(old)?;
-        let mut new = match change {
+        let new = match change {
             PathChange::Full(new) => new.clone(),
             PathChange::Prefix(new) => match self.after_prefix(old) {
                 "" => new.trim_end_matches('/').to_owned(),
@@ -200,14 +200,7 @@ impl Rule {
             },
             PathChange::Captures(template) => self.expand(template, old),
         };
-        if !new.starts_with('/') {
-            new.insert(0, '/');
-        }
-        // `/files../secret` must not become `/public/../secret`.
-        if path::climbs(&new) {
-            return Err(Refusal::BAD_PATH);
-        }
-        Ok(new)
+        path::rooted(new)
     }
 
     fn after_prefix<'a>(&self, path: &'a str) -> &'a str {
@@ -245,6 +238,10 @@ impl Rule {
         let mut parts = template.split('$');
         let mut new = parts.next().unwrap_or_default().to_owned();
         for part in parts {
+            // No URI is so long, and each group can repeat the whole path.
+            if new.len() > BUFFER_BYTES {
+                break;
+            }
             if let Some(digit @ b'1'..=b'9') = part.bytes().next() {
                 let group = groups.get(usize::from(digit - b'0'));
                 new.extend([group.copied().unwrap_or_default(), &part[1..]]);

@@ -1,6 +1,7 @@
 //! Completes a template with the facts of a request.
 
 use crate::exchange::Exchange;
+use crate::limits::BUFFER_BYTES;
 use crate::refusal::Refusal;
 use crate::rule::Rule;
 use crate::{headers, path};
@@ -46,6 +47,9 @@ pub(crate) fn expand(
                 text.extend(rule.groups(&normal).get(usize::from(*number)).copied())
             }
             _ => return Err(Refusal::BAD_ROUTE),
+        }
+        if text.len() > BUFFER_BYTES {
+            return Err(Refusal::BAD_PATH);
         }
     }
     Ok(text)

@@ -6,7 +6,7 @@
 use super::authentication::Authentication;
 use super::canary::Canary;
 use super::pod_tls::PodTlsSettings;
-use super::redirects;
+use super::{client_limits, redirects};
 use crate::limits::{ALIASES, ANNOTATION_BYTES, NGINX_IDLE_MILLIS};
 use crate::steps::Step;
 use crate::store::Metadata;
@@ -47,7 +47,9 @@ pub(super) struct Settings {
     /// The steps that can answer in place of a pod.
     pub(super) answers: Vec<Step>,
     pub(super) authentication: Authentication,
-    /// The steps that it gives.
+    /// The names of Traefik's Middlewares, without their provider.
+    pub(super) middlewares: Vec<String>,
+    /// The steps that those two give.
     pub(super) checks: Vec<Step>,
     /// The steps that prepare a request for its pod.
     pub(super) changes: Vec<Step>,
@@ -94,6 +96,7 @@ impl Settings {
         let mut settings = Self {
             warnings: Vec::new(),
             authentication: Authentication::read(&mut given, &mut guards),
+            middlewares: given.middlewares(),
             checks: Vec::new(),
             guards,
             answers: given.answers(),
@@ -136,6 +139,13 @@ impl Settings {
                 "cannot be combined with ssl-passthrough",
             );
         }
+        if settings.passthrough && !settings.middlewares.is_empty() {
+            given.refuse(
+                &format!("{TRAEFIK}router.middlewares"),
+                "cannot be combined with ssl-passthrough",
+            );
+        }
+        given.tuning();
         for (name, value) in std::mem::take(&mut given.left) {
             if !(is_guard(name) && matches!(value, "false" | "off")) {
                 given.refuse(name, "is not supported");
@@ -157,6 +167,7 @@ impl Settings {
         self.guards = vec![Filter::Respond(403)];
         self.answers.clear();
         self.authentication = Authentication::default();
+        self.middlewares.clear();
         self.checks.clear();
         self.changes.clear();
         self.pod_tls = None;
@@ -243,6 +254,37 @@ impl Annotations<'_> {
         only_secure == Some(true) || tls == Some(true)
     }
 
+    fn middlewares(&mut self) -> Vec<String> {
+        let names = |text: &str| {
+            let names =
+                list(text).map(|name| name.strip_suffix("@kubernetescrd").map(str::to_owned));
+            names.collect()
+        };
+        let name = format!("{TRAEFIK}router.middlewares");
+        (self.take_whole(&name, "a list of NAMESPACE-NAME@kubernetescrd", names))
+            .unwrap_or_default()
+    }
+
+    /// These size the buffers of nginx, or ask for what the gateway always does.
+    fn tuning(&mut self) {
+        for name in [
+            "proxy-buffer-size",
+            "proxy-busy-buffers-size",
+            "proxy-max-temp-file-size",
+            "client-body-buffer-size",
+        ] {
+            self.take(name, "a size such as 8k", size);
+        }
+        self.number::<u32>("proxy-buffers-number");
+        self.take("proxy-buffering", "on or off", switch);
+        for (name, usual) in [
+            ("proxy-http-version", "1.1"),
+            ("load-balance", "round_robin"),
+        ] {
+            self.take(name, usual, |text| (text == usual).then_some(()));
+        }
+    }
+
     fn sources(&mut self) -> Vec<Filter> {
         let mut take = |name| {
             self.take(
@@ -265,7 +307,11 @@ impl Annotations<'_> {
             redirects::read(self, "temporal-redirect", 302),
             redirects::read(self, "permanent-redirect", 301),
         ];
-        steps.into_iter().flatten().collect()
+        steps
+            .into_iter()
+            .flatten()
+            .chain(client_limits::read(self))
+            .collect()
     }
 
     fn changes(&mut self) -> Vec<Step> {
@@ -316,8 +362,6 @@ impl Annotations<'_> {
     }
 
     fn options(&mut self) -> Options {
-        // Answers are always streamed, which no client can tell from a buffer.
-        self.take("proxy-buffering", "on or off", switch);
         let sticky = Sticky {
             cookie: self
                 .token("session-cookie-name")
@@ -397,7 +441,7 @@ fn aliases(text: &str) -> Option<Vec<String>> {
     hosts.filter(|hosts| hosts.len() <= ALIASES)
 }
 
-fn ranges(text: &str) -> Option<Vec<String>> {
+pub(super) fn ranges(text: &str) -> Option<Vec<String>> {
     let range = |text: &str| {
         let single = text.parse::<std::net::IpAddr>().map(ipnet::IpNet::from);
         Some(single.or_else(|_| text.parse()).ok()?.to_string())

@@ -134,3 +134,8 @@ fn ingresses_are_served_and_explained() {
 fn authentication_holds_or_closes_the_ingress() {
     play("authentication.txt");
 }
+
+#[test]
+fn the_middlewares_of_traefik_hold_or_close_the_ingress() {
+    play("middlewares.txt");
+}

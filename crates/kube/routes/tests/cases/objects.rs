@@ -3,7 +3,7 @@
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use pontoon_routes::tenancy::{Alias, Record};
-use pontoon_routes::{Compiled, Entry, Kind, Name, Query, Stated, Store};
+use pontoon_routes::{Compiled, Entry, Kind, Name, Query, Stated, Store, ingress_warnings};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -343,4 +343,42 @@ fn a_route_that_multiplies_beyond_the_limit_leaves_room_for_others() {
         matches!(problems[..], [("large", problem)] if problem.contains("too many rules")),
         "{problems:?}"
     );
+}
+
+#[test]
+fn an_ingress_whose_passwords_do_not_fit_is_closed_on_every_path() {
+    let mut objects = Objects::default();
+    let users = Vec::from_iter((0..1_000).map(|n| format!("user{n}:{{PLAIN}}password")));
+    objects.write(
+        "Secret",
+        "users",
+        json!({"data": {"auth": users.join("\n")}}),
+    );
+    let paths = Vec::from_iter(
+        (0..100).map(|n| json!({"path": format!("/{n}"), "backend": {"service": {"name": "a"}}})),
+    );
+    let annotations = json!({"nginx/auth-type": "basic", "nginx/auth-secret": "users"});
+    let rules = [json!({"host": "x.test", "http": {"paths": paths}})];
+    objects.write(
+        "Ingress",
+        "i",
+        json!({"rules": rules, "metadata": {"annotations": annotations}}),
+    );
+    let Entry::Site(site) = &objects.compile_changes().entries["site//443/x.test"] else {
+        panic!("it is no site");
+    };
+    let rules = site.hosts["x.test"].iter();
+    let closed = rules.filter(|rule| rule.filters[0] == pontoon_routes::Filter::Respond(403));
+    assert_eq!(closed.count(), 100);
+}
+
+#[test]
+fn the_author_of_an_ingress_is_warned_of_a_missing_middleware() {
+    let mut objects = Objects::default();
+    let annotations =
+        json!({"traefik.ingress.kubernetes.io/router.middlewares": "default-m@kubernetescrd"});
+    let ingress = json!({"metadata": {"annotations": annotations}});
+    assert!(ingress_warnings(&objects, &ingress)[0].contains("default-m does not exist"));
+    objects.write("Middleware", "m", json!({"addPrefix": {"prefix": "/a"}}));
+    assert_eq!(ingress_warnings(&objects, &ingress), [""; 0]);
 }

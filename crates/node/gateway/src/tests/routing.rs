@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::access_log::AccessLog;
+use pontoon_routes::steps::{Limit, Step};
 use pontoon_routes::{Cors, PathChange, Redirect, Sticky};
 
 #[tokio::test]
@@ -134,6 +135,23 @@ async fn weights_share_requests_and_a_cookie_keeps_a_client_with_its_pod() {
     }
     gateway.point("canary", &[echo("next").await.address]);
     has(&gateway.ask("GET /", &cookie).await, "set-cookie: pod=");
+}
+
+#[tokio::test]
+async fn a_client_has_only_so_many_requests_under_way_also_across_a_change() {
+    let mut limit = Limit::default();
+    (limit.at_once, limit.status) = (1, 503);
+    let mut limited = rule("/", vec![]);
+    limited.set_steps(&[Step::Limit(limit)]);
+    let web = echo("a").await;
+    let gateway = serving(vec![limited.clone()], &[web.address]);
+    let mut first = gateway.dial(80).await;
+    say(&mut first, "GET /hang HTTP/1.1\nHost: a.test\n\n").await;
+    until(async || web.connections.load(SeqCst) == 1).await;
+    gateway.put("site", Entry::Site(site(vec![limited])));
+    has(&gateway.get("/").await, "too many requests");
+    drop(first);
+    until(async || gateway.get("/").await.contains("<a>")).await;
 }
 
 #[tokio::test]
