@@ -2,19 +2,29 @@
 //! and each path belongs to the oldest one that names it.
 
 mod annotations;
+mod authentication;
 mod canary;
+mod client_limits;
 mod hosts;
+pub(crate) mod middlewares;
+mod pod_tls;
+mod redirects;
+mod rules;
 mod spec;
+mod traefik;
+mod url;
 pub(crate) mod wishes;
 
 use crate::compile::Compiler;
-use crate::limits::PATHS;
+use crate::limits::{CANARY_RULES, PATHS, REPEATED_BYTES};
 use crate::sites::{Rank, SiteAddress, exact, segments};
+use crate::steps::Step;
 use crate::store::Reader;
-use crate::tenancy::Author;
-use crate::{Backend, Filter, Kind, Name, Redirect, Store, Text, services};
+use crate::tenancy::{Author, OwnHosts};
+use crate::{Backend, Filter, Kind, Name, Redirect, Sticky, Store, Text, services};
 use annotations::Settings;
 use hosts::Hosts;
+use middlewares::Middlewares;
 use serde::Deserialize as _;
 use serde_json::json;
 use spec::{BackendRef, Classes, Ingress, PathRule};
@@ -43,20 +53,28 @@ struct Claim<'a> {
 
 #[derive(Clone)]
 enum Action {
-    Forward(Backend),
+    /// With the cookie that the service asks for.
+    Forward(Backend, Option<Sticky>),
     Answer(Filter),
 }
 
 /// What the author of an Ingress is told when it is written: the annotations that do not work.
 #[must_use]
 pub fn ingress_warnings(store: &dyn Store, ingress: &serde_json::Value) -> Vec<String> {
-    let classes = Classes::read(&mut Reader::new(store, None));
+    let mut reader = Reader::new(store, None);
+    let classes = Classes::read(&mut reader);
     let served = Ingress::deserialize(ingress)
         .ok()
         .filter(|ingress| classes.serve(ingress));
-    served
-        .map(|ingress| Settings::of(&ingress.metadata).warnings)
-        .unwrap_or_default()
+    let settings = served
+        .map(|it| Settings::of(&it.metadata))
+        .unwrap_or_default();
+    let all = Middlewares::read(&mut reader, !settings.middlewares.is_empty());
+    let missing = settings.middlewares.iter().find(|name| !all.has(name));
+    let missing = missing.map(|name| {
+        format!("Middleware {name} does not exist; until it does, the Ingress answers 403")
+    });
+    missing.into_iter().chain(settings.warnings).collect()
 }
 
 pub(crate) fn compile(compiler: &mut Compiler<'_>) {
@@ -71,6 +89,21 @@ pub(crate) fn compile(compiler: &mut Compiler<'_>) {
         });
     let mut served: Vec<Served> = served.collect();
     served.sort_by_key(|one| one.settings.canary.is_some());
+    let own_hosts: OwnHosts = served.iter().flat_map(Served::hosts).collect();
+    let has_middlewares = served
+        .iter()
+        .any(|one| !one.settings.middlewares.is_empty());
+    let middlewares = Middlewares::read(&mut compiler.reader, has_middlewares);
+    let canaries = served.iter().filter(|one| one.settings.canary.is_some());
+    let split: BTreeSet<String> = canaries.map(|one| one.name.namespace.clone()).collect();
+    for one in &mut served {
+        let resolved = one.resolve(compiler, &own_hosts, &middlewares);
+        if let Err(problem) = resolved.and_then(|()| one.fits(split.contains(&one.name.namespace)))
+        {
+            compiler.complain(&one.name, format!("{problem}; so the Ingress answers 403"));
+            one.settings.close();
+        }
+    }
     let mut hosts = Hosts::default();
     for one in &served {
         compiler.report(&one.name).classless = one.ingress.class().is_none();
@@ -98,6 +131,64 @@ pub(crate) fn compile(compiler: &mut Compiler<'_>) {
 }
 
 impl Served {
+    fn is_of_class(&self, class: &str) -> bool {
+        self.ingress.class() == Some(class)
+    }
+
+    fn hosts(&self) -> impl Iterator<Item = (String, String)> {
+        let rules = self.ingress.spec.rules.iter();
+        rules.map(|rule| (self.name.namespace.clone(), rule.host.clone()))
+    }
+
+    /// Adds the steps that need other objects.
+    fn resolve(
+        &mut self,
+        compiler: &mut Compiler<'_>,
+        own_hosts: &OwnHosts,
+        middlewares: &Middlewares,
+    ) -> Result<(), String> {
+        let settings = &mut self.settings;
+        if let Some(tls) = &settings.pod_tls {
+            let tls = tls.resolve(compiler, &self.name.namespace)?;
+            settings.changes.push(Step::PodTls(tls));
+        }
+        settings.checks = (settings.authentication).resolve(compiler, &self.name, own_hosts)?;
+        let steps = middlewares.steps(compiler, &self.name, &settings.middlewares, own_hosts)?;
+        settings.checks.extend(steps);
+        Ok(())
+    }
+
+    /// Whether its rules have room, if they protect something. `may_split` if a canary may repeat them.
+    fn fits(&self, may_split: bool) -> Result<(), String> {
+        let (settings, spec) = (&self.settings, &self.ingress.spec);
+        if settings.checks.is_empty() && settings.pod_tls.is_none() {
+            return Ok(());
+        }
+        // As a rule carries them: JSON in a string.
+        let steps = json!([
+            settings.guards,
+            settings.answers,
+            settings.checks,
+            settings.changes
+        ]);
+        let bytes = json!(steps.to_string()).to_string().len();
+        let for_each_host =
+            usize::from(spec.default_backend.is_some()) + usize::from(settings.app_root.is_some());
+        let claims = self.paths() + for_each_host * (spec.rules.len() + settings.aliases.len());
+        if bytes * claims * 2 * if may_split { CANARY_RULES } else { 1 } > REPEATED_BYTES {
+            return Err(
+                "it has too many paths for its annotations and Secrets: split it".to_owned(),
+            );
+        }
+        Ok(())
+    }
+
+    fn paths(&self) -> usize {
+        let rules = self.ingress.spec.rules.iter();
+        let paths: usize = rules.map(|rule| rule.http.paths.len().max(1)).sum();
+        paths * (1 + self.settings.aliases.len())
+    }
+
     /// Whether it may use a host. If not, it is told why.
     fn may_use(&self, compiler: &mut Compiler<'_>, host: &str, detail: &str) -> bool {
         let checked = self.check_host(compiler, host, detail);
@@ -118,9 +209,7 @@ impl Served {
     }
 
     fn check(&self, compiler: &mut Compiler<'_>) -> Result<(), String> {
-        let rules = self.ingress.spec.rules.iter();
-        let paths: usize = rules.map(|rule| rule.http.paths.len().max(1)).sum();
-        if paths * (1 + self.settings.aliases.len()) > PATHS {
+        if self.paths() > PATHS {
             return Err(format!("it has more than {PATHS} paths; split it"));
         }
         let pattern = self
@@ -155,8 +244,13 @@ impl Served {
                     action,
                 });
             }
-            if let Some(backend) = &spec.default_backend {
-                let action = self.forward(compiler, backend);
+            let action = match &spec.default_backend {
+                Some(backend) => Some(self.forward(compiler, backend)),
+                None => self
+                    .only_redirects(host)
+                    .then_some(Action::Answer(Filter::Respond(404))),
+            };
+            if let Some(action) = action {
                 claims.push(Claim {
                     by: self,
                     host,
@@ -187,6 +281,20 @@ impl Served {
             });
         claims.extend(aliased.collect::<Vec<_>>());
         claims
+    }
+
+    /// A host that has moved needs no path and no service.
+    fn only_redirects(&self, host: &str) -> bool {
+        let rules = || self.ingress.spec.rules.iter().filter(|it| it.host == host);
+        let is_redirect = |step: &Step| {
+            matches!(
+                step,
+                Step::Redirect { .. } | Step::Filter(Filter::Redirect(_))
+            )
+        };
+        !host.is_empty()
+            && self.settings.answers.iter().any(is_redirect)
+            && rules().all(|rule| rule.http.paths.is_empty())
     }
 
     fn claim<'a>(
@@ -221,7 +329,7 @@ impl Served {
             && let Err(problem) = compiler.reader.check_pattern(pattern)
         {
             compiler.complain(&self.name, problem);
-            if self.settings.guards.is_empty() {
+            if !self.settings.is_guarded() {
                 return None;
             }
             // Otherwise a shorter path of an open Ingress would get the guarded requests.
@@ -251,7 +359,7 @@ impl Served {
         };
         let namespace = &self.name.namespace;
         let found = compiler.backend(Kind::Ingress, namespace, &service.name, &service.port);
-        let backend = found.unwrap_or_else(|problem| {
+        let mut backend = found.unwrap_or_else(|problem| {
             compiler.complain(&self.name, problem);
             // It has no endpoints, so the answer is 503.
             services::backend(namespace, &service.name, service.port.text())
@@ -262,6 +370,15 @@ impl Served {
             compiler.complain(&self.name, objection);
             return Action::Answer(Filter::Respond(503));
         }
-        Action::Forward(backend)
+        if self.is_of_class("nginx") {
+            return Action::Forward(backend, None);
+        }
+        let sticky = traefik::adapt(
+            compiler,
+            &self.name,
+            &mut backend,
+            self.is_of_class("traefik"),
+        );
+        Action::Forward(backend, sticky)
     }
 }

@@ -1,7 +1,7 @@
 //! The table by which a node routes HTTP and TLS from outside.
 //!
 //! Servers compile Ingresses, Gateways and routes into [`Entry`] values, and send them to nodes as
-//! the topic [`TOPIC`]. The crate is pure. Fields that come later need `#[serde(default)]`.
+//! the topic [`TOPIC`]. The crate is pure. The table keeps its form: see [`steps`].
 #![cfg_attr(
     not(test),
     deny(
@@ -20,14 +20,16 @@ mod secrets;
 mod services;
 mod sites;
 mod status;
+pub mod steps;
 mod store;
 mod table;
 pub mod tenancy;
 
 pub use compile::{Compiled, Name, Report};
+pub use gateway::UNSERVED;
 pub use ingress::ingress_warnings;
 pub use status::Stated;
-pub use store::{Kind, Query, Store};
+pub use store::{CUSTOM_RESOURCES, Kind, Query, Store};
 pub use table::*;
 
 /// The topic of a node's session that carries the table.

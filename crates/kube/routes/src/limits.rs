@@ -40,3 +40,33 @@ pub(crate) const NAME_BYTES: usize = 253;
 
 /// One use in an excuse, such as a path. With [`PATHS`] of them a record stays far below 1 MiB.
 pub(crate) const USE_BYTES: usize = 384;
+
+/// What rules take from one Secret. Each path gets a copy.
+pub(crate) const SECRET_BYTES: usize = 32 << 10;
+
+/// What all paths of an Ingress repeat, on both ports. Beyond it the Ingress is closed: if rules were
+/// left out instead, an open Ingress with a shorter path would get their requests.
+pub(crate) const REPEATED_BYTES: usize = OBJECT_BYTES / 2;
+
+/// The rules that a canary makes of one: two by header, two by cookie, and one by weight.
+pub(crate) const CANARY_RULES: usize = 5;
+
+/// nginx's time for a request in which no byte moves.
+pub(crate) const NGINX_IDLE_MILLIS: u64 = 60_000;
+
+/// The same in the class `traefik`. Traefik has no limit, but a silent client must go some time.
+pub(crate) const TRAEFIK_IDLE_MILLIS: u64 = 3_600_000;
+
+/// The dearest hashes of passwords. Anyone can have a node compute one, and these take about a second.
+pub(crate) const BCRYPT_COST: u32 = 14;
+pub(crate) const SHA_CRYPT_ROUNDS: u32 = 1_000_000;
+
+/// Gateways in the status of a policy: the limit of its definition.
+pub(crate) const ANCESTORS: usize = 16;
+
+/// Middlewares of one Ingress, with those of chains. It ends a chain that names itself.
+pub(crate) const MIDDLEWARES: usize = 32;
+
+/// What replaces a match in a path or URL. Each group can repeat all of that.
+pub(crate) const REPLACEMENT_BYTES: usize = 2 << 10;
+pub(crate) const REPLACEMENT_GROUPS: usize = 16;

@@ -5,7 +5,8 @@ use crate::pod::Lease;
 use crate::refusal::Refusal;
 use crate::upload::Upload;
 use bytes::Bytes;
-use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE};
+use http::header::{CONTENT_TYPE, LOCATION};
+use http::{HeaderValue, Response, StatusCode};
 use hyper::body::{Body, Frame, Incoming, SizeHint};
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -79,6 +80,29 @@ impl Content {
         let mut answer = Response::new(Self::Own(Bytes::new()));
         *answer.status_mut() = status;
         answer
+    }
+
+    pub(crate) fn redirect(status: StatusCode, location: &str) -> Result<Response<Self>, Refusal> {
+        let mut answer = Self::empty(status);
+        let location = location.parse().map_err(|_| Refusal::BAD_ROUTE)?;
+        answer.headers_mut().insert(LOCATION, location);
+        Ok(answer)
+    }
+
+    /// The whole body, if it has at most `limit` bytes.
+    pub(crate) async fn read(self, limit: usize) -> Result<Bytes, Refusal> {
+        let mut download = match self {
+            Self::Own(text) => return Ok(text),
+            Self::Pod(download) => download,
+        };
+        let mut body = Vec::new();
+        while let Some(frame) = std::future::poll_fn(|cx| download.poll(cx)).await {
+            body.extend_from_slice(&frame?.into_data().unwrap_or_default());
+            if body.len() > limit {
+                return Err(Refusal::BROKEN);
+            }
+        }
+        Ok(body.into())
     }
 
     pub(crate) fn text(status: StatusCode, text: String) -> Response<Self> {

@@ -1,10 +1,12 @@
 //! The record of one request. It is counted and logged when it is dropped, however it ended.
 
+use crate::answer::Content;
 use crate::client::Client;
+use crate::client_limit::Slot;
 use crate::limits::{LOG_TEXT_BYTES, REQUESTS_COUNT};
 use crate::refusal::Refusal;
 use crate::rule::Rule;
-use http::{HeaderValue, Method, Uri, request::Parts};
+use http::{HeaderValue, Method, Response, Uri, request::Parts};
 use serde::Serialize;
 use std::borrow::Cow;
 use std::net::{IpAddr, SocketAddr};
@@ -31,6 +33,8 @@ pub(crate) struct Exchange {
     pub(crate) cause: Option<String>,
     /// Whether the gateway has room for it.
     pub(crate) admitted: bool,
+    /// Its place among the requests of its client.
+    pub(crate) slot: Option<Slot>,
     method: Method,
     uri: Uri,
     waits: bool,
@@ -67,6 +71,7 @@ impl Exchange {
             bytes: 0,
             refusal: None,
             cause: None,
+            slot: None,
             admitted: client.shared.requests.fetch_add(1, Relaxed) < REQUESTS_COUNT,
             method: head.method.clone(),
             uri: head.uri.clone(),
@@ -75,6 +80,16 @@ impl Exchange {
         });
         exchange.wait_for_pod(true);
         exchange
+    }
+
+    /// Notes a refusal, and gives its answer.
+    pub(crate) fn refuse(&mut self, refusal: Refusal) -> Response<Content> {
+        self.refusal = Some(refusal);
+        Content::text(refusal.0, format!("{}: {refusal}\n", refusal.0))
+    }
+
+    pub(crate) const fn scheme(&self) -> &'static str {
+        if self.secure { "https" } else { "http" }
     }
 
     /// Notes progress, and whose turn it is. A client is not idle while it waits for a pod.

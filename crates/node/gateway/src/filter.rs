@@ -1,14 +1,20 @@
 //! Filters: what a rule changes in a request and in its answer.
 
 use crate::answer::Content;
+use crate::basic_auth::BasicAuth;
+use crate::client_limit::ClientLimit;
 use crate::exchange::Exchange;
+use crate::forward_auth::ForwardAuth;
+use crate::pod_tls::PodTls;
 use crate::refusal::Refusal;
-use crate::rule::Rule;
-use crate::settings::{contains, range};
-use crate::{cors, headers, path};
-use http::header::{CONTENT_LENGTH, HOST, LOCATION};
+use crate::replace::{self, Replace};
+use crate::rule::{Rule, Services};
+use crate::settings::{contains, ranges};
+use crate::{cors, headers, path, template};
+use http::header::{CONTENT_LENGTH, HOST};
 use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, request::Parts};
 use ipnet::IpNet;
+use pontoon_routes::steps::{Step, Template};
 use pontoon_routes::{self as routes, Cors, PathChange, Redirect};
 
 pub(crate) enum Filter {
@@ -21,6 +27,22 @@ pub(crate) enum Filter {
     Deny(Vec<IpNet>),
     Respond(StatusCode),
     Cors(Cors),
+    RedirectTo {
+        status: StatusCode,
+        location: Template,
+        keeps_query: bool,
+    },
+    BufferBody,
+    PodTls(PodTls),
+    ReplaceUrl {
+        replace: Replace,
+        permanent: bool,
+    },
+    ReplacePath(Replace),
+    StripPrefix(Vec<String>),
+    Limit(ClientLimit),
+    BasicAuth(Box<BasicAuth>),
+    ForwardAuth(Box<ForwardAuth>),
     /// It may have been meant to keep somebody out, so nothing passes.
     Invalid,
 }
@@ -32,33 +54,71 @@ pub(crate) struct Edits {
 }
 
 impl Filter {
-    pub(crate) fn new(filter: routes::Filter) -> Result<Self, String> {
-        let ranges = |texts: Vec<String>| {
-            texts
-                .iter()
-                .map(|text| range(text))
-                .collect::<Result<_, _>>()
-        };
-        let status = |code| {
-            let status = StatusCode::from_u16(code)
-                .ok()
-                .filter(|status| !status.is_informational());
-            status.ok_or_else(|| format!("{code} is not the status of an answer"))
-        };
+    pub(crate) fn new(step: Step, services: &mut Services) -> Result<Self, String> {
+        Ok(match step {
+            Step::Filter(filter) => Self::of_filter(filter)?,
+            Step::Redirect {
+                status: code,
+                location,
+                keeps_query,
+            } => Self::RedirectTo {
+                status: status(code)?,
+                location,
+                keeps_query,
+            },
+            Step::BufferBody => Self::BufferBody,
+            Step::PodTls(tls) => Self::PodTls(PodTls::new(&tls)?),
+            Step::ReplaceUrl {
+                pattern,
+                replacement,
+                permanent,
+            } => Self::ReplaceUrl {
+                replace: Replace::new(&pattern, replacement)?,
+                permanent,
+            },
+            Step::ReplacePath {
+                pattern,
+                replacement,
+            } => Self::ReplacePath(Replace::new(&pattern, replacement)?),
+            Step::StripPrefix(prefixes) => Self::StripPrefix(prefixes),
+            Step::Limit(limit) => Self::Limit(ClientLimit::new(&limit)?),
+            Step::BasicAuth(auth) => Self::BasicAuth(BasicAuth::new(auth)?.into()),
+            Step::ForwardAuth(auth) => {
+                let service = auth
+                    .server
+                    .clone()
+                    .map(|it| services.entry(it).or_default().clone());
+                Self::ForwardAuth(ForwardAuth::new(*auth, service)?.into())
+            }
+            _ => return Err("it has a step that is not known".to_owned()),
+        })
+    }
+
+    fn of_filter(filter: routes::Filter) -> Result<Self, String> {
         Ok(match filter {
             routes::Filter::RequestHeaders(edits) => Self::RequestHeaders(Edits::new(&edits)?),
             routes::Filter::ResponseHeaders(edits) => Self::ResponseHeaders(Edits::new(&edits)?),
             routes::Filter::Redirect(to) => Self::Redirect(status(to.status)?, to),
             routes::Filter::RewriteHost(host) => Self::RewriteHost(value("Host", &host)?),
             routes::Filter::RewritePath(change) => Self::RewritePath(change),
-            routes::Filter::AllowSources(texts) => Self::Allow(ranges(texts)?),
-            routes::Filter::DenySources(texts) => Self::Deny(ranges(texts)?),
+            routes::Filter::AllowSources(texts) => Self::Allow(ranges(&texts)?),
+            routes::Filter::DenySources(texts) => Self::Deny(ranges(&texts)?),
             routes::Filter::Respond(code) => Self::Respond(status(code)?),
             routes::Filter::Cors(cors) => Self::Cors(cors),
         })
     }
 
-    /// Changes a request, or answers it.
+    /// Whether it is there to keep clients out.
+    pub(crate) fn is_guard(&self) -> bool {
+        match self {
+            Self::Respond(status) => matches!(status.as_u16(), 403 | 500),
+            Self::BasicAuth(_) | Self::ForwardAuth(_) => true,
+            _ => matches!(self, Self::Allow(_) | Self::Deny(_) | Self::Invalid),
+        }
+    }
+
+    /// Changes a request, or answers it. An authentication must be awaited instead, and refuses here.
+    /// Limits are not counted here.
     pub(crate) fn on_request(
         &self,
         rule: &Rule,
@@ -71,6 +131,11 @@ impl Filter {
             Self::RewritePath(change) => {
                 head.uri = path::replace(&head.uri, rule.rewrite(change, head.uri.path())?)?;
             }
+            Self::ReplaceUrl { replace, permanent } => {
+                return replace.redirect(*permanent, head, exchange);
+            }
+            Self::ReplacePath(replace) => replace.change_path(head)?,
+            Self::StripPrefix(prefixes) => replace::strip_prefix(prefixes, head)?,
             Self::Allow(ranges) if !contains(ranges, exchange.source) => {
                 return Err(Refusal::SOURCE);
             }
@@ -78,19 +143,33 @@ impl Filter {
             Self::Redirect(_, to)
                 if is_done_by_proxy(to, exchange) && !rule.backends.is_empty() => {}
             Self::Redirect(status, to) => {
-                let location = location(to, rule, head, exchange)?.parse();
-                let mut answer = Content::empty(*status);
-                answer
-                    .headers_mut()
-                    .insert(LOCATION, location.map_err(|_| Refusal::BAD_ROUTE)?);
-                return Ok(Some(answer));
+                return Content::redirect(*status, &location(to, rule, head, exchange)?).map(Some);
+            }
+            Self::RedirectTo {
+                status,
+                location,
+                keeps_query,
+            } => {
+                let mut location = template::expand(location, rule, head, exchange)?;
+                if *keeps_query {
+                    path::append_query(&mut location, &head.uri);
+                }
+                return Content::redirect(*status, &location).map(Some);
             }
             Self::Respond(status) => return Ok(Some(Content::empty(*status))),
             Self::Cors(_) if cors::is_preflight(head) => {
                 return Ok(Some(Content::empty(StatusCode::NO_CONTENT)));
             }
-            Self::Invalid => return Err(Refusal::BAD_ROUTE),
-            Self::Allow(_) | Self::Deny(_) | Self::Cors(_) | Self::ResponseHeaders(_) => {}
+            Self::Invalid | Self::BasicAuth(_) | Self::ForwardAuth(_) => {
+                return Err(Refusal::BAD_ROUTE);
+            }
+            Self::Allow(_)
+            | Self::Deny(_)
+            | Self::Cors(_)
+            | Self::ResponseHeaders(_)
+            | Self::Limit(_)
+            | Self::BufferBody
+            | Self::PodTls(_) => {}
         }
         Ok(None)
     }
@@ -179,12 +258,18 @@ impl Edits {
     }
 }
 
-fn name(text: &str) -> Result<HeaderName, String> {
+pub(crate) fn status(code: u16) -> Result<StatusCode, String> {
+    let status = StatusCode::from_u16(code).ok();
+    let status = status.filter(|status| !status.is_informational());
+    status.ok_or_else(|| format!("{code} is not the status of an answer"))
+}
+
+pub(crate) fn name(text: &str) -> Result<HeaderName, String> {
     text.parse()
         .map_err(|_| format!("{text:?} is not the name of a header"))
 }
 
-fn value(name: &str, text: &str) -> Result<HeaderValue, String> {
+pub(crate) fn value(name: &str, text: &str) -> Result<HeaderValue, String> {
     text.parse()
         .map_err(|_| format!("the value of the header {name} has a control character"))
 }

@@ -1,7 +1,7 @@
 //! The gateway as a whole, and how its table changes.
 
 use crate::access_log::AccessLog;
-use crate::limits::CONNECTIONS_COUNT;
+use crate::limits::{ALL_GATHERED_COUNT, CONNECTIONS_COUNT};
 use crate::metrics::{Counts, Tally};
 use crate::ports::{Placement, Ports, Sockets, address_of};
 use crate::rule::Compiler;
@@ -36,7 +36,7 @@ pub struct Change {
 
 /// Serves a table. When it is dropped, it stops accepting and its connections drain.
 pub struct Gateway {
-    shared: Arc<Shared>,
+    pub(crate) shared: Arc<Shared>,
     state: Mutex<State>,
 }
 
@@ -51,6 +51,10 @@ pub(crate) struct Shared {
     /// One for each connection that may still come.
     pub(crate) places: Arc<Semaphore>,
     pub(crate) capacity: usize,
+    /// One for each core that may hash a password.
+    pub(crate) hashing: Arc<Semaphore>,
+    /// One for each part of a body that may still be read ahead.
+    pub(crate) gathering: Arc<Semaphore>,
     /// Those under way.
     pub(crate) requests: AtomicUsize,
     pub(crate) retries: AtomicU64,
@@ -78,6 +82,7 @@ impl Shared {
         let trusted = settings.trusted_proxies.iter().map(|text| range(text));
         Ok(Self {
             table: ArcSwap::default(),
+            hashing: Arc::new(Semaphore::new(workers.len().div_ceil(2))),
             workers,
             tls: tls::Configs::new(to_pods)?,
             trusted_proxies: trusted
@@ -87,6 +92,7 @@ impl Shared {
             logs_all: settings.access_log,
             places: Arc::new(Semaphore::new(capacity)),
             capacity,
+            gathering: Arc::new(Semaphore::new(ALL_GATHERED_COUNT)),
             requests: AtomicUsize::new(0),
             retries: AtomicU64::new(0),
             unrouted: Counts::default(),
@@ -228,6 +234,7 @@ impl State {
         self.compiler
             .services
             .retain(|target, _| used.contains(&target));
+        (self.compiler.usage).retain(|_, usage| Arc::strong_count(usage) > 1);
     }
 }
 

@@ -17,6 +17,14 @@ pub(crate) const WORKERS_COUNT: usize = 16;
 pub(crate) const BUFFER_BYTES: usize = 64 * 1024;
 /// Headers of a request. It is hyper's limit for HTTP/1.
 pub(crate) const HEADERS_COUNT: usize = 100;
+/// Headers of an answer. Some applications set a cookie or a link for each of many things.
+pub(crate) const ANSWER_HEADERS_COUNT: usize = 500;
+/// The start of a line in a request that tells where its body ends. Such lines are half as long.
+pub(crate) const FRAMING_LINE_BYTES: usize = 64;
+/// What is read of a body of unknown length before it is sent. It is kept in memory.
+pub(crate) const GATHERED_BYTES: u64 = 16 * 1024 * 1024;
+/// The same for all requests together, in parts of [`BUFFER_BYTES`]: 128 MiB. Further bodies stream.
+pub(crate) const ALL_GATHERED_COUNT: usize = 2048;
 /// Streams of one HTTP/2 connection: the least that RFC 9113 recommends.
 pub(crate) const STREAMS_COUNT: u32 = 100;
 /// What a pod may send ahead on one stream of HTTP/2.
@@ -57,6 +65,20 @@ pub(crate) const TRIES_COUNT: usize = 16;
 pub(crate) const SENDS_COUNT: usize = 3;
 /// Parts of a body that are kept for another try. Each can hold a whole buffer in memory.
 pub(crate) const REPLAY_FRAMES_COUNT: usize = 16;
+
+/// For the whole answer of an authentication server, or for a turn to check a password.
+pub(crate) const AUTH_TIMEOUT: Duration = Duration::from_secs(10);
+/// The body of that answer. A page to sign in fits.
+pub(crate) const AUTH_BODY_BYTES: usize = 256 * 1024;
+/// A password. The work for some hashes grows with its length.
+pub(crate) const PASSWORD_BYTES: usize = 256;
+/// Right passwords that one Ingress remembers, so that each is hashed once.
+pub(crate) const PASSWORDS_COUNT: usize = 1024;
+
+/// Client addresses whose rates one Ingress keeps: about 3 MiB. Beyond it, all begin anew.
+pub(crate) const RATES_COUNT: usize = 32_768;
+/// Matches of an expression that are replaced in one path or URL.
+pub(crate) const REPLACEMENTS_COUNT: usize = 64;
 
 /// Unused connections of one thread to one pod. More are closed.
 pub(crate) const POOL_COUNT: usize = 256;

@@ -3,17 +3,19 @@
 use crate::answer::{Answer, Content};
 use crate::client::Client;
 use crate::exchange::Exchange;
+use crate::filter::Filter;
 use crate::forward::Forward;
 use crate::refusal::Refusal;
 use crate::rule::{Backend, Rule};
 use crate::upload::Upload;
-use crate::{headers, path};
+use crate::{forward_auth, headers, path};
 use http::header::{CONNECTION, HOST};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Version, request::Parts};
 use hyper::body::Incoming;
-use std::borrow::Cow;
+use pontoon_routes::Protocol;
 use std::convert::Infallible;
 use std::sync::Arc;
+use tokio::time::Instant;
 
 enum Found {
     Rule(Arc<Rule>),
@@ -28,13 +30,14 @@ pub(crate) async fn serve(
     let (mut head, body) = request.into_parts();
     let mut exchange = Exchange::begin(client, &head);
     let mut answer = match find(&mut head, &mut exchange) {
-        Err(refusal) => refuse(refusal, &mut exchange),
+        Err(refusal) => exchange.refuse(refusal),
         Ok(Found::Proof(proof)) => Content::text(StatusCode::OK, proof),
         Ok(Found::Rule(rule)) => {
             exchange.rule = Some(Arc::clone(&rule));
             let mut backend = None;
             let answer = follow(&rule, &mut backend, &mut head, body, &mut exchange).await;
-            let mut answer = answer.unwrap_or_else(|refusal| refuse(refusal, &mut exchange));
+            let mut answer = answer.unwrap_or_else(|refusal| exchange.refuse(refusal));
+            forward_auth::set_cookies(&mut head, &mut answer);
             let own = backend.into_iter().flat_map(|backend| &backend.filters);
             for filter in rule.filters.iter().chain(own) {
                 filter.on_answer(&head, answer.headers_mut());
@@ -57,11 +60,6 @@ pub(crate) async fn serve(
     Ok(answer.map(|content| Answer { content, exchange }))
 }
 
-fn refuse(refusal: Refusal, exchange: &mut Exchange) -> Response<Content> {
-    exchange.refusal = Some(refusal);
-    Content::text(refusal.0, format!("{}: {refusal}\n", refusal.0))
-}
-
 /// Checks and normalises a request, and looks it up.
 fn find(head: &mut Parts, exchange: &mut Exchange) -> Result<Found, Refusal> {
     if !exchange.admitted {
@@ -72,7 +70,8 @@ fn find(head: &mut Parts, exchange: &mut Exchange) -> Result<Found, Refusal> {
     }
     exchange.host = headers::authority(head).ok_or(Refusal::BAD_HOST)?;
     let path = path::normalise(head.uri.path())?;
-    if matches!(path, Cow::Owned(_)) || head.uri.authority().is_some() {
+    let sent = (path != head.uri.path()).then(|| head.uri.path().to_owned());
+    if sent.is_some() || head.uri.authority().is_some() {
         head.uri = path::replace(&head.uri, path.into_owned())?;
     }
     headers::clean(head)?;
@@ -80,10 +79,19 @@ fn find(head: &mut Parts, exchange: &mut Exchange) -> Result<Found, Refusal> {
     headers::forwarded(&mut head.headers, exchange)?;
     let (host, _) = headers::host_and_port(&exchange.host).ok_or(Refusal::BAD_HOST)?;
     let table = exchange.client.shared.table.load();
-    match table.proof(&host, head.uri.path()) {
-        Some(proof) => Ok(Found::Proof(proof.to_owned())),
-        None => table.rule(&exchange.client, &host, head).map(Found::Rule),
+    if let Some(proof) = table.proof(&host, head.uri.path()) {
+        return Ok(Found::Proof(proof.to_owned()));
     }
+    let (site, greeted_another) = table.site(&exchange.client, &host)?;
+    let rule = site.rule(&host, head)?;
+    // Gateway API asks for this. nginx and Traefik go by the host alone.
+    if greeted_another && !rule.is_of_ingress() {
+        return Err(Refusal::MISDIRECTED);
+    }
+    if let Some(sent) = sent.filter(|sent| site.allows_spelling(&host, head, sent, rule)) {
+        head.uri = path::replace(&head.uri, sent)?;
+    }
+    Ok(Found::Rule(Arc::clone(rule)))
 }
 
 async fn follow<'a>(
@@ -100,19 +108,39 @@ async fn follow<'a>(
         .unzip();
     *chosen = backend.or_else(|| rule.backends.choose());
     let own = chosen.iter().flat_map(|backend| &backend.filters);
+    let mut began = exchange.began;
     for filter in rule.filters.iter().chain(own) {
-        if let Some(answer) = filter.on_request(rule, head, exchange)? {
+        let answer = match filter {
+            Filter::BasicAuth(auth) => Box::pin(auth.check(&rule.usage, head, exchange)).await,
+            Filter::ForwardAuth(auth) => Box::pin(auth.check(rule, head, exchange)).await,
+            Filter::Limit(limit) => limit.admit(&rule.usage, exchange).map(|()| None),
+            _ => filter.on_request(rule, head, exchange),
+        };
+        if let Some(answer) = answer? {
             return Ok(answer);
+        }
+        if matches!(filter, Filter::BasicAuth(_) | Filter::ForwardAuth(_)) {
+            began = Instant::now();
         }
     }
     let backend = chosen.ok_or(Refusal::NO_BACKEND)?;
+    let service = backend.service.as_ref().ok_or(Refusal::NO_BACKEND)?;
+    let mut upload = Upload::new(body, rule.options.body_bytes)?;
+    // HTTP/2 needs no length, and its streams may flow both ways.
+    let needs_length = matches!(backend.protocol, Protocol::Http1 | Protocol::Https);
+    if upload.length.is_none() && needs_length && rule.buffers_body() {
+        Box::pin(upload.gather(&exchange.client.shared.gathering)).await?;
+        began = Instant::now();
+    }
     let forward = Forward {
+        began,
+        tls: rule.pod_tls(),
         exchange,
         head,
         options: &rule.options,
-        service: backend.service.as_ref().ok_or(Refusal::NO_BACKEND)?,
+        service,
         protocol: backend.protocol,
-        upload: Upload::new(body, rule.options.body_bytes)?,
+        upload,
         named,
     };
     forward.run().await

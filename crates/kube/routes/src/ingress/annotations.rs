@@ -3,10 +3,14 @@
 //! Each one that works is taken out of a map, and those that remain are warned about. An Ingress
 //! answers 403 when an annotation that may restrict access is not understood.
 
+use super::authentication::Authentication;
 use super::canary::Canary;
-use crate::limits::{ALIASES, ANNOTATION_BYTES};
+use super::pod_tls::PodTlsSettings;
+use super::{client_limits, redirects};
+use crate::limits::{ALIASES, ANNOTATION_BYTES, NGINX_IDLE_MILLIS};
+use crate::steps::Step;
 use crate::store::Metadata;
-use crate::{Cors, Filter, Headers, Options, Protocol, Redirect, Sticky};
+use crate::{Cors, Filter, Headers, Options, Protocol, Sticky};
 use std::collections::BTreeMap;
 
 const NGINX: &str = "nginx.ingress.kubernetes.io/";
@@ -40,7 +44,17 @@ pub(super) struct Settings {
     pub(super) warnings: Vec<String>,
     /// The filters that keep clients out. They come before all others.
     pub(super) guards: Vec<Filter>,
-    pub(super) filters: Vec<Filter>,
+    /// The steps that can answer in place of a pod.
+    pub(super) answers: Vec<Step>,
+    pub(super) authentication: Authentication,
+    /// The names of Traefik's Middlewares, without their provider.
+    pub(super) middlewares: Vec<String>,
+    /// The steps that those two give.
+    pub(super) checks: Vec<Step>,
+    /// The steps that prepare a request for its pod.
+    pub(super) changes: Vec<Step>,
+    pub(super) pod_tls: Option<PodTlsSettings>,
+    pub(super) buffers_body: Option<bool>,
     pub(super) options: Options,
     pub(super) protocol: Option<Protocol>,
     pub(super) regex: bool,
@@ -78,16 +92,23 @@ impl Settings {
         if given.left.is_empty() {
             return Self::default();
         }
+        let mut guards = given.sources();
         let mut settings = Self {
             warnings: Vec::new(),
-            guards: given.sources(),
-            filters: given.filters(),
+            authentication: Authentication::read(&mut given, &mut guards),
+            middlewares: given.middlewares(),
+            checks: Vec::new(),
+            guards,
+            answers: given.answers(),
+            changes: given.changes(),
+            pod_tls: PodTlsSettings::read(&mut given),
+            buffers_body: given.take("proxy-request-buffering", "on or off", switch),
             options: given.options(),
             protocol: given.take("backend-protocol", "HTTP, HTTPS, GRPC or GRPCS", protocol),
             regex: given.is_on("use-regex"),
             rewrite: given.take(
                 "rewrite-target",
-                "a path with no variables but $1 to $9",
+                "a URL, or a path with no variables but $1 to $9",
                 rewrite,
             ),
             app_root: given.take("app-root", "a path below /", |text| {
@@ -112,17 +133,45 @@ impl Settings {
                 "cannot be combined with ssl-passthrough",
             );
         }
+        if settings.passthrough && settings.authentication.is_asked() {
+            given.refuse(
+                &format!("{NGINX}auth-*"),
+                "cannot be combined with ssl-passthrough",
+            );
+        }
+        if settings.passthrough && !settings.middlewares.is_empty() {
+            given.refuse(
+                &format!("{TRAEFIK}router.middlewares"),
+                "cannot be combined with ssl-passthrough",
+            );
+        }
+        given.tuning();
         for (name, value) in std::mem::take(&mut given.left) {
             if !(is_guard(name) && matches!(value, "false" | "off")) {
                 given.refuse(name, "is not supported");
             }
         }
         if given.closed {
-            settings.guards = vec![Filter::Respond(403)];
-            settings.passthrough = false;
+            settings.close();
         }
         settings.warnings = given.warnings;
         settings
+    }
+
+    pub(super) fn is_guarded(&self) -> bool {
+        !self.guards.is_empty() || !self.checks.is_empty()
+    }
+
+    /// Has every path answer 403.
+    pub(super) fn close(&mut self) {
+        self.guards = vec![Filter::Respond(403)];
+        self.answers.clear();
+        self.authentication = Authentication::default();
+        self.middlewares.clear();
+        self.checks.clear();
+        self.changes.clear();
+        self.pod_tls = None;
+        self.passthrough = false;
     }
 }
 
@@ -136,12 +185,20 @@ impl Annotations<'_> {
         self.take_whole(&format!("{NGINX}{name}"), expected, parse)
     }
 
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.left.contains_key(&*format!("{NGINX}{name}"))
+    }
+
     pub(super) fn is_on(&mut self, name: &str) -> bool {
         self.flag(name) == Some(true)
     }
 
     pub(super) fn number<T: std::str::FromStr>(&mut self, name: &str) -> Option<T> {
         self.take(name, "a whole number", |text| text.parse().ok())
+    }
+
+    pub(super) fn text(&mut self, name: &str) -> Option<String> {
+        self.take(name, "text", |text| Some(text.to_owned()))
     }
 
     /// The name of a header or cookie.
@@ -197,6 +254,37 @@ impl Annotations<'_> {
         only_secure == Some(true) || tls == Some(true)
     }
 
+    fn middlewares(&mut self) -> Vec<String> {
+        let names = |text: &str| {
+            let names =
+                list(text).map(|name| name.strip_suffix("@kubernetescrd").map(str::to_owned));
+            names.collect()
+        };
+        let name = format!("{TRAEFIK}router.middlewares");
+        (self.take_whole(&name, "a list of NAMESPACE-NAME@kubernetescrd", names))
+            .unwrap_or_default()
+    }
+
+    /// These size the buffers of nginx, or ask for what the gateway always does.
+    fn tuning(&mut self) {
+        for name in [
+            "proxy-buffer-size",
+            "proxy-busy-buffers-size",
+            "proxy-max-temp-file-size",
+            "client-body-buffer-size",
+        ] {
+            self.take(name, "a size such as 8k", size);
+        }
+        self.number::<u32>("proxy-buffers-number");
+        self.take("proxy-buffering", "on or off", switch);
+        for (name, usual) in [
+            ("proxy-http-version", "1.1"),
+            ("load-balance", "round_robin"),
+        ] {
+            self.take(name, usual, |text| (text == usual).then_some(()));
+        }
+    }
+
     fn sources(&mut self) -> Vec<Filter> {
         let mut take = |name| {
             self.take(
@@ -213,12 +301,22 @@ impl Annotations<'_> {
         filters.into_iter().flatten().collect()
     }
 
-    fn filters(&mut self) -> Vec<Filter> {
+    fn answers(&mut self) -> Vec<Step> {
+        let steps = [
+            self.cors().map(Step::Filter),
+            redirects::read(self, "temporal-redirect", 302),
+            redirects::read(self, "permanent-redirect", 301),
+        ];
+        steps
+            .into_iter()
+            .flatten()
+            .chain(client_limits::read(self))
+            .collect()
+    }
+
+    fn changes(&mut self) -> Vec<Step> {
         let prefix = self.take("x-forwarded-prefix", "a path without variables", word);
         let filters = [
-            self.cors(),
-            self.redirect("temporal-redirect", 302),
-            self.redirect("permanent-redirect", 301),
             self.take("upstream-vhost", "a host name", |text| {
                 made_of(text, "-_.:")
             })
@@ -230,18 +328,7 @@ impl Annotations<'_> {
                 })
             }),
         ];
-        filters.into_iter().flatten().collect()
-    }
-
-    fn redirect(&mut self, name: &str, usual: u16) -> Option<Filter> {
-        let status = self.take(&format!("{name}-code"), "from 300 to 308", |text| {
-            text.parse().ok().filter(|code| (300..=308).contains(code))
-        });
-        let redirect = self.take(name, "a URL, or SCHEME://HOST$request_uri", location)?;
-        Some(Filter::Redirect(Redirect {
-            status: status.unwrap_or(usual),
-            ..redirect
-        }))
+        filters.into_iter().flatten().map(Step::Filter).collect()
     }
 
     /// The defaults are those of ingress-nginx.
@@ -250,7 +337,7 @@ impl Annotations<'_> {
         let max_age_seconds = self.number("cors-max-age").unwrap_or(1_728_000);
         // A list that cannot be read is empty: the default would allow more than was meant.
         let mut words = |name: &str, usual: &str| -> Vec<String> {
-            if !self.left.contains_key(&*format!("{NGINX}{name}")) {
+            if !self.has(name) {
                 return list(usual).map(str::to_owned).collect();
             }
             self.take(name, "a list without variables", |text| {
@@ -275,11 +362,6 @@ impl Annotations<'_> {
     }
 
     fn options(&mut self) -> Options {
-        for name in ["proxy-buffering", "proxy-request-buffering"] {
-            self.take(name, "off, because bodies are always streamed", |text| {
-                (text == "off").then_some(())
-            });
-        }
         let sticky = Sticky {
             cookie: self
                 .token("session-cookie-name")
@@ -293,9 +375,11 @@ impl Annotations<'_> {
                 Some(u64::from(text.trim_end_matches('s').parse::<u32>().ok()?) * 1_000)
             })
         };
+        let (read, send) = (millis("proxy-read-timeout"), millis("proxy-send-timeout"));
         Options {
             connect_millis: millis("proxy-connect-timeout"),
-            idle_millis: millis("proxy-read-timeout").max(millis("proxy-send-timeout")),
+            // One limit stands for both directions, so the longer one holds.
+            idle_millis: read.or(send.map(|_| NGINX_IDLE_MILLIS)).max(send),
             body_bytes: self.take("proxy-body-size", "a size such as 8m", size),
             access_log: self.flag("enable-access-log"),
             sticky: self.take("affinity", "cookie", |text| {
@@ -310,50 +394,40 @@ fn is_guard(name: &str) -> bool {
     GUARDS.iter().any(|part| name.contains(part))
 }
 
-fn list(text: &str) -> impl Iterator<Item = &str> {
+pub(super) fn list(text: &str) -> impl Iterator<Item = &str> {
     text.split([',', ' ', '\n']).filter(|item| !item.is_empty())
+}
+
+pub(super) fn switch(text: &str) -> Option<bool> {
+    matches!(text, "on" | "off").then_some(text == "on")
 }
 
 fn flag(text: &str) -> Option<bool> {
     text.to_ascii_lowercase().parse().ok()
 }
 
-fn made_of(text: &str, signs: &str) -> Option<String> {
+pub(super) fn made_of(text: &str, signs: &str) -> Option<String> {
     text.chars()
         .all(|c| c.is_ascii_alphanumeric() || signs.contains(c))
         .then(|| text.to_owned())
 }
 
 /// Text without spaces and without variables of nginx.
-fn word(text: &str) -> Option<String> {
+pub(super) fn word(text: &str) -> Option<String> {
     text.chars()
         .all(|c| c.is_ascii_graphic() && c != '$')
         .then(|| text.to_owned())
 }
 
 fn rewrite(text: &str) -> Option<String> {
+    if redirects::of_rewrite(text).is_some() {
+        return Some(text.to_owned());
+    }
     let mut parts = text.split('$');
     let begin = word(parts.next()?)?;
     let numbered =
         parts.all(|part| matches!(part.bytes().next(), Some(b'1'..=b'9')) && word(part).is_some());
     (numbered && (begin.is_empty() || begin.starts_with('/'))).then(|| text.to_owned())
-}
-
-fn location(text: &str) -> Option<Redirect> {
-    let (scheme, rest) = text
-        .split_once("://")
-        .filter(|(scheme, _)| matches!(*scheme, "http" | "https"))?;
-    Some(match rest.strip_suffix("$request_uri") {
-        Some(host) => Redirect {
-            scheme: Some(scheme.to_owned()),
-            host: Some(made_of(host, "-.")?),
-            ..Redirect::default()
-        },
-        None => Redirect {
-            url: Some(word(text)?),
-            ..Redirect::default()
-        },
-    })
 }
 
 fn aliases(text: &str) -> Option<Vec<String>> {
@@ -367,7 +441,7 @@ fn aliases(text: &str) -> Option<Vec<String>> {
     hosts.filter(|hosts| hosts.len() <= ALIASES)
 }
 
-fn ranges(text: &str) -> Option<Vec<String>> {
+pub(super) fn ranges(text: &str) -> Option<Vec<String>> {
     let range = |text: &str| {
         let single = text.parse::<std::net::IpAddr>().map(ipnet::IpNet::from);
         Some(single.or_else(|_| text.parse()).ok()?.to_string())

@@ -11,9 +11,11 @@
 //! wait SECONDS
 //! before-upgrade             no rule about owners holds until `upgrade`
 //! excused => FACTS           what works only because it is older than the upgrade
+//! rules => FACTS             protocol and time limit of each rule
 //! permits => FACTS           the ExternalName services that nodes may follow
 //! order KIND NAME HOST => FACTS   `allowed`, or why it gets no certificate
 //! at ADDRESS                 later requests go to this address
+//! older-gateway              later requests go to a gateway that knows no steps
 //! status KIND NAME => FACTS  conditions, counts and problems
 //! METHOD URL HEADER... => FACTS
 //! shares URL => FACTS        how many tenths of 100 requests each service got
@@ -62,6 +64,8 @@ fn play_case(title: &str, steps: &str) -> Vec<String> {
             ["before-upgrade"] => objects.set_upgraded(false),
             ["upgrade"] => objects.set_upgraded(true),
             ["excused"] => seen.extend(objects.compile_changes().tenancy.notices().clone()),
+            ["older-gateway"] => traffic.is_older = true,
+            ["rules"] => seen = objects.rules(),
             ["permits"] => seen = objects.permits(),
             ["order", kind, name, host] => seen.push(objects.order(kind, name, host)),
             ["at", address] => traffic.address = Some(address.parse().unwrap()),
@@ -124,4 +128,14 @@ fn a_host_belongs_to_the_namespace_that_had_it_first() {
 #[test]
 fn ingresses_are_served_and_explained() {
     play("ingress.txt");
+}
+
+#[test]
+fn authentication_holds_or_closes_the_ingress() {
+    play("authentication.txt");
+}
+
+#[test]
+fn the_middlewares_of_traefik_hold_or_close_the_ingress() {
+    play("middlewares.txt");
 }
