@@ -17,10 +17,10 @@ pub enum Address {
     External(String),
 }
 
-/// A named port.
+/// A port.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Port {
-    /// The name; ports without one have no SRV record.
+    /// The name, which may be empty.
     pub name: String,
     /// `tcp`, `udp` or `sctp`.
     pub protocol: String,
@@ -28,7 +28,7 @@ pub struct Port {
     pub number: u16,
 }
 
-/// A ready endpoint of a headless service.
+/// A ready endpoint.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Endpoint {
     /// Its addresses.
@@ -50,14 +50,14 @@ pub struct Entry {
     pub address: Address,
     /// The service's ports: SRV records of a service that has addresses.
     pub ports: Vec<Port>,
-    /// Ready endpoints: records of a headless service. Others need none.
+    /// Ready endpoints. Each has a name under the service's.
     pub endpoints: Vec<Endpoint>,
 }
 
 impl Entry {
     /// Reads a service and its slices. `None` when the object has no name or its address is not assigned yet.
     #[must_use]
-    pub fn of<'a>(
+    pub fn read<'a>(
         service: &Service,
         slices: impl IntoIterator<Item = &'a EndpointSlice>,
     ) -> Option<Self> {
@@ -66,14 +66,14 @@ impl Entry {
         let publish_all = spec.publish_not_ready_addresses.unwrap_or(false);
         let ports = spec.ports.iter().flatten().filter_map(|port| {
             let protocol = port.protocol.as_deref();
-            named_port(port.name.as_deref(), protocol, Some(port.port))
+            read_port(port.name.as_deref(), protocol, Some(port.port))
         });
         let endpoints = match address {
-            Address::Headless => slices
+            Address::External(_) => Vec::new(),
+            Address::Cluster(_) | Address::Headless => slices
                 .into_iter()
                 .flat_map(|slice| endpoints(slice, publish_all))
                 .collect(),
-            _ => Vec::new(),
         };
         Some(Self {
             namespace: service.metadata.namespace.clone()?,
@@ -99,8 +99,8 @@ fn address(spec: &k8s_openapi::api::core::v1::ServiceSpec) -> Option<Address> {
     (!addresses.is_empty()).then_some(Address::Cluster(addresses))
 }
 
-fn named_port(name: Option<&str>, protocol: Option<&str>, number: Option<i32>) -> Option<Port> {
-    let name = name.filter(|name| !name.is_empty())?.to_owned();
+fn read_port(name: Option<&str>, protocol: Option<&str>, number: Option<i32>) -> Option<Port> {
+    let name = name.unwrap_or_default().to_owned();
     let protocol = protocol.unwrap_or("TCP").to_ascii_lowercase();
     Some(Port {
         name,
@@ -114,7 +114,7 @@ fn endpoints(slice: &EndpointSlice, publish_all: bool) -> impl Iterator<Item = E
         .ports
         .iter()
         .flatten()
-        .filter_map(|port| named_port(port.name.as_deref(), port.protocol.as_deref(), port.port))
+        .filter_map(|port| read_port(port.name.as_deref(), port.protocol.as_deref(), port.port))
         .collect();
     slice
         .endpoints
@@ -161,7 +161,7 @@ mod tests {
     #[test]
     fn a_service_whose_address_is_not_assigned_has_no_entry() {
         assert_eq!(
-            Entry::of(&service(json!({ "ports": [{ "port": 80 }] })), []),
+            Entry::read(&service(json!({ "ports": [{ "port": 80 }] })), []),
             None
         );
     }
@@ -179,33 +179,36 @@ mod tests {
             ],
         }))
         .unwrap();
-        let entry = Entry::of(&service(json!({ "clusterIP": "None" })), [&slice]).unwrap();
+        let entry = Entry::read(&service(json!({ "clusterIP": "None" })), [&slice]).unwrap();
         assert_eq!(entry.address, Address::Headless);
         assert_eq!(entry.endpoints.len(), 2);
-        assert_eq!(entry.endpoints[0].ports.len(), 1);
+        assert_eq!(entry.endpoints[0].ports.len(), 2);
         let spec = json!({ "clusterIP": "None", "publishNotReadyAddresses": true });
         assert_eq!(
-            Entry::of(&service(spec), [&slice]).unwrap().endpoints.len(),
+            Entry::read(&service(spec), [&slice])
+                .unwrap()
+                .endpoints
+                .len(),
             3
         );
     }
 
     #[test]
-    fn ports_without_a_name_have_no_record() {
+    fn a_service_with_an_address_has_all_its_ports_and_its_endpoints() {
         let spec = json!({ "clusterIP": "10.96.0.20", "clusterIPs": ["10.96.0.20"],
             "ports": [{ "port": 80 }, { "name": "dns", "port": 53, "protocol": "UDP" }] });
-        let entry = Entry::of(&service(spec), []).unwrap();
+        let slice = json!({"addressType": "IPv4", "endpoints": [{"addresses": ["10.244.0.2"]}]});
+        let (service, slice) = (service(spec), serde_json::from_value(slice).unwrap());
+        let entry = Entry::read(&service, [&slice]).unwrap();
         assert_eq!(
             entry.address,
             Address::Cluster(vec!["10.96.0.20".parse().unwrap()])
         );
-        assert_eq!(
-            entry.ports,
-            [Port {
-                name: "dns".into(),
-                protocol: "udp".into(),
-                number: 53
-            }]
-        );
+        let ports = entry.ports.iter();
+        let ports = Vec::from_iter(ports.map(|it| (&*it.name, &*it.protocol, it.number)));
+        assert_eq!(ports, [("", "tcp", 80), ("dns", "udp", 53)]);
+        assert_eq!(entry.endpoints.len(), 1);
+        let earlier = Entry::of(&service, [&slice]).unwrap();
+        assert_eq!((earlier.ports.len(), earlier.endpoints.len()), (1, 0));
     }
 }

@@ -127,7 +127,7 @@ impl Dns {
         let (Some(namespace), Some(name)) = (&metadata.namespace, &metadata.name) else {
             return;
         };
-        let Some(entry) = Entry::of(service, slices) else {
+        let Some(entry) = Entry::read(service, slices) else {
             return self.remove(namespace, name);
         };
         if let Err(error) = self.upsert(&entry) {
@@ -361,6 +361,8 @@ impl Dns {
     fn send_order(&self, set: &RecordSet) -> usize {
         match set.records.len() {
             0 | 1 => 0,
+            // The zone puts the best name of an address first.
+            _ if set.records[0].record_type() == RecordType::PTR => 0,
             count => self.turn.fetch_add(1, Ordering::Relaxed) % count,
         }
     }

@@ -15,6 +15,7 @@
 //!   once are refused.
 //! - A name inside the cluster's domain is never asked of an upstream server.
 
+mod compat;
 pub mod entry;
 pub mod forward;
 pub mod handler;

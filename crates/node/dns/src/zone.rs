@@ -2,22 +2,26 @@
 //! (kubernetes/dns, docs/specification.md).
 //!
 //! Each service owns a list of names with their record sets, built when the service changes and shared by every answer. A query is
-//! one lookup in a hash map.
+//! one lookup in a hash map. Only the records of single endpoints are made when they are asked for.
 //!
 //! - A name that exists without records of the asked type gives NODATA; one that does not exist, NXDOMAIN. A name between two
 //!   existing ones exists (RFC 8020).
 //! - A headless service without ready endpoints does not exist (specification, 2.4.1).
 //! - `a-b-c-d.NAMESPACE.pod.DOMAIN` answers with the address it spells (2.6; kubeadm's `pods insecure`).
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+mod hosts;
+mod service;
+
+use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
-use hickory_proto::rr::rdata::{A, AAAA, CNAME, NS, PTR, SOA, SRV, TXT};
+use hickory_proto::rr::rdata::{A, AAAA, CNAME, NS, PTR, SOA, TXT};
 use hickory_proto::rr::{LowerName, Name, RData, Record, RecordType};
 
-use crate::entry::{Address, Endpoint, Entry, Port};
+use crate::entry::Entry;
 use crate::limits::TTL_SECONDS;
+use hosts::{Hosts, Pointer};
 
 /// The version of the schema that the zone follows.
 const SCHEMA_VERSION: &str = "1.1.0";
@@ -90,13 +94,17 @@ pub struct Zone {
     services: HashMap<(String, String), Owned>,
     /// How many services a namespace's name stands above.
     namespaces: HashMap<LowerName, usize>,
-    reverse: HashMap<IpAddr, BTreeMap<(String, String), Vec<Name>>>,
+    /// The endpoints under each service's name.
+    hosts: HashMap<LowerName, Hosts>,
+    /// What the reverse name of each address leads to, sorted.
+    reverse: HashMap<IpAddr, Vec<Pointer>>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Owned {
+    service: Arc<Name>,
     names: Vec<LowerName>,
-    addresses: HashSet<IpAddr>,
+    addresses: Vec<IpAddr>,
 }
 
 impl Zone {
@@ -135,6 +143,7 @@ impl Zone {
             nodes: HashMap::new(),
             services: HashMap::new(),
             namespaces: HashMap::new(),
+            hosts: HashMap::new(),
             reverse: HashMap::new(),
             domain: domain.clone(),
         };
@@ -174,25 +183,30 @@ impl Zone {
     pub fn upsert(&mut self, entry: &Entry) -> Result<(), EntryError> {
         self.remove(&entry.namespace, &entry.name);
         let service = under(&self.domain, &[&entry.name, &entry.namespace, "svc"])?;
-        let (sets, reverse) = sets(&service, entry)?;
+        let service = Arc::new(service);
+        let hosts = Hosts::new(&service, &entry.endpoints)?;
+        let sets = service::sets(&service, entry, &hosts)?;
         if sets.is_empty() {
             return Ok(());
         }
         let key = (entry.namespace.clone(), entry.name.clone());
-        let mut owned = Owned::default();
+        let mut owned = Owned {
+            service: service.clone(),
+            names: sets.keys().map(LowerName::new).collect(),
+            addresses: Vec::new(),
+        };
         for (name, records) in sets {
-            owned.names.push(LowerName::new(&name));
             self.put_sets(name, records);
         }
-        for (address, name) in reverse {
-            owned.addresses.insert(address);
-            self.reverse
-                .entry(address)
-                .or_default()
-                .entry(key.clone())
-                .or_default()
-                .push(name);
+        for (address, pointer) in hosts.pointers(&entry.address) {
+            owned.addresses.push(address);
+            let known = self.reverse.entry(address).or_default();
+            if let Err(at) = known.binary_search(&pointer) {
+                known.reserve_exact(1);
+                known.insert(at, pointer);
+            }
         }
+        self.hosts.insert(LowerName::new(&service), hosts);
         *self
             .namespaces
             .entry(LowerName::new(&service.base_name()))
@@ -210,10 +224,11 @@ impl Zone {
         for name in &owned.names {
             self.nodes.remove(name);
         }
+        self.hosts.remove(&LowerName::new(&owned.service));
         for address in &owned.addresses {
-            if let Some(owners) = self.reverse.get_mut(address) {
-                owners.remove(&key);
-                if owners.is_empty() {
+            if let Some(pointers) = self.reverse.get_mut(address) {
+                pointers.retain(|pointer| !Arc::ptr_eq(&pointer.service, &owned.service));
+                if pointers.is_empty() {
                     self.reverse.remove(address);
                 }
             }
@@ -272,7 +287,10 @@ impl Zone {
         if self.namespaces.contains_key(name) {
             return Found::NoData;
         }
-        self.find_pod(name, kind)
+        match self.hosts.get(&name.base_name()) {
+            Some(hosts) => hosts.find(name, kind),
+            None => self.find_pod(name, kind),
+        }
     }
 
     /// `a-b-c-d.NAMESPACE.pod.DOMAIN`
@@ -303,7 +321,7 @@ impl Zone {
     }
 
     fn find_reverse(&self, name: &LowerName, address: IpAddr, kind: RecordType) -> Found {
-        let Some(owners) = self.reverse.get(&address) else {
+        let Some(pointers) = self.reverse.get(&address) else {
             return if self.is_ours(address) {
                 Found::NoName
             } else {
@@ -313,10 +331,8 @@ impl Zone {
         if kind != RecordType::PTR {
             return Found::NoData;
         }
-        let record = |target: &Name| {
-            Record::from_rdata(name.into(), TTL_SECONDS, RData::PTR(PTR(target.clone())))
-        };
-        let records = owners.values().flatten().map(record).collect();
+        let record = |target| Record::from_rdata(name.into(), TTL_SECONDS, RData::PTR(PTR(target)));
+        let records = Pointer::names(pointers).map(record).collect();
         Found::Records(Arc::new(RecordSet {
             records,
             additionals: Vec::new(),
@@ -370,156 +386,6 @@ impl Zone {
         }
         self.nodes.insert(LowerName::new(&name), node);
     }
-}
-
-type Sets = BTreeMap<Name, Vec<RecordSet>>;
-
-/// The names a service owns, and the reverse names that lead to it.
-fn sets(service: &Name, entry: &Entry) -> Result<(Sets, Vec<(IpAddr, Name)>), EntryError> {
-    let mut sets = Sets::new();
-    let mut reverse = Vec::new();
-    let plain = |records| {
-        vec![RecordSet {
-            records,
-            additionals: Vec::new(),
-        }]
-    };
-    match &entry.address {
-        Address::External(target) => {
-            let bad = || EntryError {
-                text: target.clone(),
-            };
-            let mut target = Name::from_ascii(target.trim_end_matches('.')).map_err(|_| bad())?;
-            target.set_fqdn(true);
-            let record =
-                Record::from_rdata(service.clone(), TTL_SECONDS, RData::CNAME(CNAME(target)));
-            sets.insert(service.clone(), plain(vec![record]));
-        }
-        Address::Cluster(ips) => {
-            let records = addresses(service, ips);
-            let target = Target {
-                name: service.clone(),
-                addresses: records.clone(),
-            };
-            let targets = entry.ports.iter().map(|port| (port, &target));
-            add_ports(service, targets, &mut sets)?;
-            sets.insert(service.clone(), plain(records));
-            reverse.extend(ips.iter().map(|ip| (*ip, service.clone())));
-        }
-        Address::Headless => headless(service, &entry.endpoints, &mut sets, &mut reverse)?,
-    }
-    Ok((sets, reverse))
-}
-
-/// What an SRV record leads to.
-struct Target {
-    name: Name,
-    addresses: Vec<Record>,
-}
-
-fn headless(
-    service: &Name,
-    endpoints: &[Endpoint],
-    sets: &mut Sets,
-    reverse: &mut Vec<(IpAddr, Name)>,
-) -> Result<(), EntryError> {
-    let mut hosts = BTreeMap::<Name, Vec<IpAddr>>::new();
-    let mut all = Vec::new();
-    for endpoint in endpoints {
-        all.extend_from_slice(&endpoint.addresses);
-        hosts
-            .entry(host_name(service, endpoint)?)
-            .or_default()
-            .extend_from_slice(&endpoint.addresses);
-    }
-    if all.is_empty() {
-        return Ok(());
-    }
-    let targets: BTreeMap<Name, Target> = hosts
-        .into_iter()
-        .map(|(name, mut ips)| {
-            ips.sort_unstable();
-            ips.dedup();
-            reverse.extend(ips.iter().map(|ip| (*ip, name.clone())));
-            let addresses = addresses(&name, &ips);
-            (name.clone(), Target { name, addresses })
-        })
-        .collect();
-    let mut ports = Vec::new();
-    for endpoint in endpoints {
-        let target = &targets[&host_name(service, endpoint)?];
-        ports.extend(endpoint.ports.iter().map(|port| (port, target)));
-    }
-    add_ports(service, ports.into_iter(), sets)?;
-    for target in targets.into_values() {
-        sets.insert(
-            target.name,
-            vec![RecordSet {
-                records: target.addresses,
-                additionals: Vec::new(),
-            }],
-        );
-    }
-    all.sort_unstable();
-    all.dedup();
-    let records = addresses(service, &all);
-    sets.insert(
-        service.clone(),
-        vec![RecordSet {
-            records,
-            additionals: Vec::new(),
-        }],
-    );
-    Ok(())
-}
-
-/// `_PORT._PROTOCOL.SERVICE`, and the name between.
-fn add_ports<'a>(
-    service: &Name,
-    ports: impl Iterator<Item = (&'a Port, &'a Target)>,
-    sets: &mut Sets,
-) -> Result<(), EntryError> {
-    for (port, target) in ports {
-        let protocol = under(service, &[&format!("_{}", port.protocol)])?;
-        let name = under(&protocol, &[&format!("_{}", port.name)])?;
-        sets.entry(protocol).or_default();
-        // Priority and weight as CoreDNS has them for a set of one; all are alike, so clients spread evenly.
-        let data = RData::SRV(SRV::new(0, 100, port.number, target.name.clone()));
-        let record = Record::from_rdata(name.clone(), TTL_SECONDS, data);
-        let slots = sets.entry(name).or_default();
-        if slots.is_empty() {
-            slots.push(RecordSet {
-                records: Vec::new(),
-                additionals: Vec::new(),
-            });
-        }
-        let set = slots.first_mut().expect("it was pushed above");
-        if !set.records.contains(&record) {
-            set.records.push(record);
-            let fresh = target
-                .addresses
-                .iter()
-                .filter(|address| !set.additionals.contains(address));
-            let fresh: Vec<Record> = fresh.cloned().collect();
-            set.additionals.extend(fresh);
-        }
-    }
-    Ok(())
-}
-
-fn host_name(service: &Name, endpoint: &Endpoint) -> Result<Name, EntryError> {
-    let spelled = || {
-        let first = endpoint
-            .addresses
-            .first()
-            .map(ToString::to_string)
-            .unwrap_or_default();
-        first.replace(['.', ':'], "-")
-    };
-    under(
-        service,
-        &[&endpoint.hostname.clone().unwrap_or_else(spelled)],
-    )
 }
 
 fn addresses(name: &Name, ips: &[IpAddr]) -> Vec<Record> {

@@ -1,6 +1,8 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
+use crate::entry::{Address, Endpoint, Port};
 use proptest::prelude::*;
+use std::collections::BTreeMap;
 
 fn zone() -> Zone {
     Zone::new(&Origin {
@@ -145,6 +147,89 @@ fn a_headless_service_stands_for_its_ready_endpoints() {
     assert_eq!(
         find(&zone, "2.0.244.10.in-addr.arpa.", RecordType::PTR),
         format!("db-0.{name}")
+    );
+}
+
+#[test]
+fn a_services_own_name_has_the_srv_records_of_all_its_ports() {
+    let mut zone = zone();
+    let mut web = cluster("web", "10.96.0.20");
+    web.ports
+        .extend([port("", "tcp", 81), port("d", "tcp", 53)]);
+    zone.upsert(&web).unwrap();
+    let name = "web.shop.svc.cluster.local.";
+    assert_eq!(
+        find(&zone, name, RecordType::SRV),
+        format!("0 100 53 {name} | 0 100 80 {name} | 0 100 81 {name}")
+    );
+    let of_port = |port: &str| find(&zone, &format!("{port}.{name}"), RecordType::A);
+    assert_eq!(of_port("_http._tcp"), "10.96.0.20");
+    assert_eq!(of_port("_._tcp"), "no name");
+
+    let mut db = headless(&[("10.244.0.2", Some("db-0")), ("10.244.0.3", Some("db-1"))]);
+    zone.upsert(&db).unwrap();
+    let name = "db.shop.svc.cluster.local.";
+    assert_eq!(
+        find(&zone, name, RecordType::SRV),
+        format!("0 100 8080 db-0.{name} | 0 100 8080 db-1.{name}")
+    );
+    assert_eq!(
+        find(&zone, &format!("db-1.{name}"), RecordType::SRV),
+        format!("0 100 8080 db-1.{name}")
+    );
+    db.endpoints.iter_mut().for_each(|it| it.ports.clear());
+    zone.upsert(&db).unwrap();
+    for name in [name, &format!("db-1.{name}")] {
+        assert_eq!(find(&zone, name, RecordType::SRV), "no data");
+        assert!(find(&zone, name, RecordType::A).ends_with("10.244.0.3"));
+    }
+}
+
+#[test]
+fn a_pod_behind_a_service_with_an_address_has_a_name_and_a_reverse_name() {
+    let mut zone = zone();
+    let mut web = cluster("web", "10.96.0.20");
+    web.endpoints = headless(&[("10.244.1.2", None), ("10.96.0.20", None)]).endpoints;
+    zone.upsert(&web).unwrap();
+    let (name, reverse) = ("web.shop.svc.cluster.local.", "2.1.244.10.in-addr.arpa.");
+    let pod = format!("10-244-1-2.{name}");
+    assert_eq!(find(&zone, name, RecordType::A), "10.96.0.20");
+    assert_eq!(
+        find(&zone, &pod.to_uppercase(), RecordType::A),
+        "10.244.1.2"
+    );
+    assert_eq!(find(&zone, &pod, RecordType::AAAA), "no data");
+    assert_eq!(find(&zone, reverse, RecordType::PTR), pod);
+    assert_eq!(
+        find(&zone, "20.0.96.10.in-addr.arpa.", RecordType::PTR),
+        name
+    );
+    for absent in [format!("10-244-1-3.{name}"), format!("x.{pod}")] {
+        assert_eq!(find(&zone, &absent, RecordType::A), "no name");
+    }
+    zone.upsert(&cluster("web", "10.96.0.20")).unwrap();
+    assert_eq!(find(&zone, &pod, RecordType::A), "no name");
+    assert_eq!(find(&zone, reverse, RecordType::PTR), "no name");
+}
+
+#[test]
+fn the_hostname_is_the_first_reverse_name_of_a_pod() {
+    let mut zone = zone();
+    let mut all = cluster("all", "10.96.0.20");
+    all.endpoints = headless(&[("10.244.0.2", None)]).endpoints;
+    zone.upsert(&all).unwrap();
+    zone.upsert(&headless(&[("10.244.0.2", Some("db-0"))]))
+        .unwrap();
+    let name = Name::from_ascii("2.0.244.10.in-addr.arpa.").unwrap();
+    let Found::Records(set) = zone.find(&LowerName::new(&name), RecordType::PTR) else {
+        panic!("no records")
+    };
+    assert_eq!(
+        Vec::from_iter(set.records.iter().map(|it| it.data.to_string())),
+        [
+            "db-0.db.shop.svc.cluster.local.",
+            "10-244-0-2.all.shop.svc.cluster.local."
+        ]
     );
 }
 
@@ -369,6 +454,7 @@ proptest! {
         }
         prop_assert_eq!(changed.nodes.len(), fresh.nodes.len());
         prop_assert_eq!(&changed.namespaces, &fresh.namespaces);
+        prop_assert_eq!(&changed.hosts, &fresh.hosts);
         prop_assert_eq!(&changed.reverse, &fresh.reverse);
         for (name, node) in &fresh.nodes {
             prop_assert_eq!(&changed.nodes[name].sets, &node.sets);

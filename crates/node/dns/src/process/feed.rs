@@ -51,7 +51,7 @@ impl Feed {
     pub fn observe(&self, service: &Service, slices: &[EndpointSlice]) {
         let metadata = &service.metadata;
         if let Some(key) = metadata.namespace.clone().zip(metadata.name.clone()) {
-            let entry = Entry::of(service, slices);
+            let entry = Entry::read(service, slices);
             self.change(|state| state.services.set(key, entry));
         }
     }
