@@ -15,6 +15,7 @@ use crate::flow_control::FlowControl;
 use crate::gateways::GatewayController;
 use crate::job::JobController;
 use crate::load_balancers::LoadBalancers;
+use crate::name_server::NameServerService;
 use crate::namespaces::NamespaceController;
 use crate::node_health::{NodeHealthController, SilenceController, SuspicionController};
 use crate::owners::GarbageCollector;
@@ -45,6 +46,7 @@ pub fn of_cluster(root_certificate: String) -> Vec<Box<dyn Controller>> {
     let mut controllers = all();
     controllers.push(Box::new(LocalApiServices));
     controllers.push(Box::new(FlowControl));
+    controllers.push(Box::new(NameServerService));
     controllers.push(Box::new(TrafficController));
     controllers.push(Box::new(SuspicionController));
     controllers.push(Box::new(SilenceController));

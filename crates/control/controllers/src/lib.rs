@@ -39,6 +39,7 @@ mod glance;
 pub mod job;
 pub mod limits;
 pub mod load_balancers;
+mod name_server;
 pub mod namespaces;
 pub mod node_health;
 pub mod owners;

@@ -5,6 +5,7 @@
 //! nothing is found by looking again later.
 #![allow(clippy::unwrap_used)]
 
+mod name_server;
 mod traffic;
 mod trials;
 
@@ -106,8 +107,12 @@ impl Cluster {
 
     /// Does what somebody wants, unless it is not valid.
     fn carry_out(&mut self, intents: Vec<Intent>) -> bool {
-        let built = transaction::build(intents, Term(1), &self.view, &self.world);
-        built.is_ok_and(|transaction| self.apply(transaction))
+        let mut request = transaction::request("test", Term(1), &self.world);
+        request.origin = pontoon_objects::Origin::Server;
+        // Services get addresses only in a cluster that has a range.
+        request.addresses = transaction::addresses(&intents, &self.view).unwrap_or_default();
+        let built = transaction::draft(&intents, &request, &self.view);
+        built.is_ok_and(|(transaction, _)| self.apply(transaction))
     }
 
     /// A proposal whose outcome is unknown is planned again, maybe from the same view. Only one of

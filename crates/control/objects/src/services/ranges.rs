@@ -45,6 +45,12 @@ pub fn is_needed(view: &View, cidr: &Object) -> bool {
     addresses.any(|address| has(range, address) && !others.iter().any(|other| has(*other, address)))
 }
 
+/// Whether a new service can ask for this address: no service has it, and nobody has reserved it.
+#[must_use]
+pub fn is_free(view: &View, address: &str) -> bool {
+    super::holder(view, &claim::address_claim(address)).is_none() && !is_reserved(view, address)
+}
+
 /// The ranges of the ServiceCIDR objects that are not being deleted.
 pub(super) fn open(view: &View) -> impl Iterator<Item = Ipv4Net> {
     view.list(CIDRS, None)

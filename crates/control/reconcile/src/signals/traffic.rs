@@ -9,12 +9,12 @@ const INGRESSES: &str = "ingresses.networking.k8s.io";
 const LIST: &str = "configmaps/kube-system/pontoon-excused-traffic";
 
 impl Cluster {
-    fn settle(&mut self) {
+    pub(super) fn settle(&mut self) {
         self.work();
         assert_eq!(self.missed(), [""; 0]);
     }
 
-    fn run_at(&mut self, level: u32) {
+    pub(super) fn run_at(&mut self, level: u32) {
         let member = Member {
             wish: Wish::Voter,
             peer_address: String::new(),
@@ -27,7 +27,7 @@ impl Cluster {
         self.settle();
     }
 
-    fn add(&mut self, version: &str, kind: &str, path: &str, mut object: Value) {
+    pub(super) fn add(&mut self, version: &str, kind: &str, path: &str, mut object: Value) {
         let (namespace, name) = path.split_once('/').unwrap_or(("", path));
         (object["apiVersion"], object["kind"]) = (version.into(), kind.into());
         object["metadata"] = json!({"name": name});
@@ -38,32 +38,32 @@ impl Cluster {
         self.settle();
     }
 
-    fn add_ingress(&mut self, path: &str, prefix: &str) {
+    pub(super) fn add_ingress(&mut self, path: &str, prefix: &str) {
         let backend = json!({"service": {"name": "web", "port": {"number": 80}}});
         let paths = json!([{"path": prefix, "pathType": "Prefix", "backend": backend}]);
         let spec = json!({"spec": {"rules": [{"host": "x.test", "http": {"paths": paths}}]}});
         self.add("networking.k8s.io/v1", "Ingress", path, spec);
     }
 
-    fn add_balancer(&mut self, path: &str, port: u16) {
+    pub(super) fn add_balancer(&mut self, path: &str, port: u16) {
         let spec =
             json!({"type": "LoadBalancer", "selector": {"a": "b"}, "ports": [{"port": port}]});
         self.add("v1", "Service", path, json!({"spec": spec}));
     }
 
-    fn at(&self, path: &str) -> Option<Arc<Object>> {
+    pub(super) fn at(&self, path: &str) -> Option<Arc<Object>> {
         let parts: Vec<&str> = path.split('/').collect();
         self.view
             .get(&Key::new(parts[0], parts[1], parts[2]))
             .cloned()
     }
 
-    fn says(&self, path: &str, words: &str) -> bool {
+    pub(super) fn says(&self, path: &str, words: &str) -> bool {
         let json = |object: Arc<Object>| String::from_utf8_lossy(&object.json).into_owned();
         self.at(path).is_some_and(|it| json(it).contains(words))
     }
 
-    fn drop_object(&mut self, path: &str) {
+    pub(super) fn drop_object(&mut self, path: &str) {
         self.carry_out(vec![Intent::Remove(self.at(path).unwrap())]);
         self.settle();
     }
