@@ -37,8 +37,12 @@ pub(super) fn unplaced(look: &Look<'_>, pod: &Value) -> Story {
     let scheduler = fields::text(pod, "/spec/schedulerName");
     match scheduled.filter(|scheduled| fields::text(scheduled, "/status") == "False") {
         Some(refused) => {
+            let who = match scheduler {
+                "" | "default-scheduler" => "The scheduler".to_owned(),
+                other => format!("Its scheduler {other} (spec.schedulerName)"),
+            };
             let mut story = Story::ill("waits for a node: no node fits.")
-                .because(format!("The scheduler says: {}", said(refused)));
+                .because(format!("{who} says: {}", said(refused)));
             for (taint, meaning) in TAINTS {
                 if said(refused).contains(&format!("node.kubernetes.io/{taint}:")) {
                     story = story.because(format!("The taint {taint} of a node means: {meaning}."));

@@ -1,6 +1,6 @@
 //! The roles and bindings that every cluster has. To add one, add it to `built_in.txt`.
 
-use super::{CLUSTER_BINDINGS, CLUSTER_ROLES, GROUP, ROLES, Rule};
+use super::{BINDINGS, CLUSTER_BINDINGS, CLUSTER_ROLES, GROUP, ROLES, Rule};
 use pontoon_state::Key;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -45,26 +45,28 @@ fn make() -> BTreeMap<Key, Value> {
         all.insert(key, object);
     };
     let table = table();
-    for (name, (groups, rules)) in &table {
-        let key = Key::new(CLUSTER_ROLES, "", name);
-        add(
-            "ClusterRole",
-            key,
-            name.strip_prefix(PART),
-            json!({"rules": rules}),
-        );
-        if !groups.is_empty() {
-            let named =
-                |kind: &str, name: &str| json!({"apiGroup": GROUP, "kind": kind, "name": name});
-            let subjects: Value = groups.iter().map(|group| named("Group", group)).collect();
-            let binding = json!({"roleRef": named("ClusterRole", name), "subjects": subjects});
-            add(
-                "ClusterRoleBinding",
-                Key::new(CLUSTER_BINDINGS, "", name),
-                None,
-                binding,
-            );
+    for (path, (subjects, rules)) in &table {
+        let (namespace, name) = path.split_once('/').unwrap_or(("", path));
+        let (kind, roles, bindings) = match namespace {
+            "" => ("ClusterRole", CLUSTER_ROLES, CLUSTER_BINDINGS),
+            _ => ("Role", ROLES, BINDINGS),
+        };
+        let key = Key::new(roles, namespace, name);
+        add(kind, key, name.strip_prefix(PART), json!({"rules": rules}));
+        if subjects.is_empty() {
+            continue;
         }
+        let named = |kind: &str, name: &str| json!({"apiGroup": GROUP, "kind": kind, "name": name});
+        let subjects = subjects.iter().map(|it| match it.strip_prefix("user=") {
+            Some(user) => named("User", user),
+            None => named("Group", it),
+        });
+        let binding = json!({"roleRef": named(kind, name), "subjects": Value::from_iter(subjects)});
+        // Kubernetes' bindings in namespaces all have this prefix.
+        let is_bare = !namespace.is_empty() && !name.starts_with("system::");
+        let name = format!("{}{name}", if is_bare { "system::" } else { "" });
+        let key = Key::new(bindings, namespace, &name);
+        add(&format!("{kind}Binding"), key, None, binding);
     }
     for (name, part_of, parts) in AGGREGATED {
         let parts = parts
@@ -80,16 +82,6 @@ fn make() -> BTreeMap<Key, Value> {
             role,
         );
     }
-    let reader = Rule {
-        resource_names: vec!["extension-apiserver-authentication".into()],
-        ..rule("read", "core", &["configmaps"])
-    };
-    let key = Key::new(
-        ROLES,
-        "kube-system",
-        "extension-apiserver-authentication-reader",
-    );
-    add("Role", key, None, json!({"rules": [reader]}));
     all
 }
 
@@ -97,7 +89,7 @@ fn label(whole: &str) -> String {
     format!("{GROUP}/aggregate-to-{whole}")
 }
 
-/// The groups and the rules of each role in `built_in.txt`.
+/// The subjects and the rules of each role in `built_in.txt`.
 fn table() -> BTreeMap<&'static str, (Vec<&'static str>, Vec<Rule>)> {
     let (mut table, mut rules) = (BTreeMap::new(), Vec::new());
     for line in include_str!("built_in.txt").lines().rev() {
@@ -106,8 +98,8 @@ fn table() -> BTreeMap<&'static str, (Vec<&'static str>, Vec<Rule>)> {
             [verbs, groups, what @ ..] if line.starts_with(' ') => {
                 rules.insert(0, rule(verbs, groups, what))
             }
-            [name, groups @ ..] => {
-                table.insert(*name, (groups.to_vec(), std::mem::take(&mut rules)));
+            [name, subjects @ ..] => {
+                table.insert(*name, (subjects.to_vec(), std::mem::take(&mut rules)));
             }
         }
     }
@@ -121,7 +113,10 @@ fn rule(verbs: &str, groups: &str, what: &[&str]) -> Rule {
         verbs: list(verbs.replace("write", "create,delete,deletecollection,patch,update")),
         ..Rule::default()
     };
-    let what = what.iter().map(|word| (*word).to_owned()).collect();
+    let names = what.iter().filter_map(|word| word.strip_prefix("name="));
+    rule.resource_names = names.map(str::to_owned).collect();
+    let what = what.iter().filter(|word| !word.starts_with("name="));
+    let what = what.map(|word| (*word).to_owned()).collect();
     if groups == "url" {
         rule.paths = what;
     } else {
