@@ -23,6 +23,7 @@ mod host_image;
 mod lifecycle;
 mod limit_ranges;
 mod network_policies;
+mod node_paths;
 mod pod_security;
 mod pods;
 mod restart_period;
@@ -87,6 +88,7 @@ const VALIDATIONS: &[Validation] = &[
     host_image::validate,
     // These only warn.
     network_policies::validate,
+    node_paths::validate,
     runtimes::validate,
     two_writers::validate,
 ];
