@@ -19,7 +19,8 @@ Defaults for namespaces are stored in the cluster, so they are the same on all s
   pontoon/default-pod-security        The Pod Security level that is enforced: privileged, baseline or restricted
   pontoon/default-pod-security-warn   The level that gives warnings
   pontoon/default-pod-security-audit  The level that is noted in the audit log
-  pontoon/default-host-image          restricted (only cluster administrators run image: host) or allowed";
+  pontoon/default-host-image          restricted (only cluster administrators run image: host) or allowed
+  pontoon/state-annotations           off (controllers keep their state out of your annotations) or on";
 
 /// Everything that can be typed.
 pub(crate) fn command() -> Command {

@@ -111,3 +111,6 @@ pub const AUTHORITIES_SILENCE: Duration = Duration::from_secs(120);
 
 /// After this time with the same members and nodes missing, it says what to do.
 pub const AUTHORITIES_STALLED: Duration = Duration::from_secs(30);
+
+/// How often a wait reads the note of an Ingress again. It costs a few small reads.
+pub(crate) const NOTE_PERIOD: Duration = Duration::from_secs(1);

@@ -41,6 +41,17 @@ pub async fn until_async<T>(
     session: &Session,
     watched: &Watched,
     timeout: Option<Duration>,
+    decide: impl AsyncFnMut(Option<&Value>) -> Result<ControlFlow<T>, CliError>,
+) -> Result<Option<T>, CliError> {
+    until_polled(session, watched, timeout, None, decide).await
+}
+
+/// As [`until_async`]. With a `period`, it also decides when the object has not changed for so long.
+pub async fn until_polled<T>(
+    session: &Session,
+    watched: &Watched,
+    timeout: Option<Duration>,
+    period: Option<Duration>,
     mut decide: impl AsyncFnMut(Option<&Value>) -> Result<ControlFlow<T>, CliError>,
 ) -> Result<Option<T>, CliError> {
     let selection = Selection {
@@ -58,19 +69,27 @@ pub async fn until_async<T>(
         ));
         let mut present: Option<Value> = None;
         let mut known = false;
-        while let Some(event) = events.next().await {
-            match event {
-                Ok(Event::Init) => {
-                    present = None;
-                    known = false;
-                }
-                Ok(Event::Apply(object)) => {
-                    present = Some(found(&watched.resource, &object)?.value)
-                }
-                Ok(Event::Delete(_)) => present = None,
-                Ok(Event::InitDone { .. }) => known = true,
-                Err(error) if known && error.is_transient() => continue,
-                Err(error) => return Err(error.into()),
+        loop {
+            let next = match period {
+                Some(period) => tokio::time::timeout(period, events.next()).await.ok(),
+                None => Some(events.next().await),
+            };
+            match next {
+                None => {}
+                Some(None) => break,
+                Some(Some(event)) => match event {
+                    Ok(Event::Init) => {
+                        present = None;
+                        known = false;
+                    }
+                    Ok(Event::Apply(object)) => {
+                        present = Some(found(&watched.resource, &object)?.value)
+                    }
+                    Ok(Event::Delete(_)) => present = None,
+                    Ok(Event::InitDone { .. }) => known = true,
+                    Err(error) if known && error.is_transient() => continue,
+                    Err(error) => return Err(error.into()),
+                },
             }
             if known && let ControlFlow::Break(done) = decide(present.as_ref()).await? {
                 return Ok(Some(done));

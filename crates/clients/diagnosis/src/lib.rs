@@ -33,6 +33,7 @@ mod finding;
 mod limits;
 mod listeners;
 mod look;
+mod notes;
 mod object;
 mod pod;
 mod pulls;

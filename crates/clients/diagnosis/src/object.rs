@@ -4,15 +4,12 @@ use crate::{
     Finding, Health, Subject, batch, claim, events, fields,
     limits::{DELETION_SECONDS, NAMED_COUNT},
     look::{Look, Pass},
-    node, pod, routing, service,
+    node, notes, pod, routing, service,
     story::{Story, WELL, counted, holds, is_deleted, said},
     workload,
 };
 use pontoon_api::kinds::duration::since;
 use serde_json::Value;
-
-/// The annotation in which the ACME client tells of an object's certificates.
-const CERTIFICATES: &str = "acme.pontoon/status";
 
 /// How the types of conditions end that are true while something is wrong.
 const ADVERSE: [&str; 9] = [
@@ -47,9 +44,9 @@ pub(crate) fn finding<'a>(pass: &'a Pass<'a>, object: &Value) -> Finding {
         _ => conditions(object),
     };
     let story = owners(story, &look.owners(object));
-    let certificates = object["metadata"]["annotations"][CERTIFICATES].as_str();
-    let certificates = certificates.unwrap_or_default().lines();
-    let mut story = certificates.fold(story, Story::because);
+    let mut story = certificates(pass, object)
+        .lines()
+        .fold(story, Story::because);
     // A route's status has all present problems, and a node's story has its recent events.
     if story.is_ill() && kind != "Node" && !routing::tells_of(object) {
         story = warnings(look, story, object);
@@ -71,6 +68,13 @@ pub(crate) fn finding<'a>(pass: &'a Pass<'a>, object: &Value) -> Finding {
         unchecked,
         cause: story.cause,
     }
+}
+
+/// What the ACME client tells of an object's certificates. It is evidence, and decides nothing.
+fn certificates<'a>(pass: &'a Pass<'a>, object: &Value) -> String {
+    let may_order = routing::tells_of(object) && !fields::text(object, "/kind").ends_with("Route");
+    let note = may_order.then(|| notes::read(&Look::new(pass), object, notes::CERTIFICATES));
+    note.flatten().flatten().unwrap_or_default()
 }
 
 /// What is deleted and still there.

@@ -3,8 +3,6 @@
 pub(crate) mod config;
 mod sets;
 
-pub use config::config_sources;
-
 use crate::fields;
 use pontoon_api::rollout::{ROLLED_BACK, TRIAL};
 use serde_json::Value;

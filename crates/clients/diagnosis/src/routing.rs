@@ -10,7 +10,7 @@ use crate::{
     Health,
     fields::{self, list, text},
     look::{GATEWAY_API, Look, SERVICES},
-    service,
+    notes, service,
     story::{Story, counted, holds, said, verb},
 };
 use serde_json::Value;
@@ -81,13 +81,11 @@ fn failing(story: Story) -> Story {
     story.but(headline)
 }
 
-/// What Pontoon has noted on an Ingress that it serves: addresses and problems.
-fn note(ingress: &Value) -> Option<Value> {
-    serde_json::from_str(text(
-        ingress,
-        "/metadata/annotations/pontoon~1ingress-status",
-    ))
-    .ok()
+/// What Pontoon has noted on an Ingress that it serves: addresses and problems. `None` if notes
+/// cannot be read.
+fn note(look: &Look<'_>, ingress: &Value) -> Option<Option<Value>> {
+    let text = notes::read(look, ingress, notes::ROUTING)?;
+    Some(text.and_then(|text| serde_json::from_str(&text).ok()))
 }
 
 /// Whether a problem is more than a setting that is left out.
@@ -108,7 +106,8 @@ fn is_foreign(look: &Look<'_>, ingress: &Value) -> bool {
 
 /// What keeps an Ingress from being served as it was written.
 pub(crate) fn awaited(look: &Look<'_>, ingress: &Value) -> Option<String> {
-    let Some(note) = note(ingress) else {
+    // Who may not read notes goes by the status, in which an address counts.
+    let Some(note) = note(look, ingress).flatten() else {
         return (!is_foreign(look, ingress)).then(|| "no controller serves its class".to_owned());
     };
     // The note may be of the time before the change.
@@ -129,7 +128,10 @@ pub(crate) fn awaited(look: &Look<'_>, ingress: &Value) -> Option<String> {
 }
 
 fn ingress(look: &Look<'_>, ingress: &Value) -> Story {
-    let Some(note) = note(ingress) else {
+    let Some(note) = note(look, ingress) else {
+        return Story::unknown("exists.");
+    };
+    let Some(note) = note else {
         if is_foreign(look, ingress) {
             return Story::unknown(
                 "is not served by Pontoon: its class belongs to another controller.",

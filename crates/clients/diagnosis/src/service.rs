@@ -183,8 +183,9 @@ fn address(story: Story, service: &Value) -> Story {
     {
         return story;
     }
-    story.but("has no external address.").because(fields::text(
-        service,
-        "/metadata/annotations/pontoon~1load-balancer",
-    ))
+    let why = match fields::condition(service, "pontoon/LoadBalancer") {
+        Some(condition) => fields::text(condition, "/message"),
+        None => fields::text(service, "/metadata/annotations/pontoon~1load-balancer"),
+    };
+    story.but("has no external address.").because(why)
 }

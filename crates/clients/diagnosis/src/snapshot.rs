@@ -119,6 +119,17 @@ impl Snapshot {
         pass.finish(trial)
     }
 
+    /// The kind and name of each ConfigMap and Secret whose change rolls a workload's pods.
+    pub fn config_sources(
+        &self,
+        workload: &Value,
+        now: Timestamp,
+    ) -> Result<Vec<(&'static str, String)>, Vec<Query>> {
+        let pass = Pass::new(self, now, None);
+        let sources = crate::rollout::config::sources(&Look::new(&pass), workload);
+        pass.finish(sources)
+    }
+
     /// The ConfigMap or Secret whose change will roll a workload's pods, and has not begun to.
     pub fn pending_config(
         &self,

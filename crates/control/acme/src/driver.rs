@@ -6,10 +6,9 @@ use crate::order::Attempt;
 use crate::progress::{self, Progress};
 use crate::secret::{self, meta};
 use crate::wishes::{Wish, Wishes};
-use crate::{AUTHORITY, STATUS, Store, proof};
+use crate::{AUTHORITY, Store, proof};
 use jiff::Timestamp;
 use pontoon_world::World;
-use serde_json::Value;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use tokio::task::{Id, JoinSet};
@@ -127,7 +126,9 @@ impl Driver {
             self.ids.insert(task.id(), id);
         }
         for (asker, lines) in askers.into_iter().zip(lines) {
-            tell(store, asker, lines.join("\n")).await;
+            if let Err(error) = store.tell(asker, lines.join("\n")).await {
+                tracing::debug!(%error, "the state of certificates is told in the next pass");
+            }
         }
         self.count(pass.failing);
         pass.next
@@ -203,20 +204,5 @@ impl Driver {
 impl Drop for Driver {
     fn drop(&mut self) {
         self.count(0);
-    }
-}
-
-async fn tell(store: &dyn Store, mut asker: Value, status: String) {
-    let Some(annotations) = asker["metadata"]["annotations"].as_object_mut() else {
-        return;
-    };
-    if annotations.remove(STATUS).unwrap_or_else(|| "".into()) == status {
-        return;
-    }
-    if !status.is_empty() {
-        annotations.insert(STATUS.to_owned(), status.into());
-    }
-    if let Err(error) = store.put(asker).await {
-        tracing::debug!(%error, "the state of certificates is told in the next pass");
     }
 }

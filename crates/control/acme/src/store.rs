@@ -1,5 +1,6 @@
 //! The port to the cluster. Objects are Kubernetes' JSON.
 
+use crate::STATUS;
 use serde_json::Value;
 use std::net::IpAddr;
 
@@ -33,6 +34,21 @@ pub trait Store: Send + Sync + 'static {
 
     /// Replaces the version of an object that its `resourceVersion` names. Without one, creates it.
     async fn put(&self, object: Value) -> Result<(), StoreError>;
+
+    /// Keeps the state of an asker's certificates, by default in its annotation [`STATUS`]. An empty
+    /// text removes it.
+    async fn tell(&self, mut asker: Value, status: String) -> Result<(), StoreError> {
+        let Some(annotations) = asker["metadata"]["annotations"].as_object_mut() else {
+            return Ok(());
+        };
+        if annotations.remove(STATUS).unwrap_or_else(|| "".into()) == status {
+            return Ok(());
+        }
+        if !status.is_empty() {
+            annotations.insert(STATUS.to_owned(), status.into());
+        }
+        self.put(asker).await
+    }
 
     /// Deletes this version of an object.
     async fn remove(&self, object: Value) -> Result<(), StoreError>;

@@ -1,8 +1,8 @@
 //! HorizontalPodAutoscalers: each metric recommends a number of replicas, the largest wins, and
 //! the behaviour says how soon and how fast the target follows.
 //!
-//! The rules are those of Kubernetes' `pkg/controller/podautoscaler`. The recent past is kept in an
-//! annotation, not in memory, so a change of leader neither forgets nor restarts a window.
+//! The rules are those of Kubernetes' `pkg/controller/podautoscaler`. The recent past is kept in a
+//! note, not in memory, so a change of leader neither forgets nor restarts a window.
 
 mod behaviour;
 mod metrics;
@@ -20,14 +20,13 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use metrics::{Meter, Missing};
 use pontoon_api::Part;
 use pontoon_api::usage::Reports;
-use pontoon_api::volume::annotation;
+use pontoon_objects::notes::SCALING;
 use pontoon_state::{Change, Key, Object, View};
 use std::sync::Arc;
 use std::time::Duration;
 use target::Target;
 
 const AUTOSCALERS: &str = "horizontalpodautoscalers.autoscaling";
-const HISTORY: &str = "pontoon/scaling-history";
 
 /// How often an autoscaler looks, as in Kubernetes.
 const PERIOD: Duration = Duration::from_secs(15);
@@ -88,11 +87,13 @@ impl Controller for Autoscaler {
             return Ok(Plan::default());
         };
         let stored: HorizontalPodAutoscaler = base.decode()?;
+        let before = serde_json::to_value(&stored)?;
+        let past = SCALING.read(view, base, &before);
         let mut look = Look {
             base,
             spec: &stored.spec,
             status: stored.status.clone().unwrap_or_default(),
-            history: History::read(annotation(&stored.metadata, HISTORY), context.now),
+            history: History::read(past.as_deref(), context.now),
             now: context.now,
             plan: Plan::default(),
         };
@@ -101,12 +102,13 @@ impl Controller for Autoscaler {
             Ok(target) => look.at(view, target, &*self.reports)?,
             Err(why) => look.fail(ABLE, "FailedGetScale", why),
         }
-        let mut changed = stored.clone();
-        changed.status = Some(look.status);
-        let annotations = changed.metadata.annotations.get_or_insert_default();
-        annotations.insert(HISTORY.to_owned(), serde_json::to_string(&look.history)?);
-        if changed != stored {
-            let object = serde_json::to_value(changed)?;
+        let mut object = before.clone();
+        object["status"] = serde_json::to_value(&look.status)?;
+        let past = serde_json::to_string(&look.history)?;
+        let note = (&*past, "Recent recommendations and changes are remembered");
+        let edit = SCALING.keep(view, (base, &mut object), Some(note), context.now);
+        look.plan.edit_note(edit);
+        if object != before {
             look.plan.writes.push(Intent::Update {
                 base: base.clone(),
                 object,

@@ -1,6 +1,6 @@
 //! Rolls the pods of a workload when a ConfigMap or Secret that they use changes, if it asks for that.
 //!
-//! An annotation of the workload has a digest of each source. When one differs, an annotation of
+//! A note on the workload has a digest of each source. When one differs, an annotation of
 //! the template changes, and the workload's own controller rolls that out. The digests are not in
 //! the template, so a rollback does not start the same rollout again.
 
@@ -8,7 +8,8 @@ use crate::controller::{Context, Controller, EventType, Plan, PlanError};
 use crate::glance::mentions;
 use crate::{daemon_set, deployment, stateful_set};
 use pontoon_api::rollout::{CONFIG, ON_CONFIG_CHANGE, PREFIX};
-use pontoon_objects::json::config_sources;
+use pontoon_objects::json::{config_sources, namespace_key};
+use pontoon_objects::notes;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -33,28 +34,46 @@ impl Controller for ConfigRollout {
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
         if matches!(&*key.resource, "configmaps" | "secrets") {
-            annotated(view, Some(&key.namespace))
+            annotated(view, &key.namespace)
                 .filter(|workload| mentions(workload, &key.name))
                 .for_each(|workload| wake(workload.key.clone()));
-        } else if WORKLOADS.contains(&&*key.resource) && mentions(change.object(), PREFIX) {
-            wake(key.clone());
+        } else if WORKLOADS.contains(&&*key.resource) {
+            let mut both = change.before.iter().chain(&change.after);
+            if both.any(|workload| mentions(workload, PREFIX)) {
+                wake(key.clone());
+            }
+        } else if notes::CONFIG.has(key) {
+            if let Some(workload) = notes::CONFIG.subject(view, change.object()) {
+                wake(workload.key.clone());
+            }
+        } else if notes::may_move(change) {
+            self.keys(view).into_iter().for_each(wake);
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        annotated(view, None)
+        let workloads = WORKLOADS.into_iter().flat_map(|it| view.list(it, None));
+        workloads
+            .filter(|it| mentions(it, PREFIX) || notes::CONFIG.event(view, it).is_some())
             .map(|workload| workload.key.clone())
             .collect()
     }
 
-    fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
+    fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
         let Some(object) = view.get(key).filter(|object| !object.meta.deleting) else {
             return Ok(plan);
         };
+        // A namespace that ends takes no notes, so each plan would find the same change.
+        let namespace = view.get(&namespace_key(&key.namespace));
+        if namespace.is_some_and(|it| it.meta.deleting) {
+            return Ok(plan);
+        }
         let workload = object.value()?;
         let annotations = &workload["metadata"]["annotations"];
-        let before = annotations[CONFIG].as_str().unwrap_or_default();
+        let before = notes::CONFIG
+            .read(view, object, &workload)
+            .unwrap_or_default();
         let known: BTreeMap<&str, &str> = before
             .split(',')
             .filter_map(|entry| entry.split_once('='))
@@ -63,6 +82,13 @@ impl Controller for ConfigRollout {
         if annotations[ON_CONFIG_CHANGE] == "true" {
             used = config_sources(&workload["spec"]["template"]["spec"]);
         }
+        let paths = used
+            .iter()
+            .map(|(resource, name)| format!("{resource}/{name}"));
+        let message = format!(
+            "Pods roll when one of these changes: {}",
+            Vec::from_iter(paths).join(", ")
+        );
         let (mut entries, mut changed) = (Vec::new(), Vec::new());
         for (resource, name) in used {
             let path = format!("{resource}/{name}");
@@ -76,19 +102,16 @@ impl Controller for ConfigRollout {
             changed.extend(known.filter(|known| *known != present).map(|_| path));
         }
         let after = entries.join(",");
-        if after != before {
-            plan.edit(object, |workload| {
-                deployment::annotate(
-                    workload,
-                    CONFIG,
-                    Some(after.as_str()).filter(|text| !text.is_empty()),
-                );
-                if !changed.is_empty() {
-                    // Each change gives a new template, also one that restores earlier content.
-                    let stamp = digest(&json!([after, object.meta.generation]));
-                    deployment::annotate(&mut workload["spec"]["template"], CONFIG, Some(&stamp));
-                }
-            })?;
+        let mut next = workload.clone();
+        let note = (!after.is_empty()).then_some((&*after, &*message));
+        plan.edit_note(notes::CONFIG.keep(view, (object, &mut next), note, context.now));
+        if !changed.is_empty() {
+            // Each change gives a new template, also one that restores earlier content.
+            let stamp = digest(&json!([after, object.meta.generation]));
+            deployment::annotate(&mut next["spec"]["template"], CONFIG, Some(&stamp));
+        }
+        if next != workload {
+            plan.edit(object, |workload| *workload = next)?;
         }
         if !changed.is_empty() {
             plan.note(
@@ -102,13 +125,10 @@ impl Controller for ConfigRollout {
     }
 }
 
-fn annotated<'a>(
-    view: &'a View,
-    namespace: Option<&'a str>,
-) -> impl Iterator<Item = &'a Arc<Object>> {
+fn annotated<'a>(view: &'a View, namespace: &'a str) -> impl Iterator<Item = &'a Arc<Object>> {
     let workloads = WORKLOADS
         .into_iter()
-        .flat_map(move |resource| view.list(resource, namespace));
+        .flat_map(move |resource| view.list(resource, Some(namespace)));
     workloads.filter(|workload| mentions(workload, PREFIX))
 }
 

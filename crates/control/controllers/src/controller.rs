@@ -5,6 +5,7 @@ use crate::node_health::{Reach, Survey, Timing};
 use jiff::{SignedDuration, Timestamp};
 use pontoon_api::Part;
 use pontoon_api::deletion::Options;
+use pontoon_objects::notes::Edit;
 use pontoon_state::{Change, DecodeError, Key, Object, View};
 use serde_json::Value;
 use std::sync::Arc;
@@ -136,6 +137,20 @@ impl Plan {
             part: Part::Main,
         });
         Ok(())
+    }
+
+    /// Writes the Event of a note.
+    pub(crate) fn edit_note(&mut self, edit: Option<Edit>) {
+        let write = edit.and_then(|edit| match (edit.before, edit.after) {
+            (None, after) => after.map(Intent::Create),
+            (Some(base), None) => Some(Intent::Remove(base)),
+            (Some(base), Some(object)) => Some(Intent::Update {
+                base,
+                object,
+                part: Part::Main,
+            }),
+        });
+        self.writes.extend(write);
     }
 
     /// Adds an event.

@@ -1,12 +1,14 @@
 //! Events are forgotten an hour after they last happened: kube-apiserver's `--event-ttl`.
 //!
 //! A namespace is looked at when the oldest event it had would be due, not whenever one comes.
+//! The Event of a note stays as long as its object.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::PLAN_BYTES;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, Time};
 use pontoon_api::deletion::Options;
+use pontoon_objects::notes;
 use pontoon_state::{Change, Key, Object, View};
 use serde::Deserialize;
 use std::time::Duration;
@@ -80,6 +82,9 @@ impl Controller for EventExpiry {
             let left = left(event, context.now)?;
             if !left.is_zero() {
                 next = next.min(left);
+                continue;
+            }
+            if notes::is_standing(view, event) {
                 continue;
             }
             if plan.writes.len() == AT_ONCE || bytes > PLAN_BYTES {

@@ -5,14 +5,17 @@
 
 use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
 use crate::limits::{GATEWAY_ADDRESSES, PLAN_BYTES, ROUTES_PER_PLAN};
+use jiff::Timestamp;
 use pontoon_api::Part;
 use pontoon_api::deletion::Options;
 use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
 use pontoon_objects::json::{items, meta_text, timestamp};
+use pontoon_objects::notes::{self, ROUTING};
 use pontoon_objects::{Catalogue, routing};
-use pontoon_routes::{GATEWAY_LABEL, Kind, Name, Stated};
+use pontoon_routes::{GATEWAY_LABEL, Kind, Name, Report, Stated};
 use pontoon_state::{Change, Key, Object, View};
-use serde_json::Value;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -41,6 +44,12 @@ impl Controller for GatewayController {
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
+        if ROUTING.has(key) {
+            return wake(statuses_key(&key.namespace));
+        }
+        if notes::may_move(change) {
+            all_keys(view).0.iter().cloned().for_each(&mut *wake);
+        }
         let kind = Kind::of(&key.resource);
         let defines = &*key.resource == DEFINITIONS && Kind::of(&key.name).is_some();
         if !routing::may_touch(change) && !defines && &*key.resource != NODES {
@@ -77,7 +86,7 @@ impl Controller for GatewayController {
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
         if &*key.resource != GATEWAYS {
-            return statuses(view, &key.namespace, &timestamp(context.now));
+            return statuses(view, &key.namespace, context.now);
         }
         match view.get(key).filter(|gateway| !gateway.meta.deleting) {
             Some(gateway) => Ok(service(view, gateway)?.only_while(gateway)),
@@ -127,7 +136,7 @@ fn name(kind: Kind, key: &Key) -> Name {
     }
 }
 
-fn statuses(view: &View, namespace: &str, now: &str) -> Result<Plan, PlanError> {
+fn statuses(view: &View, namespace: &str, now: Timestamp) -> Result<Plan, PlanError> {
     let compiled = routing::compiled(view);
     let shared = match compiled.shared_address {
         Some(address) => vec![address.to_string()],
@@ -146,34 +155,78 @@ fn statuses(view: &View, namespace: &str, now: &str) -> Result<Plan, PlanError> 
     for kind in Kind::REPORTED.into_iter().filter(is_served) {
         for base in view.list(kind.resource(), Some(namespace)) {
             let report = compiled.reports.get(&name(kind, &base.key));
-            let stated: Stated = base.decode()?;
-            let next = stated.next(kind, report, &shared, now);
-            if next == stated {
-                continue;
+            let written = plan.writes.len();
+            if restate(view, (kind, base), report, &shared, now, &mut plan)? {
+                for problem in report.iter().flat_map(|report| &report.problems) {
+                    let reason = "InvalidConfiguration";
+                    plan.note(base, EventType::Warning, reason, problem.clone());
+                }
             }
-            let mut object = base.value()?;
-            next.put(&mut object);
-            plan.writes.push(Intent::Update {
-                base: base.clone(),
-                object,
-                part: Part::Status,
-            });
-            for problem in report.iter().flat_map(|report| &report.problems) {
-                plan.note(
-                    base,
-                    EventType::Warning,
-                    "InvalidConfiguration",
-                    problem.clone(),
-                );
+            if plan.writes.len() > written {
+                let problems = report.iter().flat_map(|report| &report.problems);
+                bytes += base.json.len() + problems.map(String::len).sum::<usize>();
             }
-            bytes += base.json.len();
             // The writes wake the next plan.
-            if plan.writes.len() == ROUTES_PER_PLAN || bytes > PLAN_BYTES {
+            if plan.writes.len() >= ROUTES_PER_PLAN || bytes > PLAN_BYTES {
                 return Ok(plan);
             }
         }
     }
     Ok(plan)
+}
+
+/// Plans the status of one object, and the note of an Ingress. Returns whether they say something new.
+fn restate(
+    view: &View,
+    (kind, base): (Kind, &Arc<Object>),
+    report: Option<&Report>,
+    shared: &[String],
+    now: Timestamp,
+    plan: &mut Plan,
+) -> Result<bool, PlanError> {
+    let stored: Stated = base.decode()?;
+    let is_apart = kind == Kind::Ingress
+        && (!notes::are_annotations(view) || ROUTING.event(view, base).is_some());
+    // `Stated` knows a note only as an annotation, and only these parts of an object are decoded.
+    let mut parts = json!({"metadata": {}});
+    stored.clone().put(&mut parts);
+    if is_apart {
+        let text = ROUTING.read(view, base, &parts);
+        ROUTING.annotate(&mut parts, text.as_deref());
+    }
+    let stated = Stated::deserialize(&parts)?;
+    let next = stated.next(kind, report, shared, &timestamp(now));
+    let is_news = next != stated;
+    next.put(&mut parts);
+    if is_apart {
+        let (text, message) = (ROUTING.text_in(&parts), summary(report, shared));
+        let note = text.as_deref().map(|text| (text, &*message));
+        (parts["apiVersion"], parts["kind"]) = ("networking.k8s.io/v1".into(), "Ingress".into());
+        plan.edit_note(ROUTING.keep(view, (base, &mut parts), note, now));
+    }
+    let next = Stated::deserialize(&parts)?;
+    if next != stored {
+        let mut object = base.value()?;
+        next.put(&mut object);
+        plan.writes.push(Intent::Update {
+            base: base.clone(),
+            object,
+            part: Part::Status,
+        });
+    }
+    Ok(is_news)
+}
+
+/// The note of an Ingress, for people.
+fn summary(report: Option<&Report>, shared: &[String]) -> String {
+    let place = match shared {
+        [] => "No node runs a gateway".to_owned(),
+        _ => format!("The gateway has it at {}", shared.join(", ")),
+    };
+    match report.map_or(0, |report| report.problems.len()) {
+        0 => place,
+        _ => format!("{place}; `pontoon why` lists its problems"),
+    }
 }
 
 fn service(view: &View, gateway: &Object) -> Result<Plan, PlanError> {

@@ -12,6 +12,7 @@ use crate::limits::{BALANCER_ADDRESSES, BALANCERS_PER_PLAN};
 use jiff::Timestamp;
 use pontoon_api::{Part, pool};
 use pontoon_objects::json::{items, set_condition, timestamp};
+use pontoon_objects::notes;
 use pontoon_objects::pools::{self, holds_for_gateway as is_gateway};
 use pontoon_objects::traffic::ports::{self as gateway_ports, GIVEN};
 use pontoon_routes::{Kind, tenancy};
@@ -25,6 +26,7 @@ const SERVICES: &str = "services";
 const NODES: &str = "nodes";
 const ENDPOINTS: &str = "endpoints";
 const TYPE: &str = "LoadBalancer";
+const FAILED: &str = "SyncLoadBalancerFailed";
 
 /// Who has each port, by number and protocol.
 type Holders = BTreeMap<(u64, String), String>;
@@ -73,7 +75,7 @@ impl Controller for LoadBalancers {
             tenancy::RESOURCE => !key.name.starts_with("claim/"),
             resource => pools::is_source(key) || resource == Kind::Gateway.resource(),
         };
-        if matters {
+        if matters || notes::may_move(change) {
             wake(only_key());
         }
     }
@@ -144,7 +146,7 @@ impl Controller for LoadBalancers {
                 }
                 Some(Err(why)) => Err(why),
             };
-            write(object, service, given, context.now, &mut plan);
+            write(view, object, service, given, context.now, &mut plan);
             // The writes wake the next plan.
             if plan.writes.len() == BALANCERS_PER_PLAN {
                 break;
@@ -257,11 +259,9 @@ fn of_nodes(service: &Value, nodes: &[Entrance], pods: &Value) -> Result<Vec<Str
         .collect())
 }
 
-/// The annotation is lost when somebody replaces the service. Then the addresses tell.
+/// An annotation is lost when somebody replaces the service. Then the addresses tell.
 fn is_ours(service: &Value, nodes: &[Entrance]) -> bool {
-    let given = service["metadata"]["annotations"][GIVEN]
-        .as_str()
-        .unwrap_or("");
+    let given = gateway_ports::given(service).unwrap_or("");
     let is_known = |ingress: &Value| {
         let is_it = |ip: &str| ingress["ip"] == ip;
         let mut of_nodes = given
@@ -302,8 +302,9 @@ fn claim(key: &Key, service: &Value, holders: &mut Holders) -> Result<(), String
     Ok(())
 }
 
-/// Plans the status and the annotation of a service, unless it has them.
+/// Plans the status of a service, and in an upgraded cluster its annotation, unless it has them.
 fn write(
+    view: &View,
     base: &Arc<Object>,
     mut service: Value,
     given: Result<Given, String>,
@@ -330,26 +331,24 @@ fn write(
         Err(why) => (Vec::new(), why.clone()),
     };
     let own = matches!(&given, Ok(Given::Own(all)) if !all.is_empty()).then_some(&*note);
+    let told = Some(&*note).filter(|note| !note.is_empty());
+    let (annotated, stated) = if notes::are_annotations(view) {
+        (told, None)
+    } else {
+        (None, told)
+    };
     if ingress(&service).eq(&entries)
         && from_pool(&service) == own
-        && service["metadata"]["annotations"][GIVEN]
-            .as_str()
-            .unwrap_or("")
-            == note
+        && service["metadata"]["annotations"][GIVEN].as_str() == annotated
+        && gateway_ports::condition(&service).and_then(|it| it["message"].as_str()) == stated
     {
         return;
     }
     service["status"]["loadBalancer"] = json!({"ingress": entries});
-    if let Some(addresses) = own {
-        let condition = json!({
-            "type": pool::CONDITION, "status": "True", "reason": "Allocated", "message": addresses,
-            "lastTransitionTime": timestamp(now),
-        });
-        set_condition(&mut service, condition);
-    } else if let Some(Value::Array(conditions)) = service["status"].get_mut("conditions") {
-        conditions.retain(|condition| condition["type"] != pool::CONDITION);
-    }
-    if !note.is_empty() {
+    state(&mut service, pool::CONDITION, own.map(Ok), now);
+    let stated = stated.map(|it| if given.is_ok() { Ok(it) } else { Err(it) });
+    state(&mut service, gateway_ports::CONDITION, stated, now);
+    if let Some(note) = annotated {
         service["metadata"]["annotations"][GIVEN] = note.into();
     } else if let Some(Value::Object(annotations)) = service["metadata"].get_mut("annotations") {
         annotations.remove(GIVEN);
@@ -362,8 +361,32 @@ fn write(
     plan.events.extend(given.err().map(|message| EventNote {
         about: base.clone(),
         kind: EventType::Warning,
-        reason: "SyncLoadBalancerFailed".to_owned(),
+        reason: FAILED.to_owned(),
         message,
         made: None,
     }));
+}
+
+/// Sets a condition to the addresses or to why there are none, or removes it.
+fn state(service: &mut Value, kind: &str, message: Option<Result<&str, &str>>, now: Timestamp) {
+    let (status, reason, message) = match message {
+        Some(Ok(addresses)) => ("True", "Allocated", addresses),
+        Some(Err(why)) => ("False", FAILED, why),
+        None => {
+            if let Some(Value::Array(all)) = service["status"].get_mut("conditions") {
+                all.retain(|condition| condition["type"] != kind);
+            }
+            return;
+        }
+    };
+    let same = items(&service["status"]["conditions"])
+        .find(|it| it["type"] == kind && it["status"] == status);
+    let since = same.map_or_else(
+        || timestamp(now).into(),
+        |it| it["lastTransitionTime"].clone(),
+    );
+    let condition = json!({
+        "type": kind, "status": status, "reason": reason, "message": message, "lastTransitionTime": since,
+    });
+    set_condition(service, condition);
 }

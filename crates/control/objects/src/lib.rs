@@ -29,6 +29,7 @@ pub mod fields;
 pub mod history;
 pub mod json;
 pub mod limits;
+pub mod notes;
 pub mod pools;
 pub mod quota;
 mod request;

@@ -116,3 +116,6 @@ pub const UNDO_OBJECTS: usize = 10_000;
 
 /// Owners of owners that an undo follows to order its objects. References may form a circle.
 pub const OWNER_LEVELS: usize = 16;
+
+/// The message of a note's Event: what `events.k8s.io` allows.
+pub(crate) const NOTE_MESSAGE_BYTES: usize = 1_024;

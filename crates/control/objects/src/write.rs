@@ -374,7 +374,9 @@ impl<'a> Draft<'a> {
         if target.is("", quota::QUOTAS) && target.subresource.is_empty() && !self.request.dry_run {
             object["status"] = quota::count(self.view, object, self.request.now).status;
         }
-        self.permit_ports(target, object, old)?;
+        if old.is_some() {
+            self.permit_ports(target, object, old)?;
+        }
         let Some(addresses) = &self.request.addresses else {
             return Ok(());
         };

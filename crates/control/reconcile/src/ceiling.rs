@@ -4,10 +4,13 @@
 //! kept in the order in which they were last written, so that a look at a change, and finding the
 //! oldest, cost the same however many there are.
 //!
+//! The Events of notes do not count. They are few for each object, and would be written again at once.
+//!
 //! Soft state of the leader, made from the store when its leadership begins.
 
 use crate::limits::{EVENTS_BYTES, EVENTS_REMOVED};
 use pontoon_api::{Revision, Term};
+use pontoon_objects::notes;
 use pontoon_state::{Change, Key, Object, Transaction, View};
 use std::collections::BTreeMap;
 
@@ -36,13 +39,13 @@ impl Ceiling {
             removes: false,
         };
         for event in view.list(EVENTS, None) {
-            ceiling.add(event);
+            ceiling.add(view, event);
         }
         ceiling
     }
 
     /// Takes in a change.
-    pub(crate) fn observe(&mut self, change: &Change) {
+    pub(crate) fn observe(&mut self, view: &View, change: &Change) {
         if &*change.object().key.resource != EVENTS {
             return;
         }
@@ -51,11 +54,14 @@ impl Ceiling {
             self.bytes -= known.unwrap_or(0);
         }
         if let Some(after) = &change.after {
-            self.add(after);
+            self.add(view, after);
         }
     }
 
-    fn add(&mut self, event: &Object) {
+    fn add(&mut self, view: &View, event: &Object) {
+        if notes::is_standing(view, event) {
+            return;
+        }
         let bytes = event.weight();
         self.bytes += bytes;
         self.bytes -= self.by_age.insert(place(event), bytes).unwrap_or(0);
@@ -89,4 +95,30 @@ impl Ceiling {
 
 fn place(event: &Object) -> (Revision, Key) {
     (event.revision, event.key.clone())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use pontoon_state::{Replica as _, Solo, encode};
+    use serde_json::json;
+
+    #[tokio::test]
+    async fn only_the_note_of_an_object_that_exists_is_left_out() {
+        let (solo, mut all) = (Solo::new(), Transaction::default());
+        for (resource, name) in [
+            ("ingresses.networking.k8s.io", "web"),
+            (EVENTS, "web.routing"),
+            (EVENTS, "gone.routing"),
+        ] {
+            let metadata = json!({"namespace": "shop", "name": name, "uid": name});
+            let object = json!({"metadata": metadata, "involvedObject": {"name": "web"}});
+            all = all.put(Key::new(resource, "shop", name), encode(&object).unwrap());
+        }
+        solo.propose(all).await.unwrap();
+        let counted = Ceiling::new(&solo.view()).by_age.into_keys();
+        let names = Vec::from_iter(counted.map(|(_, key)| key.name.to_string()));
+        assert_eq!(names, ["gone.routing"]);
+    }
 }

@@ -305,7 +305,7 @@ impl<'a> Leading<'a> {
             for change in &set.changes {
                 self.scheduling.observe_in(&view, change);
                 self.heartbeats.observe(change);
-                self.ceiling.observe(change);
+                self.ceiling.observe(&view, change);
                 let waits =
                     |pod: &Arc<Object>| &*pod.key.resource == PODS && pod.meta.node.is_none();
                 if change.after.as_ref().is_some_and(waits) {

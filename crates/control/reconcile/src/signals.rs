@@ -6,6 +6,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod name_server;
+mod notes;
 mod traffic;
 mod trials;
 

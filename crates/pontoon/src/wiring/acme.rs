@@ -2,6 +2,8 @@
 
 use pontoon_acme::{NAMESPACE, Store, StoreError, may_ask};
 use pontoon_api::{Part, Term};
+use pontoon_objects::json::meta_text;
+use pontoon_objects::notes::{self, CERTIFICATES};
 use pontoon_objects::{
     Catalogue, Draft, Origin, Request, Start, Stop, Target, User, Writer, routing,
 };
@@ -90,6 +92,9 @@ impl Leading {
 
 fn matters(change: &Change) -> bool {
     let key = &change.object().key;
+    if CERTIFICATES.has(key) || notes::may_move(change) {
+        return true;
+    }
     if &*key.resource != SECRETS && !ASKERS.contains(&&*key.resource) {
         // Routes, namespaces and records say who owns a host.
         return &*key.name == CERT_MANAGER
@@ -111,7 +116,11 @@ impl Store for Leading {
     fn askers(&self) -> Vec<Value> {
         let view = self.replica.view();
         let all = ASKERS.iter().flat_map(|resource| view.list(resource, None));
-        let asking = all.filter(|object| !object.meta.deleting && may_ask(&object.json));
+        let asking = all.filter(|object| {
+            // One that has stopped asking is told so once more.
+            !object.meta.deleting
+                && (may_ask(&object.json) || CERTIFICATES.event(&view, object).is_some())
+        });
         asking.filter_map(|object| object.value().ok()).collect()
     }
 
@@ -161,6 +170,34 @@ impl Store for Leading {
                 .map(drop)
         };
         self.write(&object, step).await
+    }
+
+    async fn tell(&self, asker: Value, status: String) -> Result<(), StoreError> {
+        let view = self.replica.view();
+        let [namespace, name, uid] = ["namespace", "name", "uid"].map(|it| meta_text(&asker, it));
+        let mut stored = ASKERS
+            .iter()
+            .filter_map(|it| view.get(&Key::new(it, namespace, name)));
+        let Some(subject) = stored.find(|it| *it.meta.uid == *uid) else {
+            return Ok(());
+        };
+        let message = status.replace('\n', " ");
+        let note = (!status.is_empty()).then_some((&*status, &*message));
+        let mut next = asker.clone();
+        let edit = CERTIFICATES.keep(&view, (subject, &mut next), note, self.world.now());
+        // Each pass finds the text anew, so it need not move in one transaction.
+        match edit.map(|edit| (edit.before, edit.after)) {
+            Some((_, Some(event))) => self.put(event).await?,
+            Some((Some(event), None)) => {
+                let event = event.value().map_err(|error| StoreError(error.to_string()));
+                self.remove(event?).await?;
+            }
+            _ => {}
+        }
+        if next == asker {
+            return Ok(());
+        }
+        self.put(next).await
     }
 
     async fn remove(&self, object: Value) -> Result<(), StoreError> {

@@ -162,3 +162,34 @@ async fn a_wait_for_a_config_map_is_one_for_the_rollout_that_it_starts() {
     assert_eq!(tokio::join!(waiting, happening).0, 0);
     assert!(output.text().ends_with("deployment.apps/web ready\n"));
 }
+
+#[tokio::test]
+async fn a_wait_for_an_ingress_ends_when_only_its_note_changes() {
+    let at = Harness::new().await;
+    let backend = json!({"service": {"name": "web", "port": {"number": 80}}});
+    let ingress = json!({
+        "apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": "web"},
+        "spec": {"defaultBackend": backend},
+    });
+    let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}, "spec": {"ports": [{"port": 80}]}});
+    let (both, output) = (format!("{service}\n---\n{ingress}"), Captured::new());
+    let waiting = at.start("apply -f - --wait", &both, output.clone(), Captured::new());
+    let happening = async {
+        output.until("service/web ready").await;
+        let uid = at
+            .run("get ingress/web -o jsonpath={.metadata.uid}")
+            .await
+            .fine();
+        assert!(
+            !output.text().contains("k8s.io/web ready"),
+            "{}",
+            output.text()
+        );
+        let note = json!({"addresses": ["192.0.2.1"], "problems": []}).to_string();
+        at.cluster.put(json!({
+            "apiVersion": "v1", "kind": "Event", "involvedObject": {"namespace": "default"},
+            "metadata": {"namespace": "default", "name": format!("{}.routing", uid.trim()), "annotations": {"pontoon/ingress-status": note}},
+        }));
+    };
+    assert_eq!(tokio::join!(waiting, happening).0, 0);
+}

@@ -27,7 +27,11 @@ pub(super) fn renew(
     let mut notes = Vec::new();
     let given = ["uid", "resourceVersion", "generation", "creationTimestamp"];
     remove(object, "/metadata", &given);
+    let earlier = (resource == "services").then(|| object.clone());
     remove(object, "", &["status"]);
+    if let Some(earlier) = earlier {
+        pontoon_objects::traffic::ports::recall(object, &earlier);
+    }
     let is_renamed = destination.from != destination.to;
     let member = if resource == "namespaces" {
         "name"

@@ -1,10 +1,13 @@
 //! How many replicas an autoscaler asks for.
 
-use crate::world::{World, ago, now, object, written};
+use crate::world::{World, ago, now, object, told, written};
 use pontoon_api::usage::{Query, Report, Reports, Usage, Values};
+use pontoon_controllers::Plan;
 use pontoon_controllers::autoscaler::Autoscaler;
 use serde_json::{Value, json};
 use std::sync::Arc;
+
+const PAST: &str = "pontoon/scaling-history";
 
 /// A node's report, and an adapter whose external metric is the number in its name.
 struct Fixed(Arc<Report>);
@@ -46,18 +49,45 @@ fn calm() -> Value {
 /// The replicas after one look, and the reasons of the conditions. Each pod requests 100m and uses
 /// the given percentage of that; a negative one is not measured.
 fn look(used: &[i64], more: Value, history: &Value) -> (i64, String) {
+    let plan = look_with(used, more, "on", |scaler, _| {
+        scaler["metadata"]["annotations"][PAST] = history.to_string().into();
+    });
+    let scaler = written(&plan, plan.writes.len() - 1);
+    let replicas = match plan.writes.len() {
+        2 => written(&plan, 0)["spec"]["replicas"].as_i64().unwrap(),
+        _ => used.len().try_into().unwrap(),
+    };
+    (replicas, scaler["status"]["conditions"].to_string())
+}
+
+/// One look, with a value of `pontoon/state-annotations`. `change` gets the autoscaler and the other
+/// objects.
+fn look_with(
+    used: &[i64],
+    more: Value,
+    setting: &str,
+    change: impl Fn(&mut Value, &mut Vec<Value>),
+) -> Plan {
     let mut deployment = object("apps/v1", "Deployment", "web", json!({}));
     deployment["spec"] =
         json!({"replicas": used.len(), "selector": {"matchLabels": {"app": "web"}}});
-    let metadata = json!({"annotations": {"pontoon/scaling-history": history.to_string()}});
-    let mut scaler = object("autoscaling/v2", "HorizontalPodAutoscaler", "web", metadata);
+    let mut scaler = object(
+        "autoscaling/v2",
+        "HorizontalPodAutoscaler",
+        "web",
+        json!({}),
+    );
     let target = json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"});
     scaler["spec"] = json!({"scaleTargetRef": target, "maxReplicas": 20, "metrics": [cpu()]});
     scaler["spec"]
         .as_object_mut()
         .unwrap()
         .extend(more.as_object().unwrap().clone());
-    let (mut objects, mut report) = (vec![deployment.clone(), scaler], Report::default());
+    let metadata = json!({"name": "kube-system", "labels": {"pontoon/state-annotations": setting}});
+    let system = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata});
+    let (mut objects, mut report) = (vec![deployment, system], Report::default());
+    change(&mut scaler, &mut objects);
+    objects.push(scaler);
     for (number, used) in used.iter().enumerate() {
         let name = format!("web-{number}");
         let mut pod = object("v1", "Pod", &name, json!({"labels": {"app": "web"}}));
@@ -81,17 +111,38 @@ fn look(used: &[i64], more: Value, history: &Value) -> (i64, String) {
         }
     }
     let controller = Autoscaler::new(Arc::new(Fixed(Arc::new(report))));
-    let plan = World::of(objects).plan(
+    World::of(objects).plan(
         &controller,
         "horizontalpodautoscalers.autoscaling/default/web",
-    );
-    let scaled = if plan.writes.len() == 2 {
-        written(&plan, 0)
-    } else {
-        &deployment
+    )
+}
+
+#[test]
+fn the_past_moves_between_the_annotation_and_a_note() {
+    let history = past(&[(900, 4), (301, 3), (299, 1)], &[]).to_string();
+    let moved = look_with(&[0; 4], json!({}), "off", |scaler, _| {
+        scaler["metadata"]["annotations"][PAST] = history.as_str().into();
+    });
+    let [scaled, note, scaler] = [0, 1, 2].map(|at| written(&moved, at));
+    assert_eq!(scaled["spec"]["replicas"], 3);
+    assert_eq!(scaler["metadata"]["annotations"], json!({}));
+    // The note has the last change, and the next one must wait for it.
+    let next = |setting| {
+        look_with(&[900; 3], json!({}), setting, |it, others| {
+            it.clone_from(scaler);
+            others.push(note.clone());
+        })
     };
-    let conditions = written(&plan, plan.writes.len() - 1)["status"]["conditions"].to_string();
-    (scaled["spec"]["replicas"].as_i64().unwrap(), conditions)
+    let kept = next("off");
+    assert!(
+        kept.writes
+            .iter()
+            .all(|it| !told(it).contains("deployments"))
+    );
+    let back = next("on");
+    assert_eq!(told(&back.writes[0]), "remove events/web.scaling");
+    let past = written(&back, 1)["metadata"]["annotations"][PAST].as_str();
+    assert!(past.unwrap().contains(",-1]"), "{past:?}");
 }
 
 #[test]

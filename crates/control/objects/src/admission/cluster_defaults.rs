@@ -6,7 +6,7 @@
 
 use super::host_image;
 use crate::json::{meta_mut, namespace_key};
-use crate::{Review, Stop};
+use crate::{Review, Stop, notes};
 use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
@@ -37,30 +37,33 @@ pub fn first_labels(view: &View) -> Value {
     if view.iter().any(|object| !object.key.namespace.is_empty()) {
         json!({})
     } else {
-        json!({HOST_IMAGE: host_image::RESTRICTED})
+        json!({HOST_IMAGE: host_image::RESTRICTED, (notes::LABEL): notes::OFF})
     }
 }
 
 /// The value of a default.
-pub(super) fn get<'a>(view: &'a View, label: &str) -> Option<&'a str> {
+pub(crate) fn get<'a>(view: &'a View, label: &str) -> Option<&'a str> {
     let labels = &view.get(&namespace_key(NAMESPACE))?.meta.labels;
     labels.get(label).map(|value| &**value)
 }
 
-/// Keeps [`HOST_IMAGE`]. The cluster sets it, so a manifest of the namespace does not have it, and
+/// Keeps the labels that the cluster sets. A manifest of the namespace does not have them, and
 /// `kubectl replace` would open all nodes.
 pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
-    if review.target.is("", "namespaces")
-        && review.target.name == NAMESPACE
-        && let Some(kept) = review.old.and_then(|old| label(old, HOST_IMAGE))
-        && object["metadata"]["labels"][HOST_IMAGE].is_null()
-    {
-        let labels = meta_mut(object)?.entry("labels").or_insert(Value::Null);
-        if labels.is_null() || labels.is_object() {
-            labels[HOST_IMAGE] = kept.into();
-            review.warn(format!(
-                "the label {HOST_IMAGE}={kept} stays: it can be changed, but not removed"
-            ));
+    if !review.target.is("", "namespaces") || review.target.name != NAMESPACE {
+        return Ok(());
+    }
+    for key in [HOST_IMAGE, notes::LABEL] {
+        if let Some(kept) = review.old.and_then(|old| label(old, key))
+            && object["metadata"]["labels"][key].is_null()
+        {
+            let labels = meta_mut(object)?.entry("labels").or_insert(Value::Null);
+            if labels.is_null() || labels.is_object() {
+                labels[key] = kept.into();
+                review.warn(format!(
+                    "the label {key}={kept} stays: it can be changed, but not removed"
+                ));
+            }
         }
     }
     Ok(())
@@ -77,7 +80,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         .into_iter()
         .filter_map(|namespace| namespace["metadata"]["labels"].as_object())
         .flat_map(|labels| labels.keys().map(String::as_str))
-        .filter(|key| key.starts_with(PREFIX) || *key == host_image::LABEL)
+        .filter(|key| key.starts_with(PREFIX) || [host_image::LABEL, notes::LABEL].contains(key))
         .filter(|key| label(old, key) != label(new, key))
         .collect();
     if let Some(key) = changed.first()
@@ -109,6 +112,8 @@ fn mistake(namespace: &str, key: &str, value: &str) -> Option<FieldError> {
         format!("the defaults of the cluster are labels of the namespace {NAMESPACE}")
     } else if key == host_image::LABEL || key == HOST_IMAGE {
         one_of(&[host_image::ALLOWED, host_image::RESTRICTED])?
+    } else if key == notes::LABEL {
+        one_of(&["on", notes::OFF])?
     } else if levels.contains(&key) {
         one_of(&["privileged", "baseline", "restricted"])?
     } else {

@@ -8,7 +8,7 @@ use crate::{Draft, Origin, Target, User, VerbError, pools, routing};
 use pontoon_api::pool;
 use pontoon_routes::tenancy::{Excuse, Record};
 use pontoon_state::{View, level};
-use serde_json::Value;
+use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
 /// On a Namespace, from an administrator: with the value `allowed`, it may take these ports.
@@ -23,8 +23,33 @@ const PERMITTED: &str = "permitted ports";
 /// The annotation with the addresses that a service got from Pontoon, or with why it got none.
 pub const GIVEN: &str = "pontoon/load-balancer";
 
+/// The type of the condition whose message says the same, in a cluster that writes no such
+/// annotations.
+pub const CONDITION: &str = "pontoon/LoadBalancer";
+
 /// The gateway has these also before there is an Ingress.
 const USUAL: [u16; 2] = [80, 443];
+
+/// The addresses that a service got from Pontoon, with commas, or why it got none.
+#[must_use]
+pub fn given(service: &Value) -> Option<&str> {
+    let stated = condition(service).and_then(|it| it["message"].as_str());
+    stated.or_else(|| service["metadata"]["annotations"][GIVEN].as_str())
+}
+
+/// A service's [`CONDITION`].
+#[must_use]
+pub fn condition(service: &Value) -> Option<&Value> {
+    items(&service["status"]["conditions"]).find(|it| it["type"] == CONDITION)
+}
+
+/// Gives the body of a new service the [`CONDITION`] that it had in an earlier life. It is not
+/// stored, but decides whether the service gets the ports of the gateway.
+pub fn recall(body: &mut Value, earlier: &Value) {
+    if let Some(condition) = condition(earlier) {
+        body["status"] = json!({"conditions": [condition]});
+    }
+}
 
 /// Whether a TCP port is the gateway's.
 #[must_use]
@@ -152,7 +177,6 @@ impl Draft<'_> {
         if ports.is_empty()
             || level::of(view) < level::TENANTS
             || !is_administrator(view, &request.user)
-            || (old.is_none() && was_elsewhere(view, service))
         {
             return Ok(());
         }
@@ -164,8 +188,8 @@ impl Draft<'_> {
 
 /// Whether a service comes from an undo, a backup or an export, and was not on the nodes there. An
 /// administrator who brings back a namespace does not vouch for what was refused in it.
-fn was_elsewhere(view: &View, service: &Value) -> bool {
-    let Some(given) = service["metadata"]["annotations"][GIVEN].as_str() else {
+pub(crate) fn was_elsewhere(view: &View, body: &Value) -> bool {
+    let Some(given) = given(body) else {
         return false;
     };
     let pools = pools::of(view);

@@ -5,6 +5,7 @@ use crate::admission::living_namespace;
 use crate::fields::Recorded;
 use crate::json::{encoded_to_fit, meta_mut, meta_text, timestamp};
 use crate::limits::{GENERATE_ATTEMPTS, GENERATE_PREFIX_BYTES};
+use crate::traffic::ports;
 use crate::{Operation, Review, Target, VerbError};
 use pontoon_state::{Object, Precondition, Write, level};
 use serde_json::Value;
@@ -62,9 +63,14 @@ impl Draft<'_> {
 
         let review = Review::new(view, request, Operation::Create, &target, None);
         review.plugin(Some(&mut body))?;
+        // The kind drops the status that tells it.
+        let was_elsewhere = target.is("", "services") && ports::was_elsewhere(view, &body);
         let admitted = target.kind.create(body);
         let admitted = admitted.map_err(|refusal| target.refused(refusal))?;
         let mut object = amend(admitted.object)?;
+        if !was_elsewhere {
+            self.permit_ports(&target, &object, None)?;
+        }
         self.allocate(&target, &mut object, None)?;
         recorded.attach(&mut object, None);
         review.validate(Some(&object))?;

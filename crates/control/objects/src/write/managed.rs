@@ -27,8 +27,11 @@ impl Draft<'_> {
         let live = current.map(|current| target.shown_value(&current.value));
         let convert = |object: &Value, version: &str| self.in_version(target, object, version);
         let tracker = self.tracker(target, &convert);
-        let (body, recorded) =
+        let (mut body, recorded) =
             tracker.apply(live.as_deref(), remembered.as_ref().unwrap_or(sent), mode)?;
+        if current.is_none() && target.is("", "services") {
+            crate::traffic::ports::recall(&mut body, sent);
+        }
         let body = defaulted(target, body)?;
         match current {
             Some(current) => self.update_recorded(target, current, body, recorded, part),

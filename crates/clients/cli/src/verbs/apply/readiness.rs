@@ -4,13 +4,13 @@ use crate::{
     console::Console,
     diagnosis::{self, Faults},
     error::CliError,
-    exit, fields,
+    exit, fields, limits,
     progress::Progress,
     session::{Found, Session},
     watching::{self, Watched},
 };
 use pontoon_client::Selection;
-use pontoon_diagnosis::{rollout::config_sources, wait};
+use pontoon_diagnosis::wait;
 use std::{cell::RefCell, collections::BTreeSet, fmt, ops::ControlFlow, time::Duration};
 use tokio::{
     sync::Notify,
@@ -58,11 +58,18 @@ async fn rolling(session: &Session, applied: &[(Found, &str)]) -> Result<Vec<Fou
         for word in ["deployments", "statefulsets", "daemonsets"] {
             let (resource, all) = (session.builtin(word), Selection::default());
             let (workloads, _) = session.list(&resource, namespace, &all).await?;
-            rolling.extend(workloads.into_iter().filter(|Found { value, .. }| {
-                !uids.contains(fields::text(value, "/metadata/uid"))
-                    && config_sources(value)
-                        .any(|(kind, name)| changed.contains(&(namespace, kind, name)))
-            }));
+            for workload in workloads {
+                let (value, now) = (&workload.value, session.now());
+                if uids.contains(fields::text(value, "/metadata/uid")) {
+                    continue;
+                }
+                let sources = diagnosis::resolve(session, |it| it.config_sources(value, now));
+                let is_changed =
+                    |(kind, name): &(&str, String)| changed.contains(&(namespace, *kind, &**name));
+                if sources.await?.iter().any(is_changed) {
+                    rolling.push(workload);
+                }
+            }
         }
     }
     Ok(rolling)
@@ -123,9 +130,12 @@ async fn proven(
     tell: &impl Fn(String),
 ) -> Result<bool, CliError> {
     let mut earlier: Option<wait::Trial> = None;
+    // The problems of an Ingress come and go while it stays the same.
+    let period =
+        (fields::built_in_kind(&applied.value) == "Ingress").then_some(limits::NOTE_PERIOD);
     loop {
         let left = end.saturating_duration_since(Instant::now());
-        let done = watching::until_async(session, watched, Some(left), async |present| {
+        let done = watching::until_polled(session, watched, Some(left), period, async |present| {
             let gone = || CliError::usage(format!("{shown} was deleted before it was ready"));
             let (present, now) = (present.ok_or_else(gone)?, session.now());
             let judged =

@@ -181,6 +181,21 @@ fn a_service_gets_a_port_of_the_gateway_only_by_an_administrators_word() {
         ("shop/a", "port 80/TCP of the nodes", true),
         ("shop/b", "192.0.2.1", false),
     ] {
+        let exported = |way: &str| {
+            let mut service = balancer(&format!("{name}-{way}"), 80);
+            service["status"]["conditions"] = json!([{
+                "type": ports::CONDITION, "status": "True", "reason": "Any", "message": given,
+                "lastTransitionTime": "2026-01-01T00:00:00Z",
+            }]);
+            service
+        };
+        let created = cluster.create(ROOT, exported("created")).unwrap();
+        assert_eq!(cluster.is_refused(&created), is_refused);
+        let (sent, mode) = (exported("applied"), crate::fields::Mode::TakeOver);
+        let applied = cluster.write(ROOT, |draft| {
+            draft.apply(&target(&sent), None, &sent, Part::Main, mode)
+        });
+        assert_eq!(cluster.is_refused(&applied.unwrap()), is_refused);
         let mut restored = balancer(name, 80);
         restored["metadata"]["annotations"][ports::GIVEN] = given.into();
         assert_eq!(
