@@ -18,6 +18,7 @@ use crate::load_balancers::LoadBalancers;
 use crate::name_server::NameServerService;
 use crate::namespaces::NamespaceController;
 use crate::node_health::{NodeHealthController, SilenceController, SuspicionController};
+use crate::node_leases::NodeLeases;
 use crate::owners::GarbageCollector;
 use crate::pods::PodCleanup;
 use crate::policy_status::PolicyStatus;
@@ -47,6 +48,7 @@ pub fn of_cluster(root_certificate: String) -> Vec<Box<dyn Controller>> {
     controllers.push(Box::new(LocalApiServices));
     controllers.push(Box::new(FlowControl));
     controllers.push(Box::new(NameServerService));
+    controllers.push(Box::new(NodeLeases));
     controllers.push(Box::new(TrafficController));
     controllers.push(Box::new(SuspicionController));
     controllers.push(Box::new(SilenceController));

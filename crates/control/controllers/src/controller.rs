@@ -75,6 +75,11 @@ pub trait Liveness: Send + Sync {
     /// the leadership.
     fn last_heard(&self, node: &str) -> Option<Timestamp>;
 
+    /// As [`Liveness::last_heard`], for signs of life in the session of Pontoon's agent alone.
+    fn last_in_session(&self, _node: &str) -> Option<Timestamp> {
+        None
+    }
+
     /// When this leadership began.
     fn leading_since(&self) -> Timestamp;
 

@@ -42,6 +42,7 @@ pub mod load_balancers;
 mod name_server;
 pub mod namespaces;
 pub mod node_health;
+pub mod node_leases;
 pub mod owners;
 mod ownership;
 mod pod;

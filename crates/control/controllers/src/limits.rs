@@ -131,3 +131,13 @@ pub const SPARES_PER_REPLICA: usize = 2;
 /// Steps of the slow start that a ReplicaSet skips when nothing can refuse a part of its pods. Its first
 /// plan then makes up to 64, and the endpoints of its service are written once.
 pub(crate) const HEAD_START: u32 = 6;
+
+/// How often the Leases of nodes are looked at: the period of a kubelet.
+pub(crate) const LEASE_PERIOD: Duration = Duration::from_secs(10);
+
+/// Leases of nodes that are renewed in one period, on average: five small objects a second, whatever
+/// the size of the cluster.
+pub(crate) const LEASES_PER_PERIOD: u64 = 50;
+
+/// Leases that one plan writes. Those of a cluster that has grown quickly catch up at this pace.
+pub(crate) const LEASES_PER_PLAN: usize = 256;

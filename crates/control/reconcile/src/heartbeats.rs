@@ -10,6 +10,7 @@
 use jiff::{SignedDuration, Timestamp};
 use pontoon_controllers::Liveness;
 use pontoon_controllers::node_health::{Reach, Timing};
+use pontoon_controllers::node_leases;
 use pontoon_controllers::pods::QUARANTINE;
 use pontoon_state::{Change, Object};
 use pontoon_world::World;
@@ -20,9 +21,6 @@ use std::time::Duration;
 
 const NODES: &str = "nodes";
 const LEASES: &str = "leases.coordination.k8s.io";
-
-/// The namespace in which nodes keep their Leases.
-const LEASE_NAMESPACE: &str = "kube-node-lease";
 
 /// When nodes were last heard of, in a session or through the API.
 pub(crate) struct Heartbeats {
@@ -63,7 +61,7 @@ impl Heartbeats {
         };
         let is_sign = match &*key.resource {
             NODES => is_heartbeat(change.before.as_deref(), after),
-            LEASES if &*key.namespace == LEASE_NAMESPACE => {
+            LEASES if &*key.namespace == node_leases::NAMESPACE => {
                 is_renewal(change.before.as_deref(), after)
             }
             _ => false,
@@ -86,6 +84,10 @@ impl Liveness for Heartbeats {
         let heard = self.heard.get(node).and_then(|at| self.time_of(*at));
         // `None` is less than any time.
         self.sessions.last_heard(node).max(heard)
+    }
+
+    fn last_in_session(&self, node: &str) -> Option<Timestamp> {
+        self.sessions.last_heard(node)
     }
 
     fn leading_since(&self) -> Timestamp {
@@ -111,6 +113,8 @@ impl Liveness for Heartbeats {
 #[derive(Deserialize)]
 struct Lease {
     #[serde(default)]
+    metadata: serde_json::Value,
+    #[serde(default)]
     spec: LeaseSpec,
 }
 
@@ -121,8 +125,16 @@ struct LeaseSpec {
 }
 
 fn is_renewal(before: Option<&Object>, after: &Object) -> bool {
+    let Ok(Lease { metadata, spec }) = after.decode() else {
+        return false;
+    };
+    // The cluster renews the Lease of an agent for a sign of life that has counted already.
+    let of_cluster = metadata["annotations"][node_leases::RENEWED].as_str();
+    if of_cluster.is_some() && of_cluster == spec.renew_time.as_deref() {
+        return false;
+    }
     let renewed = |lease: &Object| lease.decode::<Lease>().ok()?.spec.renew_time;
-    before.is_none_or(|before| renewed(before) != renewed(after))
+    before.is_none_or(|before| renewed(before) != spec.renew_time)
 }
 
 /// The conditions of a node, without the rest of it.

@@ -8,6 +8,7 @@ mod garbage;
 mod jobs;
 mod load_balancers;
 mod namespaces;
+mod node_leases;
 mod nodes;
 mod pods;
 mod preemption;

@@ -42,6 +42,10 @@ impl Liveness for World {
         Some(now() - SignedDuration::from_secs(seconds))
     }
 
+    fn last_in_session(&self, node: &str) -> Option<Timestamp> {
+        self.last_heard(node)
+    }
+
     fn leading_since(&self) -> Timestamp {
         self.leading_since
     }

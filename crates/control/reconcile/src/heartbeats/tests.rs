@@ -76,6 +76,18 @@ fn lease(namespace: &str, renewed: &str) -> Value {
 }
 
 #[test]
+fn a_renewal_by_the_cluster_is_no_sign_of_life() {
+    let mut fixture = Fixture::start();
+    let marked = |renewed| {
+        let mut lease = lease("kube-node-lease", renewed);
+        lease["metadata"]["annotations"][node_leases::RENEWED] = "1".into();
+        Some(lease)
+    };
+    assert!(!fixture.is_heard_by(None, marked("1")));
+    assert!(fixture.is_heard_by(marked("1"), marked("2")));
+}
+
+#[test]
 fn a_node_lives_by_its_lease_and_by_its_ready_condition_whatever_its_clock_says() {
     let mut fixture = Fixture::start();
     let bare = json!({"kind": "Node"});
@@ -126,19 +138,19 @@ fn a_node_lives_by_its_lease_and_by_its_ready_condition_whatever_its_clock_says(
         (
             "a first lease",
             None,
-            Some(lease(LEASE_NAMESPACE, "1")),
+            Some(lease(node_leases::NAMESPACE, "1")),
             true,
         ),
         (
             "a renewal",
-            Some(lease(LEASE_NAMESPACE, "1")),
-            Some(lease(LEASE_NAMESPACE, "2")),
+            Some(lease(node_leases::NAMESPACE, "1")),
+            Some(lease(node_leases::NAMESPACE, "2")),
             true,
         ),
         (
             "no renewal",
-            Some(lease(LEASE_NAMESPACE, "2")),
-            Some(lease(LEASE_NAMESPACE, "2")),
+            Some(lease(node_leases::NAMESPACE, "2")),
+            Some(lease(node_leases::NAMESPACE, "2")),
             false,
         ),
         (
@@ -149,7 +161,7 @@ fn a_node_lives_by_its_lease_and_by_its_ready_condition_whatever_its_clock_says(
         ),
         (
             "a lease that goes",
-            Some(lease(LEASE_NAMESPACE, "2")),
+            Some(lease(node_leases::NAMESPACE, "2")),
             None,
             false,
         ),
