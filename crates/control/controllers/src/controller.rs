@@ -5,6 +5,7 @@ use crate::node_health::{Reach, Survey, Timing};
 use jiff::{SignedDuration, Timestamp};
 use pontoon_api::Part;
 use pontoon_api::deletion::Options;
+use pontoon_objects::notes::Edit;
 use pontoon_state::{Change, DecodeError, Key, Object, View};
 use serde_json::Value;
 use std::sync::Arc;
@@ -74,6 +75,11 @@ pub trait Liveness: Send + Sync {
     /// the leadership.
     fn last_heard(&self, node: &str) -> Option<Timestamp>;
 
+    /// As [`Liveness::last_heard`], for signs of life in the session of Pontoon's agent alone.
+    fn last_in_session(&self, _node: &str) -> Option<Timestamp> {
+        None
+    }
+
     /// When this leadership began.
     fn leading_since(&self) -> Timestamp;
 
@@ -136,6 +142,20 @@ impl Plan {
             part: Part::Main,
         });
         Ok(())
+    }
+
+    /// Writes the Event of a note.
+    pub(crate) fn edit_note(&mut self, edit: Option<Edit>) {
+        let write = edit.and_then(|edit| match (edit.before, edit.after) {
+            (None, after) => after.map(Intent::Create),
+            (Some(base), None) => Some(Intent::Remove(base)),
+            (Some(base), Some(object)) => Some(Intent::Update {
+                base,
+                object,
+                part: Part::Main,
+            }),
+        });
+        self.writes.extend(write);
     }
 
     /// Adds an event.

@@ -7,11 +7,12 @@
 mod stock;
 
 use crate::controller::{Context, Controller, EventNote, EventType, Intent, Plan, PlanError};
-use crate::glance::mentions;
 use crate::limits::{BALANCER_ADDRESSES, BALANCERS_PER_PLAN};
+use crate::summaries::{Exposure, may};
 use jiff::Timestamp;
 use pontoon_api::{Part, pool};
 use pontoon_objects::json::{items, set_condition, timestamp};
+use pontoon_objects::notes;
 use pontoon_objects::pools::{self, holds_for_gateway as is_gateway};
 use pontoon_objects::traffic::ports::{self as gateway_ports, GIVEN};
 use pontoon_routes::{Kind, tenancy};
@@ -25,6 +26,7 @@ const SERVICES: &str = "services";
 const NODES: &str = "nodes";
 const ENDPOINTS: &str = "endpoints";
 const TYPE: &str = "LoadBalancer";
+const FAILED: &str = "SyncLoadBalancerFailed";
 
 /// Who has each port, by number and protocol.
 type Holders = BTreeMap<(u64, String), String>;
@@ -58,13 +60,20 @@ impl Controller for LoadBalancers {
         let (before, after) = (change.before.as_deref(), change.after.as_deref());
         let key = &change.object().key;
         let matters = match &*key.resource {
-            SERVICES => before.into_iter().chain(after).any(may_matter),
+            SERVICES => change
+                .before
+                .iter()
+                .chain(&change.after)
+                .any(|it| may_matter(view, it)),
             NODES => before.and_then(entrance) != after.and_then(entrance),
             ENDPOINTS => {
                 let service = view.get(&Key::new(SERVICES, &key.namespace, &key.name));
                 *key == api_endpoints()
-                    || service
-                        .is_some_and(|found| mentions(found, TYPE) && mentions(found, "Local"))
+                    || service.is_some_and(|found| {
+                        may(view, found, |it: &Exposure| {
+                            it.is_load_balancer && it.is_local
+                        })
+                    })
             }
             "namespaces" => {
                 let word = |it: &Object| it.meta.labels.get(gateway_ports::LABEL).cloned();
@@ -73,13 +82,15 @@ impl Controller for LoadBalancers {
             tenancy::RESOURCE => !key.name.starts_with("claim/"),
             resource => pools::is_source(key) || resource == Kind::Gateway.resource(),
         };
-        if matters {
+        if matters || notes::may_move(change) {
             wake(only_key());
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let any = view.list(SERVICES, None).any(|service| may_matter(service));
+        let any = view
+            .list(SERVICES, None)
+            .any(|service| may_matter(view, service));
         any.then(only_key).into_iter().collect()
     }
 
@@ -88,7 +99,7 @@ impl Controller for LoadBalancers {
         let mut services = Vec::new();
         for object in view
             .list(SERVICES, None)
-            .filter(|service| may_matter(service))
+            .filter(|service| may_matter(view, service))
         {
             services.push((object, object.value()?));
         }
@@ -144,7 +155,7 @@ impl Controller for LoadBalancers {
                 }
                 Some(Err(why)) => Err(why),
             };
-            write(object, service, given, context.now, &mut plan);
+            write(view, object, service, given, context.now, &mut plan);
             // The writes wake the next plan.
             if plan.writes.len() == BALANCERS_PER_PLAN {
                 break;
@@ -162,8 +173,10 @@ fn api_endpoints() -> Key {
     Key::new(ENDPOINTS, "default", "kubernetes")
 }
 
-fn may_matter(service: &Object) -> bool {
-    mentions(service, TYPE) || mentions(service, GIVEN) || mentions(service, pool::CONDITION)
+fn may_matter(view: &View, service: &Arc<Object>) -> bool {
+    may(view, service, |it: &Exposure| {
+        it.is_load_balancer || it.was_served
+    })
 }
 
 fn ingress(service: &Value) -> impl Iterator<Item = &Value> {
@@ -257,11 +270,9 @@ fn of_nodes(service: &Value, nodes: &[Entrance], pods: &Value) -> Result<Vec<Str
         .collect())
 }
 
-/// The annotation is lost when somebody replaces the service. Then the addresses tell.
+/// An annotation is lost when somebody replaces the service. Then the addresses tell.
 fn is_ours(service: &Value, nodes: &[Entrance]) -> bool {
-    let given = service["metadata"]["annotations"][GIVEN]
-        .as_str()
-        .unwrap_or("");
+    let given = gateway_ports::given(service).unwrap_or("");
     let is_known = |ingress: &Value| {
         let is_it = |ip: &str| ingress["ip"] == ip;
         let mut of_nodes = given
@@ -302,8 +313,9 @@ fn claim(key: &Key, service: &Value, holders: &mut Holders) -> Result<(), String
     Ok(())
 }
 
-/// Plans the status and the annotation of a service, unless it has them.
+/// Plans the status of a service, and in an upgraded cluster its annotation, unless it has them.
 fn write(
+    view: &View,
     base: &Arc<Object>,
     mut service: Value,
     given: Result<Given, String>,
@@ -330,26 +342,24 @@ fn write(
         Err(why) => (Vec::new(), why.clone()),
     };
     let own = matches!(&given, Ok(Given::Own(all)) if !all.is_empty()).then_some(&*note);
+    let told = Some(&*note).filter(|note| !note.is_empty());
+    let (annotated, stated) = if notes::are_annotations(view) {
+        (told, None)
+    } else {
+        (None, told)
+    };
     if ingress(&service).eq(&entries)
         && from_pool(&service) == own
-        && service["metadata"]["annotations"][GIVEN]
-            .as_str()
-            .unwrap_or("")
-            == note
+        && service["metadata"]["annotations"][GIVEN].as_str() == annotated
+        && gateway_ports::condition(&service).and_then(|it| it["message"].as_str()) == stated
     {
         return;
     }
     service["status"]["loadBalancer"] = json!({"ingress": entries});
-    if let Some(addresses) = own {
-        let condition = json!({
-            "type": pool::CONDITION, "status": "True", "reason": "Allocated", "message": addresses,
-            "lastTransitionTime": timestamp(now),
-        });
-        set_condition(&mut service, condition);
-    } else if let Some(Value::Array(conditions)) = service["status"].get_mut("conditions") {
-        conditions.retain(|condition| condition["type"] != pool::CONDITION);
-    }
-    if !note.is_empty() {
+    state(&mut service, pool::CONDITION, own.map(Ok), now);
+    let stated = stated.map(|it| if given.is_ok() { Ok(it) } else { Err(it) });
+    state(&mut service, gateway_ports::CONDITION, stated, now);
+    if let Some(note) = annotated {
         service["metadata"]["annotations"][GIVEN] = note.into();
     } else if let Some(Value::Object(annotations)) = service["metadata"].get_mut("annotations") {
         annotations.remove(GIVEN);
@@ -362,8 +372,32 @@ fn write(
     plan.events.extend(given.err().map(|message| EventNote {
         about: base.clone(),
         kind: EventType::Warning,
-        reason: "SyncLoadBalancerFailed".to_owned(),
+        reason: FAILED.to_owned(),
         message,
         made: None,
     }));
+}
+
+/// Sets a condition to the addresses or to why there are none, or removes it.
+fn state(service: &mut Value, kind: &str, message: Option<Result<&str, &str>>, now: Timestamp) {
+    let (status, reason, message) = match message {
+        Some(Ok(addresses)) => ("True", "Allocated", addresses),
+        Some(Err(why)) => ("False", FAILED, why),
+        None => {
+            if let Some(Value::Array(all)) = service["status"].get_mut("conditions") {
+                all.retain(|condition| condition["type"] != kind);
+            }
+            return;
+        }
+    };
+    let same = items(&service["status"]["conditions"])
+        .find(|it| it["type"] == kind && it["status"] == status);
+    let since = same.map_or_else(
+        || timestamp(now).into(),
+        |it| it["lastTransitionTime"].clone(),
+    );
+    let condition = json!({
+        "type": kind, "status": status, "reason": reason, "message": message, "lastTransitionTime": since,
+    });
+    set_condition(service, condition);
 }

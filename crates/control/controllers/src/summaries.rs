@@ -1,9 +1,11 @@
 //! The few facts by which controllers see that an object is none of their business. A view reads
 //! them once for each version.
 
-use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Service};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use pontoon_api::quantity::Quantity;
-use pontoon_api::rollout;
+use pontoon_api::{pool, rollout};
+use pontoon_objects::traffic::ports;
 use pontoon_state::{DecodeError, Object, Summary, View};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -98,8 +100,19 @@ impl Summary for Requested {
     }
 }
 
-/// The annotations of a workload that steer its rollouts.
-pub(crate) struct RolloutAnnotations(pub(crate) BTreeMap<String, String>);
+#[derive(Deserialize)]
+struct Metadata {
+    annotations: Option<BTreeMap<String, IgnoredAny>>,
+}
+
+impl Metadata {
+    fn annotations(&self) -> impl Iterator<Item = &String> {
+        self.annotations.iter().flat_map(BTreeMap::keys)
+    }
+}
+
+/// Whether a workload has annotations that steer its rollouts.
+pub(crate) struct RolloutAnnotations(bool);
 
 impl Summary for RolloutAnnotations {
     fn of(object: &Object) -> Result<Self, DecodeError> {
@@ -107,20 +120,44 @@ impl Summary for RolloutAnnotations {
         struct Workload {
             metadata: Metadata,
         }
-        #[derive(Deserialize)]
-        struct Metadata {
-            annotations: Option<BTreeMap<String, String>>,
-        }
-        let all = object.decode::<Workload>()?.metadata.annotations;
-        let all = all.into_iter().flatten();
-        let own = all.filter(|(name, _)| name.starts_with(rollout::PREFIX));
-        Ok(Self(own.collect()))
+        let metadata = object.decode::<Workload>()?.metadata;
+        let exist = metadata
+            .annotations()
+            .any(|name| name.starts_with(rollout::PREFIX));
+        Ok(Self(exist))
     }
 }
 
 impl RolloutAnnotations {
-    pub(crate) fn exist(&self) -> bool {
-        !self.0.is_empty()
+    pub(crate) const fn exist(&self) -> bool {
+        self.0
+    }
+}
+
+/// What a Service has to do with load balancers.
+pub(crate) struct Exposure {
+    pub(crate) is_load_balancer: bool,
+    /// Whether its `externalTrafficPolicy` is `Local`.
+    pub(crate) is_local: bool,
+    /// Whether it still has what Pontoon gives a load balancer.
+    pub(crate) was_served: bool,
+}
+
+impl Summary for Exposure {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        let service: Service = object.content()?;
+        let spec = service.spec.unwrap_or_default();
+        let conditions = service
+            .status
+            .and_then(|it| it.conditions)
+            .unwrap_or_default();
+        let is_ours = |it: &Condition| [pool::CONDITION, ports::CONDITION].contains(&&*it.type_);
+        let annotations = service.metadata.annotations.unwrap_or_default();
+        Ok(Self {
+            is_load_balancer: spec.type_.as_deref() == Some("LoadBalancer"),
+            is_local: spec.external_traffic_policy.as_deref() == Some("Local"),
+            was_served: annotations.contains_key(ports::GIVEN) || conditions.iter().any(is_ours),
+        })
     }
 }
 

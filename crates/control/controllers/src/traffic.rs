@@ -6,9 +6,8 @@
 mod report;
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
-use crate::glance::mentions;
 use crate::limits::{PLAN_BYTES, TRAFFIC_RECORDS_PER_PLAN};
-use crate::summaries::may;
+use crate::summaries::{Exposure, may};
 use pontoon_objects::json::namespace_key;
 use pontoon_objects::routing;
 use pontoon_objects::summaries::PodSummary;
@@ -42,7 +41,7 @@ impl Controller for TrafficController {
         let mut both = change.before.iter().chain(&change.after);
         let matters = match &*object.key.resource {
             RESOURCE | MEMBERS | "namespaces" => true,
-            SERVICES if both.any(|it| mentions(it, "LoadBalancer")) => true,
+            SERVICES if both.any(|it| is_load_balancer(view, it)) => true,
             // It changes nothing but the list.
             resource
                 if report::is_key(&object.key)
@@ -111,6 +110,10 @@ fn has_routes(view: &View) -> bool {
     resources.any(|resource| view.list(resource, None).next().is_some())
 }
 
+fn is_load_balancer(view: &View, service: &Arc<Object>) -> bool {
+    may(view, service, |it: &Exposure| it.is_load_balancer)
+}
+
 fn has_host_port(view: &View, pod: &Arc<Object>) -> bool {
     may(view, pod, |it: &PodSummary| it.has_host_port)
 }
@@ -140,7 +143,7 @@ fn older_ports(view: &View) -> Result<Vec<Record>, PlanError> {
     let mut records = Vec::new();
     for service in view
         .list(SERVICES, None)
-        .filter(|it| mentions(it, "LoadBalancer"))
+        .filter(|it| is_load_balancer(view, it))
     {
         let service = service.value()?;
         let mut held = ports::held(&service);

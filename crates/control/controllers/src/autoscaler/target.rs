@@ -2,7 +2,6 @@
 
 use super::AUTOSCALERS;
 use crate::controller::{Intent, PlanError};
-use crate::glance::mentions;
 use crate::{ownership, pod};
 use k8s_openapi::api::autoscaling::v2::{
     CrossVersionObjectReference as Reference, HorizontalPodAutoscaler,
@@ -11,7 +10,7 @@ use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Part;
 use pontoon_api::selector::LabelSelector;
 use pontoon_objects::{Catalogue, scale};
-use pontoon_state::{Key, Object, View};
+use pontoon_state::{DecodeError, Key, Object, Summary, View};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -102,9 +101,20 @@ impl Target {
 
 /// Whether another autoscaler has the same target. The two would undo each other's changes.
 pub(super) fn has_rival(view: &View, own: &Object, target: &Reference) -> bool {
-    let name = format!("\"{}\"", target.name);
     view.list(AUTOSCALERS, Some(&own.key.namespace))
-        .filter(|other| other.key != own.key && !other.meta.deleting && mentions(other, &name))
-        .filter_map(|other| other.decode::<HorizontalPodAutoscaler>().ok())
-        .any(|other| other.spec.scale_target_ref == *target)
+        .filter(|other| other.key != own.key && !other.meta.deleting)
+        .any(|other| {
+            view.summary::<Scaled>(other)
+                .is_ok_and(|it| it.0 == *target)
+        })
+}
+
+/// The target of an autoscaler.
+struct Scaled(Reference);
+
+impl Summary for Scaled {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        let autoscaler: HorizontalPodAutoscaler = object.content()?;
+        Ok(Self(autoscaler.spec.scale_target_ref))
+    }
 }
