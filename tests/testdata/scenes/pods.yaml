@@ -2977,3 +2977,19 @@
   - {DELETE: '/api/v1/namespaces/{ns}/pods?gracePeriodSeconds=0'}
   - {DELETE: '/api/v1/nodes/{ns}-a'}
   - {DELETE: '/apis/scheduling.k8s.io/v1/priorityclasses/{ns}-calm'}
+- scene: a pod without a node has an empty log, and a negative grace period is one second
+  steps:
+  - POST: /api/v1/namespaces/{ns}/pods
+    body:
+      apiVersion: v1
+      kind: Pod
+      metadata: {name: a}
+      spec:
+        schedulerName: none
+        terminationGracePeriodSeconds: -5
+        containers:
+        - {name: c, image: x}
+    keep: [spec.terminationGracePeriodSeconds]
+    code: 201
+    answer: {spec.terminationGracePeriodSeconds: 1}
+  - {GET: '/api/v1/namespaces/{ns}/pods/a/log', keep: [], code: 204}

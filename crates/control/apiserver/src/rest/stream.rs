@@ -178,6 +178,11 @@ pub(super) async fn logs(
         since_time: query.get("sinceTime").map(str::to_owned),
         timestamps: query.flag("timestamps"),
     };
+    // As in Kubernetes, the log of a pod without a node is empty.
+    if pod.meta.node.is_none() && handshake.is_none() {
+        let empty = Answer::new("text/plain; charset=utf-8", Body::empty());
+        return Ok(empty.code(http::StatusCode::NO_CONTENT));
+    }
     let mut chunks = server
         .nodes
         .used_by(&asked.caller.identity)
