@@ -1,4 +1,4 @@
-//! Ways to a pod and its node beside `logs` and `exec`: log files, `attach`, and `proxy`.
+//! Ways to a pod and its node beside `logs` and `exec`: log files, `attach`, SPDY and `proxy`.
 
 use pontoon_tests::{AgentProcess, Caller, Servers, binary, client_program, eventually};
 use std::fs;
@@ -88,6 +88,22 @@ fn a_pod_is_attached_to_and_its_log_is_where_collectors_look() {
             .then_some(())
             .ok_or(format!("{left:?}"))
     });
+}
+
+#[test]
+fn kubectl_runs_a_command_over_spdy() {
+    let (_servers, _agent, caller) = running(serde_json::json!({"containers": [{
+        "name": "main", "image": "host", "command": ["sh", "-c", "echo ready; sleep 600"]}]}));
+    let script = "cat; echo said >&2; exit 3";
+    let words = ["exec", "-i", "subject", "--", "sh", "-c", script];
+    let mut command = caller.command(client_program("kubectl"), words);
+    command.env("KUBECTL_REMOTE_COMMAND_WEBSOCKETS", "false");
+    let mut exec = command.spawn().unwrap();
+    exec.stdin.take().unwrap().write_all(b"typed").unwrap();
+    let ended = exec.wait_with_output().unwrap();
+    assert_eq!(ended.status.code(), Some(3), "{ended:?}");
+    assert_eq!(ended.stdout, b"typed");
+    assert!(ended.stderr.starts_with(b"said\n"), "{ended:?}");
 }
 
 #[test]

@@ -319,6 +319,23 @@ pub const WEBSOCKET_MESSAGE_BYTES: usize = 1 << 20;
 /// How long a WebSocket that is over waits for the client's goodbye.
 pub const WEBSOCKET_CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// How long a client of SPDY has to open the streams of a command: as long as kubelet waits.
+pub const SPDY_OPEN_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long a port-forward without connections waits for a silent client: kubelet's
+/// `streamingConnectionIdleTimeout`.
+pub const SPDY_IDLE_TIMEOUT: Duration = Duration::from_secs(4 * 3600);
+
+/// How long a connection of SPDY that is over waits for the client to close it. A slow reader may
+/// have megabytes of a command's output before it.
+pub const SPDY_CLOSE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Bytes of SPDY that are read at once: what client-go writes at once.
+pub const SPDY_READ_BYTES: usize = 32 << 10;
+
+/// Bytes of a terminal's size that is not complete yet. A whole one has about 30.
+pub const TERMINAL_SIZE_BYTES: usize = 1 << 10;
+
 /// Largest page behind `proxy` whose links are rewritten. It is in memory meanwhile.
 pub const PROXY_PAGE_BYTES: usize = 1 << 20;
 

@@ -23,6 +23,7 @@ mod route;
 mod spdy;
 mod stream;
 mod table;
+mod upgrade;
 mod websocket;
 mod write;
 

@@ -1,14 +1,17 @@
-//! exec and attach over WebSocket, as kubectl speaks them: each message begins with the number of
-//! its channel.
+//! exec and attach. Over WebSocket, as kubectl speaks them, each message begins with the number of
+//! its channel. `streams.rs` has them over SPDY.
 //!
 //! The subprotocols are `channel.k8s.io` and its later versions: version 4 tells how a command
 //! ended as a Status, version 5 lets the client close a channel. The commands themselves run
 //! through the node's tunnels, as those over gRPC do.
 
+mod streams;
+
 use super::Asked;
 use super::answer::Answer;
 use super::query::Query;
-use super::websocket::{self, End, Handshake, Socket};
+use super::upgrade::Handshake;
+use super::websocket::{self, End, Socket};
 use crate::error::VerbError;
 use crate::gates::WatchPermit;
 use crate::request::{Freshness, Target, Verb};
@@ -23,6 +26,7 @@ use pontoon_state::Object;
 use pontoon_wire::node::v1 as wire;
 use serde_json::{Value, json};
 use std::sync::Arc;
+use tokio::sync::mpsc;
 use tokio_tungstenite::tungstenite::{self, Message};
 use wire::tunnel_frame::Frame;
 
@@ -64,11 +68,11 @@ const DIALECTS: [(&str, Dialect); 5] = [
     ("base64.channel.k8s.io", dialect(false, false, false)),
 ];
 
-/// A request to reach into a pod that may do so, and can switch to WebSocket.
+/// A request to reach into a pod that may do so, and can switch protocols.
 pub(super) struct Entered {
     pub(super) permit: WatchPermit,
     pub(super) pod: Arc<Object>,
-    /// 501 for a request that is not a WebSocket's. Every other reason comes before this error:
+    /// 400 for a request that cannot switch. Every other reason comes before this error:
     /// after a refusal kubectl asks again over SPDY, and shows only the second answer.
     pub(super) handshake: Result<Handshake, VerbError>,
 }
@@ -101,12 +105,7 @@ pub(super) async fn enter(
     Ok(Entered {
         permit,
         pod,
-        handshake: if asked.method == http::Method::GET && websocket::is_asked(&asked.parts.headers)
-        {
-            Handshake::read(&mut asked.parts)
-        } else {
-            Err(super::stream::not_yet(target))
-        },
+        handshake: Handshake::read(&asked.method, &mut asked.parts),
     })
 }
 
@@ -116,12 +115,20 @@ struct Wanted {
     stdin: bool,
     stdout: bool,
     stderr: bool,
+    tty: bool,
+}
+
+impl Wanted {
+    /// Whether what a client says goes on to the node.
+    const fn takes(self, frame: &Frame) -> bool {
+        self.stdin || !matches!(frame, Frame::Stdin(_) | Frame::StdinClosed(_))
+    }
 }
 
 /// Serves exec or attach.
 ///
 /// # Errors
-/// As exec over gRPC; 400 for a request that is not a WebSocket's, or that wants none of the
+/// As exec over gRPC; 400 for a request that cannot switch protocols, or that wants none of the
 /// streams.
 pub(super) async fn answer(
     server: &Arc<ApiServer>,
@@ -141,6 +148,7 @@ pub(super) async fn answer(
         stdout: query.flag("stdout"),
         // A terminal has one stream.
         stderr: query.flag("stderr") && !tty,
+        tty,
     };
     let options = ExecOptions {
         container: query.get("container").unwrap_or("").to_owned(),
@@ -150,7 +158,8 @@ pub(super) async fn answer(
     };
     let options = server.verbs.admit_exec(&caller, target, options).await?;
     let nodes = server.nodes.used_by(&caller.identity);
-    if handshake.is_err() {
+    // Over SPDY the command starts after the switch, when an error can have no code of HTTP.
+    if !matches!(handshake, Ok(Handshake::WebSocket(_))) {
         nodes.check_entry(&pod, Some(&options.container)).await?;
     }
     let handshake = handshake?;
@@ -159,16 +168,31 @@ pub(super) async fn answer(
             "you must specify at least 1 of stdin, stdout, stderr".into(),
         ));
     }
-    let chosen = handshake.choose(&DIALECTS)?;
-    let tunnel = if target.subresource == "attach" {
-        nodes.attach(&pod, options).await?
-    } else {
-        nodes.exec(&pod, options).await?
-    };
-    let (name, dialect) = chosen.map_or((None, PLAIN), |(name, dialect)| (Some(name), dialect));
-    Ok(handshake.accept(name.as_deref(), move |socket| {
-        talk(socket, tunnel, dialect, wanted, permit)
-    }))
+    let attaches = target.subresource == "attach";
+    let start = Box::pin(async move {
+        if attaches {
+            nodes.attach(&pod, options).await
+        } else {
+            nodes.exec(&pod, options).await
+        }
+    });
+    match handshake {
+        Handshake::WebSocket(handshake) => {
+            let chosen = handshake.choose(&DIALECTS)?;
+            let tunnel = start.await?;
+            let (name, dialect) = chosen.map_or((None, PLAIN), |(name, it)| (Some(name), it));
+            Ok(handshake.accept(name.as_deref(), move |socket| {
+                talk(socket, tunnel, dialect, wanted, permit)
+            }))
+        }
+        Handshake::Spdy(handshake) => {
+            let (name, version) = handshake.choose(target, &streams::VERSIONS)?;
+            Ok(handshake.accept(name, move |connection| async move {
+                let _permit = permit;
+                streams::talk(connection, version, wanted, start).await;
+            }))
+        }
+    }
 }
 
 impl Dialect {
@@ -206,26 +230,51 @@ impl Dialect {
         };
         match channel {
             STDIN => Some(Frame::Stdin(bytes)),
-            RESIZE => {
-                let size: Value = serde_json::from_slice(&bytes).ok()?;
-                let side = |name: &str| u32::try_from(size[name].as_u64()?).ok();
-                Some(Frame::Resize(wire::Resize {
-                    width: side("Width")?,
-                    height: side("Height")?,
-                }))
-            }
+            RESIZE => resize(&serde_json::from_slice(&bytes).ok()?),
             _ => None,
         }
     }
+}
 
-    /// The message that tells how a command ended, if this one does.
-    fn end(self, status: &Value) -> Option<Message> {
-        if self.status {
-            return Some(self.write(ERROR, status.to_string().as_bytes()));
-        }
-        let message = status["message"].as_str()?;
-        Some(self.write(ERROR, message.as_bytes()))
+/// A terminal's size, as clients write it.
+fn resize(size: &Value) -> Option<Frame> {
+    let side = |name: &str| u32::try_from(size[name].as_u64()?).ok();
+    Some(Frame::Resize(wire::Resize {
+        width: side("Width")?,
+        height: side("Height")?,
+    }))
+}
+
+/// What tells how a command ended: the whole Status, or in older protocols an error's text alone.
+fn last_words(status: &Value, is_whole: bool) -> Option<String> {
+    if is_whole {
+        return Some(status.to_string());
     }
+    status["message"].as_str().map(str::to_owned)
+}
+
+/// What a command says.
+enum Output {
+    Stdout(Bytes),
+    Stderr(Bytes),
+    /// With the Status of its end.
+    Ended(Value),
+}
+
+/// The next thing of a command that the client wants.
+async fn output(receive: &mut mpsc::Receiver<wire::TunnelFrame>, wanted: Wanted) -> Output {
+    let error = loop {
+        match receive.recv().await.and_then(|frame| frame.frame) {
+            Some(Frame::Stdout(bytes)) if wanted.stdout => return Output::Stdout(bytes),
+            Some(Frame::Stderr(bytes)) if wanted.stderr => return Output::Stderr(bytes),
+            Some(Frame::ExitCode(code)) => return Output::Ended(exited(code)),
+            Some(Frame::Error(error)) => break VerbError::Internal(error),
+            Some(Frame::Lost(why)) => break VerbError::Unavailable(why),
+            Some(_) => {}
+            None => break VerbError::Unavailable("the node's end of the stream broke off".into()),
+        }
+    };
+    Output::Ended(respond::status(&error))
 }
 
 /// The Status of a command that ended with this code.
@@ -259,38 +308,22 @@ async fn talk(
         };
         sink.send(dialect.write(first, &[])).await?;
         let status = loop {
-            let frame = receive.recv().await.and_then(|frame| frame.frame);
-            match frame {
-                Some(Frame::Stdout(bytes)) if wanted.stdout => {
-                    sink.send(dialect.write(STDOUT, &bytes)).await?;
-                }
-                Some(Frame::Stderr(bytes)) if wanted.stderr => {
-                    sink.send(dialect.write(STDERR, &bytes)).await?;
-                }
-                Some(Frame::ExitCode(code)) => break exited(code),
-                Some(Frame::Error(error)) => break respond::status(&VerbError::Internal(error)),
-                Some(Frame::Lost(why)) => break respond::status(&VerbError::Unavailable(why)),
-                Some(_) => {}
-                None => {
-                    let why = "the node's end of the stream broke off";
-                    break respond::status(&VerbError::Unavailable(why.into()));
-                }
+            match output(&mut receive, wanted).await {
+                Output::Stdout(bytes) => sink.send(dialect.write(STDOUT, &bytes)).await?,
+                Output::Stderr(bytes) => sink.send(dialect.write(STDERR, &bytes)).await?,
+                Output::Ended(status) => break status,
             }
         };
-        if let Some(message) = dialect.end(&status) {
-            sink.send(message).await?;
+        if let Some(words) = last_words(&status, dialect.status) {
+            sink.send(dialect.write(ERROR, words.as_bytes())).await?;
         }
         Ok::<_, tungstenite::Error>(())
     };
     let up = async {
         while let Some(Ok(message)) = received.next().await {
-            let Some(frame) = dialect.read(message) else {
+            let Some(frame) = dialect.read(message).filter(|frame| wanted.takes(frame)) else {
                 continue;
             };
-            let input = matches!(frame, Frame::Stdin(_) | Frame::StdinClosed(_));
-            if input && !wanted.stdin {
-                continue;
-            }
             // A command that has ended takes nothing more; its last words are on their way.
             let frame = wire::TunnelFrame { frame: Some(frame) };
             let _ = send.send(frame).await;

@@ -1,8 +1,8 @@
-//! port-forward over WebSocket, in two ways. Either way a connection has two streams: one for its
+//! port-forward, in two ways. Either way a connection has two streams: one for its
 //! bytes, and one for the error that ends it. The bytes go through the node's tunnels, as those
 //! over gRPC do.
 //!
-//! kubectl speaks SPDY inside the messages, and opens two of its streams for each connection.
+//! client-go speaks SPDY, by itself or inside WebSocket, and opens two streams for each connection.
 //! Others, such as kube-rs, name ports in the request and get one connection to each: a message
 //! begins with the number of its channel, 2N or 2N + 1 for port N of the request.
 
@@ -11,20 +11,19 @@ use super::answer::Answer;
 use super::exec::{Entered, enter};
 use super::query::Query;
 use super::spdy::{self, Decoder, Encoder, Frame};
-use super::websocket::{self, End, Socket};
+use super::upgrade::{Connection, Handshake, Receive};
+use super::websocket::End;
 use crate::error::VerbError;
 use crate::limits::{TUNNEL_FRAMES, TUNNELS_PER_NODE};
 use crate::request::Target;
 use crate::server::ApiServer;
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
-use futures::{SinkExt as _, StreamExt as _};
 use pontoon_node_service::{NodeService, Tunnel};
 use pontoon_state::Object;
 use pontoon_wire::node::v1 as wire;
 use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::mpsc;
-use tokio_tungstenite::tungstenite::Message;
 use wire::tunnel_frame::Frame as Carried;
 
 /// What a client speaks.
@@ -38,6 +37,9 @@ const DIALECTS: [(&str, Dialect); 2] = [
     ("SPDY/3.1+portforward.k8s.io", Dialect::Spdy),
     ("v4.channel.k8s.io", Dialect::Channels),
 ];
+
+/// What is spoken over SPDY without WebSocket.
+const OVER_SPDY: [(&str, Dialect); 1] = [("portforward.k8s.io", Dialect::Spdy)];
 
 /// Ports of one request at most: their channels are numbered with one byte.
 const PORTS: usize = 64;
@@ -63,30 +65,47 @@ pub(super) async fn answer(
     }
     let handshake = handshake?;
     nodes.check_forward(&pod)?;
-    let chosen = handshake.choose(&DIALECTS)?;
-    let (name, dialect) = match chosen {
-        Some((name, dialect)) => (Some(name), dialect),
-        None => (None, Dialect::Channels),
-    };
-    let ports = match dialect {
-        Dialect::Spdy => Vec::new(),
-        Dialect::Channels => ports(query)?,
-    };
     let server = server.clone();
-    Ok(handshake.accept(name.as_deref(), move |socket| async move {
+    let talk = move |connection, dialect, ports: Vec<u16>| async move {
         let _permit = permit;
         let (out, messages) = mpsc::channel(TUNNEL_FRAMES);
         let client = Client { nodes, pod, out };
+        let stop = async {
+            server.stopping.cancelled().await;
+            End::Broken("the server is stopping".to_owned())
+        };
         match dialect {
-            Dialect::Spdy => talk(socket, &server, messages, SpdyStreams::new(client)).await,
+            Dialect::Spdy => {
+                let streams = SpdyStreams::new(client);
+                Box::pin(Connection::talk(connection, messages, streams, stop)).await;
+            }
             Dialect::Channels => {
                 let channels = Channels::open(&client, &ports);
                 // The connections hold the way out from here on: it ends with the last of them.
                 drop(client);
-                talk(socket, &server, messages, channels).await;
+                Box::pin(Connection::talk(connection, messages, channels, stop)).await;
             }
         }
-    }))
+    };
+    match handshake {
+        Handshake::Spdy(handshake) => {
+            let (name, dialect) = handshake.choose(target, &OVER_SPDY)?;
+            Ok(handshake.accept(name, move |spdy| talk(spdy, dialect, Vec::new())))
+        }
+        Handshake::WebSocket(handshake) => {
+            let (name, dialect) = match handshake.choose(&DIALECTS)? {
+                Some((name, dialect)) => (Some(name), dialect),
+                None => (None, Dialect::Channels),
+            };
+            let ports = match dialect {
+                Dialect::Spdy => Vec::new(),
+                Dialect::Channels => ports(query)?,
+            };
+            Ok(handshake.accept(name.as_deref(), move |socket| {
+                talk(Connection::WebSocket(Box::new(socket)), dialect, ports)
+            }))
+        }
+    }
 }
 
 /// The ports that a request names.
@@ -100,53 +119,6 @@ fn ports(query: &Query) -> Result<Vec<u16>, VerbError> {
         _ => Err(VerbError::BadRequest(format!(
             "query parameter \"ports\" must name 1 to {PORTS} ports"
         ))),
-    }
-}
-
-/// What takes a client's messages apart.
-trait Receive {
-    /// Takes the content of a message.
-    ///
-    /// # Errors
-    /// How the conversation ends with it.
-    fn take(&mut self, content: Bytes) -> impl Future<Output = Result<(), End>> + Send;
-}
-
-/// Carries messages until everything is said, the client goes or the server stops.
-async fn talk(
-    socket: Socket,
-    server: &ApiServer,
-    mut messages: mpsc::Receiver<Bytes>,
-    mut receive: impl Receive,
-) {
-    let (mut sink, mut received) = socket.split();
-    let down = async {
-        while let Some(message) = messages.recv().await {
-            if sink.send(Message::Binary(message)).await.is_err() {
-                return None;
-            }
-        }
-        Some(End::Complete)
-    };
-    let up = async {
-        while let Some(Ok(message)) = received.next().await {
-            if let Message::Binary(content) = message
-                && let Err(end) = receive.take(content).await
-            {
-                return Some(end);
-            }
-        }
-        None
-    };
-    let end = tokio::select! {
-        end = down => end,
-        end = up => end,
-        () = server.stopping.cancelled() => Some(End::Broken("the server is stopping".to_owned())),
-    };
-    if let Some(end) = end
-        && let Ok(socket) = sink.reunite(received)
-    {
-        websocket::close(socket, end).await;
     }
 }
 
@@ -198,7 +170,7 @@ impl Receive for Channels {
     }
 }
 
-/// kubectl's streams.
+/// client-go's streams.
 struct SpdyStreams {
     client: Client,
     decoder: Decoder,
@@ -219,6 +191,10 @@ impl Receive for SpdyStreams {
                 Err(error) => return Err(End::Broken(error.to_string())),
             }
         }
+    }
+
+    fn is_idle(&self) -> bool {
+        self.inputs.values().all(mpsc::Sender::is_closed)
     }
 }
 
@@ -254,6 +230,7 @@ impl SpdyStreams {
             }
             Frame::Reset { stream } => {
                 self.inputs.remove(&stream);
+                self.errors.retain(|_, error| *error != stream);
             }
             Frame::Ping(number) => self.client.send([spdy::ping(number)]).await,
             Frame::GoAway => {}
@@ -261,12 +238,7 @@ impl SpdyStreams {
     }
 
     async fn open(&mut self, stream: u32, headers: &[(String, String)]) {
-        let header = |wanted: &str| {
-            let mut found = headers
-                .iter()
-                .filter(|(name, _)| name.eq_ignore_ascii_case(wanted));
-            found.next().map_or("", |(_, value)| value.as_str())
-        };
+        let header = |name| spdy::header(headers, name);
         let (kind, number) = (header("streamType"), header("requestID"));
         let port = header("port").parse::<u16>().ok();
         self.inputs.retain(|_, input| !input.is_closed());

@@ -6,7 +6,7 @@ use super::negotiate::{self, Encoding, Form, Shape};
 use super::options;
 use super::query::Query;
 use super::table::{Maker, partial, partial_list};
-use super::{exec, forward, stream, websocket};
+use super::{exec, forward, stream};
 use crate::error::VerbError;
 use crate::limits::LIST_CHUNK_BYTES;
 use crate::request::Target;
@@ -38,13 +38,8 @@ pub(super) async fn answer(
     let query = Query::parse(asked.parts.uri.query().unwrap_or(""))?;
     match target.subresource.as_str() {
         "log" => return stream::logs(server, asked, &target, &query).await,
-        "exec" | "attach" if websocket::is_asked(&asked.parts.headers) => {
-            return exec::answer(server, asked, &target, &query).await;
-        }
-        "portforward" if websocket::is_asked(&asked.parts.headers) => {
-            return forward::answer(server, asked, &target, &query).await;
-        }
-        "exec" | "attach" | "portforward" => return Err(stream::not_yet(&target)),
+        "exec" | "attach" => return exec::answer(server, asked, &target, &query).await,
+        "portforward" => return forward::answer(server, asked, &target, &query).await,
         "" | "status" | "scale" | "approval" | "resize" | "ephemeralcontainers" => {}
         _ => return Err(VerbError::MethodNotAllowed),
     }

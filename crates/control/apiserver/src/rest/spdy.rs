@@ -1,4 +1,4 @@
-//! The part of SPDY 3.1 that kubectl's port-forward is carried in, as bytes in and frames out. No
+//! The part of SPDY 3.1 that carries exec, attach and port-forward, as bytes in and frames out. No
 //! connection, no meaning of streams.
 //!
 //! From draft-mbelshe-httpbis-spdy-00, section 2. There is no flow control: Kubernetes' clients
@@ -45,6 +45,12 @@ pub(super) enum Frame {
     Ping(u32),
     /// The client opens no more streams.
     GoAway,
+}
+
+/// The value of a stream's header; empty when it has none of this name.
+pub(super) fn header<'a>(headers: &'a [(String, String)], name: &str) -> &'a str {
+    let found = headers.iter().find(|(it, _)| it.eq_ignore_ascii_case(name));
+    found.map_or("", |(_, value)| value)
 }
 
 /// What was received is not SPDY 3.1.

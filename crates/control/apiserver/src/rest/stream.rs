@@ -237,15 +237,3 @@ fn text(pieces: impl Stream<Item = Result<Bytes, VerbError>> + Send + 'static) -
         }
     })
 }
-
-/// The refusal of the older protocol that clients try when WebSocket fails, with a way out.
-pub(super) fn not_yet(target: &Target) -> VerbError {
-    let command = match target.subresource.as_str() {
-        "portforward" => "port-forward",
-        _ => "exec",
-    };
-    VerbError::NotImplemented(format!(
-        "{} is served over WebSocket, which kubectl 1.31 and later speak; `pontoon {command}` works in any case",
-        target.subresource,
-    ))
-}

@@ -31,16 +31,25 @@ pub(super) struct Handshake {
     offered: Vec<String>,
 }
 
-/// Whether a request asks for a WebSocket, as Kubernetes tells it.
+/// The items of a header that is a list.
+pub(super) fn listed(headers: &HeaderMap, name: HeaderName) -> impl Iterator<Item = &str> {
+    let values = headers.get_all(name).into_iter();
+    values
+        .filter_map(|value| value.to_str().ok())
+        .flat_map(|value| value.split(','))
+        .map(str::trim)
+        .filter(|value| !value.is_empty())
+}
+
+/// Whether a request asks to switch to a protocol, as Kubernetes tells it.
+pub(super) fn asks_for(headers: &HeaderMap, protocol: &str) -> bool {
+    let has = |name, token: &str| listed(headers, name).any(|it| it.eq_ignore_ascii_case(token));
+    has(UPGRADE, protocol) && has(CONNECTION, "upgrade")
+}
+
+/// Whether a request asks for a WebSocket.
 pub(super) fn is_asked(headers: &HeaderMap) -> bool {
-    let has = |name: HeaderName, token: &str| {
-        let values = headers.get_all(name).into_iter();
-        values
-            .filter_map(|value| value.to_str().ok())
-            .flat_map(|value| value.split(','))
-            .any(|value| value.trim().eq_ignore_ascii_case(token))
-    };
-    has(UPGRADE, "websocket") && has(CONNECTION, "upgrade")
+    asks_for(headers, "websocket")
 }
 
 impl Handshake {
@@ -59,13 +68,8 @@ impl Handshake {
         let key = key.ok_or_else(|| bad("Sec-WebSocket-Key is missing"))?;
         let accept = HeaderValue::try_from(derive_accept_key(key.as_bytes()))
             .map_err(|_| bad("Sec-WebSocket-Key cannot be used"))?;
-        let offered = parts.headers.get_all(SEC_WEBSOCKET_PROTOCOL).into_iter();
-        let offered = offered
-            .filter_map(|value| value.to_str().ok())
-            .flat_map(|value| value.split(','))
-            .map(|value| value.trim().to_owned())
-            .filter(|value| !value.is_empty())
-            .collect();
+        let offered = listed(&parts.headers, SEC_WEBSOCKET_PROTOCOL);
+        let offered = offered.map(str::to_owned).collect();
         let upgrade = parts.extensions.remove::<OnUpgrade>();
         Ok(Self {
             upgrade: upgrade.ok_or_else(|| bad("it needs HTTP/1.1"))?,

@@ -15,6 +15,7 @@ mod once;
 mod rest_only;
 mod servers;
 mod sharing;
+mod spdy;
 mod streams;
 mod suite;
 mod tls;

@@ -606,12 +606,12 @@ pub async fn pods_are_reached(asked: &Arc<ApiServer>, holder: &Arc<ApiServer>, f
     );
     assert_eq!(rest.get(&format!("{path}/lost/log")).await.code, 503);
     let exec = rest.get(&format!("{path}/p/exec?command=ls")).await;
-    assert_eq!(exec.code, 501, "{}", exec.text);
+    assert_eq!(exec.code, 400, "{}", exec.text);
     // kubectl asks in this way after a refusal, and shows only this answer.
     for (asked, code) in [
         ("lost/exec?command=ls", 503),
         ("p/exec?command=ls&container=nope", 400),
-        ("p/exec?command=ls", 501),
+        ("p/exec?command=ls", 400),
     ] {
         let url = format!("{path}/{asked}");
         let exec = rest.post(&url, &Value::Null).await;
