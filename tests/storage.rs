@@ -89,6 +89,26 @@ fn data_outlives_pods_and_agents_within_a_size_that_can_grow() {
     let fill = "exec writer -- dd if=/dev/zero of=/data/large bs=1M count=40";
     let full = servers.pontoon(1, fill.split(' ')).failed();
     assert!(full.contains("No space left"), "{full}");
+    let page = |path: &str| {
+        let path = format!("/api/v1/nodes/one/proxy/{path}");
+        servers.kubectl(1, ["get", "--raw", &path]).ok()
+    };
+    eventually("the node says that the claim is full", || {
+        let metrics = page("metrics");
+        let bytes = |name: &str| {
+            let series = format!(
+                r#"kubelet_volume_stats_{name}_bytes{{namespace="default",persistentvolumeclaim="data"}} "#
+            );
+            let mut lines = metrics.lines();
+            let value = lines.find_map(|line| line.strip_prefix(&series));
+            value.map(|value| value.parse::<u64>().unwrap() >> 20)
+        };
+        let found = ["capacity", "used", "available"].map(bytes);
+        matches!(found, [Some(20..=32), Some(20..=32), Some(0..=1)])
+            .then_some(())
+            .ok_or(format!("{found:?}"))
+    });
+    assert!(page("stats/summary").contains(r#""pvcRef":{"name":"data","namespace":"default"}"#));
 
     run(&servers, "delete pod writer");
     run(

@@ -257,7 +257,7 @@ impl Driver {
         false
     }
 
-    fn volumes_directory(&self) -> std::path::PathBuf {
+    pub(crate) fn volumes_directory(&self) -> std::path::PathBuf {
         let uid = &self.view.pod.uid;
         self.context.pod_directory(uid).join("volumes")
     }
@@ -659,7 +659,16 @@ impl Driver {
             container: &spec,
             ip: self.pod_ip(),
         };
-        probes::probe(&target, kind, timeout).await
+        let outcome = probes::probe(&target, kind, timeout).await;
+        // In kubelet's words.
+        let result = match outcome {
+            pontoon_lifecycle::ProbeOutcome::Success => "successful",
+            pontoon_lifecycle::ProbeOutcome::Failure(_) => "failed",
+            pontoon_lifecycle::ProbeOutcome::Unknown(_) => "unknown",
+        };
+        let key = (container.to_owned(), kind.title(), result);
+        *self.view.kept.lock().probes.entry(key).or_default() += 1;
+        outcome
     }
 }
 

@@ -345,6 +345,8 @@ impl Member {
                 }
             }
             drop(turn);
+            let end = self.presented.validity().not_after;
+            metrics::certificate_lasts(end.duration_since(self.world.now()));
             tokio::time::sleep(self.world.entropy().jitter(RENEW_PERIOD)).await;
         }
     }

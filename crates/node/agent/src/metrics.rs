@@ -18,6 +18,12 @@ const LOST_SIGNALS: &str = "pontoon_agent_runtime_signals_lost_total";
 const LEDGER_FAILURES: &str = "pontoon_agent_ledger_failures_total";
 const RENEWAL_FAILURES: &str = "pontoon_agent_certificate_renewal_failures_total";
 
+// Dashboards and alerts that were written for kubelet read these.
+const KUBELET_START_SECONDS: &str = "kubelet_pod_start_duration_seconds";
+const KUBELET_EVICTIONS: &str = "kubelet_evictions";
+const KUBELET_CERTIFICATE_SECONDS: &str = "kubelet_certificate_manager_client_ttl_seconds";
+const KUBELET_RENEWAL_FAILURES: &str = "kubelet_certificate_manager_client_expiration_renew_errors";
+
 /// Describes every metric; call it once, when the registry is installed.
 pub fn describe() {
     describe_gauge!(PODS, "Pods that this node drives.");
@@ -59,6 +65,13 @@ pub fn describe() {
 
 pub(crate) fn renewal_failed() {
     counter!(RENEWAL_FAILURES).increment(1);
+    counter!(KUBELET_RENEWAL_FAILURES).increment(1);
+}
+
+pub(crate) fn certificate_lasts(left: jiff::SignedDuration) {
+    gauge!(KUBELET_CERTIFICATE_SECONDS).set(left.as_secs_f64());
+    // An alert on an increase misses the first failure of a counter that was absent.
+    counter!(KUBELET_RENEWAL_FAILURES).increment(0);
 }
 
 pub(crate) fn pods(count: usize) {
@@ -67,6 +80,7 @@ pub(crate) fn pods(count: usize) {
 
 pub(crate) fn pod_started(took: Duration) {
     histogram!(START_SECONDS).record(took.as_secs_f64());
+    histogram!(KUBELET_START_SECONDS).record(took.as_secs_f64());
 }
 
 pub(crate) fn container_restarted() {
@@ -111,6 +125,14 @@ fn to_f64(count: usize) -> f64 {
 
 pub(crate) fn evicted(cause: &'static str) {
     counter!(EVICTIONS, "cause" => cause).increment(1);
+    let signal = match cause {
+        "memory" => "memory.available",
+        "ephemeral-storage" => "nodefs.available",
+        "inodes" => "nodefs.inodesFree",
+        "pids" => "pid.available",
+        _ => "ephemeralpodfs.limit",
+    };
+    counter!(KUBELET_EVICTIONS, "eviction_signal" => signal).increment(1);
 }
 
 pub(crate) fn image_removed() {

@@ -14,6 +14,8 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 
 pub(crate) mod census;
+pub(crate) mod claims;
+pub(crate) mod pages;
 mod prometheus;
 mod summary;
 

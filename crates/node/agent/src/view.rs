@@ -2,6 +2,7 @@
 //! run.
 
 use crate::report::PodRef;
+use crate::usage::claims::Measured;
 use parking_lot::{Mutex, RwLock};
 use pontoon_lifecycle::eviction::storage::Written;
 use pontoon_runtime::{ContainerId, Runtime};
@@ -39,12 +40,16 @@ pub(crate) enum Stage {
     AtRest,
 }
 
-/// What housekeeping remembers of a pod.
+/// What housekeeping and metrics remember of a pod.
 #[derive(Default)]
 pub(crate) struct Kept {
     pub(crate) evicted: bool,
     /// Its files, with the monotonic time of the measurement.
     pub(crate) written: Option<(Duration, Written)>,
+    /// Its claims, by their names among its volumes.
+    pub(crate) claims: BTreeMap<String, Measured>,
+    /// How many probes there were, by container, kind and result.
+    pub(crate) probes: BTreeMap<(String, &'static str, &'static str), u64>,
     pub(crate) io_limited: bool,
     /// What the last event said of its limits on IO.
     pub(crate) io_failure: Option<String>,

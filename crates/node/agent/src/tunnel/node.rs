@@ -4,13 +4,12 @@
 use super::{Frame, Gone, Tunnel, carry_bytes, carry_stream};
 use crate::limits::{FORWARD_CONNECT_TIMEOUT, LOG_CHUNK_BYTES};
 use crate::pods::Pods;
-use crate::usage::census::Census;
-use hyper::header::CONTENT_TYPE;
+use crate::usage::pages;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
-use pontoon_telemetry::Metrics;
 use pontoon_wire::AGENT_PORT;
+use std::convert::Infallible;
 use std::sync::Arc;
 use tokio::net::TcpStream;
 
@@ -36,42 +35,20 @@ pub(super) async fn serve(pods: &Arc<Pods>, port: u32, tunnel: &mut Tunnel) -> R
     }
 }
 
-async fn page(
-    pods: Arc<Pods>,
-    request: Request<Incoming>,
-) -> hyper::http::Result<Response<String>> {
-    let reads = matches!(*request.method(), Method::GET | Method::HEAD);
-    let mut format = pontoon_telemetry::metrics::CONTENT_TYPE;
-    let (code, text) = match request.uri().path() {
-        _ if !reads => (StatusCode::METHOD_NOT_ALLOWED, "only GET\n".to_owned()),
-        "/healthz" => (StatusCode::OK, "ok".to_owned()),
-        "/metrics" => (StatusCode::OK, Metrics::install().render()),
-        "/metrics/cadvisor" => (StatusCode::OK, Census::take(&pods).await.cadvisor()),
-        "/metrics/resource" => (StatusCode::OK, Census::take(&pods).await.resource()),
-        "/stats/summary" => {
-            format = "application/json";
-            (StatusCode::OK, Census::take(&pods).await.summary())
-        }
-        path if let Some(uid) = path.strip_prefix("/listeners/") => {
-            let listeners = match pods.view(uid) {
-                Some(view) => super::listeners::of(&view).await,
-                None => Err("the pod is not on its node".to_owned()),
-            };
-            match listeners {
-                Ok(listeners) => {
-                    format = "application/json";
-                    (StatusCode::OK, listeners.to_string())
-                }
-                Err(why) => (StatusCode::CONFLICT, why),
-            }
-        }
-        _ => (
-            StatusCode::NOT_FOUND,
-            "a node has /healthz, /metrics, /metrics/cadvisor, /metrics/resource and /stats/summary\n".to_owned(),
-        ),
+async fn page(pods: Arc<Pods>, request: Request<Incoming>) -> Result<Response<String>, Infallible> {
+    if !matches!(*request.method(), Method::GET | Method::HEAD) {
+        return Ok(pages::text(StatusCode::METHOD_NOT_ALLOWED, "only GET\n"));
+    }
+    let path = request.uri().path();
+    let Some(uid) = path.strip_prefix("/listeners/") else {
+        return Ok(pages::get(&pods, path).await);
     };
-    Response::builder()
-        .status(code)
-        .header(CONTENT_TYPE, format)
-        .body(text)
+    let listeners = match pods.view(uid) {
+        Some(view) => super::listeners::of(&view).await,
+        None => Err("the pod is not on its node".to_owned()),
+    };
+    Ok(match listeners {
+        Ok(listeners) => pages::json(listeners.to_string()),
+        Err(why) => pages::text(StatusCode::CONFLICT, why),
+    })
 }

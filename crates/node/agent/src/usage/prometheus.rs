@@ -19,10 +19,10 @@ const NETWORK: [(&str, usize); 8] = [
 
 /// The lines of each metric. The format wants them together.
 #[derive(Default)]
-struct Page(BTreeMap<&'static str, String>);
+pub(super) struct Page(BTreeMap<&'static str, String>);
 
 /// Adds labels to others.
-fn with(others: &str, labels: &[(&str, &str)]) -> String {
+pub(super) fn with(others: &str, labels: &[(&str, &str)]) -> String {
     labels.iter().fold(others.to_owned(), |all, (name, value)| {
         let value = value
             .replace('\\', "\\\\")
@@ -34,8 +34,12 @@ fn with(others: &str, labels: &[(&str, &str)]) -> String {
 }
 
 impl Page {
+    pub(super) fn text(self) -> String {
+        self.0.into_values().collect()
+    }
+
     /// The value of a metric that ends in `_seconds_total` is given in nanoseconds.
-    fn put(&mut self, name: &'static str, labels: &str, value: impl Into<Option<u64>>) {
+    pub(super) fn put(&mut self, name: &'static str, labels: &str, value: impl Into<Option<u64>>) {
         let Some(value) = value.into() else { return };
         let kind = if name.ends_with("_total") {
             "counter"
@@ -186,7 +190,7 @@ impl Census {
                 );
             }
         }
-        page.0.into_values().collect()
+        page.text()
     }
 
     pub(crate) fn resource(&self) -> String {
@@ -227,7 +231,7 @@ impl Census {
                 );
             }
         }
-        page.0.into_values().collect()
+        page.text()
     }
 }
 

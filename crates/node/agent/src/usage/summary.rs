@@ -1,11 +1,12 @@
 //! A census in the form of kubelet's `/stats/summary`. What is not counted is null.
 
 use super::census::{Census, PodUse, Reading};
+use super::claims::{ClaimUse, Claims, Fill};
 use pontoon_lifecycle::eviction::storage::Files;
 use serde_json::{Value, json};
 
 impl Census {
-    pub(crate) fn summary(&self) -> String {
+    pub(super) fn summary(&self, claims: &Claims) -> String {
         let mut node = self.use_of(&self.whole, Some(self.memory.capacity));
         node["nodeName"] = json!(self.node);
         node["fs"] = self.files(Files {
@@ -19,7 +20,7 @@ impl Census {
         let pods: Vec<String> = self
             .pods
             .iter()
-            .map(|pod| self.pod(pod).to_string())
+            .map(|pod| self.pod(pod, claims).to_string())
             .collect();
         format!(r#"{{"node":{node},"pods":[{}]}}"#, pods.join(","))
     }
@@ -57,7 +58,22 @@ impl Census {
         })
     }
 
-    fn pod(&self, pod: &PodUse) -> Value {
+    fn claim(&self, claim: &ClaimUse) -> Value {
+        let Fill { bytes, inodes } = claim.fill;
+        json!({
+            "name": claim.volume,
+            "pvcRef": {"name": claim.claim, "namespace": claim.namespace},
+            "time": self.at,
+            "usedBytes": bytes.used,
+            "inodesUsed": inodes.used,
+            "capacityBytes": bytes.capacity,
+            "availableBytes": bytes.available,
+            "inodes": inodes.capacity,
+            "inodesFree": inodes.available,
+        })
+    }
+
+    fn pod(&self, pod: &PodUse, claims: &Claims) -> Value {
         let mut whole = self.use_of(&pod.whole, None);
         whole["podRef"] =
             json!({"name": pod.pod.name, "namespace": pod.pod.namespace, "uid": pod.pod.uid});
@@ -81,23 +97,27 @@ impl Census {
             whole["network"]["time"] = json!(self.at);
             whole["network"]["interfaces"] = json!([interface]);
         }
+        let claims = claims.get(&pod.pod.uid).into_iter().flatten();
+        let mut volumes: Vec<Value> = claims.map(|it| self.claim(it)).collect();
         if let Some(written) = &pod.written {
-            let volumes = written
-                .volumes
-                .iter()
-                .chain(&written.in_memory)
-                .map(|(name, files)| {
-                    let mut volume = self.files(*files);
-                    volume["name"] = json!(name);
-                    volume
-                });
-            whole["volume"] = volumes.collect();
+            let empty_dirs =
+                written
+                    .volumes
+                    .iter()
+                    .chain(&written.in_memory)
+                    .map(|(name, files)| {
+                        let mut volume = self.files(*files);
+                        volume["name"] = json!(name);
+                        volume
+                    });
+            volumes.extend(empty_dirs);
             whole["ephemeral-storage"] = self.files(Files {
                 device: self.disk.device,
                 bytes: written.all().map(|it| it.bytes).sum(),
                 inodes: written.all().map(|it| it.inodes).sum(),
             });
         }
+        whole["volume"] = volumes.into();
         whole
     }
 }

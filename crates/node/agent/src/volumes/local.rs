@@ -196,6 +196,11 @@ impl LocalVolumes {
         home.rename(self.draft(name))?.remove()
     }
 
+    /// Whether a volume is a file system of its own. It does not wait for the volume's lock.
+    pub(crate) fn has_image(&self, name: &str) -> bool {
+        self.volumes.join(name).join(image::FILE).exists()
+    }
+
     /// Whether anything of a volume is on the disk.
     pub(crate) fn has(&self, name: &str) -> bool {
         self.volumes.join(name).exists() || self.draft(name).exists()

@@ -1,0 +1,162 @@
+//! The pages that a node has in kubelet's place.
+
+use super::census::Census;
+use super::claims::{self, Claims};
+use super::prometheus::{Page, with};
+use crate::driver::Driver;
+use crate::pods::Pods;
+use crate::view::Stage;
+use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::{Response, StatusCode};
+use pontoon_telemetry::Metrics;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// An answer of text.
+pub(crate) fn text(code: StatusCode, text: impl Into<String>) -> Response<String> {
+    let mut response = typed(pontoon_telemetry::metrics::CONTENT_TYPE, text.into());
+    *response.status_mut() = code;
+    response
+}
+
+/// An answer of JSON.
+pub(crate) fn json(json: String) -> Response<String> {
+    typed("application/json", json)
+}
+
+fn typed(format: &'static str, body: String) -> Response<String> {
+    let mut response = Response::new(body);
+    let format = HeaderValue::from_static(format);
+    response.headers_mut().insert(CONTENT_TYPE, format);
+    response
+}
+
+/// The answer to a GET.
+pub(crate) async fn get(pods: &Pods, path: &str) -> Response<String> {
+    let drivers = [Stage::Live, Stage::Ending]
+        .map(|it| pods.drivers(it))
+        .concat();
+    let page = match path {
+        "/healthz" => "ok".to_owned(),
+        "/metrics" => {
+            let mut page = running(pods.context().node.as_str(), &drivers);
+            volume_stats(&mut page, &claims::measure(&drivers).await);
+            Metrics::install().render() + &page.text()
+        }
+        "/metrics/cadvisor" => Census::take(pods).await.cadvisor(),
+        "/metrics/resource" => Census::take(pods).await.resource(),
+        "/metrics/probes" => probes(&drivers).text(),
+        "/metrics/slis" => {
+            let mut page = Page::default();
+            let labels = with("", &[("name", "ping"), ("type", "healthz")]);
+            page.put("kubernetes_healthcheck", &labels, 1);
+            page.text()
+        }
+        "/stats/summary" => {
+            let (census, claims) = tokio::join!(Census::take(pods), claims::measure(&drivers));
+            return json(census.summary(&claims));
+        }
+        _ => {
+            let all = "a node has /healthz, /metrics, /metrics/cadvisor, /metrics/resource, /metrics/probes, /metrics/slis and /stats/summary\n";
+            return text(StatusCode::NOT_FOUND, all);
+        }
+    };
+    text(StatusCode::OK, page)
+}
+
+fn running(node: &str, drivers: &[Arc<Driver>]) -> Page {
+    let mut page = Page::default();
+    page.put("kubelet_node_name", &with("", &[("node", node)]), 1);
+    let with_sandbox = drivers.iter().filter(|it| it.sandbox.lock().is_some());
+    page.put("kubelet_running_pods", "", with_sandbox.count() as u64);
+    let attempts = drivers
+        .iter()
+        .flat_map(|it| it.view.attempts().into_values());
+    let runs: Vec<bool> = attempts.map(|it| it.running).collect();
+    for (state, is_running) in [("running", true), ("exited", false)] {
+        let count = runs.iter().filter(|it| **it == is_running).count();
+        let labels = with("", &[("container_state", state)]);
+        page.put("kubelet_running_containers", &labels, count as u64);
+    }
+    page
+}
+
+fn volume_stats(page: &mut Page, claims: &Claims) {
+    // Pods may share a claim, and Prometheus refuses a series that comes twice.
+    let all = claims.values().flatten();
+    let all: BTreeMap<_, _> = all
+        .map(|it| ((&it.namespace, &it.claim), it.fill))
+        .collect();
+    for ((namespace, claim), fill) in all {
+        let labels = with("", &[("namespace", namespace)]);
+        let labels = with(&labels, &[("persistentvolumeclaim", claim)]);
+        for (name, value) in [
+            ("kubelet_volume_stats_capacity_bytes", fill.bytes.capacity),
+            ("kubelet_volume_stats_used_bytes", fill.bytes.used),
+            ("kubelet_volume_stats_available_bytes", fill.bytes.available),
+            ("kubelet_volume_stats_inodes", fill.inodes.capacity),
+            ("kubelet_volume_stats_inodes_used", fill.inodes.used),
+            ("kubelet_volume_stats_inodes_free", fill.inodes.available),
+        ] {
+            page.put(name, &labels, value);
+        }
+    }
+}
+
+fn probes(drivers: &[Arc<Driver>]) -> Page {
+    let mut page = Page::default();
+    for driver in drivers {
+        let pod = &driver.view.pod;
+        for ((container, kind, result), count) in &driver.view.kept.lock().probes {
+            let labels = [
+                ("container", container.as_str()),
+                ("namespace", pod.namespace.as_str()),
+                ("pod", pod.name.as_str()),
+                ("pod_uid", pod.uid.as_str()),
+                ("probe_type", *kind),
+                ("result", *result),
+            ];
+            page.put("prober_probe_total", &with("", &labels), *count);
+        }
+    }
+    page
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::claims::{Amount, ClaimUse, Fill};
+    use super::*;
+
+    #[test]
+    fn a_claim_that_pods_share_has_each_series_once() {
+        let amount = |capacity, used, available| Amount {
+            capacity,
+            used,
+            available,
+        };
+        let of_pod = |uid: &str| {
+            let claim = ClaimUse {
+                volume: uid.to_owned(),
+                namespace: "shop".to_owned(),
+                claim: "data".to_owned(),
+                fill: Fill {
+                    bytes: amount(10, 3, 6),
+                    inodes: amount(100, 20, 80),
+                },
+            };
+            (uid.to_owned(), vec![claim])
+        };
+        let mut page = Page::default();
+        volume_stats(&mut page, &["one", "two"].map(of_pod).into());
+        let labels = r#"{namespace="shop",persistentvolumeclaim="data"}"#;
+        let text = page.text().replace(labels, "");
+        let series: Vec<&str> = text
+            .lines()
+            .filter_map(|line| line.strip_prefix("kubelet_volume_stats_"))
+            .collect();
+        assert_eq!(
+            series.join(", "),
+            "available_bytes 6, capacity_bytes 10, inodes 100, inodes_free 80, inodes_used 20, used_bytes 3"
+        );
+    }
+}
