@@ -1,4 +1,5 @@
-//! Ways to a pod and its node beside `logs` and `exec`: log files, `attach`, SPDY and `proxy`.
+//! Ways to a pod and its node beside `logs` and `exec`: log files, `attach`, SPDY, `proxy`,
+//! and kubelet's port.
 
 use pontoon_tests::{AgentProcess, Caller, Servers, binary, client_program, eventually};
 use std::fs;
@@ -104,6 +105,40 @@ fn kubectl_runs_a_command_over_spdy() {
     assert_eq!(ended.status.code(), Some(3), "{ended:?}");
     assert_eq!(ended.stdout, b"typed");
     assert!(ended.stderr.starts_with(b"said\n"), "{ended:?}");
+}
+
+#[test]
+fn a_nodes_port_serves_metrics_to_those_whom_a_server_allows() {
+    let (mut servers, mut agent, _) = running(serde_json::json!({"containers": [{
+        "name": "main", "image": "host", "command": ["sh", "-c", "echo ready; sleep 600"]}]}));
+    let kubectl = |words: &str| servers.kubectl(1, words.split(' ')).ok();
+    kubectl("create clusterrole scrape --verb=get --resource=nodes/metrics");
+    kubectl(
+        "create clusterrolebinding scrape --clusterrole=scrape --serviceaccount=default:default",
+    );
+    let token = kubectl("create token default");
+    let node = kubectl(
+        "get node worker -o=jsonpath={.status.addresses[0].address}:{.status.daemonEndpoints.kubeletEndpoint.Port}",
+    );
+    let answers = |servers: &Servers, token: &str, path: &str, wanted: &str| {
+        let header = format!("Authorization: Bearer {}", token.trim());
+        let url = format!("https://{node}{path}");
+        eventually(&format!("{url} answers {wanted}"), || {
+            let words = ["-sk", "-w", "code %{http_code}", "-H", &header, &url];
+            let page = servers.call(1, "curl", words, "").stdout;
+            page.contains(wanted).then_some(()).ok_or(page)
+        });
+    };
+    answers(&servers, &token, "/metrics/cadvisor", r#"pod="subject""#);
+    answers(&servers, &token, "/metrics", "kubelet_running_pods{} 1\n");
+    answers(&servers, &token, "/stats/summary", "code 403");
+    answers(&servers, "a.b.c", "/metrics", "code 401");
+    servers.kill(1);
+    answers(&servers, &token, "/metrics", "code 503");
+    assert_eq!(agent.stop(), 0);
+    servers.start(1, &[]);
+    agent.run(&servers, &["--kubelet-port", "off"]);
+    answers(&servers, &token, "/metrics", "code 000");
 }
 
 #[test]

@@ -15,6 +15,7 @@ mod join;
 mod listeners;
 mod messages;
 mod moves;
+mod nodes;
 mod objects;
 mod pods;
 mod recovery;
@@ -149,7 +150,8 @@ fn routes(server: &Arc<ApiServer>) -> Routes {
     .add_service(RecoveryServer::new(recovery::RecoveryFront(server.clone())))
     .add_service(JoinServer::new(join::JoinFront::new(server.clone())))
     .add_service(
-        NodesServer::new(server.nodes.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES),
+        NodesServer::new(nodes::NodesFront(server.clone()))
+            .max_decoding_message_size(MAX_MESSAGE_BYTES),
     )
     .add_service(health_service)
     .add_service(v1)

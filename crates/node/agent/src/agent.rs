@@ -168,6 +168,7 @@ impl Agent {
         tasks.spawn_blocking(context.provisioner.volumes.unfinished_copies());
         crate::backups::start(&context, &pods, &dial, &mut tasks);
         crate::authorities::start(&pods, &dial, &mut tasks);
+        crate::kubelet_port::start(&pods, &dial, &mut tasks);
         tasks.spawn(crate::overlap::watch(Arc::clone(&context)));
         let (sender, synced) = watch::channel(false);
         crate::gateway::start(&context, synced.clone(), &mut tasks);

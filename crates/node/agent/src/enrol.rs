@@ -21,7 +21,7 @@ use pontoon_identity::authority::generations::{Announcement, is_issued_by};
 use pontoon_identity::authority::{IssueError, node_request};
 use pontoon_identity::enrolment::{Attempt, Enrolment, EnrolmentError};
 use pontoon_identity::pem::{self, PemError};
-use pontoon_identity::tls::{self, TlsError};
+use pontoon_identity::tls::{self, ClientCertificate, TlsError};
 use pontoon_identity::token::TokenError;
 use pontoon_identity::{Credentials, EpochFile, JoinToken, Presented, Refusal, Role, Roots};
 use pontoon_wire::node::v1::nodes_client::NodesClient;
@@ -416,6 +416,11 @@ impl Dial for Member {
     fn follow<'a>(&'a self, announced: &'a Announcement) -> BoxFuture<'a, Result<(), String>> {
         let trusted = self.trust(&announced.certificates);
         Box::pin(trusted.map(|trusted| trusted.map_err(|error| error.to_string())))
+    }
+
+    fn accepting(&self) -> Option<tls::Server> {
+        let (own, demand) = (Arc::clone(&self.presented), ClientCertificate::Optional);
+        tls::server(own, &self.roots, demand, &[b"http/1.1"], &self.world).ok()
     }
 
     fn learn_range(&self, pod_cidr: &str) {

@@ -7,7 +7,7 @@
 //!
 //! The agent decides nothing about a pod (`lifecycle` does) and places no pods (the scheduler
 //! does). It reads only objects that a server sent. It opens connections to servers, and never
-//! listens for them.
+//! listens for them. Its one port serves metrics to those whom a server allows.
 //!
 //! Invariants:
 //! - a container has at most one attempt that runs, also after a restart of the agent: nothing
@@ -37,6 +37,7 @@ mod gateway;
 mod hooks;
 mod housekeeping;
 mod images;
+mod kubelet_port;
 pub mod ledger;
 pub mod limits;
 mod logs;

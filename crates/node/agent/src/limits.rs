@@ -175,6 +175,39 @@ pub const FILES_FRESH_PERIODS: u32 = 6;
 /// How long a request for metrics waits for a runtime or for files. Prometheus waits ten seconds.
 pub const CENSUS_WAIT: Duration = Duration::from_secs(2);
 
+/// Connections at kubelet's port of which no request was allowed yet. One more pushes out the oldest
+/// of the address that has most.
+pub const PORT_STRANGERS_COUNT: usize = 32;
+
+/// Connections there of allowed callers. A Prometheus keeps one for each page. Further ones count
+/// as strangers'.
+pub const PORT_KNOWN_COUNT: usize = 64;
+
+/// How long such a stranger's connection lasts: as long as Prometheus waits for a page.
+pub const PORT_STRANGER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The time between two questions to a server about strangers. The last of them waits 1.6 s.
+pub const PORT_STRANGER_PACE: Duration = Duration::from_millis(50);
+
+/// How long a request there waits for a server's decision. It leaves time to tell the caller.
+pub const PORT_REVIEW_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// How long a connection there may be without a request: kubelet's, and more than Prometheus'
+/// usual minute.
+pub const PORT_IDLE_TIMEOUT: Duration = Duration::from_secs(90);
+
+/// Bytes of a request's head there. An ID token with many groups has some thousands.
+pub const PORT_HEAD_BYTES: usize = 32 << 10;
+
+/// The pause after a connection could not be accepted, as when the agent has no descriptor left.
+pub const PORT_ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// How often the port is tried while another program has it.
+pub const PORT_RETRY: Duration = Duration::from_secs(5);
+
+/// How often that is said. An event lasts an hour.
+pub const PORT_TELL_AGAIN: Duration = Duration::from_mins(30);
+
 /// Room that is set aside for ending pods on a full disk: some records of each of 110.
 pub const BALLAST_BYTES: u64 = 2 << 20;
 

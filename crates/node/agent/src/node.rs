@@ -195,7 +195,7 @@ async fn status(context: &Context, conditions: Vec<NodeCondition>) -> NodeStatus
             capacity.allocatable_memory_bytes(),
         )),
         addresses: Some(addresses),
-        // Nothing listens there. Tools put the number into the path of `proxy`.
+        // Also when the port is switched off: tools put the number into the path of `proxy`.
         daemon_endpoints: Some(NodeDaemonEndpoints {
             kubelet_endpoint: Some(DaemonEndpoint {
                 port: pontoon_wire::AGENT_PORT.cast_signed(),

@@ -24,6 +24,8 @@ pub struct Options {
     pub housekeeping: Housekeeping,
     /// Where plugins look for kubelet, such as /var/lib/kubelet. Without it the node has no plugins.
     pub kubelet_dir: Option<PathBuf>,
+    /// The node serves metrics and statistics at port 10250 of its address.
+    pub serves_kubelet_port: bool,
     /// More conditions of the node, by type. One with a message holds, and one without does not.
     pub restrictions: Vec<(&'static str, Option<String>)>,
     /// For hollow nodes: those with a clone of it hold one table of services together. Such a node

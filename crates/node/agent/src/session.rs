@@ -61,6 +61,12 @@ pub trait Dial: Send + Sync {
         Box::pin(async { Ok(()) })
     }
 
+    /// TLS for the node's own port: it shows the node's certificate, and verifies those of callers
+    /// by the cluster's authorities. `None` for a dial whose owner keeps its certificates.
+    fn accepting(&self) -> Option<pontoon_identity::tls::Server> {
+        None
+    }
+
     /// Why a server refused the node's certificate, if that is the last that was heard of any.
     fn refusal(&self) -> Option<String> {
         None

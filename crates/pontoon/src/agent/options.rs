@@ -151,6 +151,15 @@ pub(crate) fn arguments() -> Vec<Arg> {
             "Where device plugins and CSI drivers look for kubelet [default for root: /var/lib/kubelet]",
         )
         .env("PONTOON_KUBELET_DIR"),
+        flag(
+            "kubelet-port",
+            "on|off",
+            "Whether port 10250 of the node's address serves metrics and statistics, over TLS to those whose roles allow it",
+        )
+        .value_parser(["on", "off"])
+        .hide_possible_values(true)
+        .default_value("on")
+        .env("PONTOON_KUBELET_PORT"),
     ];
     flags.push(super::host_image::argument());
     flags.extend(super::housekeeping::arguments());
@@ -222,6 +231,8 @@ fn agent(matches: &ArgMatches) -> anyhow::Result<pontoon_agent::Options> {
     options.housekeeping = super::housekeeping::read(matches);
     options.log_root = directory("container-logs", "/var/log")?;
     options.kubelet_dir = directory("kubelet-dir", "/var/lib/kubelet")?;
+    let port = matches.get_one::<String>("kubelet-port");
+    options.serves_kubelet_port = port.is_some_and(|value| value == "on");
     Ok(options)
 }
 
@@ -309,6 +320,12 @@ mod tests {
             let error = runtime(&["--runtime", wrong]).unwrap_err().to_string();
             assert!(error.starts_with("--runtime"), "{error}");
         }
+    }
+
+    #[test]
+    fn kubelets_port_is_open_unless_it_is_switched_off() {
+        let is_open = |flags: &[&str]| read(flags).unwrap().agent.serves_kubelet_port;
+        assert!(is_open(&[]) && !is_open(&["--kubelet-port", "off"]));
     }
 
     #[test]

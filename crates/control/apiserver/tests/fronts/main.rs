@@ -10,6 +10,7 @@ mod grpc_only;
 mod history;
 mod host_image;
 mod node;
+mod node_port;
 mod node_restriction;
 mod once;
 mod rest_only;

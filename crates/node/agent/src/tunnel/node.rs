@@ -1,5 +1,5 @@
 //! Tunnels to the node itself, for the `proxy` part of a Node. The agent answers in kubelet's place,
-//! without opening a port.
+//! also when that port is switched off.
 
 use super::{Frame, Gone, Tunnel, carry_bytes, carry_stream};
 use crate::limits::{FORWARD_CONNECT_TIMEOUT, LOG_CHUNK_BYTES};
