@@ -106,6 +106,8 @@ run delete pod third raw inline fooled
 run delete pvc data raw
 await "the volumes go" prints '' "$pontoon" get pv,volumeattachments -o name
 prints '' field node/node-1 .status.volumesInUse
-prints '' find "$data/node-1-kubelet/pods" "$data/node-1/agent/csi" -mindepth 1
+prints '' find "$data/node-1/agent/csi" -mindepth 1
+prints "$("$pontoon" get pods -A --field-selector spec.nodeName=node-1 -o 'jsonpath={.items[*].metadata.uid}')" \
+  ls "$data/node-1-kubelet/pods"
 test -e "$store/inline/file"
 test ! -e "$store/breaches"

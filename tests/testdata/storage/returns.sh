@@ -23,6 +23,7 @@ echo test >"/sys/fs/ext4/${device#/dev/}/trigger_fs_error"
 told orders 'takes writes again'
 await "the pod writes again" "$pontoon" exec db -- touch /data/after
 has_row
+prints row on 1 cat "$data/kubelet/pods/$(field pod/db .metadata.uid)/volumes/kubernetes.io~csi/$volume/mount/row"
 says VolumeRepaired why pod/db
 await "the claim has no fault" prints '' field pvc/orders .status.conditions
 

@@ -55,6 +55,8 @@ pub(crate) struct Driver {
     nfs_turn: Arc<tokio::sync::Mutex<()>>,
     /// Held while volumes are prepared. True once that has succeeded.
     volumes_turn: tokio::sync::Mutex<bool>,
+    /// Held while volumes are mounted in kubelet's directory.
+    publishing: tokio::sync::Mutex<()>,
     /// Attempts whose `preStop` hook has begun: it runs once, however often a stop is asked for.
     hooked: Mutex<BTreeSet<(String, u32)>>,
     renewals: Mutex<volumes::tokens::Renewals>,
@@ -95,6 +97,7 @@ impl Driver {
             csi: crate::csi::PodVolumes::default(),
             nfs_turn: Arc::default(),
             volumes_turn: tokio::sync::Mutex::new(false),
+            publishing: tokio::sync::Mutex::default(),
             hooked: Mutex::default(),
             renewals: Mutex::default(),
             image_users: Mutex::default(),
@@ -181,6 +184,7 @@ impl Driver {
             .as_ref()
             .is_none_or(|s| s.volumes.iter().flatten().count() == 0);
         if none || !self.view.runtime.uses_files() {
+            self.publish().await;
             return Input::VolumesReady;
         }
         if let Err(VolumeError { volume, message }) = self.mount_csi(&current).await {
@@ -229,6 +233,7 @@ impl Driver {
                     self.warn("VolumeOnDisk", note, None);
                 }
                 *were_ready = true;
+                self.publish().await;
                 Input::VolumesReady
             }
             Ok(Err(error)) => Input::VolumesFailed {

@@ -175,6 +175,10 @@ pub const FILES_FRESH_PERIODS: u32 = 6;
 /// How long a request for metrics waits for a runtime or for files. Prometheus waits ten seconds.
 pub const CENSUS_WAIT: Duration = Duration::from_secs(2);
 
+/// How long a container that needs a shared mount waits for other pods' mounts in kubelet's
+/// directory. One takes microseconds.
+pub const PUBLISHED_TURN_WAIT: Duration = Duration::from_secs(1);
+
 /// Connections at kubelet's port of which no request was allowed yet. One more pushes out the oldest
 /// of the address that has most.
 pub const PORT_STRANGERS_COUNT: usize = 32;

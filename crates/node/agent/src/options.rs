@@ -22,7 +22,8 @@ pub struct Options {
     pub log_root: Option<PathBuf>,
     /// Eviction and limits.
     pub housekeeping: Housekeeping,
-    /// Where plugins look for kubelet, such as /var/lib/kubelet. Without it the node has no plugins.
+    /// Where plugins look for kubelet, such as /var/lib/kubelet. Pods and their volumes are in
+    /// `pods/` below it. Without it the node has no plugins.
     pub kubelet_dir: Option<PathBuf>,
     /// The node serves metrics and statistics at port 10250 of its address.
     pub serves_kubelet_port: bool,

@@ -30,6 +30,7 @@ mod memory;
 mod nested;
 pub(crate) mod nfs;
 mod ownership;
+pub(crate) mod published;
 pub(crate) mod sub_paths;
 pub(crate) mod tokens;
 
@@ -109,6 +110,7 @@ pub(crate) fn prepare(
 /// # Errors
 /// What the disk says; it may be repeated.
 pub fn remove(directory: &Path) -> io::Result<()> {
+    published::remove(directory)?;
     sub_paths::release_all(directory)?;
     memory::release(directory)?;
     tree::remove(directory)

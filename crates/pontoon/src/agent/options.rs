@@ -148,7 +148,7 @@ pub(crate) fn arguments() -> Vec<Arg> {
         flag(
             "kubelet-dir",
             "DIR",
-            "Where device plugins and CSI drivers look for kubelet [default for root: /var/lib/kubelet]",
+            "Where device plugins, CSI drivers and backup tools look for kubelet [default for root: /var/lib/kubelet]",
         )
         .env("PONTOON_KUBELET_DIR"),
         flag(

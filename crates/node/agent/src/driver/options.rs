@@ -5,7 +5,7 @@ use super::{Current, Driver};
 use crate::{container, privileges, protections, volumes};
 use k8s_openapi::api::core::v1::{Container, ImageVolumeSource, Pod};
 use pontoon_lifecycle::ephemeral;
-use pontoon_runtime::{ContainerId, ProcessScope, Propagation, SandboxId, StartOptions, mounts};
+use pontoon_runtime::{ContainerId, ProcessScope, Propagation, SandboxId, StartOptions};
 
 impl Driver {
     pub(super) fn start_options(
@@ -31,8 +31,9 @@ impl Driver {
                 Some("Bidirectional") => Propagation::Bidirectional,
                 _ => continue,
             };
-            let Err(error) = mounts::share(&volumes::path_of(&self.volumes_directory(), volume))
-            else {
+            let path = volumes::path_of(&self.volumes_directory(), volume);
+            let pods = self.context.directory.join("pods");
+            let Err(error) = volumes::published::share(&pods, &path) else {
                 options
                     .propagation
                     .insert(container::mount_path(&mount.mount_path), way);

@@ -1,7 +1,7 @@
 //! Volumes that can fail after they were prepared: a container starts only on those that work.
 
 use super::{Current, Driver};
-use crate::volumes::{self, VolumeError, claims, nfs};
+use crate::volumes::{self, VolumeError, claims, nfs, published};
 use k8s_openapi::api::core::v1::Container;
 use pontoon_api::volume::{self, local};
 
@@ -19,6 +19,27 @@ impl Driver {
             name.filter(|_| local::is_local(volume))
         });
         names.collect()
+    }
+
+    /// Puts the pod and its volumes into kubelet's directory. The pod runs also where that fails.
+    pub(super) async fn publish(&self) {
+        let root = self.context.options.kubelet_dir.as_ref();
+        let Some(root) = root.filter(|_| self.view.runtime.uses_files()) else {
+            return;
+        };
+        let _turn = self.publishing.lock().await;
+        let (uid, current) = (&self.view.pod.uid, self.snapshot());
+        let (own, place) = (self.context.pod_directory(uid), root.join("pods").join(uid));
+        let made = tokio::task::spawn_blocking(move || {
+            published::make(&own, &place, &current.pod, &current.references)
+        });
+        if let Err(error) = made.await.unwrap_or_else(|panicked| Err(panicked.into())) {
+            let message = format!(
+                "programs that read volumes below {}, such as Velero, miss some: {error}",
+                root.display()
+            );
+            self.warn("VolumesNotPublished", message, None);
+        }
     }
 
     pub(super) async fn mount_nfs(&self, current: &Current) -> Result<(), VolumeError> {
@@ -41,10 +62,15 @@ impl Driver {
         if !self.view.runtime.uses_files() {
             return Ok(());
         }
-        for name in self.local_volumes_of(&container.name) {
+        let local = self.local_volumes_of(&container.name);
+        for name in &local {
             let copy = name.clone();
             let mounted = self.context.with_volumes(move |it| it.mount(&copy)).await;
             mounted.map_err(|error| format!("volume {name}: {error}"))?;
+        }
+        if !local.is_empty() {
+            // A repair has taken the volume out of kubelet's directory.
+            self.publish().await;
         }
         for share in nfs::shares(current) {
             if volumes::mounted(&current.pod, container).any(|(_, it)| it.name == share.volume) {

@@ -5,6 +5,7 @@
 use super::image::{FILE, Image};
 use super::one_line;
 use crate::limits::{VOLUME_DETACH_WAIT, VOLUME_GONE_POLL};
+use crate::volumes::published;
 use std::fs;
 use std::io;
 
@@ -42,6 +43,9 @@ impl Image<'_> {
         }
         // The disk that failed may not have taken the file system's own mark, or may not take this.
         let _ = fs::write(self.0.path.join(DAMAGED), "");
+        if let Some(volumes) = self.0.path.parent() {
+            published::release(&volumes.with_file_name("pods"), &self.0.path)?;
+        }
         self.unmount().map_err(|_| busy("a program of the node"))?;
         for _ in 0..VOLUME_DETACH_WAIT.as_millis() / VOLUME_GONE_POLL.as_millis() {
             if self.device()?.is_none() {
