@@ -1,6 +1,8 @@
 //! What the API server counts.
 
-use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
+use metrics::{
+    Label, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
+};
 use std::time::Instant;
 
 const REQUESTS: &str = "pontoon_apiserver_requests_total";
@@ -12,6 +14,13 @@ const CONNECTIONS: &str = "pontoon_apiserver_connections_open";
 const HANDSHAKES_REFUSED: &str = "pontoon_apiserver_handshakes_refused_total";
 const REFUSED: &str = "pontoon_apiserver_refused_requests_total";
 const REPEATED: &str = "pontoon_apiserver_repeated_requests_total";
+
+// Dashboards and alerts that were written for Kubernetes read these.
+const KUBERNETES_REQUESTS: &str = "apiserver_request_total";
+const KUBERNETES_LATENCIES: [&str; 2] = [
+    "apiserver_request_duration_seconds",
+    "apiserver_request_sli_duration_seconds",
+];
 
 /// Describes every metric of this crate.
 pub(crate) fn describe() {
@@ -51,6 +60,18 @@ impl Finished {
             started: Instant::now(),
             _running: Open::new(RUNNING),
         }
+    }
+
+    /// Counts it under Kubernetes' names.
+    pub(crate) fn as_kubernetes(&self, mut labels: Vec<Label>, code: u16, is_stream: bool) {
+        if !is_stream {
+            let seconds = self.started.elapsed().as_secs_f64();
+            for name in KUBERNETES_LATENCIES {
+                histogram!(name, labels.clone()).record(seconds);
+            }
+        }
+        labels.push(Label::new("code", code.to_string()));
+        counter!(KUBERNETES_REQUESTS, labels).increment(1);
     }
 
     /// Counts it with its HTTP code.

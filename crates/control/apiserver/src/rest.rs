@@ -5,6 +5,7 @@
 
 mod answer;
 mod body;
+mod counted;
 mod discovery;
 mod documents;
 mod exec;
@@ -37,6 +38,7 @@ use crate::server::ApiServer;
 use crate::verbs::Purpose;
 use answer::Answer;
 use axum::body::Body;
+use counted::Subject;
 use futures::FutureExt as _;
 use http::{Method, Request, Response, StatusCode};
 use pontoon_objects::access;
@@ -52,6 +54,7 @@ pub use openapi::OpenApi;
 /// Serves one request, whatever it is. A panic in it is an internal error of it alone.
 pub async fn handle(server: Arc<ApiServer>, request: Request<Body>) -> Response<Body> {
     let finished = Finished::start("rest");
+    let (method, uri) = (request.method().clone(), request.uri().clone());
     let served = AssertUnwindSafe(serve(server, request))
         .catch_unwind()
         .await;
@@ -61,7 +64,10 @@ pub async fn handle(server: Arc<ApiServer>, request: Request<Body>) -> Response<
             "the request failed with an internal error; see the server's log".into(),
         ))
     });
-    finished.with(response.status().as_u16());
+    let code = response.status().as_u16();
+    let (labels, is_stream) = counted::labels(&method, &uri, response.extensions().get());
+    finished.as_kubernetes(labels, code, is_stream);
+    finished.with(code);
     response
 }
 
@@ -173,7 +179,8 @@ async fn answer_to(server: &Arc<ApiServer>, asked: Asked) -> Response<Body> {
         return answered.unwrap_or_else(|error| answer::error(&error));
     }
     let is_foreign = discovery::is_foreign(&asked.path);
-    match dispatch(server, asked).await {
+    let mut subject = None;
+    let mut response = match dispatch(server, asked, &mut subject).await {
         // Kubernetes answers so for groups that are not its own.
         Err(VerbError::NoSuchResource) if is_foreign => {
             Answer::new("text/plain; charset=utf-8", "404 page not found\n")
@@ -182,7 +189,11 @@ async fn answer_to(server: &Arc<ApiServer>, asked: Asked) -> Response<Body> {
         }
         Ok(answer) => answer.into_response(),
         Err(error) => answer::error(&error),
+    };
+    if let Some(subject) = subject {
+        response.extensions_mut().insert(subject);
     }
+    response
 }
 
 /// One authenticated request.
@@ -195,7 +206,11 @@ struct Asked {
     body: Body,
 }
 
-async fn dispatch(server: &Arc<ApiServer>, asked: Asked) -> Result<Answer, VerbError> {
+async fn dispatch(
+    server: &Arc<ApiServer>,
+    asked: Asked,
+    subject: &mut Option<Subject>,
+) -> Result<Answer, VerbError> {
     let purpose = if read::is_read(&asked) {
         Purpose::Read
     } else {
@@ -216,6 +231,7 @@ async fn dispatch(server: &Arc<ApiServer>, asked: Asked) -> Result<Answer, VerbE
         Route::Components(name) => legacy::components(server, asked, &name).await,
         Route::Review(kind, namespace) => reviews::answer(server, asked, kind, &namespace).await,
         Route::Resource(target) => {
+            *subject = Some(Subject::of(&target, &asked.method));
             let deprecation = target.kind.deprecation();
             let answer = if read::is_read(&asked) {
                 read::answer(server, asked, target).await

@@ -728,3 +728,25 @@ async fn every_answer_about_endpoints_warns_once_that_they_are_deprecated() {
     let slices = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
     assert!(rest.get(slices).await.headers("warning").is_empty());
 }
+
+#[tokio::test]
+async fn requests_are_counted_under_kubernetes_names_and_only_for_resources_that_exist() {
+    let rest = Rest::new(server().await, admin());
+    let budgets = "/apis/policy/v1/namespaces/default/poddisruptionbudgets";
+    rest.get(budgets).await;
+    rest.get(&format!("{budgets}/none/status")).await;
+    rest.get("/apis/policy/v1/inventions").await;
+    let text = rest.get("/metrics").await.text;
+    let about = r#"group="policy",version="v1",resource="poddisruptionbudgets""#;
+    let list = format!(r#"verb="LIST",{about},subresource="",scope="namespace""#);
+    let get = format!(r#"verb="GET",{about},subresource="status",scope="resource""#);
+    for series in [
+        format!(r#"apiserver_request_total{{{list},code="200"}}"#),
+        format!(r#"apiserver_request_total{{{get},code="404"}}"#),
+        format!(r#"apiserver_request_duration_seconds_count{{{get}}}"#),
+        format!(r#"apiserver_request_sli_duration_seconds_bucket{{{list},le="5"}}"#),
+    ] {
+        assert!(text.contains(&series), "{series}");
+    }
+    assert!(!text.contains("inventions"));
+}
