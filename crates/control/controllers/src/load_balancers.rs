@@ -277,6 +277,8 @@ fn is_ours(service: &Value, nodes: &[Entrance]) -> bool {
 fn reserved(servers: &Value) -> Holders {
     let mut all = vec![(22, "TCP", "SSH"), (4_789, "UDP", "the network of pods")];
     all.push((51_830, "UDP", "WireGuard between nodes"));
+    // A service there would get the tokens of those who read the nodes' metrics.
+    all.push((10_250, "TCP", "the nodes' metrics"));
     let of_api = items(servers).flat_map(ports).map(|(port, _)| port);
     for port in of_api.chain([6_443]) {
         all.extend([port, port + 1].map(|port| (port, "TCP", "the servers")));

@@ -50,6 +50,7 @@ fn a_service_that_cannot_be_served_is_told_once_why() {
     for (other, why) in [
         (service("older", 80, 9), "service default/web"),
         (service("git", 22, 9), "SSH"),
+        (service("kubelet", 10250, 9), "the nodes' metrics"),
         (service("api", 6444, 9), "the servers"),
         (asking("db", "192.0.2.99"), "no address of a node or a pool"),
     ] {
