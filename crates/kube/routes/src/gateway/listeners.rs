@@ -163,11 +163,11 @@ fn refusal(spec: &ListenerSpec, gateway: &GatewaySpec) -> Option<Fault> {
             ),
         });
     }
-    if matches!(spec.port, 22 | 53 | 6_443 | 6_444 | 30_000..=32_767) {
+    if matches!(spec.port, 22 | 53 | 6_443 | 6_444 | 10_250 | 30_000..=32_767) {
         return Some(Fault::new(
             "PortUnavailable",
             format!(
-                "port {} is kept for SSH, DNS, servers or node ports",
+                "port {} is kept for SSH, DNS, servers, metrics or node ports",
                 spec.port
             ),
         ));
