@@ -163,7 +163,10 @@ fn refusal(spec: &ListenerSpec, gateway: &GatewaySpec) -> Option<Fault> {
             ),
         });
     }
-    if matches!(spec.port, 22 | 53 | 6_443 | 6_444 | 10_250 | 30_000..=32_767) {
+    if matches!(
+        spec.port,
+        22 | 53 | 6_443 | 6_444 | 10_250 | 30_000..=32_767
+    ) {
         return Some(Fault::new(
             "PortUnavailable",
             format!(
