@@ -37,6 +37,7 @@ pub mod pool;
 pub mod pretty;
 pub mod quantity;
 pub mod recorder;
+mod resource;
 pub mod reviews;
 pub mod revision;
 pub mod rollout;
@@ -50,5 +51,6 @@ pub mod volume;
 
 pub use kind::{Admitted, Behaviour, Column, Descriptor, Kind, KindRef, Part, Scope, Verb};
 pub use name::{NodeName, PodUid};
+pub use resource::Resource;
 pub use revision::{Revision, Term};
 pub use validation::{FieldError, FieldErrorKind};

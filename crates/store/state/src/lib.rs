@@ -47,9 +47,11 @@ pub mod replica;
 pub mod requests;
 pub mod restore;
 pub mod seeded;
+mod slot;
 pub mod solo;
 mod summary;
 pub mod tally;
+mod typed;
 pub mod view;
 
 pub use apply::{Entry, Machine};
@@ -69,4 +71,5 @@ pub use requests::{Done, RequestId, RequestTag};
 pub use restore::{Origin, RestoreError, Restoring};
 pub use solo::Solo;
 pub use summary::Summary;
+pub use typed::{Dynamic, Lister, ObjectRef, Stored};
 pub use view::View;

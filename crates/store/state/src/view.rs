@@ -12,12 +12,13 @@ use crate::key::Key;
 use crate::limits::REQUESTS;
 use crate::object::{DecodeError, Meta, Object};
 use crate::requests::{Done, Kept, RequestId, Requests};
+use crate::slot::Slot;
 use crate::summary::{Summaries, Summary};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use pontoon_api::Revision;
 use std::ops::Bound;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// All objects at one revision, with their indexes.
 #[derive(Debug, Clone, Default)]
@@ -27,7 +28,7 @@ pub struct View {
     pub(crate) digest: Digest,
     /// The keys are those of [`Key::encode`]. So each step of a search compares bytes once, and
     /// little is copied when others hold the tree.
-    pub(crate) objects: OrdMap<Arc<[u8]>, Arc<Object>>,
+    pub(crate) objects: OrdMap<Text, Slot>,
     pub(crate) owned: Index,
     pub(crate) placed: Index,
     pub(crate) labelled: Index,
@@ -35,6 +36,8 @@ pub struct View {
     pub(crate) requests: Requests,
     pub(crate) derived: Derived,
     pub(crate) summaries: Summaries,
+    /// The packed objects that were borrowed from any view of the replica, and are to be packed again.
+    pub(crate) lent: Arc<Mutex<Vec<(Key, Revision)>>>,
 }
 
 fn empty() -> Arc<str> {
@@ -96,8 +99,25 @@ impl View {
     /// As [`View::get`], without making a key.
     #[must_use]
     pub fn find(&self, resource: &str, namespace: &str, name: &str) -> Option<&Arc<Object>> {
+        self.slot(resource, namespace, name)
+            .map(|slot| self.lend(slot))
+    }
+
+    pub(crate) fn slot(&self, resource: &str, namespace: &str, name: &str) -> Option<&Slot> {
         let key = [resource, namespace, name].map(str::as_bytes).join(&0);
         self.objects.get(key.as_slice())
+    }
+
+    pub(crate) fn lend<'a>(&self, slot: &'a Slot) -> &'a Arc<Object> {
+        match slot {
+            Slot::Plain(object) => object,
+            Slot::Packed(packed) => packed.lent.get_or_init(|| {
+                let object = packed.unpack();
+                let mut lent = self.lent.lock().unwrap_or_else(PoisonError::into_inner);
+                lent.push((object.key.clone(), object.revision));
+                object
+            }),
+        }
     }
 
     /// Objects of a resource, in one namespace or in all, in the order of their keys.
@@ -116,7 +136,16 @@ impl View {
         namespace: Option<&str>,
         after: Option<&Key>,
     ) -> impl Iterator<Item = &'a Arc<Object>> + use<'a> {
-        let within = prefix(resource, namespace);
+        self.slots(prefix(resource, namespace), after)
+            .map(|slot| self.lend(slot))
+    }
+
+    /// Those whose keys begin with `within`.
+    pub(crate) fn slots<'a>(
+        &'a self,
+        within: Vec<u8>,
+        after: Option<&Key>,
+    ) -> impl Iterator<Item = &'a Slot> + use<'a> {
         let after = after.map(Key::encode).filter(|after| *after > within);
         let from = after
             .as_deref()
@@ -186,6 +215,13 @@ impl View {
         &'a self,
         keys: I,
     ) -> impl Iterator<Item = &'a Arc<Object>> + use<'a, I> {
+        self.slots_of(keys).map(|slot| self.lend(slot))
+    }
+
+    pub(crate) fn slots_of<'a, I: Iterator<Item = &'a Text>>(
+        &'a self,
+        keys: I,
+    ) -> impl Iterator<Item = &'a Slot> + use<'a, I> {
         keys.filter_map(|key| self.objects.get(key))
     }
 
@@ -204,16 +240,12 @@ impl View {
     /// Every object after the key `after`, in the order of keys. With it, a walk over all objects
     /// can pause and continue.
     pub fn behind(&self, after: Option<&Key>) -> impl Iterator<Item = &Arc<Object>> {
-        let after = after.map(Key::encode);
-        let from = after.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
-        self.objects
-            .range::<_, [u8]>((from, Bound::Unbounded))
-            .map(|(_, object)| object)
+        self.slots(Vec::new(), after).map(|slot| self.lend(slot))
     }
 
     /// Every object, in the order of keys.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Object>> {
-        self.objects.values()
+        self.behind(None)
     }
 
     /// A value that depends only on the objects of `resources`. It is computed on first use, and
@@ -247,8 +279,8 @@ impl View {
                 DiffItem::Remove(_, before) => (Some(before), None),
             };
             Change {
-                before: before.cloned(),
-                after: after.cloned(),
+                before: before.map(Slot::object),
+                after: after.map(Slot::object),
             }
         })
     }
@@ -269,9 +301,10 @@ impl View {
 
     /// Lets a new version hold the texts that it has in common with the last one, or else with another
     /// object of its owner: the pods of one template have their labels and owners once.
-    pub(crate) fn share_texts(&self, object: &mut Object, last: Option<&Arc<Object>>) {
-        let sibling = || self.owned_by(&object.meta.owners.first()?.uid).next();
-        let Some(other) = last.or_else(sibling) else {
+    pub(crate) fn share_texts(&self, object: &mut Object, last: Option<&Object>) {
+        let sibling = || self.dependents(&object.meta.owners.first()?.uid).next();
+        let last = last.map(|it| (&it.key, &it.meta));
+        let Some((key, meta)) = last.or_else(|| sibling().map(|it| (it.key(), it.meta()))) else {
             return;
         };
         fn share<T: Clone + PartialEq>(own: &mut T, other: &T) {
@@ -279,12 +312,12 @@ impl View {
                 *own = other.clone();
             }
         }
-        share(&mut object.key.resource, &other.key.resource);
-        share(&mut object.key.namespace, &other.key.namespace);
-        share(&mut object.key.name, &other.key.name);
-        share(&mut object.meta.labels, &other.meta.labels);
-        share(&mut object.meta.owners, &other.meta.owners);
-        share(&mut object.meta.node, &other.meta.node);
+        share(&mut object.key.resource, &key.resource);
+        share(&mut object.key.namespace, &key.namespace);
+        share(&mut object.key.name, &key.name);
+        share(&mut object.meta.labels, &meta.labels);
+        share(&mut object.meta.owners, &meta.owners);
+        share(&mut object.meta.node, &meta.node);
     }
 
     /// Stores a version, and returns the one that it replaced.
@@ -292,7 +325,10 @@ impl View {
         let key = object.key.encode();
         let known = self.objects.get_key_value(key.as_slice());
         let key: Text = known.map_or_else(|| key.into(), |(key, _)| key.clone());
-        let before = self.objects.insert(key.clone(), object.clone());
+        let before = self
+            .objects
+            .insert(key.clone(), Slot::Plain(object.clone()));
+        let before = before.as_ref().map(Slot::object);
         if before.is_none() {
             let count = (object.key.resource.clone(), object.key.namespace.clone());
             *self.counts.entry(count).or_insert(0) += 1;
@@ -308,7 +344,8 @@ impl View {
 
     /// Removes an object, and returns it.
     pub(crate) fn remove(&mut self, key: &Key) -> Option<Arc<Object>> {
-        let (encoded, object) = self.objects.remove_with_key(key.encode().as_slice())?;
+        let (encoded, slot) = self.objects.remove_with_key(key.encode().as_slice())?;
+        let object = slot.object();
         self.index(&encoded, Some(&object), None);
         self.digest.subtract(&object);
         self.derived.touch(&key.resource);
@@ -356,7 +393,7 @@ impl View {
 }
 
 /// How the keys of a resource begin, in one namespace or in all.
-fn prefix(resource: &str, namespace: Option<&str>) -> Vec<u8> {
+pub(crate) fn prefix(resource: &str, namespace: Option<&str>) -> Vec<u8> {
     match namespace {
         Some(namespace) => [resource.as_bytes(), namespace.as_bytes(), &[]].join(&0),
         None => [resource.as_bytes(), &[]].join(&0),
@@ -364,6 +401,6 @@ fn prefix(resource: &str, namespace: Option<&str>) -> Vec<u8> {
 }
 
 /// The separator occurs in no UTF-8.
-fn label_term(label: &str, value: &str) -> Vec<u8> {
+pub(crate) fn label_term(label: &str, value: &str) -> Vec<u8> {
     [label.as_bytes(), value.as_bytes()].join(&0xff)
 }

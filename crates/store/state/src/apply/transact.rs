@@ -267,6 +267,6 @@ fn plan_put(
         meta,
         json,
     };
-    view.share_texts(&mut object, present);
+    view.share_texts(&mut object, present.map(Arc::as_ref));
     Ok(Planned::Put(Arc::new(object)))
 }
