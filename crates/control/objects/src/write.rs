@@ -4,6 +4,7 @@
 //! refusal, or in questions for webhooks. The [`Writer`](crate::Writer) does the rest.
 
 mod create;
+mod inherited;
 mod managed;
 #[cfg(test)]
 mod races;

@@ -439,6 +439,18 @@ pub trait Kind: std::any::Any + Send + Sync {
     /// See [`Refusal`].
     fn create(&self, body: Value) -> Result<Admitted, Refusal>;
 
+    /// As [`Kind::create`]. A built-in kind passes over the mistakes that `forgives` names.
+    ///
+    /// # Errors
+    /// See [`Refusal`].
+    fn create_forgiving(
+        &self,
+        body: Value,
+        _forgives: &dyn Fn(&FieldError) -> bool,
+    ) -> Result<Admitted, Refusal> {
+        self.create(body)
+    }
+
     /// Defaults and validates a change of `current` to `body`, limited to `part`. Bumps
     /// `generation` when the spec changed. Identity (uid, creationTimestamp, ...) is carried over
     /// from `current`.

@@ -1,6 +1,6 @@
 //! A new object.
 
-use super::{Draft, Drafted, Effect, Stop};
+use super::{Draft, Drafted, Effect, Stop, inherited};
 use crate::admission::living_namespace;
 use crate::fields::Recorded;
 use crate::json::{encoded_to_fit, meta_mut, meta_text, timestamp};
@@ -9,6 +9,7 @@ use crate::traffic::ports;
 use crate::{Operation, Review, Target, VerbError};
 use pontoon_state::{Object, Precondition, Write, level};
 use serde_json::Value;
+use std::cell::LazyCell;
 
 /// Members of `metadata` that only the server sets.
 const SET_BY_SERVER: [&str; 5] = [
@@ -65,7 +66,15 @@ impl Draft<'_> {
         review.plugin(Some(&mut body))?;
         // The kind drops the status that tells it.
         let was_elsewhere = target.is("", "services") && ports::was_elsewhere(view, &body);
-        let admitted = target.kind.create(body);
+        let owner = inherited::controller(request, &body);
+        let stored = LazyCell::new(|| inherited::mistakes(view, &target.namespace, &owner?));
+        let forgives = |own: &_| {
+            stored
+                .iter()
+                .flatten()
+                .any(|it| inherited::is_same(own, it))
+        };
+        let admitted = target.kind.create_forgiving(body, &forgives);
         let admitted = admitted.map_err(|refusal| target.refused(refusal))?;
         let mut object = amend(admitted.object)?;
         if !was_elsewhere {

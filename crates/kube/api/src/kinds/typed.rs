@@ -220,6 +220,14 @@ impl<D: Definition> Kind for Typed<D> {
     }
 
     fn create(&self, body: Value) -> Result<Admitted, Refusal> {
+        self.create_forgiving(body, &|_| false)
+    }
+
+    fn create_forgiving(
+        &self,
+        body: Value,
+        forgives: &dyn Fn(&FieldError) -> bool,
+    ) -> Result<Admitted, Refusal> {
         let mut object = Self::decode(body)?;
         metadata::prepare_create(object.metadata_mut(), D::GENERATION);
         D::default(&mut object);
@@ -229,6 +237,7 @@ impl<D: Definition> Kind for Typed<D> {
             return Err(Refusal::Invalid(conflicts));
         }
         let mut errors = Self::mistakes(&object, Part::Main);
+        errors.retain(|error| !forgives(error));
         D::validate_create(&object, &mut errors);
         Self::admit(&object, true, errors)
     }
