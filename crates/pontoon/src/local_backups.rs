@@ -62,7 +62,8 @@ struct Report {
 
 /// About the size of a backup of this view.
 pub(crate) fn size_of_backup(view: &View) -> u64 {
-    let sizes = view.iter().map(|it| it.json.len() + it.key.encode().len());
+    let objects = view.stored_after(None).map(pontoon_state::Stored::object);
+    let sizes = objects.map(|it| it.json.len() + it.key.encode().len());
     sizes.map(|bytes| bytes as u64).sum()
 }
 

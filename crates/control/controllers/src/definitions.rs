@@ -230,7 +230,7 @@ fn has_dependents(view: &View, resource: &str) -> bool {
                 .owners
                 .iter()
                 .filter(|owner| owner.api_version.starts_with(group));
-            near.filter_map(|owner| owner_key(view, object, owner))
+            near.filter_map(|owner| owner_key(view, &object.key, owner))
                 .any(|key| &*key.resource == resource)
         })
 }

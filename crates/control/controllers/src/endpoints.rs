@@ -11,7 +11,7 @@ mod selectors;
 mod slices;
 
 use crate::node_health::suspicion;
-use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::core::v1::{Pod, Service};
 use pontoon_api::selector::LabelSelector;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Object, View};
@@ -36,7 +36,10 @@ fn wake_services(change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
             let relabelled = change.before.iter();
             let relabelled = relabelled.filter(|it| it.meta.labels != object.meta.labels);
             for pod in relabelled.chain([object]) {
-                selectors.selecting(pod).cloned().for_each(&mut *wake);
+                selectors
+                    .selecting(&pod.key, &pod.meta)
+                    .cloned()
+                    .for_each(&mut *wake);
             }
         }
         _ => {}
@@ -54,8 +57,11 @@ fn wake_services_of_node(change: &Change, view: &View, wake: &mut dyn FnMut(Key)
         return;
     }
     let selectors = Selectors::of(view);
-    for pod in view.on_node(&change.object().key.name) {
-        selectors.selecting(pod).cloned().for_each(&mut *wake);
+    for pod in view.of::<Pod>().on_node(&change.object().key.name) {
+        selectors
+            .selecting(pod.key(), pod.meta())
+            .cloned()
+            .for_each(&mut *wake);
     }
 }
 

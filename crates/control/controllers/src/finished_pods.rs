@@ -47,13 +47,22 @@ impl Controller for FinishedPods {
             return Ok(plan);
         }
         let mut ended = Vec::new();
-        for object in view.list(PODS, None).filter(|pod| !pod.meta.deleting) {
-            if view.summary::<PodSummary>(object)?.is_terminal() {
-                let pod: Pod = object.content()?;
-                ended.push((pod.metadata.creation_timestamp.map(|time| time.0), object));
+        for pod in view
+            .of::<Pod>()
+            .list(None)
+            .filter(|pod| !pod.meta().deleting)
+        {
+            if pod.summary::<PodSummary>()?.is_terminal() {
+                ended.push((
+                    pod.content()?
+                        .metadata
+                        .creation_timestamp
+                        .map(|time| time.0),
+                    pod,
+                ));
             }
         }
-        ended.sort_by(|a, b| (a.0, &a.1.key).cmp(&(b.0, &b.1.key)));
+        ended.sort_by_key(|(created, pod)| (*created, pod.key()));
         let surplus = ended.len().saturating_sub(self.kept);
         if surplus > AT_ONCE {
             plan.look_again(Duration::ZERO);
@@ -62,7 +71,7 @@ impl Controller for FinishedPods {
             .into_iter()
             .take(surplus.min(AT_ONCE))
             .map(|(_, pod)| Intent::Delete {
-                base: pod.clone(),
+                base: pod.object(),
                 options: Options::default(),
             })
             .collect();

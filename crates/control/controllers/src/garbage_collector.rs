@@ -14,7 +14,7 @@ use pontoon_api::Part;
 use pontoon_api::deletion::{FOREGROUND, ORPHAN, Options, Propagation};
 use pontoon_api::kind::Scope;
 use pontoon_objects::Catalogue;
-use pontoon_state::{Change, Key, Object, Owner, View};
+use pontoon_state::{Change, Key, Meta, Object, Owner, View};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -37,8 +37,8 @@ impl Controller for GarbageCollector {
         };
         // Another of its name owns nothing of the one that is gone.
         if let Some(gone) = change.before.as_ref().filter(|before| !is_same(before)) {
-            view.owned_by(&gone.meta.uid)
-                .for_each(|dependent| wake(dependent.key.clone()));
+            view.dependents(&gone.meta.uid)
+                .for_each(|dependent| wake(dependent.key().clone()));
         }
         // What an owner or a dependent waits for is all in the metadata.
         if let (Some(before), Some(after)) = (&change.before, &change.after)
@@ -46,16 +46,20 @@ impl Controller for GarbageCollector {
         {
             return;
         }
-        if let Some(object) = change.after.as_ref().filter(|it| concerns(view, it)) {
+        if let Some(object) = change
+            .after
+            .as_ref()
+            .filter(|it| concerns(view, &it.key, &it.meta))
+        {
             wake(object.key.clone());
         }
         // An owner that waits for its dependents looks again when one of them changes, goes, or is
         // let go.
         for object in change.before.iter().chain(&change.after) {
             for owner in &object.meta.owners {
-                if let Some(owner) = owner_key(view, object, owner)
+                if let Some(owner) = owner_key(view, &object.key, owner)
                     .and_then(|key| view.get(&key))
-                    .filter(|owner| is_waiting(owner))
+                    .filter(|owner| is_waiting(&owner.meta))
                 {
                     wake(owner.key.clone());
                 }
@@ -64,10 +68,16 @@ impl Controller for GarbageCollector {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.iter()
-            .filter(|object| concerns(view, object))
-            .map(|object| object.key.clone())
-            .collect()
+        // Neighbours mostly have the same owners.
+        let mut last = None;
+        let concerned = view.stored_after(None).filter(|it| {
+            let (key, meta) = (it.key(), it.meta());
+            let case = Some((&key.namespace, &meta.owners, is_waiting(meta)));
+            let is_concerned = case != last && concerns(view, key, meta);
+            last = case.filter(|_| !is_concerned);
+            is_concerned
+        });
+        concerned.map(|it| it.key().clone()).collect()
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -86,9 +96,8 @@ impl Controller for GarbageCollector {
     }
 }
 
-fn concerns(view: &View, object: &Object) -> bool {
-    let mut owners = object.meta.owners.iter();
-    is_waiting(object) || owners.any(|owner| is_gone(view, object, owner))
+fn concerns(view: &View, key: &Key, meta: &Meta) -> bool {
+    is_waiting(meta) || meta.owners.iter().any(|owner| is_gone(view, key, owner))
 }
 
 fn standing(object: &Object) -> impl PartialEq {
@@ -96,13 +105,20 @@ fn standing(object: &Object) -> impl PartialEq {
     (&meta.uid, &meta.owners, &meta.finalizers, meta.deleting)
 }
 
-fn is_gone(view: &View, dependent: &Object, owner: &Owner) -> bool {
+fn is_gone(view: &View, dependent: &Key, owner: &Owner) -> bool {
     let key = owner_key(view, dependent, owner);
-    key.is_some_and(|key| view.get(&key).is_none_or(|it| it.meta.uid != owner.uid))
+    key.is_some_and(|key| {
+        view.stored(&key)
+            .is_none_or(|it| it.meta().uid != owner.uid)
+    })
 }
 
-fn is_waiting(object: &Object) -> bool {
-    object.meta.deleting && (has_finalizer(object, ORPHAN) || has_finalizer(object, FOREGROUND))
+fn is_waiting(meta: &Meta) -> bool {
+    meta.deleting
+        && meta
+            .finalizers
+            .iter()
+            .any(|it| matches!(&**it, ORPHAN | FOREGROUND))
 }
 
 pub(crate) fn has_finalizer(object: &Object, name: &str) -> bool {
@@ -116,12 +132,12 @@ pub(crate) fn has_finalizer(object: &Object, name: &str) -> bool {
 /// Where an owner is stored: in the dependent's namespace or in none. `None` when it cannot be
 /// looked for: its kind is not served, or it is in a namespace and the dependent, being in none,
 /// does not say in which.
-pub(crate) fn owner_key(view: &View, dependent: &Object, owner: &Owner) -> Option<Key> {
+pub(crate) fn owner_key(view: &View, dependent: &Key, owner: &Owner) -> Option<Key> {
     let kind = Catalogue::of(view).by_reference(&owner.api_version, &owner.kind)?;
     let namespace = match kind.descriptor().scope {
         Scope::Cluster => "",
-        Scope::Namespaced if dependent.key.namespace.is_empty() => return None,
-        Scope::Namespaced => &*dependent.key.namespace,
+        Scope::Namespaced if dependent.namespace.is_empty() => return None,
+        Scope::Namespaced => &*dependent.namespace,
     };
     Some(Key::new(&kind.storage(), namespace, &owner.name))
 }
@@ -215,7 +231,7 @@ fn has_another_owner(view: &View, dependent: &Object, owner: &Object) -> bool {
         .iter()
         .filter(|found| found.uid != owner.meta.uid);
     others.any(|other| {
-        let Some(key) = owner_key(view, dependent, other) else {
+        let Some(key) = owner_key(view, &dependent.key, other) else {
             return true;
         };
         view.get(&key).is_some_and(|found| {
@@ -239,7 +255,7 @@ fn waits_for(view: &View, dependent: &Object, owner: &Arc<Object>) -> bool {
         }
         if seen.len() < OWNERS_FOLLOWED && seen.insert(&object.key) {
             let owners = object.meta.owners.iter().filter_map(|found| {
-                let key = owner_key(view, object, found)?;
+                let key = owner_key(view, &object.key, found)?;
                 view.get(&key).filter(|owner| owner.meta.uid == found.uid)
             });
             next.extend(owners);
@@ -262,7 +278,7 @@ fn without_owners(object: &Arc<Object>, drops: impl Fn(&str) -> bool) -> Result<
 /// left.
 fn judge(plan: &mut Plan, view: &View, object: &Arc<Object>) -> Result<(), PlanError> {
     let owners = object.meta.owners.iter();
-    let gone = owners.filter(|owner| is_gone(view, object, owner));
+    let gone = owners.filter(|owner| is_gone(view, &object.key, owner));
     let gone: Vec<&str> = gone.map(|owner| &*owner.uid).collect();
     if gone.is_empty() {
         return Ok(());

@@ -10,7 +10,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{
 };
 use pontoon_api::Part;
 use pontoon_api::selector::LabelSelector;
-use pontoon_state::{Change, Key, Object, Owner, View};
+use pontoon_state::{Change, Key, Lister, Meta, Object, Owner, Stored, View};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -143,10 +143,9 @@ pub(crate) fn selector(typed: &TypedSelector) -> Result<LabelSelector, PlanError
 }
 
 /// What an owner has, and what must be written so that it has it.
-#[derive(Default)]
-pub(crate) struct Claimed {
+pub(crate) struct Claimed<T = Arc<Object>> {
     /// Dependents that match and are the owner's already.
-    pub(crate) owned: Vec<Arc<Object>>,
+    pub(crate) owned: Vec<T>,
     /// Adoptions and releases to write; what they concern counts from the next plan on.
     pub(crate) writes: Vec<Intent>,
 }
@@ -161,65 +160,69 @@ pub(crate) fn claim(
     resource: &str,
     is_wanted: impl Fn(&Object) -> bool,
 ) -> Result<Claimed, PlanError> {
-    let mut claimed = Claimed::default();
-    let mut bytes = 0;
+    let claimed = claim_among(view.of_resource(resource), owner, selector, is_wanted)?;
+    Ok(Claimed {
+        owned: claimed.owned.into_iter().map(Stored::object).collect(),
+        writes: claimed.writes,
+    })
+}
+
+/// As [`claim`], without unpacking what is the owner's already.
+pub(crate) fn claim_among<'a, K: 'a>(
+    all: Lister<'a, K>,
+    owner: &OwnerOf<'_>,
+    selector: &LabelSelector,
+    is_wanted: impl Fn(&Object) -> bool,
+) -> Result<Claimed<Stored<'a, K>>, PlanError> {
+    let (Object { key, meta, .. }, mut bytes) = (&**owner.object, 0);
+    let (mut owned, mut writes) = (Vec::new(), Vec::new());
     let mut has_room = |object: &Object| {
         bytes += object.json.len();
         bytes <= PLAN_BYTES
     };
-    let matches = |object: &Object| {
-        !selector.is_empty()
-            && selector.matches(|label| object.meta.labels.get(label).map(|value| &**value))
-    };
-    for object in view.owned_by(&owner.object.meta.uid).filter(|object| {
-        *object.key.resource == *resource && object.key.namespace == owner.object.key.namespace
-    }) {
-        if object
-            .controller()
-            .is_none_or(|controller| controller.uid != owner.object.meta.uid)
+    for stored in all.owned_by(&meta.uid) {
+        if stored.key().namespace != key.namespace
+            || stored.controller().is_none_or(|it| it.uid != meta.uid)
         {
             continue;
         }
-        if matches(object) {
-            claimed.owned.push(object.clone());
-        } else if !owner.object.meta.deleting && !object.meta.deleting && has_room(object) {
-            claimed
-                .writes
-                .push(release(object, &owner.object.meta.uid)?);
+        if !selector.is_empty() && matches(selector, stored.meta()) {
+            owned.push(stored);
+        } else if !meta.deleting
+            && !stored.meta().deleting
+            && let object = stored.object()
+            && has_room(&object)
+        {
+            writes.push(release(&object, &meta.uid)?);
         }
     }
-    if !owner.object.meta.deleting {
-        for object in selected(view, selector, resource, &owner.object.key.namespace) {
-            if object.controller().is_none()
-                && !object.meta.deleting
-                && matches(object)
-                && is_wanted(object)
-                && has_room(object)
-            {
-                claimed.writes.push(adopt(object, owner)?);
+    if !meta.deleting && !selector.is_empty() {
+        let found = selected(all, selector, &key.namespace);
+        let orphans = found.filter(|it| it.controller().is_none() && !it.meta().deleting);
+        for object in orphans.map(Stored::object) {
+            if is_wanted(&object) && has_room(&object) {
+                writes.push(adopt(&object, owner)?);
             }
         }
     }
-    Ok(claimed)
+    Ok(Claimed { owned, writes })
+}
+
+fn matches(selector: &LabelSelector, meta: &Meta) -> bool {
+    selector.matches(|label| meta.labels.get(label).map(|value| &**value))
 }
 
 /// Objects of a namespace that a selector matches, found by its first equality where it has one.
-pub(crate) fn selected<'a>(
-    view: &'a View,
-    selector: &'a LabelSelector,
-    resource: &'a str,
-    namespace: &'a str,
-) -> Box<dyn Iterator<Item = &'a Arc<Object>> + 'a> {
-    let matches = |object: &&Arc<Object>| {
-        selector.matches(|label| object.meta.labels.get(label).map(|value| &**value))
+pub(crate) fn selected<'a, K: 'a>(
+    all: Lister<'a, K>,
+    selector: &LabelSelector,
+    namespace: &str,
+) -> impl Iterator<Item = Stored<'a, K>> {
+    let candidates: Box<dyn Iterator<Item = Stored<'a, K>>> = match selector.equality() {
+        Some((label, value)) => Box::new(all.labelled(Some(namespace), label, value)),
+        None => Box::new(all.list(Some(namespace))),
     };
-    match selector.equality() {
-        Some((label, value)) => Box::new(
-            view.labelled(resource, Some(namespace), label, value)
-                .filter(matches),
-        ),
-        None => Box::new(view.list(resource, Some(namespace)).filter(matches)),
-    }
+    candidates.filter(|it| matches(selector, it.meta()))
 }
 
 fn adopt(object: &Arc<Object>, owner: &OwnerOf<'_>) -> Result<Intent, PlanError> {

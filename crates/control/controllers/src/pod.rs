@@ -2,10 +2,10 @@
 
 use crate::node_health::suspicion::Suspicion;
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodCondition, PodSpec, PodStatus};
+use k8s_openapi::api::core::v1::{ContainerStatus, Node, Pod, PodCondition, PodSpec, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use pontoon_objects::summaries::PodSummary;
-use pontoon_state::{DecodeError, Object, View};
+use pontoon_state::{DecodeError, Object, Stored, View};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -14,8 +14,10 @@ use std::time::Duration;
 
 /// A pod as plans count it. It costs no parsing, unless the pod has changed.
 #[derive(Debug, Clone)]
-pub(crate) struct Summarized {
-    pub(crate) object: Arc<Object>,
+pub(crate) struct Summarized<'a> {
+    pub(crate) stored: Stored<'a, Pod>,
+    /// `None` also when it is gone from the cluster.
+    pub(crate) node: Option<Stored<'a, Node>>,
     pub(crate) summary: Arc<PodSummary>,
     /// That of its node.
     pub(crate) suspicion: Option<Suspicion>,
@@ -23,12 +25,18 @@ pub(crate) struct Summarized {
     pub(crate) is_ready: bool,
 }
 
-impl Summarized {
-    pub(crate) fn of(view: &View, object: &Arc<Object>) -> Result<Self, DecodeError> {
-        let summary: Arc<PodSummary> = view.summary(object)?;
-        let suspicion = Suspicion::of_pod(view, object);
+impl<'a> Summarized<'a> {
+    pub(crate) fn of(view: &'a View, stored: Stored<'a, Pod>) -> Result<Self, DecodeError> {
+        let summary: Arc<PodSummary> = stored.summary()?;
+        let node = stored
+            .meta()
+            .node
+            .as_ref()
+            .and_then(|name| view.of::<Node>().find("", name));
+        let suspicion = node.and_then(|node| Suspicion::of(view, node.as_object()));
         Ok(Self {
-            object: object.clone(),
+            stored,
+            node,
             is_ready: summary.is_ready && suspicion.as_ref().is_none_or(|it| !it.holds),
             summary,
             suspicion,
@@ -37,7 +45,7 @@ impl Summarized {
 
     /// Whether it counts towards a number of replicas.
     pub(crate) fn is_active(&self) -> bool {
-        !self.summary.is_terminal() && !self.object.meta.deleting
+        !self.summary.is_terminal() && !self.stored.meta().deleting
     }
 
     /// As [`availability`].

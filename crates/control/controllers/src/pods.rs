@@ -11,7 +11,7 @@ use crate::pod;
 use crate::summaries::may;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::deletion::Options;
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_state::{Change, Key, Meta, View};
 use std::time::Duration;
 
 const NODES: &str = "nodes";
@@ -38,28 +38,34 @@ impl Controller for PodCleanup {
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let object = change.object();
         match &*object.key.resource {
-            PODS if change.after.as_ref().is_some_and(|pod| is_left(view, pod)) => {
+            PODS if change
+                .after
+                .as_ref()
+                .is_some_and(|pod| is_left(view, &pod.meta)) =>
+            {
                 wake(object.key.clone());
             }
             NODES if change.after.is_none() || may(view, object, NodeHealth::is_out_of_service) => {
-                view.on_node(&object.key.name)
-                    .filter(|pod| is_left(view, pod))
-                    .for_each(|pod| wake(pod.key.clone()));
+                view.of::<Pod>()
+                    .on_node(&object.key.name)
+                    .filter(|pod| is_left(view, pod.meta()))
+                    .for_each(|pod| wake(pod.key().clone()));
             }
             _ => {}
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(PODS, None)
-            .filter(|pod| is_left(view, pod))
-            .map(|pod| pod.key.clone())
+        view.of::<Pod>()
+            .list(None)
+            .filter(|pod| is_left(view, pod.meta()))
+            .map(|pod| pod.key().clone())
             .collect()
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
-        let Some(object) = view.get(key).filter(|pod| is_left(view, pod)) else {
+        let Some(object) = view.get(key).filter(|pod| is_left(view, &pod.meta)) else {
             return Ok(plan);
         };
         let node = object.meta.node.as_deref().unwrap_or_default();
@@ -97,12 +103,12 @@ impl Controller for PodCleanup {
 }
 
 /// Whether a pod may be one to look at: its node is gone or out of service.
-fn is_left(view: &View, pod: &Object) -> bool {
-    let Some(node) = &pod.meta.node else {
+fn is_left(view: &View, pod: &Meta) -> bool {
+    let Some(node) = &pod.node else {
         return false;
     };
     match view.find(NODES, "", node) {
         None => true,
-        Some(node) => pod.meta.deleting && may(view, node, NodeHealth::is_out_of_service),
+        Some(node) => pod.deleting && may(view, node, NodeHealth::is_out_of_service),
     }
 }

@@ -12,7 +12,7 @@ use crate::controller::{
 };
 use crate::limits::{ADMISSION_RETRY, BURST_REPLICAS, HEAD_START};
 use crate::node_health::suspicion;
-use crate::ownership::{OwnerKind, claim, selector};
+use crate::ownership::{OwnerKind, claim_among, selector};
 use crate::pod::{self, Availability, Summarized};
 use crate::workload::{self, PODS};
 use jiff::Timestamp;
@@ -130,14 +130,19 @@ fn plan(
     let owner = kind.owner(object);
     // What has ended is no replica of anybody.
     let is_running = |pod: &Object| pod::outline(pod).is_ok_and(|pod| !pod::is_terminal(&pod));
-    let claimed = claim(view, &owner, &selector(&spec.selector)?, PODS, is_running)?;
+    let claimed = claim_among(
+        view.of::<Pod>(),
+        &owner,
+        &selector(&spec.selector)?,
+        is_running,
+    )?;
     let mut plan = Plan::default();
     if !claimed.writes.is_empty() && refused.is_none() {
         // What is adopted or released counts from the next plan on; that change wakes this key.
         plan.writes = claimed.writes;
         return Ok(plan.only_while(object));
     }
-    let pods = claimed.owned.iter().map(|pod| Summarized::of(view, pod));
+    let pods = claimed.owned.iter().map(|pod| Summarized::of(view, *pod));
     let mut pods = pods.collect::<Result<Vec<_>, _>>()?;
     let wanted = usize::try_from(spec.replicas.unwrap_or(1)).unwrap_or(0);
     let active = pods.iter().filter(|pod| pod.is_active());
@@ -226,7 +231,7 @@ pub(crate) fn delete_surplus(
     plan: &mut Plan,
     view: &View,
     set: &Arc<Object>,
-    active: &[Summarized],
+    active: &[Summarized<'_>],
     wanted: usize,
     now: Timestamp,
 ) -> Result<(), PlanError> {
@@ -236,14 +241,15 @@ pub(crate) fn delete_surplus(
     }
     let on_node = neighbours(view, set)?;
     let mut ranked = Vec::with_capacity(active.len());
-    for Summarized { object, .. } in active {
-        let mut pod = pod::outline(object)?;
-        suspicion::discount(view, object, &mut pod);
-        ranked.push((rank(&pod, &on_node, now), object));
+    for Summarized { stored, .. } in active {
+        let object = stored.object();
+        let mut pod = pod::outline(&object)?;
+        suspicion::discount(view, &object, &mut pod);
+        ranked.push((rank(&pod, &on_node, now), &stored.key().name, object));
     }
-    ranked.sort_by_key(|(rank, object)| (*rank, &object.key.name));
-    for (_, object) in ranked.into_iter().take(surplus) {
-        workload::delete(plan, set, object);
+    ranked.sort_by_key(|(rank, name, _)| (*rank, *name));
+    for (.., object) in ranked.into_iter().take(surplus) {
+        workload::delete(plan, set, &object);
     }
     Ok(())
 }
@@ -261,11 +267,11 @@ fn neighbours(view: &View, set: &Object) -> Result<BTreeMap<Arc<str>, usize>, Pl
     let mut on_node = BTreeMap::new();
     for pod in siblings
         .into_iter()
-        .flat_map(|set| view.owned_by(&set.meta.uid))
+        .flat_map(|set| view.of::<Pod>().owned_by(&set.meta.uid))
     {
-        if let Some(node) = &pod.meta.node
-            && !pod.meta.deleting
-            && !view.summary::<PodSummary>(pod)?.is_terminal()
+        if let Some(node) = &pod.meta().node
+            && !pod.meta().deleting
+            && !pod.summary::<PodSummary>()?.is_terminal()
         {
             *on_node.entry(node.clone()).or_insert(0) += 1;
         }
@@ -329,7 +335,7 @@ fn update_status(
     plan: &mut Plan,
     object: &Arc<Object>,
     set: &ReplicaSet,
-    pods: &[Summarized],
+    pods: &[Summarized<'_>],
     failure: Option<String>,
     now: Timestamp,
 ) -> Result<(), PlanError> {
@@ -368,7 +374,7 @@ fn update_status(
 fn counts(
     object: &Object,
     set: &ReplicaSet,
-    pods: &[Summarized],
+    pods: &[Summarized<'_>],
     now: Timestamp,
 ) -> (ReplicaSetStatus, Option<Duration>) {
     let spec = set.spec.as_ref();
@@ -380,15 +386,15 @@ fn counts(
     let (mut replicas, mut labelled, mut ready, mut available, mut terminating) = (0, 0, 0, 0, 0);
     let mut next: Option<Duration> = None;
     for pod in pods.iter().filter(|pod| !pod.summary.is_terminal()) {
-        let stored = &pod.object;
-        if stored.meta.deleting {
+        let meta = pod.stored.meta();
+        if meta.deleting {
             terminating += 1;
             continue;
         }
         let availability = pod.availability(min_ready, now);
         replicas += 1;
         labelled += i32::from(labels.clone().all(|(label, value)| {
-            stored.meta.labels.get(label.as_str()).map(|value| &**value) == Some(value.as_str())
+            meta.labels.get(label.as_str()).map(|value| &**value) == Some(value.as_str())
         }));
         ready += i32::from(availability != Availability::NotReady);
         available += i32::from(availability == Availability::Available);

@@ -2,6 +2,7 @@
 //! explanations.
 
 mod preemption;
+mod replicas;
 
 use crate::controller::Intent;
 use crate::limits::PODS_PER_ROUND;
@@ -11,7 +12,8 @@ use k8s_openapi::api::node::v1::RuntimeClass;
 use pontoon_api::{NodeName, PodUid};
 use pontoon_objects::summaries::PodSummary;
 use pontoon_scheduler::{Cluster, Decision, Explanation, Queue, Wake};
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_state::{Change, DecodeError, Key, Meta, Object, View};
+use replicas::Replica;
 use std::sync::Arc;
 
 /// What the scheduler has decided on one pod.
@@ -32,6 +34,7 @@ pub struct Scheduling {
     queue: Queue,
     claimants: Claimants,
     preemption: preemption::Preemption,
+    last: Option<Box<Replica>>,
 }
 
 impl Scheduling {
@@ -43,17 +46,20 @@ impl Scheduling {
             queue: Queue::new(),
             claimants: Claimants::default(),
             preemption: preemption::Preemption::default(),
+            last: None,
         };
         for resource in [
             "namespaces",
             "runtimeclasses.node.k8s.io",
             "nodes",
             "services",
-            "pods",
         ] {
             for object in view.list(resource, None) {
                 scheduling.set(object);
             }
+        }
+        for pod in view.of::<Pod>().list(None) {
+            scheduling.set_replica(pod.key(), pod.meta(), pod.summary(), || pod.object());
         }
         scheduling
     }
@@ -70,11 +76,49 @@ impl Scheduling {
         }
     }
 
-    /// As [`Scheduling::observe`]. It does not decode a pod whose node has only reported on it.
+    /// As [`Scheduling::observe`]. It decodes no pod whose node has only reported on it, and only one
+    /// of equal new pods.
     pub fn observe_in(&mut self, view: &View, change: &Change) {
-        if !self.is_routine_status(view, change) {
-            self.observe(change);
+        match (&change.before, &change.after) {
+            (None, Some(pod)) if pod.key.is::<Pod>() => {
+                self.claimants.observe(change);
+                self.set_replica(&pod.key, &pod.meta, view.summary(pod), || pod.clone());
+            }
+            _ if self.is_routine_status(view, change) => {}
+            _ => self.observe(change),
         }
+    }
+
+    fn set_replica(
+        &mut self,
+        key: &Key,
+        meta: &Meta,
+        summary: Result<Arc<PodSummary>, DecodeError>,
+        object: impl FnOnce() -> Arc<Object>,
+    ) {
+        let Ok(summary) = summary else {
+            return self.set(&object());
+        };
+        if let Some(replica) = self
+            .last
+            .take()
+            .and_then(|it| it.renamed(key, meta, &summary))
+        {
+            self.set_pod(key, &replica.pod);
+            self.last = Some(replica);
+        } else if let Some(pod) = read(&object()) {
+            self.set_pod(key, &pod);
+            self.last = Replica::new(key, meta, &summary, pod).map(Box::new);
+        }
+    }
+
+    fn set_pod(&mut self, key: &Key, pod: &Pod) {
+        if !self.claimants.set_pod(key, pod) {
+            self.queue.set_pod(pod);
+        }
+        self.note_priority(key.path(), pod);
+        let wake = self.cluster.set_pod(pod);
+        self.queue.wake(wake);
     }
 
     fn is_routine_status(&self, view: &View, change: &Change) -> bool {
@@ -128,13 +172,12 @@ impl Scheduling {
             "runtimeclasses.node.k8s.io" => {
                 read::<RuntimeClass>(object).map(|class| self.cluster.set_runtime_class(&class))
             }
-            "pods" => read::<Pod>(object).map(|pod| {
-                if !self.claimants.set_pod(&object.key, &pod) {
-                    self.queue.set_pod(&pod);
+            "pods" => {
+                if let Some(pod) = read(object) {
+                    self.set_pod(&object.key, &pod);
                 }
-                self.note_priority(object.key.path(), &pod);
-                self.cluster.set_pod(&pod)
-            }),
+                return;
+            }
             _ => return,
         };
         self.queue.wake(wake.unwrap_or(Wake::NONE));

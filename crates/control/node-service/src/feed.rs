@@ -7,6 +7,7 @@ use super::services::Published;
 use super::topics::Topics;
 use super::{down, pod_routes, references, volumes};
 use bytes::Bytes;
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::admission;
 use pontoon_api::volume::{VOLUMES, local};
 use pontoon_services::Digests;
@@ -71,8 +72,8 @@ impl NodeFeed {
             Some(digests) => messages.extend(feed.round.services.catching_up(&digests)),
             None => messages.extend(feed.round.services.updates(&Published::default())),
         }
-        for pod in view.on_node(node) {
-            messages.extend(feed.assign(&view, pod, ""));
+        for pod in view.of::<Pod>().on_node(node) {
+            messages.extend(feed.assign(&view, &pod.object(), ""));
         }
         let revision = feed.subscription.synced.0;
         messages.push(down(Message::Synced(wire::Synced { revision })));
@@ -118,15 +119,15 @@ impl NodeFeed {
         }
         let mut here = Vec::new();
         for (key, trace) in pods {
-            let pod = view.get(&key);
+            let pod = view.stored(&key).map(|pod| pod.object());
             let pod = pod.filter(|pod| pod.meta.node.as_deref() == Some(self.node.as_str()));
-            messages.extend(self.unassign(&key, pod.map(|pod| &*pod.meta.uid)));
+            messages.extend(self.unassign(&key, pod.as_ref().map(|pod| &*pod.meta.uid)));
             here.extend(pod.map(|pod| (pod, trace)));
         }
         // The node admits pods in this order, into the room of those that have left.
         here.sort_by_key(|(pod, _)| pod.revision);
         for (pod, trace) in here {
-            messages.extend(self.assign(view, pod, &trace));
+            messages.extend(self.assign(view, &pod, &trace));
         }
         messages
     }

@@ -4,6 +4,7 @@ use super::pod_conditions;
 use super::trust::{keep_stored, restrict_addresses};
 use super::{Inner, core_target};
 use crate::limits::{REPORTS_PER_TRANSACTION, WRITING_SESSIONS};
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Part;
 use pontoon_objects::Target;
 use pontoon_objects::VerbError;
@@ -113,14 +114,15 @@ async fn write_shared(inner: Weak<Inner>, mut waiting: mpsc::Receiver<Shared>) {
 }
 
 /// The pod a report is about, if it is this node's and the very same.
-fn subject<'a>(view: &'a View, node: &str, report: &PodReport) -> Option<&'a Object> {
-    let pod = view.find("pods", &report.namespace, &report.name)?;
-    (*pod.meta.uid == *report.uid && pod.meta.node.as_deref() == Some(node)).then_some(pod.as_ref())
+fn subject(view: &View, node: &str, report: &PodReport) -> Option<Arc<Object>> {
+    let pod = view.of::<Pod>().find(&report.namespace, &report.name)?;
+    (*pod.meta().uid == *report.uid && pod.meta().node.as_deref() == Some(node))
+        .then(|| pod.object())
 }
 
 fn plan(draft: &mut Draft<'_>, node: &str, report: &PodReport) {
     if let Some(pod) = subject(draft.view, node, report)
-        && let Err(error) = write(draft, node, pod, report)
+        && let Err(error) = write(draft, node, &pod, report)
     {
         tracing::warn!(node, pod = report.name, namespace = report.namespace, %error, "a pod report is dropped");
     }

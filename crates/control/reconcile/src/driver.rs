@@ -170,7 +170,7 @@ struct Leading<'a> {
     bytes_in_flight: Arc<AtomicUsize>,
     /// Plans that wait for webhooks. They take no place from proposals.
     asking: JoinSet<writing::Asked>,
-    /// What the leadership began with.
+    /// What the leadership began with, until the loop runs. A view that is held keeps all its objects.
     start: Arc<View>,
     /// Bindings that wait for a place in flight.
     placements: VecDeque<Placement>,
@@ -214,7 +214,7 @@ impl<'a> Leading<'a> {
     }
 
     async fn run(mut self) {
-        let view = self.start.clone();
+        let view = std::mem::take(&mut self.start);
         let Ok(mut watch) = self.owner.replica.watch(view.revision()) else {
             return;
         };
@@ -224,6 +224,7 @@ impl<'a> Leading<'a> {
                 .into_iter()
                 .for_each(|key| self.queue.wake((index, key)));
         }
+        drop(view);
         let mut full_pass = tokio::time::interval_at(Instant::now() + FULL_PASS, FULL_PASS);
         // Of a short history no large part is to be kept for longer.
         let period = COMPACTION_PERIOD.min(self.owner.history_kept / 4);

@@ -18,6 +18,7 @@ use crate::journal::Ledger;
 use crate::kv::{Batch, Family, Kv, KvError};
 use crate::level;
 use crate::outcome::Outcome;
+use crate::packing::Packer;
 use crate::requests::Requests;
 use crate::seeded::{self, Bug};
 use crate::view::View;
@@ -64,6 +65,8 @@ pub struct Machine<K> {
     kv: Arc<K>,
     view: View,
     ledger: Ledger,
+    /// `None` in a fork.
+    packer: Option<Packer>,
 }
 
 /// A batch being applied.
@@ -85,9 +88,15 @@ impl<K: Kv> Machine<K> {
     /// [`KvError`] when the store cannot be read or is corrupt.
     pub fn open(kv: Arc<K>) -> Result<Self, KvError> {
         compact::remove_remains(kv.as_ref())?;
-        let view = load::view(kv.as_ref())?;
+        let mut packer = Packer::default();
+        let view = load::view(kv.as_ref(), &mut packer)?;
         let ledger = Ledger::load(kv.as_ref())?;
-        Ok(Self { kv, view, ledger })
+        Ok(Self {
+            kv,
+            view,
+            ledger,
+            packer: Some(packer),
+        })
     }
 
     /// A machine that continues from `view` over an empty store. Nothing that it applies reaches
@@ -97,7 +106,12 @@ impl<K: Kv> Machine<K> {
         let mut view = view.clone();
         view.recall(Requests::default());
         let ledger = Ledger::default();
-        Self { kv, view, ledger }
+        Self {
+            kv,
+            view,
+            ledger,
+            packer: None,
+        }
     }
 
     /// The current view.
@@ -182,6 +196,9 @@ impl<K: Kv> Machine<K> {
             ..
         } = stage;
         self.view = view;
+        if let Some(packer) = &mut self.packer {
+            packer.follow(&mut self.view, &changes);
+        }
         Ok(Applied {
             outcomes,
             changes,

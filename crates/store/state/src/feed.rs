@@ -100,7 +100,8 @@ impl Feed {
     /// Publishes the result of a batch. The view and its changes become visible together.
     pub fn publish(&self, view: Arc<View>, changes: Vec<Arc<ChangeSet>>) {
         let mut ring = self.ring();
-        ring.view = view;
+        // Freed after the lock, which every request takes.
+        let (_replaced, mut forgotten) = (std::mem::replace(&mut ring.view, view), Vec::new());
         for set in changes {
             if seeded::makes(Bug::DroppedEvent) && set.revision.0 % 37 == 0 {
                 continue;
@@ -117,6 +118,7 @@ impl Feed {
             };
             ring.bytes -= oldest.weight();
             ring.start = oldest.revision;
+            forgotten.push(oldest);
         }
         drop(ring);
         self.published.notify(usize::MAX);

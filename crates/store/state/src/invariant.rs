@@ -1,6 +1,7 @@
 //! The invariants of a view. Tests, the simulation and the debug endpoint check them.
 
 use crate::key::Key;
+use crate::typed::Stored;
 use crate::view::View;
 use sha2::{Digest, Sha256};
 use std::fmt::Write as _;
@@ -15,7 +16,7 @@ pub fn violations(view: &View) -> Vec<String> {
         compacted: view.compacted,
         ..View::default()
     };
-    for object in view.iter() {
+    for object in view.stored_after(None).map(Stored::object) {
         if object.revision > view.revision {
             found.push(format!(
                 "{} is at revision {}, the view at {}",
@@ -48,7 +49,7 @@ pub fn digest(view: &View) -> String {
     let mut hash = Sha256::new();
     hash.update(view.revision.0.to_be_bytes());
     hash.update(view.compacted.0.to_be_bytes());
-    for object in view.iter() {
+    for object in view.stored_after(None).map(Stored::object) {
         hash.update(Key::encode(&object.key));
         hash.update(object.revision.0.to_be_bytes());
         hash.update(&object.json);

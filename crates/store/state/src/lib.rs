@@ -42,6 +42,7 @@ pub mod limits;
 pub mod membership;
 pub mod object;
 pub mod outcome;
+mod packing;
 pub mod records;
 pub mod replica;
 pub mod requests;

@@ -79,3 +79,10 @@ pub(crate) const COMPRESSED_BYTES: std::ops::RangeInclusive<usize> = 256..=64 <<
 /// The most that data shrinks. The limits of log and memtables count stored bytes, and must still
 /// bound the work of a start.
 pub(crate) const COMPRESSION_RATIO: usize = 16;
+
+/// A cluster with no more pods packs none. A larger one keeps the last versions plain, twice as many:
+/// at most some 70 MB of usual pods.
+pub(crate) const PLAIN_PODS: usize = 6_000;
+
+/// Pods that a batch packs beyond the number that it writes: a few milliseconds of work.
+pub(crate) const PACKED_AT_ONCE: usize = 1_024;

@@ -14,12 +14,12 @@ pub(crate) enum Slot {
     Packed(Arc<Packed>),
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Packed {
     key: Key,
     revision: Revision,
     meta: Meta,
-    compressed: bytes::Bytes,
+    compressed: Box<[u8]>,
     /// The summary that was asked for first.
     pub(crate) summary: OnceLock<Arc<dyn Any + Send + Sync>>,
     /// The object, once somebody has borrowed it from a view.
@@ -28,14 +28,26 @@ pub(crate) struct Packed {
 
 impl Packed {
     /// `compressed` is what [`compression::compress`] makes of the object's JSON.
-    pub(crate) fn new(object: Object, compressed: bytes::Bytes) -> Self {
+    pub(crate) fn new(
+        object: &Object,
+        compressed: Box<[u8]>,
+        summary: Option<Arc<dyn Any + Send + Sync>>,
+    ) -> Self {
         Self {
-            key: object.key,
+            key: object.key.clone(),
             revision: object.revision,
-            meta: object.meta,
+            meta: object.meta.clone(),
             compressed,
-            summary: OnceLock::new(),
+            summary: summary.map(OnceLock::from).unwrap_or_default(),
             lent: OnceLock::new(),
+        }
+    }
+
+    /// A copy that nobody has borrowed.
+    pub(crate) fn unlent(&self) -> Self {
+        Self {
+            lent: OnceLock::new(),
+            ..self.clone()
         }
     }
 

@@ -5,7 +5,7 @@
 //! again. Nothing in it can change a result.
 
 use crate::object::{DecodeError, Object};
-use std::any::{Any, TypeId};
+use std::any::Any;
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -23,11 +23,14 @@ pub trait Summary: Any + Send + Sync + Sized {
     fn of(object: &Object) -> Result<Self, DecodeError>;
 }
 
-type Entry = (Weak<Object>, Arc<dyn Any + Send + Sync>);
+type Erased = Arc<dyn Any + Send + Sync>;
+
+/// Each summary has another type.
+type Entry = (Weak<Object>, Vec<Erased>);
 
 #[derive(Default)]
 struct Shard {
-    entries: HashMap<(usize, TypeId), Entry, BuildHasherDefault<DefaultHasher>>,
+    entries: HashMap<usize, Entry, BuildHasherDefault<DefaultHasher>>,
     /// Entries since the last sweep.
     added: usize,
 }
@@ -51,9 +54,16 @@ impl std::fmt::Debug for Summaries {
 impl Summaries {
     pub(crate) fn get<T: Summary>(&self, object: &Arc<Object>) -> Result<Arc<T>, DecodeError> {
         let address = Arc::as_ptr(object).addr();
-        let key = (address, TypeId::of::<T>());
-        let known = (self.shard(address).entries.get(&key)).map(|(_, value)| value.clone());
-        if let Some(value) = known.and_then(|value| value.downcast().ok()) {
+        let of_type = |entry: &Entry| {
+            entry
+                .1
+                .iter()
+                .find(|it| it.is::<T>())?
+                .clone()
+                .downcast()
+                .ok()
+        };
+        if let Some(value) = self.shard(address).entries.get(&address).and_then(of_type) {
             return Ok(value);
         }
         // No lock is held here: an object can have megabytes.
@@ -64,8 +74,23 @@ impl Summaries {
             shard.added = 0;
             (shard.entries).retain(|_, (object, _)| object.strong_count() > 0);
         }
-        (shard.entries).insert(key, (Arc::downgrade(object), value.clone()));
-        Ok(value)
+        let entry = shard.entries.entry(address);
+        let entry = entry.or_insert_with(|| (Arc::downgrade(object), Vec::with_capacity(1)));
+        Ok(of_type(entry).unwrap_or_else(|| {
+            entry.1.push(value.clone());
+            value
+        }))
+    }
+
+    /// The summary of a version that was asked for first.
+    pub(crate) fn first(&self, object: &Arc<Object>) -> Option<Erased> {
+        let address = Arc::as_ptr(object).addr();
+        self.shard(address)
+            .entries
+            .get(&address)?
+            .1
+            .first()
+            .cloned()
     }
 
     fn shard(&self, address: usize) -> MutexGuard<'_, Shard> {

@@ -232,7 +232,7 @@ impl<'a, K> Stored<'a, K> {
     }
 
     /// As [`Stored::object`], borrowed. A packed object then stays unpacked for a while, so this is
-    /// not for walks over all pods or events.
+    /// not for walks over all pods.
     #[must_use]
     pub fn as_object(self) -> &'a Arc<Object> {
         self.view.lend(self.slot)

@@ -76,7 +76,9 @@ impl Target {
         let Some(selector) = &self.selector else {
             return Ok(None);
         };
-        let selected = ownership::selected(view, selector, "pods", &self.base.key.namespace);
+        let selected =
+            ownership::selected(view.of_resource("pods"), selector, &self.base.key.namespace)
+                .map(|it| it.as_object());
         let mut pods: Vec<Pod> = selected.map(|pod| pod.decode()).collect::<Result<_, _>>()?;
         pods.retain(pod::is_active);
         Ok(Some(pods))

@@ -200,9 +200,8 @@ impl Rollout<'_> {
     }
 
     /// The same for counting, where those of suspected nodes are not Ready.
-    fn counted_pods(&self, set: &Set) -> Result<Vec<Summarized>, PlanError> {
-        let owned = self.view.owned_by(&set.object.meta.uid);
-        let pods = owned.filter(|object| &*object.key.resource == "pods");
+    fn counted_pods(&self, set: &Set) -> Result<Vec<Summarized<'_>>, PlanError> {
+        let pods = self.view.of::<Pod>().owned_by(&set.object.meta.uid);
         let pods = pods.map(|object| Summarized::of(self.view, object));
         let mut pods = pods.collect::<Result<Vec<_>, _>>()?;
         pods.retain(Summarized::is_active);
@@ -210,7 +209,7 @@ impl Rollout<'_> {
     }
 
     /// What a set asks for, and has by what its pods say: its status follows them a moment later.
-    fn count(&self, set: &Set, pods: &[Summarized]) -> Count {
+    fn count(&self, set: &Set, pods: &[Summarized<'_>]) -> Count {
         let spec = set.set.spec.as_ref();
         let min_ready = spec.and_then(|spec| spec.min_ready_seconds).unwrap_or(0);
         let available = pods

@@ -3,7 +3,7 @@
 use crate::controller::PlanError;
 use crate::ownership;
 use crate::pod::Summarized;
-use k8s_openapi::api::core::v1::{Service, ServicePort};
+use k8s_openapi::api::core::v1::{Pod, Service, ServicePort};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use pontoon_api::selector::LabelSelector;
 use pontoon_objects::summaries::{NamedPort, PodSummary};
@@ -50,29 +50,23 @@ pub(super) fn members(
 ) -> Result<Vec<Member>, PlanError> {
     let namespace = service.metadata.namespace.clone().unwrap_or_default();
     let mut members = Vec::new();
-    for object in ownership::selected(view, selector, "pods", &namespace) {
-        let pod = Summarized::of(view, object)?;
-        if let Some(mut member) = member(service, &pod) {
-            if let Some(node) = &object.meta.node {
-                let node = view.find("nodes", "", node);
-                member.is_stranded = node.is_none();
-                member.zone = node.and_then(|node| node.meta.labels.get(ZONE).cloned());
-            }
-            members.push(member);
+    for stored in ownership::selected(view.of::<Pod>(), selector, &namespace) {
+        // Most pods of a service that starts have no address yet.
+        if stored.summary::<PodSummary>()?.address.is_some() {
+            members.extend(member(service, &Summarized::of(view, stored)?));
         }
     }
-    members.sort_by(|a, b| a.pod.cmp(&b.pod));
     Ok(members)
 }
 
-fn member(service: &Service, pod: &Summarized) -> Option<Member> {
-    let (object, summary) = (&pod.object, &pod.summary);
+fn member(service: &Service, pod: &Summarized<'_>) -> Option<Member> {
+    let (meta, summary) = (pod.stored.meta(), &pod.summary);
     let address = summary.address.as_deref()?;
     if summary.is_terminal() {
         return None;
     }
     let spec = service.spec.as_ref()?;
-    let (serving, terminating) = (pod.is_ready, object.meta.deleting);
+    let (serving, terminating) = (pod.is_ready, meta.deleting);
     let publish = spec.publish_not_ready_addresses.unwrap_or(false);
     let host = summary.host.as_deref();
     let host = host.filter(|(_, subdomain)| Some(subdomain) == service.metadata.name.as_ref());
@@ -82,11 +76,13 @@ fn member(service: &Service, pod: &Summarized) -> Option<Member> {
         serving,
         terminating,
         hostname: host.map(|(hostname, _)| hostname.clone()),
-        node: object.meta.node.as_deref().map(str::to_owned),
-        is_stranded: false,
-        zone: None,
-        pod: object.key.name.to_string(),
-        uid: object.meta.uid.to_string(),
+        node: meta.node.as_deref().map(str::to_owned),
+        is_stranded: meta.node.is_some() && pod.node.is_none(),
+        zone: pod
+            .node
+            .and_then(|node| node.meta().labels.get(ZONE).cloned()),
+        pod: pod.stored.key().name.to_string(),
+        uid: meta.uid.to_string(),
         ports: spec
             .ports
             .iter()

@@ -2,7 +2,7 @@
 
 use super::SERVICES;
 use imbl::OrdMap;
-use pontoon_state::{Key, Object, View};
+use pontoon_state::{Key, Meta, Object, View};
 use serde::Deserialize;
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -39,10 +39,14 @@ impl Selectors {
         })
     }
 
-    pub(super) fn selecting<'a>(&'a self, pod: &'a Object) -> impl Iterator<Item = &'a Key> {
-        let labels = &pod.meta.labels;
+    pub(super) fn selecting<'a>(
+        &'a self,
+        pod: &'a Key,
+        meta: &'a Meta,
+    ) -> impl Iterator<Item = &'a Key> {
+        let labels = &meta.labels;
         let candidates = labels.iter().filter_map(|(label, value)| {
-            (self.by_label).get(&(pod.key.namespace.clone(), label.clone(), value.clone()))
+            (self.by_label).get(&(pod.namespace.clone(), label.clone(), value.clone()))
         });
         let has = |(label, value): (&Arc<str>, _)| labels.get(label) == Some(value);
         let selecting = candidates.flatten();

@@ -42,12 +42,12 @@ impl Suspicion {
     }
 
     /// `None` for a node that was never suspected.
-    fn of(view: &View, node: &Arc<Object>) -> Option<Self> {
+    pub(crate) fn of(view: &View, node: &Arc<Object>) -> Option<Self> {
         NodeHealth::or_unreported(view, node).suspicion.clone()
     }
 
     /// That of a pod's node.
-    pub(crate) fn of_pod(view: &View, pod: &Object) -> Option<Self> {
+    fn of_pod(view: &View, pod: &Object) -> Option<Self> {
         let name = pod.meta.node.as_ref()?;
         Self::of(view, view.find(super::RESOURCE, "", name)?)
     }

@@ -35,14 +35,14 @@ impl Spares {
         view: &View,
         set: &Object,
         template: Option<&PodSpec>,
-        pods: &[Summarized],
+        pods: &[Summarized<'_>],
         wanted: usize,
         context: &Context<'_>,
     ) -> Result<Self, PlanError> {
         let mut spares = Self::default();
         let mut allowed = None;
         for pod in pods.iter().filter(|pod| pod.is_active()) {
-            let (object, Some(suspicion)) = (&pod.object, &pod.suspicion) else {
+            let Some(suspicion) = &pod.suspicion else {
                 continue;
             };
             let wait = if suspicion.holds {
@@ -61,14 +61,17 @@ impl Spares {
             };
             // A pod can be older than the template, or adopted.
             if !*allowed.get_or_insert_with(allows)
-                || !object
-                    .decode::<Pod>()?
+                || !pod
+                    .stored
+                    .content()?
                     .spec
                     .is_some_and(|it| may_run_twice(&it))
             {
                 continue;
             }
-            spares.doubted.push((!suspicion.holds, object.key.clone()));
+            spares
+                .doubted
+                .push((!suspicion.holds, pod.stored.key().clone()));
             spares.least += usize::from(left.is_none());
             spares.look_again(left);
         }
@@ -88,11 +91,11 @@ impl Spares {
 
     /// Leaves out the pods that spares stand in for. The status counts each replica once, so that a
     /// Deployment is complete when its spares are available.
-    pub(super) fn leave_out_replaced(&self, pods: &mut Vec<Summarized>, wanted: usize) {
+    pub(super) fn leave_out_replaced(&self, pods: &mut Vec<Summarized<'_>>, wanted: usize) {
         let active = pods.iter().filter(|pod| pod.is_active()).count();
         let replaced = self.doubted.iter().take(active.saturating_sub(wanted));
         let replaced: BTreeSet<&Key> = replaced.map(|(_, key)| key).collect();
-        pods.retain(|pod| !replaced.contains(&pod.object.key));
+        pods.retain(|pod| !replaced.contains(pod.stored.key()));
     }
 
     fn look_again(&mut self, wait: Option<Duration>) {
@@ -106,8 +109,8 @@ pub(super) fn wakes(kind: OwnerKind, change: &Change, view: &View, wake: &mut dy
     let object = change.object();
     match (&*object.key.resource, &change.before, &change.after) {
         ("nodes", ..) if suspicion::turns(change, view) => {
-            let pods = view.on_node(&object.key.name);
-            pods.filter_map(|pod| kind.controller_of(pod))
+            let pods = view.of::<Pod>().on_node(&object.key.name);
+            pods.filter_map(|pod| kind.controller_of(&pod.object()))
                 .for_each(wake);
         }
         (deployment::RESOURCE, Some(before), Some(after))

@@ -163,21 +163,23 @@ impl Scheduling {
             reserved,
             ..
         } = &self.preemption;
-        let priority = |pod: &Object| priorities.get(&pod.key.path()).copied().unwrap_or(0);
+        let priority = |pod: &Key| priorities.get(&pod.path()).copied().unwrap_or(0);
         let chosen: Vec<&String> = reserved
             .values()
             .filter(|(at, _)| at == node)
             .flat_map(|(_, leaving)| leaving)
             .collect();
         let lower = view
+            .of::<Pod>()
             .on_node(node)
-            .filter(|other| priority(other) < pod.priority());
+            .filter(|other| priority(other.key()) < pod.priority())
+            .map(|other| other.as_object());
         let (leaving, mut lower): (Vec<_>, Vec<_>) =
             lower.partition(|other| other.meta.deleting || chosen.contains(&&other.key.path()));
         if leaving.is_empty() && lower.is_empty() {
             return None;
         }
-        lower.sort_by_cached_key(|other| Reverse(priority(other)));
+        lower.sort_by_cached_key(|other| Reverse(priority(&other.key)));
         for budget in lower.iter().flat_map(|other| Budget::of(view, other)) {
             allowed
                 .entry(budget.key.clone())
@@ -200,7 +202,7 @@ impl Scheduling {
         let broken = found.iter().filter(|index| **index < guarded.len()).count();
         let cost = (
             broken,
-            victims.iter().map(|victim| priority(victim)).max(),
+            victims.iter().map(|victim| priority(&victim.key)).max(),
             victims.len(),
         );
         Some(Room {

@@ -59,6 +59,8 @@ pub struct PodSummary {
     /// A hash of all that its node acts on, beside its `Meta`: the spec, the annotations, the deletion
     /// and the conditions that readiness gates name. It compares only within one process.
     pub assignment: u64,
+    /// A hash of the spec without the name of the node. It compares only within one process.
+    pub template: u64,
     /// Whether the status gives a container other requests than the spec asks for.
     pub is_resizing: bool,
     /// The names of its claims. That of an ephemeral volume is `POD-VOLUME`.
@@ -99,6 +101,7 @@ struct Metadata<'a> {
 #[derive(Deserialize, Default)]
 #[serde(rename_all = "camelCase")]
 struct Spec<'a> {
+    node_name: Option<&'a RawValue>,
     hostname: Option<String>,
     subdomain: Option<String>,
     #[serde(borrow)]
@@ -198,7 +201,13 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
     let (spec, status): (Spec<'_>, _) = (or_default(pod.spec)?, pod.status.unwrap_or_default());
     let condition = |name: &str| (status.conditions.iter().flatten()).find(|it| it.r#type == name);
     let (metadata, mut assignment) = (pod.metadata, DefaultHasher::new());
-    for part in [pod.spec, metadata.annotations, metadata.deletion_timestamp] {
+    let template = template(pod.spec, spec.node_name);
+    template.hash(&mut assignment);
+    for part in [
+        spec.node_name,
+        metadata.annotations,
+        metadata.deletion_timestamp,
+    ] {
         part.map(RawValue::get).hash(&mut assignment);
     }
     metadata.deletion_grace_period_seconds.hash(&mut assignment);
@@ -233,12 +242,24 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
         host: hostname.zip(spec.subdomain).map(Box::new),
         named_ports: named_ports.collect(),
         assignment: assignment.finish(),
+        template,
         is_resizing,
         claims: claims.collect(),
         has_ephemeral_volume,
         has_host_port,
         address: status.pod_ip.filter(|address| !address.is_empty()),
     })
+}
+
+/// `node` is a part of `spec`.
+fn template(spec: Option<&RawValue>, node: Option<&RawValue>) -> u64 {
+    let (spec, mut hash) = (spec.map_or("", RawValue::get), DefaultHasher::new());
+    let around = node.map_or((spec, ""), |node| {
+        let start = node.get().as_ptr().addr() - spec.as_ptr().addr();
+        (&spec[..start], &spec[start + node.get().len()..])
+    });
+    around.hash(&mut hash);
+    hash.finish()
 }
 
 fn has_host_port(spec: &Spec<'_>) -> bool {
@@ -293,7 +314,7 @@ mod tests {
                 "name": "p", "resourceVersion": "1", "managedFields": [], "annotations": {"a": "b"},
                 "deletionTimestamp": null, "deletionGracePeriodSeconds": null,
             },
-            "spec": {"containers": [{"image": "a"}], "readinessGates": [{"conditionType": "Gate"}]},
+            "spec": {"nodeName": "n", "containers": [{"image": "a"}], "readinessGates": [{"conditionType": "Gate"}]},
             "status": {"phase": "Pending", "conditions": [
                 {"type": "Ready", "status": "False"}, {"type": "Gate", "status": "False"},
             ]},
@@ -313,6 +334,7 @@ mod tests {
             ),
             ("/metadata/deletionGracePeriodSeconds", json!(0), true),
             ("/spec/containers/0/image", json!("b"), true),
+            ("/spec/nodeName", json!("other"), true),
         ] {
             let mut changed = pod.clone();
             *changed.pointer_mut(place).unwrap() = value;

@@ -9,6 +9,7 @@ use crate::journal::Journal;
 use crate::key::Key;
 use crate::kv::{Family, Kv, KvError, Pair};
 use crate::object::{Meta, Object};
+use crate::packing::Packer;
 use crate::requests;
 use crate::view::View;
 use bytes::Bytes;
@@ -96,7 +97,7 @@ fn object(key: &[u8], revision: Revision, mut json: Bytes) -> Result<Arc<Object>
 }
 
 /// Loads the current objects: the newest version of every key, unless this version is a removal.
-pub(super) fn view<K: Kv>(kv: &K) -> Result<View, KvError> {
+pub(super) fn view<K: Kv>(kv: &K, packer: &mut Packer) -> Result<View, KvError> {
     let mut view = View {
         revision: read_revision(kv, meta_key::REVISION)?,
         compacted: read_revision(kv, meta_key::COMPACTED)?,
@@ -114,9 +115,9 @@ pub(super) fn view<K: Kv>(kv: &K) -> Result<View, KvError> {
             if key != last_key.as_slice() {
                 last_key = key.to_vec();
                 if !json.is_empty() {
-                    let mut object = Arc::unwrap_or_clone(object(key, revision, json)?);
+                    let mut object = Arc::unwrap_or_clone(object(key, revision, json.clone())?);
                     view.share_texts(&mut object, None);
-                    view.insert(Arc::new(object));
+                    packer.load(&mut view, object, &json);
                 }
             }
             from = version.to_vec();
