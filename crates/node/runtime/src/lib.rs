@@ -1,8 +1,8 @@
 //! The contract of a container runtime: what the node agent asks of it, and what the agent can rely
 //! on.
 //!
-//! It has the [`Runtime`] trait with its types, a [`fake`] in memory for tests of the agent, and
-//! the [`conformance`] suite. The fake and every real runtime pass this suite. A real runtime is a
+//! It has the [`Runtime`] trait with its types. The feature `testing` adds a `fake` in memory, and
+//! the `conformance` suite that the fake and every real runtime pass. A real runtime is a
 //! back end of the [`driver`], which owns the life of its containers. What several back ends need
 //! is here too: [`log`] files, control groups ([`cgroup`]), [`records`] on disk, [`signals`], the
 //! [`oci`] description of a container, and what daemons over [`runc`] have in common.
@@ -17,10 +17,12 @@
 //! * a container outlives the process that asked for it.
 
 pub mod cgroup;
+#[cfg(feature = "testing")]
 pub mod conformance;
 pub mod contract;
 pub mod driver;
 pub mod error;
+#[cfg(feature = "testing")]
 pub mod fake;
 pub mod ipc;
 pub mod limits;
