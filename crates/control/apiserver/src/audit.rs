@@ -18,7 +18,7 @@ use crate::request::{Target, Verb};
 use crate::server::ApiServer;
 use bytes::Bytes;
 use policy::{Level, Sender};
-use pontoon_objects::access::{Grant, Request};
+use pontoon_objects::rbac::{Grant, Request};
 use pontoon_world::World;
 use record::Record;
 use serde_json::{Value, json};

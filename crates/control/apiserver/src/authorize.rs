@@ -1,4 +1,4 @@
-//! Who may do what. The rules are in [`pontoon_objects::access`]; here they become checks and
+//! Who may do what. The rules are in [`pontoon_objects::rbac`]; here they become checks and
 //! refusals. A program that embeds the server can bring an [`Authorizer`] of its own.
 
 mod checks;
@@ -7,7 +7,7 @@ use crate::error::VerbError;
 use crate::request::user_of;
 use crate::request::{ResourceName, Verb};
 use pontoon_identity::Identity;
-use pontoon_objects::access::{Access, Request};
+use pontoon_objects::rbac::{Access, Request};
 use pontoon_state::View;
 
 /// What is asked, as rules see it.

@@ -4,7 +4,7 @@ use crate::authenticate::Identity;
 use crate::error::VerbError;
 use crate::request::{Caller, Verb};
 use crate::server::ApiServer;
-use pontoon_objects::{Request, access};
+use pontoon_objects::{Request, rbac};
 use tonic::service::Routes;
 
 impl ApiServer {
@@ -36,11 +36,11 @@ impl ApiServer {
         resource: &str,
         namespace: &str,
     ) -> Result<(), VerbError> {
-        let request = access::Request {
+        let request = rbac::Request {
             verb: "list",
             resource,
             namespace,
-            ..access::Request::default()
+            ..rbac::Request::default()
         };
         self.verbs.permit(identity, &request).await
     }

@@ -3,7 +3,7 @@
 use crate::server::ApiServer;
 use jiff::Timestamp;
 use pontoon_objects::User;
-use pontoon_objects::access::Issuer;
+use pontoon_objects::certificates::Issuer;
 use pontoon_state::{Key, View};
 use std::time::Duration;
 

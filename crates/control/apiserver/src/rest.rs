@@ -41,7 +41,7 @@ use axum::body::Body;
 use counted::Subject;
 use futures::FutureExt as _;
 use http::{Method, Request, Response, StatusCode};
-use pontoon_objects::access;
+use pontoon_objects::rbac;
 use query::Query;
 use route::Route;
 use std::panic::AssertUnwindSafe;
@@ -139,7 +139,7 @@ fn ticket(server: &ApiServer, identity: &Identity, method: &Method, uri: &http::
         ["apis", group, _, rest @ ..] if !rest.is_empty() => {
             extensions::right(group, rest, verb, is_watch)
         }
-        _ => access::Request {
+        _ => rbac::Request {
             verb: verb.as_str(),
             ..reading(&path)
         },

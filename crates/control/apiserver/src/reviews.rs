@@ -7,7 +7,7 @@ use crate::error::VerbError;
 use crate::server::ApiServer;
 use pontoon_administration::accounts::Unrecognized;
 use pontoon_api::Descriptor;
-use pontoon_objects::access::Request;
+use pontoon_objects::rbac::Request;
 use serde_json::{Value, json};
 
 /// One question.

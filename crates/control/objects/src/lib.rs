@@ -18,20 +18,23 @@
     )
 )]
 
-pub mod access;
 pub mod admission;
 mod amounts;
 mod catalogue;
+pub mod certificates;
 mod choices;
+mod compat;
 pub mod disruption;
 mod error;
 pub mod fields;
 pub mod history;
 pub mod json;
 pub mod limits;
+pub mod node_restriction;
 pub mod notes;
 pub mod pools;
 pub mod quota;
+pub mod rbac;
 mod request;
 pub mod respond;
 pub mod routing;
@@ -48,6 +51,7 @@ mod writer;
 
 pub use admission::{Operation, Review};
 pub use catalogue::{Catalogue, Foreseen};
+pub use compat::access;
 pub use error::{Cause, VerbError};
 pub use request::{Origin, Request, User};
 pub use target::{ResourceName, Target};

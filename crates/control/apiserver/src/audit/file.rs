@@ -6,7 +6,7 @@ use super::record::{Body, Record};
 use crate::limits::{AUDIT_BODIES_BYTES, AUDIT_FILE_BYTES, AUDIT_OLD_FILES, AUDIT_QUEUE};
 use crate::metrics::audit_lost;
 use bytes::Bytes;
-use pontoon_objects::access::Request;
+use pontoon_objects::rbac::Request;
 use serde_json::Value;
 use std::fs::{self, File};
 use std::io::{self, Write as _};

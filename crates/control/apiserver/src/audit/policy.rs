@@ -5,7 +5,7 @@
 
 use pontoon_api::validation::format::dns_subdomain;
 use pontoon_api::{decode, text};
-use pontoon_objects::access::Request;
+use pontoon_objects::rbac::Request;
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -5,7 +5,7 @@ use crate::error::VerbError;
 use http::{HeaderMap, HeaderName};
 use pontoon_api::validation::format;
 use pontoon_identity::peer::AUTHENTICATED;
-use pontoon_objects::access::Request;
+use pontoon_objects::rbac::Request;
 
 const PREFIX: &str = "impersonate-";
 const UNAUTHENTICATED: &str = "system:unauthenticated";

@@ -9,7 +9,7 @@ use crate::request::user_of;
 use crate::request::{Caller, Target, Verb};
 use crate::selection::Selection;
 use crate::verbs::Verbs;
-use pontoon_objects::access::{Access, Grant, Request};
+use pontoon_objects::rbac::{Access, Grant, Request};
 use pontoon_state::View;
 
 impl Verbs {

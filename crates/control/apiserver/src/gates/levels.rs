@@ -12,7 +12,7 @@ use k8s_openapi::api::flowcontrol::v1::{
     FlowSchemaSpec, NonResourcePolicyRule, PolicyRulesWithSubjects, ResourcePolicyRule, Subject,
 };
 use pontoon_api::flow_control::{self, BuiltIn, CATCH_ALL, LEVELS, SCHEMAS};
-use pontoon_objects::access::Request;
+use pontoon_objects::rbac::Request;
 use pontoon_state::View;
 use serde_json::Value;
 use std::collections::BTreeMap;

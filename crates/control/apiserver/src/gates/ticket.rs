@@ -13,7 +13,7 @@ use bytes::Bytes;
 use http::{HeaderMap, HeaderName};
 use hyper::body::{Body as _, Frame, SizeHint};
 use parking_lot::Mutex;
-use pontoon_objects::access::Request;
+use pontoon_objects::rbac::Request;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

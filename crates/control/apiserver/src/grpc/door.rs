@@ -10,7 +10,7 @@ use crate::respond;
 use crate::server::ApiServer;
 use axum::body::Body;
 use http::{HeaderMap, Request, Response};
-use pontoon_objects::access;
+use pontoon_objects::rbac;
 use std::sync::Arc;
 
 const EXCHANGE: &str = "/pontoon.v1.Objects/Exchange";
@@ -86,10 +86,10 @@ async fn within_shares(
         Some(identity) => Ticket::new(
             server,
             identity,
-            &access::Request {
+            &rbac::Request {
                 verb: "create",
                 path,
-                ..access::Request::default()
+                ..rbac::Request::default()
             },
         ),
         None => Ticket::of_stranger(gates, holder),

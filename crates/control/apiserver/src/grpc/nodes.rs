@@ -11,7 +11,7 @@ use crate::server::ApiServer;
 use pontoon_administration::accounts::Unrecognized;
 use pontoon_identity::CertificateSummary;
 use pontoon_node_service::NodeService;
-use pontoon_objects::access;
+use pontoon_objects::rbac;
 use pontoon_wire::node::v1 as wire;
 use pontoon_wire::node::v1::nodes_server::Nodes;
 use rustls::pki_types::CertificateDer;
@@ -60,12 +60,12 @@ impl NodesFront {
         };
         let mut decided = Err(VerbError::Unauthorized);
         for subresource in subresources(&question.path) {
-            let right = access::Request {
+            let right = rbac::Request {
                 verb: "get",
                 resource: "nodes",
                 subresource,
                 name: node,
-                ..access::Request::default()
+                ..rbac::Request::default()
             };
             decided = self.0.verbs.permit(&caller, &right).await;
             if decided.is_ok() {

@@ -21,7 +21,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Request, Response};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use pontoon_api::Verb;
 use pontoon_identity::{tls::Presented, unverified};
-use pontoon_objects::access;
+use pontoon_objects::rbac;
 use rustls::ClientConfig;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -88,7 +88,7 @@ pub(super) async fn answer(
     let is_watch = Query::parse(asked.parts.uri.query().unwrap_or(""))?.flag("watch");
     let verb = proxy::verb(&asked.method);
     let right = if rest.is_empty() {
-        access::Request {
+        rbac::Request {
             verb: verb.as_str(),
             ..reading(&asked.path)
         }
@@ -137,7 +137,7 @@ pub(super) fn right<'a>(
     rest: &[&'a str],
     verb: Verb,
     is_watch: bool,
-) -> access::Request<'a> {
+) -> rbac::Request<'a> {
     let (namespace, rest) = match rest {
         ["namespaces", namespace, below @ ..] if !below.is_empty() => (*namespace, below),
         _ => ("", rest),
@@ -150,14 +150,14 @@ pub(super) fn right<'a>(
         (Verb::Delete, "") => Verb::DeleteCollection,
         _ => verb,
     };
-    access::Request {
+    rbac::Request {
         verb: verb.as_str(),
         group,
         resource,
         subresource,
         namespace,
         name,
-        ..access::Request::default()
+        ..rbac::Request::default()
     }
 }
 

@@ -10,7 +10,7 @@ use crate::server::ApiServer;
 use crate::verbs::meta_text;
 use http::{Method, StatusCode};
 use pontoon_api::{Descriptor, Scope, Verb, kinds};
-use pontoon_objects::access::Request;
+use pontoon_objects::rbac::Request;
 use pontoon_telemetry::health::Probe;
 use serde_json::json;
 

@@ -8,7 +8,7 @@ use crate::verbs::Verbs;
 use k8s_openapi::api::authorization::v1::SubjectAccessReviewSpec as Spec;
 use pontoon_api::validation::Path;
 use pontoon_api::{FieldError, Scope};
-use pontoon_objects::access::{Access, Request, Rule};
+use pontoon_objects::rbac::{Access, Request, Rule};
 use pontoon_state::View;
 use serde::Deserialize as _;
 use serde_json::{Value, json};

@@ -6,8 +6,8 @@
 
 use super::cluster_defaults;
 use super::pod_security::containers;
-use crate::access::{self, Access};
 use crate::json::{config_sources, items, namespace_key};
+use crate::rbac::{self, Access};
 use crate::{Catalogue, Operation, Origin, Review, Stop, Target};
 use pontoon_api::rollout;
 use pontoon_state::{Key, Object};
@@ -62,11 +62,11 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
 
 /// Whether the writer has the right in the whole cluster. A RoleBinding does not give it.
 pub(super) fn is_administrator(review: &Review<'_>) -> bool {
-    let right = access::Request {
+    let right = rbac::Request {
         verb: "administer",
         group: "cluster.pontoon",
         resource: "host-image",
-        ..access::Request::default()
+        ..rbac::Request::default()
     };
     Access::of(review.view).allows(review.user, &right)
 }

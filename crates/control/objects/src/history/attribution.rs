@@ -1,8 +1,8 @@
 //! Whose writes the history has, and the note that asks for an entry.
 
 use super::{NAMESPACES, Run, cascade};
-use crate::access::inherent::{POD, node_of};
 use crate::limits::NOTE_BYTES;
+use crate::rbac::inherent::{POD, node_of};
 use crate::{Origin, Request, Target, User};
 use pontoon_api::volume::CLAIMS;
 use pontoon_custom::definitions::RESOURCE as DEFINITIONS;

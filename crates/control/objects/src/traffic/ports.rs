@@ -1,9 +1,9 @@
 //! The gateway's ports at the addresses of the nodes. A service or a pod that has one of them gets
 //! the requests of all teams, so it needs an administrator's word.
 
-use crate::access::{self, Access};
 use crate::amounts::containers;
 use crate::json::{items, meta_text, namespace_key};
+use crate::rbac::{self, Access};
 use crate::{Draft, Origin, Target, User, VerbError, pools, routing};
 use pontoon_api::pool;
 use pontoon_routes::tenancy::{Excuse, Record};
@@ -139,11 +139,11 @@ pub fn of_pod(pod: &Value) -> BTreeSet<u16> {
 
 /// Whether a user has the right in the whole cluster. A RoleBinding does not give it.
 pub(crate) fn is_administrator(view: &View, user: &User) -> bool {
-    let right = access::Request {
+    let right = rbac::Request {
         verb: "administer",
         group: "cluster.pontoon",
         resource: "traffic",
-        ..access::Request::default()
+        ..rbac::Request::default()
     };
     user.in_group("system:masters") || Access::of(view).allows(user, &right)
 }

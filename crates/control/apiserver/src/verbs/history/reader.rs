@@ -3,9 +3,9 @@
 use super::Verbs;
 use crate::authenticate::Identity;
 use crate::limits::HISTORY_MILLISECONDS;
-use pontoon_objects::access::Request;
 use pontoon_objects::history::created;
 use pontoon_objects::json::namespace_key;
+use pontoon_objects::rbac::Request;
 use pontoon_state::journal::Journal;
 use pontoon_state::{Key, View};
 use std::cell::RefCell;

@@ -2,8 +2,8 @@
 
 use super::configuration::{MUTATING_POLICIES, VALIDATING_POLICIES};
 use super::{matching, subject, text};
-use crate::access::{self, Access};
 use crate::limits::POLICY_PARAMS;
+use crate::rbac::{self, Access};
 use crate::{Catalogue, Origin, Review, Stop};
 use pontoon_api::{KindRef, Scope};
 use pontoon_state::Key;
@@ -52,7 +52,7 @@ pub(super) fn authorize(review: &Review<'_>, object: &Value) -> Result<(), Stop>
         review,
         &policy.as_ref().unwrap_or(object)["spec"]["paramKind"],
     );
-    let request = access::Request {
+    let request = rbac::Request {
         verb: if reference["selector"].is_null() {
             "get"
         } else {
@@ -62,7 +62,7 @@ pub(super) fn authorize(review: &Review<'_>, object: &Value) -> Result<(), Stop>
         resource: kind.as_ref().map_or("*", |kind| kind.descriptor().plural),
         namespace: text(&reference["namespace"]),
         name: text(&reference["name"]),
-        ..access::Request::default()
+        ..rbac::Request::default()
     };
     if Access::of(review.view).allows(review.user, &request) {
         return Ok(());

@@ -2,8 +2,8 @@
 //! where that is what the client sent.
 
 use super::Mutated;
-use crate::access::{self, Access};
 use crate::json::namespace_key;
+use crate::rbac::{self, Access};
 use crate::{Operation, Review, Stop, User, VerbError, scale, show};
 use pontoon_api::KindRef;
 use pontoon_api::limits::BODY_BYTES;
@@ -249,7 +249,7 @@ fn authorize(review: &Review<'_>, check: &AccessCheck) -> Result<(), String> {
             ],
             ..User::default()
         });
-    let request = access::Request {
+    let request = rbac::Request {
         verb: &check.verb,
         group: &check.group,
         resource: &check.resource,
@@ -257,7 +257,7 @@ fn authorize(review: &Review<'_>, check: &AccessCheck) -> Result<(), String> {
         namespace: &check.namespace,
         name: &check.name,
         path: &check.path,
-        ..access::Request::default()
+        ..rbac::Request::default()
     };
     Access::of(review.view)
         .decide(account.as_ref().unwrap_or(review.user), &request)

@@ -6,8 +6,8 @@
 //! programs that write these for a living have theirs in the whole cluster.
 
 use crate::Review;
-use crate::access::{self, Access};
 use crate::json::items;
+use crate::rbac::{self, Access};
 use crate::services::ranges;
 use ipnet::IpNet;
 use pontoon_api::pool;
@@ -51,12 +51,12 @@ pub(super) fn objection(review: &Review<'_>, new: &Value) -> Option<String> {
 pub(in crate::admission) fn has_right_everywhere(review: &Review<'_>) -> bool {
     let kind = review.target.descriptor();
     let allows = |verb| {
-        let right = access::Request {
+        let right = rbac::Request {
             verb,
             group: kind.group,
             resource: kind.plural,
             subresource: &review.target.subresource,
-            ..access::Request::default()
+            ..rbac::Request::default()
         };
         Access::of(review.view).allows(review.user, &right)
     };

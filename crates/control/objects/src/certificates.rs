@@ -1,8 +1,13 @@
 //! The steps of admission for a CertificateSigningRequest: who asked, who approves, who signs.
 
-use super::inherent::node_of;
-use super::{Access, Request};
+mod issuer;
+pub mod trust_bundle;
+
+pub use issuer::Issuer;
+
 use crate::json::{items, timestamp};
+use crate::rbac::inherent::node_of;
+use crate::rbac::{Access, Request};
 use crate::{Origin, Review, Stop, User};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use pontoon_api::FieldError;

@@ -9,14 +9,10 @@
 
 mod bindings;
 pub mod built_in;
-pub mod certificates;
 pub(crate) mod escalation;
 pub(crate) mod inherent;
-mod issuer;
-pub mod nodes;
 mod roles;
 mod rule;
-pub mod trust_bundle;
 
 use crate::{Target, User};
 use bindings::{Binding, Bindings};
@@ -24,7 +20,6 @@ use pontoon_state::{Key, View};
 use std::fmt;
 use std::sync::Arc;
 
-pub use issuer::Issuer;
 pub use roles::{Role, Roles};
 pub use rule::Rule;
 

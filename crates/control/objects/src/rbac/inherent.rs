@@ -1,7 +1,7 @@
 //! Rights that need no role: those of administrators, of nodes, and of a pod to its own object.
 
-use super::{Request, certificates, nodes};
-use crate::User;
+use super::Request;
+use crate::{User, certificates, node_restriction};
 use pontoon_state::View;
 
 /// Where a token says which pod has it.
@@ -61,7 +61,7 @@ fn node_may(view: &View, node: &str, request: &Request<'_>) -> bool {
     matches!(request.subresource, "" | "status")
         && match (request.group, request.resource) {
             ("", "nodes") => own && (reads || matches!(verb, "create" | "update" | "patch")),
-            ("", "pods") if verb == "get" => nodes::has_pod(view, node, namespace, name),
+            ("", "pods") if verb == "get" => node_restriction::has_pod(view, node, namespace, name),
             ("", "pods") => reads && request.node == node,
             (COORDINATION, "leases") => own && namespace == "kube-node-lease",
             (certificates::GROUP, certificates::PLURAL) => reads || verb == "create",

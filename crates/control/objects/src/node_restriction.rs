@@ -7,8 +7,8 @@
 pub mod addresses;
 pub mod labels;
 
-use super::inherent::node_of;
 use crate::json::items;
+use crate::rbac::inherent::node_of;
 use crate::{Operation, Review, Stop};
 use addresses::Claimant;
 use pontoon_state::{Key, View};
