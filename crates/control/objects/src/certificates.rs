@@ -10,16 +10,19 @@ use crate::rbac::inherent::node_of;
 use crate::rbac::{Access, Request};
 use crate::{Origin, Review, Stop, User};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use k8s_openapi::Resource as _;
+use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
+use k8s_openapi::api::core::v1::Node;
 use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
-use pontoon_state::{Key, View};
+use pontoon_state::View;
 use serde_json::{Value, json};
 
 /// The API group of the requests.
 pub const GROUP: &str = "certificates.k8s.io";
 /// Their plural.
-pub const PLURAL: &str = "certificatesigningrequests";
+pub const PLURAL: &str = CertificateSigningRequest::URL_PATH_SEGMENT;
 
 /// The signer of users' certificates.
 pub const FOR_USERS: &str = "kubernetes.io/kube-apiserver-client";
@@ -53,7 +56,7 @@ pub fn objection(view: &View, signer: &str, requester: &User, subject: &User) ->
     // Whoever may bootstrap nodes brings new ones, and gets none that has pods.
     let is_new = signer == FOR_NODES
         && node_of(requester).is_none()
-        && view.get(&Key::new("nodes", "", node)).is_none();
+        && view.of::<Node>().find("", node).is_none();
     let may = is_new || requester.name == subject.name || requester.in_group("system:masters");
     (!may).then(|| {
         format!("only node {node:?} and members of system:masters may ask for its certificate")

@@ -2,24 +2,25 @@
 //! Its transaction requires that the pods which must stay have not changed. So evictions at the same
 //! moment, through any servers, never take more than the budget allows.
 
-use crate::json::items;
+use crate::summaries::PodSummary;
 use crate::write::Current;
 use crate::{Catalogue, Cause, Draft, VerbError};
+use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use pontoon_api::Resource as _;
 use pontoon_api::pod_metadata::SUCCESSOR;
 use pontoon_api::selector::LabelSelector;
-use pontoon_state::{Key, Object, View};
-use serde::Deserialize;
-use serde_json::Value;
+use pontoon_state::{DecodeError, Key, Meta, Object, Precondition, Stored, Summary, View};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The resource that budgets are stored under.
-pub const BUDGETS: &str = "poddisruptionbudgets.policy";
+pub const BUDGETS: &str = PodDisruptionBudget::RESOURCE;
 
 /// A budget, read.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Budget {
     /// Where it is stored.
     pub key: Key,
@@ -38,48 +39,80 @@ pub struct Balance<'a> {
     pub healthy: Vec<&'a Arc<Object>>,
 }
 
+/// As [`Balance`], with handles: packed pods stay packed.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct PodCount<'a> {
+    /// How many there should be.
+    pub expected: usize,
+    /// How many must be healthy.
+    pub desired: usize,
+    /// Those that are ready, and not being deleted.
+    pub healthy: Vec<Stored<'a, Pod>>,
+}
+
 impl Balance<'_> {
     /// How many healthy pods may be evicted.
     #[must_use]
     pub fn allowed(&self) -> usize {
-        if self.expected == 0 {
-            0
-        } else {
-            self.healthy.len().saturating_sub(self.desired)
-        }
+        allowed(self.expected, self.desired, self.healthy.len())
     }
 }
 
-impl Budget {
-    /// Reads a stored budget.
+impl PodCount<'_> {
+    /// How many healthy pods may be evicted.
     #[must_use]
-    pub fn read(object: &Object) -> Self {
+    pub fn allowed(&self) -> usize {
+        allowed(self.expected, self.desired, self.healthy.len())
+    }
+}
+
+impl Summary for Budget {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
         let spec = object
-            .decode::<PodDisruptionBudget>()
-            .ok()
-            .and_then(|budget| budget.spec)
+            .content::<PodDisruptionBudget>()?
+            .spec
             .unwrap_or_default();
         let selector = spec
             .selector
             .as_ref()
             .and_then(|typed| LabelSelector::from_typed(typed).ok());
-        Self {
+        Ok(Self {
             key: object.key.clone(),
             spec,
             selector,
-        }
+        })
+    }
+}
+
+impl Budget {
+    /// Reads a stored budget. One that cannot be read allows no eviction in its namespace.
+    #[must_use]
+    pub fn read(object: &Object) -> Self {
+        Summary::of(object).unwrap_or_else(|_| Self::closed(&object.key))
     }
 
     /// The budgets that select a pod.
     pub fn of<'a>(view: &'a View, pod: &'a Object) -> impl Iterator<Item = Self> + 'a {
-        let budgets = view.list(BUDGETS, Some(&pod.key.namespace));
-        budgets
-            .map(|budget| Self::read(budget))
-            .filter(|budget| budget.selects(pod))
+        let budgets = view
+            .of::<PodDisruptionBudget>()
+            .list(Some(&pod.key.namespace));
+        budgets.filter_map(|stored| match stored.summary::<Self>() {
+            Ok(budget) => budget.selects(&pod.meta).then(|| Self::clone(&budget)),
+            Err(_) => Some(Self::closed(stored.key())),
+        })
     }
 
-    fn selects(&self, pod: &Object) -> bool {
-        let label = |name: &str| pod.meta.labels.get(name).map(AsRef::as_ref);
+    fn closed(key: &Key) -> Self {
+        Self {
+            key: key.clone(),
+            spec: PodDisruptionBudgetSpec::default(),
+            selector: Some(LabelSelector::default()),
+        }
+    }
+
+    fn selects(&self, pod: &Meta) -> bool {
+        let label = |name: &str| pod.labels.get(name).map(AsRef::as_ref);
         self.selector
             .as_ref()
             .is_some_and(|selector| selector.matches(label))
@@ -89,14 +122,13 @@ impl Budget {
     ///
     /// # Errors
     /// Why the number of expected pods is not known.
-    pub fn balance<'a>(&self, view: &'a View) -> Result<Balance<'a>, String> {
+    pub fn count<'a>(&self, view: &'a View) -> Result<PodCount<'a>, String> {
         let namespace = Some(&*self.key.namespace);
-        let mut pods: Vec<&Arc<Object>> =
-            match self.selector.as_ref().and_then(LabelSelector::equality) {
-                Some((label, value)) => view.labelled("pods", namespace, label, value).collect(),
-                None => view.list("pods", namespace).collect(),
-            };
-        pods.retain(|pod| self.selects(pod) && !is_successor(pod));
+        let mut pods: Vec<_> = match self.selector.as_ref().and_then(LabelSelector::equality) {
+            Some((label, value)) => view.of::<Pod>().labelled(namespace, label, value).collect(),
+            None => view.of::<Pod>().list(namespace).collect(),
+        };
+        pods.retain(|pod| self.selects(pod.meta()) && !has_successor_label(pod.meta()));
         let expected = match (&self.spec.min_available, &self.spec.max_unavailable) {
             (None, None) => 0,
             (Some(IntOrString::Int(_)), _) => pods.len(),
@@ -107,11 +139,26 @@ impl Budget {
             (_, Some(most)) => expected.saturating_sub(share(most, expected)),
             _ => 0,
         };
-        pods.retain(|pod| is_healthy(pod));
-        Ok(Balance {
+        pods.retain(|pod| {
+            !pod.meta().deleting && pod.summary::<PodSummary>().is_ok_and(|it| it.is_ready)
+        });
+        Ok(PodCount {
             expected,
             desired,
             healthy: pods,
+        })
+    }
+
+    /// As [`Budget::count`]. It unpacks the healthy pods.
+    ///
+    /// # Errors
+    /// Why the number of expected pods is not known.
+    pub fn balance<'a>(&self, view: &'a View) -> Result<Balance<'a>, String> {
+        let count = self.count(view)?;
+        Ok(Balance {
+            expected: count.expected,
+            desired: count.desired,
+            healthy: count.healthy.into_iter().map(Stored::as_object).collect(),
         })
     }
 
@@ -120,7 +167,7 @@ impl Budget {
     #[must_use]
     pub fn allows_succession(&self, view: &View) -> bool {
         let is_fixed = matches!(self.spec.min_available, Some(IntOrString::Int(_)));
-        self.balance(view).is_ok_and(|balance| {
+        self.count(view).is_ok_and(|balance| {
             balance.allowed() > 0 || (is_fixed && balance.healthy.len() >= balance.desired)
         })
     }
@@ -129,8 +176,11 @@ impl Budget {
 /// Whether a pod has the label [`SUCCESSOR`].
 #[must_use]
 pub fn is_successor(pod: &Object) -> bool {
-    pod.meta
-        .labels
+    has_successor_label(&pod.meta)
+}
+
+fn has_successor_label(pod: &Meta) -> bool {
+    pod.labels
         .get(SUCCESSOR)
         .is_some_and(|value| &**value == "true")
 }
@@ -138,19 +188,7 @@ pub fn is_successor(pod: &Object) -> bool {
 /// Whether a pod is ready, and not being deleted.
 #[must_use]
 pub fn is_healthy(pod: &Object) -> bool {
-    #[derive(Deserialize)]
-    struct Pod {
-        status: Status,
-    }
-    #[derive(Deserialize)]
-    struct Status {
-        conditions: Value,
-    }
-    let is_ready = |pod: Pod| {
-        items(&pod.status.conditions)
-            .any(|found| found["type"] == "Ready" && found["status"] == "True")
-    };
-    !pod.meta.deleting && pod.decode().is_ok_and(is_ready)
+    !pod.meta.deleting && PodSummary::of(pod).is_ok_and(|it| it.is_ready)
 }
 
 /// Lets a draft evict a pod only within its budget.
@@ -183,7 +221,7 @@ pub fn guard(draft: &mut Draft<'_>, pod: &Current<'_>) -> Result<(), VerbError> 
         return Ok(());
     }
     let balance = budget
-        .balance(draft.view)
+        .count(draft.view)
         .map_err(|why| violated(&budget, &format!("cannot be counted: {why}")))?;
     let (desired, healthy) = (balance.desired, balance.healthy.len());
     let is_spare = is_sick && desired > 0 && healthy >= desired;
@@ -196,9 +234,20 @@ pub fn guard(draft: &mut Draft<'_>, pod: &Current<'_>) -> Result<(), VerbError> 
     let others = balance
         .healthy
         .iter()
-        .filter(|other| other.key != pod.object.key);
-    others.take(desired).for_each(|other| draft.require(other));
+        .filter(|other| *other.key() != pod.object.key);
+    for other in others.take(desired) {
+        let unchanged = Precondition::Revision(other.key().clone(), other.revision());
+        draft.transaction.preconditions.push(unchanged);
+    }
     Ok(())
+}
+
+fn allowed(expected: usize, desired: usize, healthy: usize) -> usize {
+    if expected == 0 {
+        0
+    } else {
+        healthy.saturating_sub(desired)
+    }
 }
 
 fn violated(budget: &Budget, why: &str) -> VerbError {
@@ -225,29 +274,29 @@ fn share(value: &IntOrString, total: usize) -> usize {
 }
 
 /// The sum of the replicas that the controllers of these pods want.
-fn replicas(view: &View, pods: &[&Arc<Object>]) -> Result<usize, String> {
+fn replicas(view: &View, pods: &[Stored<'_, Pod>]) -> Result<usize, String> {
     let samples: BTreeMap<_, _> = pods
         .iter()
-        .filter_map(|pod| Some((&pod.controller()?.uid, pod)))
+        .filter_map(|pod| Some((&pod.controller()?.uid, *pod)))
         .collect();
     let mut wanted = BTreeMap::new();
-    for pod in samples.values() {
+    for pod in samples.into_values() {
         let unknown = || {
             format!(
                 "the controller of pod {} has no spec.replicas; give minAvailable as a number",
-                pod.key.name
+                pod.key().name
             )
         };
         let owner = controller(view, pod).ok_or_else(unknown)?;
-        let deployment =
-            controller(view, owner).filter(|above| &*above.key.resource == "deployments.apps");
+        let deployment = controller(view, owner).filter(|above| above.key().is::<Deployment>());
         let owner = deployment.unwrap_or(owner);
         let count = owner
+            .object()
             .value()
             .ok()
             .and_then(|owner| owner["spec"]["replicas"].as_u64());
         wanted.insert(
-            &owner.key,
+            owner.key(),
             count
                 .and_then(|count| usize::try_from(count).ok())
                 .ok_or_else(unknown)?,
@@ -256,13 +305,13 @@ fn replicas(view: &View, pods: &[&Arc<Object>]) -> Result<usize, String> {
     Ok(wanted.into_values().fold(0, usize::saturating_add))
 }
 
-fn controller<'a>(view: &'a View, object: &Object) -> Option<&'a Arc<Object>> {
+fn controller<'a, K>(view: &'a View, object: Stored<'_, K>) -> Option<Stored<'a>> {
     let owner = object.controller()?;
     let kind = Catalogue::of(view).by_kind(&owner.api_version, &owner.kind)?;
-    let found = view.get(&Key::new(
+    let found = view.stored(&Key::new(
         &kind.storage(),
-        &object.key.namespace,
+        &object.key().namespace,
         &owner.name,
     ));
-    found.filter(|found| found.meta.uid == owner.uid)
+    found.filter(|found| found.meta().uid == owner.uid)
 }

@@ -20,7 +20,7 @@ mod write;
 
 pub use attribution::Attribution;
 pub(crate) use attribution::Recording;
-pub use past::{between, created, objects_at};
+pub use past::{between, created, objects_at, walk_at};
 pub use runs::{Run, latest, run_at};
 pub use steps::{Conflicts, Deed, Step};
 pub use subjects::Undo;
@@ -28,8 +28,6 @@ pub use write::{Outcome, Reversal};
 
 use pontoon_custom::definitions::built_in;
 use pontoon_state::Key;
-
-const NAMESPACES: &str = "namespaces";
 
 /// Whether the caller may read an object as it was at a time, in milliseconds since 1970.
 pub type Sees<'a> = &'a dyn Fn(&Key, i64) -> bool;

@@ -44,6 +44,7 @@ pub mod show;
 pub mod summaries;
 mod target;
 pub mod traffic;
+mod typed;
 pub mod volumes;
 mod webhooks;
 pub mod write;

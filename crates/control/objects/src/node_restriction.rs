@@ -11,7 +11,12 @@ use crate::json::items;
 use crate::rbac::inherent::node_of;
 use crate::{Operation, Review, Stop};
 use addresses::Claimant;
-use pontoon_state::{Key, View};
+use k8s_openapi::Resource as _;
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::storage::v1::CSINode;
+use pontoon_api::Resource as _;
+use pontoon_state::View;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -55,15 +60,17 @@ pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     let is_own = target.name == node;
     let kind = target.descriptor();
     let objection = match (kind.group, kind.plural) {
-        ("", "nodes") | ("storage.k8s.io", "csinodes") if !is_own => {
+        ("", Node::RESOURCE) | (CSINode::GROUP, CSINode::URL_PATH_SEGMENT) if !is_own => {
             Some("may write only the object of its own name".to_owned())
         }
-        ("coordination.k8s.io", "leases") if !is_own || target.namespace != "kube-node-lease" => {
+        (Lease::GROUP, Lease::URL_PATH_SEGMENT)
+            if !is_own || target.namespace != "kube-node-lease" =>
+        {
             Some("may write only the Lease of its own name in kube-node-lease".to_owned())
         }
-        ("", "nodes") => of_node(review, node, new),
-        ("", "pods") => of_pod(review, node, new),
-        ("", "persistentvolumeclaims") => of_claim(review, new),
+        ("", Node::RESOURCE) => of_node(review, node, new),
+        ("", Pod::RESOURCE) => of_pod(review, node, new),
+        ("", PersistentVolumeClaim::RESOURCE) => of_claim(review, new),
         _ => None,
     };
     objection.map_or(Ok(()), |why| {
@@ -74,8 +81,8 @@ pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
 /// Whether a pod is bound to this node.
 #[must_use]
 pub fn has_pod(view: &View, node: &str, namespace: &str, name: &str) -> bool {
-    let pod = view.get(&Key::new("pods", namespace, name));
-    pod.is_some_and(|pod| pod.meta.node.as_deref() == Some(node))
+    let pod = view.of::<Pod>().find(namespace, name);
+    pod.is_some_and(|pod| pod.meta().node.as_deref() == Some(node))
 }
 
 fn of_node(review: &Review<'_>, node: &str, new: &Value) -> Option<String> {

@@ -8,8 +8,13 @@ use crate::admission::cluster_defaults::{self, NAMESPACE};
 use crate::json::{namespace_key, timestamp};
 use crate::limits::NOTE_MESSAGE_BYTES;
 use jiff::Timestamp;
+use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
+use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscaler;
+use k8s_openapi::api::core::v1::{Event, Namespace};
+use k8s_openapi::api::networking::v1::Ingress;
+use pontoon_api::Resource as _;
 use pontoon_state::records::MEMBERS;
-use pontoon_state::{Change, Key, Object, View, level};
+use pontoon_state::{Change, Key, Object, Stored, View, level};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -22,15 +27,12 @@ pub const OFF: &str = "off";
 /// The level from which on all servers look for state outside of annotations.
 const LEVEL: u32 = level::COMPRESSION;
 
-const EVENTS: &str = "events";
-const INGRESSES: &str = "ingresses.networking.k8s.io";
-
 /// The addresses and problems of an Ingress that Pontoon serves.
 pub const ROUTING: Topic = Topic {
     annotation: "pontoon/ingress-status",
     reason: "Routing",
     suffix: ".routing",
-    resources: &[INGRESSES],
+    resources: &[Ingress::RESOURCE],
 };
 
 /// The state of the certificates that an object orders.
@@ -38,7 +40,7 @@ pub const CERTIFICATES: Topic = Topic {
     annotation: "acme.pontoon/status",
     reason: "Certificates",
     suffix: ".certificates",
-    resources: &[INGRESSES, "gateways.gateway.networking.k8s.io"],
+    resources: &[Ingress::RESOURCE, "gateways.gateway.networking.k8s.io"],
 };
 
 /// The digests of the ConfigMaps and Secrets whose change rolls a workload.
@@ -46,7 +48,11 @@ pub const CONFIG: Topic = Topic {
     annotation: pontoon_api::rollout::CONFIG,
     reason: "ConfigWatched",
     suffix: ".config",
-    resources: &["deployments.apps", "statefulsets.apps", "daemonsets.apps"],
+    resources: &[
+        Deployment::RESOURCE,
+        StatefulSet::RESOURCE,
+        DaemonSet::RESOURCE,
+    ],
 };
 
 /// The recent recommendations and changes of an autoscaler.
@@ -54,7 +60,7 @@ pub const SCALING: Topic = Topic {
     annotation: "pontoon/scaling-history",
     reason: "ScalingHistory",
     suffix: ".scaling",
-    resources: &["horizontalpodautoscalers.autoscaling"],
+    resources: &[HorizontalPodAutoscaler::RESOURCE],
 };
 
 /// What notes are about. An object has at most one note of a topic.
@@ -89,7 +95,7 @@ pub fn may_move(change: &Change) -> bool {
     let key = &change.object().key;
     match &*key.resource {
         MEMBERS => true,
-        "namespaces" => &*key.name == NAMESPACE,
+        Namespace::RESOURCE => &*key.name == NAMESPACE,
         _ => false,
     }
 }
@@ -106,15 +112,14 @@ impl Topic {
     /// Whether a key has the form of those of this topic's Events. Allocates nothing.
     #[must_use]
     pub fn has(&self, key: &Key) -> bool {
-        &*key.resource == EVENTS && key.name.ends_with(self.suffix)
+        key.is::<Event>() && key.name.ends_with(self.suffix)
     }
 
     /// The object whose note an Event is.
     #[must_use]
     pub fn subject<'a>(&self, view: &'a View, event: &Object) -> Option<&'a Arc<Object>> {
         let uid = event.key.name.strip_suffix(self.suffix)?;
-        let value = event.value().ok()?;
-        let name = value["involvedObject"]["name"].as_str()?;
+        let name = &event.content::<Event>().ok()?.involved_object.name?;
         let keys = self.resources.iter();
         keys.filter_map(|resource| view.get(&Key::new(resource, &event.key.namespace, name)))
             .find(|found| *found.meta.uid == *uid)
@@ -123,14 +128,15 @@ impl Topic {
     /// The Event of an object's note.
     #[must_use]
     pub fn event<'a>(&self, view: &'a View, subject: &Object) -> Option<&'a Arc<Object>> {
-        let name = self.name(subject);
-        view.get(&Key::new(EVENTS, &subject.key.namespace, &name))
+        self.stored(view, subject).map(Stored::as_object)
     }
 
     /// The text of an object's note. `value` is the object's JSON.
     #[must_use]
     pub fn read(&self, view: &View, subject: &Object, value: &Value) -> Option<String> {
-        let event = self.event(view, subject).and_then(|it| it.value().ok());
+        let event = self
+            .stored(view, subject)
+            .and_then(|it| it.object().value().ok());
         let [apart, own] = [&event.unwrap_or_default(), value].map(|it| self.text_in(it));
         // A manifest may bring an old annotation back.
         if are_annotations(view) {
@@ -167,7 +173,7 @@ impl Topic {
     ) -> Option<Edit> {
         let is_own = are_annotations(view);
         self.annotate(value, note.filter(|_| is_own).map(|(text, _)| text));
-        let before = self.event(view, subject).cloned();
+        let before = self.stored(view, subject).map(Stored::object);
         let Some((text, message)) = note.filter(|_| !is_own) else {
             let after = None;
             return before.is_some().then_some(Edit { before, after });
@@ -197,6 +203,10 @@ impl Topic {
         self.annotate(&mut event, Some(text));
         let after = Some(event);
         Some(Edit { before, after })
+    }
+
+    fn stored<'a>(&self, view: &'a View, subject: &Object) -> Option<Stored<'a, Event>> {
+        view.of().find(&subject.key.namespace, &self.name(subject))
     }
 
     fn name(&self, subject: &Object) -> String {

@@ -2,6 +2,8 @@
 
 use crate::json::meta_text;
 use crate::{Review, Stop, VerbError};
+use k8s_openapi::api::core::v1::ConfigMap;
+use pontoon_api::Resource as _;
 use pontoon_api::pool::{self, Pool};
 use pontoon_state::{Key, View};
 use serde_json::Value;
@@ -10,13 +12,14 @@ use std::collections::BTreeMap;
 /// The key of the ConfigMap that declares the pools.
 #[must_use]
 pub fn source() -> Key {
-    Key::new("configmaps", pool::NAMESPACE, pool::NAME)
+    Key::of::<ConfigMap>(pool::NAMESPACE, pool::NAME)
 }
 
 /// Whether a key is [`source`]. Allocates nothing.
 #[must_use]
 pub fn is_source(key: &Key) -> bool {
-    (&*key.name, &*key.namespace, &*key.resource) == (pool::NAME, pool::NAMESPACE, "configmaps")
+    (&*key.name, &*key.namespace, &*key.resource)
+        == (pool::NAME, pool::NAMESPACE, ConfigMap::RESOURCE)
 }
 
 /// The pools by name.
@@ -54,7 +57,7 @@ pub fn holds_for_gateway(service: &Value) -> bool {
 /// Refuses a wrong declaration, which would take the addresses from all services.
 pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
     let declares = |object: &&Value| {
-        review.writes("", "configmaps")
+        review.writes_kind::<ConfigMap>()
             && review.target.namespace == pool::NAMESPACE
             && meta_text(object, "name") == pool::NAME
     };

@@ -8,6 +8,8 @@ use crate::amounts::{self, Amounts};
 use crate::json::meta_text;
 use crate::{Target, VerbError};
 use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::core::v1::{Pod, ResourceQuota};
+use pontoon_api::Resource as _;
 use pontoon_api::quantity::Quantity;
 use pontoon_state::tally::{self, Addition};
 use pontoon_state::{Key, Transaction, View, Write};
@@ -15,7 +17,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The resource that quotas are stored under.
-pub const QUOTAS: &str = "resourcequotas";
+pub const QUOTAS: &str = ResourceQuota::RESOURCE;
 
 /// The result of counting a namespace for one quota.
 #[derive(Debug)]
@@ -76,11 +78,13 @@ pub fn count(view: &View, quota: &Value, now: Timestamp) -> Count {
     }
     let mut changes_at = None;
     for resource in weighed {
-        for mut object in view
-            .list(resource, namespace)
-            .filter_map(|object| object.value().ok())
-        {
-            match overdue_at(&object).filter(|_| resource == "pods") {
+        for stored in view.of_resource(resource).list(namespace) {
+            let Ok(mut object) = stored.object().value() else {
+                // A quota takes no charge for what has no known usage.
+                used.retain(|name, _| usage::resource_of(name) != Some(resource));
+                break;
+            };
+            match overdue_at(&object).filter(|_| resource == Pod::RESOURCE) {
                 Some(time) if time <= now => object["status"]["phase"] = "Failed".into(),
                 time => changes_at = changes_at.into_iter().chain(time).min(),
             }
@@ -126,7 +130,7 @@ impl Charges {
             }
             let name = &stored.key.name;
             if old.is_none()
-                && resource == "pods"
+                && resource == Pod::RESOURCE
                 && let Some(missing) = usage::unstated(&quota, new)
             {
                 return Err(

@@ -16,6 +16,9 @@ mod rule;
 
 use crate::{Target, User};
 use bindings::{Binding, Bindings};
+use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, RoleBinding};
+use pontoon_api::Resource as _;
 use pontoon_state::{Key, View};
 use std::fmt;
 use std::sync::Arc;
@@ -26,13 +29,13 @@ pub use rule::Rule;
 /// The API group of roles and bindings.
 pub const GROUP: &str = "rbac.authorization.k8s.io";
 /// The name under which Roles are stored.
-pub const ROLES: &str = "roles.rbac.authorization.k8s.io";
+pub const ROLES: &str = k8s_openapi::api::rbac::v1::Role::RESOURCE;
 /// The name under which ClusterRoles are stored.
-pub const CLUSTER_ROLES: &str = "clusterroles.rbac.authorization.k8s.io";
+pub const CLUSTER_ROLES: &str = ClusterRole::RESOURCE;
 /// The name under which RoleBindings are stored.
-pub const BINDINGS: &str = "rolebindings.rbac.authorization.k8s.io";
+pub const BINDINGS: &str = RoleBinding::RESOURCE;
 /// The name under which ClusterRoleBindings are stored.
-pub const CLUSTER_BINDINGS: &str = "clusterrolebindings.rbac.authorization.k8s.io";
+pub const CLUSTER_BINDINGS: &str = ClusterRoleBinding::RESOURCE;
 
 /// What somebody wants to do, as rules see it. Parts that do not apply are empty.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -60,7 +63,7 @@ impl<'a> Request<'a> {
     /// read it, though not create it.
     #[must_use]
     pub fn of(verb: &'a str, target: &'a Target) -> Self {
-        let in_itself = target.is("", "namespaces") && verb != "create";
+        let in_itself = target.is_kind::<Namespace>() && verb != "create";
         Self {
             verb,
             group: target.descriptor().group,

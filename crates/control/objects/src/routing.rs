@@ -3,6 +3,9 @@
 use crate::json::meta_text;
 use crate::{Origin, Review, Stop, traffic};
 use bytes::Bytes;
+use k8s_openapi::api::core::v1::{Node, Service};
+use k8s_openapi::api::networking::v1::Ingress;
+use pontoon_api::Resource as _;
 use pontoon_routes::tenancy::{self, Alias, Wish};
 use pontoon_routes::{Compiled, GATEWAY_LABEL, Kind, Name, Query, Store};
 use pontoon_state::{Change, Key, Object, View};
@@ -85,7 +88,7 @@ pub fn touches(change: &Change, compiled: &Compiled) -> bool {
     };
     match &*key.resource {
         tenancy::RESOURCE => true,
-        pontoon_policy::RESOURCE | "services" if compiled.leads_into(&key.namespace) => true,
+        pontoon_policy::RESOURCE | Service::RESOURCE if compiled.leads_into(&key.namespace) => true,
         resource if compiled.depends_on_custom(resource) => true,
         resource => Kind::of(resource)
             .is_some_and(|kind| compiled.depends_on(kind, &key.namespace, &key.name, has_label)),
@@ -119,7 +122,8 @@ pub fn is_chosen(node: &Object) -> bool {
 /// Whether all nodes serve, because none is chosen.
 #[must_use]
 pub fn all_serve(view: &View) -> bool {
-    view.labelled("nodes", None, GATEWAY_LABEL, "true")
+    view.of::<Node>()
+        .labelled(None, GATEWAY_LABEL, "true")
         .next()
         .is_none()
 }
@@ -129,7 +133,7 @@ pub(crate) fn warn(review: &Review<'_>, object: Option<&Value>) -> Result<(), St
     if let Some(object) = object {
         warn_of_hosts(review, object);
     }
-    if let Some(ingress) = object.filter(|_| review.writes("networking.k8s.io", "ingresses")) {
+    if let Some(ingress) = object.filter(|_| review.writes_kind::<Ingress>()) {
         for warning in pontoon_routes::ingress_warnings(&Objects(review.view), ingress) {
             review.warn(warning);
         }

@@ -3,6 +3,9 @@
 
 pub(crate) mod isolation;
 pub mod ports;
+mod service_addresses;
+
+pub(crate) use service_addresses::ServiceAddresses;
 
 use crate::json::{encoded, meta_text};
 use crate::{Draft, VerbError};

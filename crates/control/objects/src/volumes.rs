@@ -69,7 +69,7 @@ pub fn space_of(node: &Object) -> Option<i64> {
 /// What the stored volumes leave of [`space_of`] a node. Kept data does not count.
 #[must_use]
 pub fn left_on(view: &View, node: &str) -> Option<i64> {
-    let space = space_of(view.get(&Key::new("nodes", "", node))?)?;
+    let space = space_of(view.get(&Key::of::<Node>("", node))?)?;
     let volumes = view.labelled(VOLUMES, None, local::NODE, node);
     let sizes = volumes
         .filter_map(|volume| volume.decode::<PersistentVolume>().ok())

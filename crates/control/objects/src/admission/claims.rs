@@ -1,53 +1,62 @@
 //! Claims of storage: their default class, and whether they may grow.
 
-use crate::{Review, Stop};
+use crate::{Review, Stop, VerbError};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::api::storage::v1::StorageClass;
-use pontoon_api::volume::{self, CLAIMS, CLASSES};
-use pontoon_state::{Key, View};
+use pontoon_api::volume::{self};
+use pontoon_state::{DecodeError, View};
 use serde_json::Value;
 
-/// The name of the default storage class: the newest that is marked as such.
+/// The name of the default storage class: the newest that is marked as such. There is none while
+/// a class cannot be read.
 #[must_use]
 pub fn default_class(view: &View) -> Option<String> {
-    view.list(CLASSES, None)
-        .filter_map(|class| {
-            Some((
-                class.decode::<StorageClass>().ok()?.metadata,
-                class.revision,
-            ))
-        })
-        .filter(|(metadata, _)| volume::is_default_class(metadata))
-        .max_by_key(|(metadata, revision)| (metadata.creation_timestamp.clone(), *revision))
-        .and_then(|(metadata, _)| metadata.name)
+    find_default(view).unwrap_or_default()
+}
+
+fn find_default(view: &View) -> Result<Option<String>, DecodeError> {
+    let mut defaults = Vec::new();
+    for stored in view.of::<StorageClass>().list(None) {
+        let metadata = &stored.shared()?.metadata;
+        if volume::is_default_class(metadata) {
+            defaults.push((
+                metadata.creation_timestamp.clone(),
+                stored.revision(),
+                &stored.key().name,
+            ));
+        }
+    }
+    Ok(defaults.iter().max().map(|(.., name)| name.to_string()))
 }
 
 pub(super) fn mutate(review: &Review<'_>, claim: &mut Value) -> Result<(), Stop> {
-    let has_none = review.creates("", CLAIMS)
+    let has_none = review.creates_kind::<PersistentVolumeClaim>()
         && claim["spec"].is_object()
         && claim["spec"]["storageClassName"].is_null()
         && claim["metadata"]["annotations"][volume::CLASS_ANNOTATION].is_null();
-    if has_none && let Some(class) = default_class(review.view) {
+    if has_none && let Some(class) = find_default(review.view)? {
         claim["spec"]["storageClassName"] = class.into();
     }
     Ok(())
 }
 
 pub(super) fn validate(review: &Review<'_>, claim: Option<&Value>) -> Result<(), Stop> {
-    if !review.writes("", CLAIMS) {
+    if !review.writes_kind::<PersistentVolumeClaim>() {
         return Ok(());
     }
-    let read = |claim: Option<&Value>| {
-        serde_json::from_value::<PersistentVolumeClaim>(claim?.clone()).ok()
-    };
-    let (Some(new), Some(old)) = (read(claim), read(review.old)) else {
+    let Some((new, old)) = claim.zip(review.old) else {
         return Ok(());
     };
+    let read = |claim| {
+        pontoon_api::decode::typed::<PersistentVolumeClaim>(claim)
+            .map_err(|error| VerbError::Internal(error.to_string()))
+    };
+    let (new, old) = (read(new)?, read(old)?);
     if volume::requested(&new) <= volume::requested(&old) {
         return Ok(());
     }
     let name = volume::class_of_claim(&old).unwrap_or("");
-    let class = review.find(&Key::new(CLASSES, "", name));
+    let class = super::pods::settings::<StorageClass>(review, "", name)?;
     if class.is_some_and(|class| class["allowVolumeExpansion"] == true) {
         return Ok(());
     }

@@ -1,60 +1,75 @@
 //! Default classes: the PriorityClass of pods, and the IngressClass of ingresses.
 
-use crate::json::meta_text;
-use crate::{Review, Stop};
-use pontoon_state::{Key, View};
+use crate::{Review, Stop, VerbError};
+use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
+use k8s_openapi::api::scheduling::v1::PriorityClass;
+use pontoon_api::Resource as _;
+use pontoon_state::View;
 use serde_json::Value;
+use std::sync::Arc;
 
-const PRIORITY_CLASSES: &str = "priorityclasses.scheduling.k8s.io";
+const IS_DEFAULT: &str = "ingressclass.kubernetes.io/is-default-class";
 
-struct DefaultPriority(Option<Value>);
+struct DefaultPriority(Result<Option<Arc<str>>, VerbError>);
 
 /// The PriorityClass of this name, or the default one.
-pub(super) fn priority(review: &Review<'_>, name: Option<&str>) -> Option<Value> {
+pub(super) fn priority(
+    review: &Review<'_>,
+    name: Option<&str>,
+) -> Result<Option<Arc<Value>>, VerbError> {
+    let find = |name: &str| super::pods::settings::<PriorityClass>(review, "", name);
     match name {
-        Some(name) => review.find(&Key::new(PRIORITY_CLASSES, "", name)),
-        None => default_priority(review.view),
+        Some(name) => find(name),
+        None => default_priority(review.view)?
+            .as_deref()
+            .map_or(Ok(None), find),
     }
 }
 
-/// Of two defaults that were created at the same moment, the lower one counts.
-fn default_priority(view: &View) -> Option<Value> {
-    let found = view.derived(&[PRIORITY_CLASSES], |view, _| {
-        let classes = view
-            .list(PRIORITY_CLASSES, None)
-            .filter_map(|class| class.value().ok());
-        let defaults = classes.filter(|class| class["globalDefault"] == true);
-        DefaultPriority(defaults.min_by_key(|class| class["value"].as_i64()))
-    });
+/// The name of the default class. Of two that were created at the same moment, the lower one counts.
+fn default_priority(view: &View) -> Result<Option<Arc<str>>, VerbError> {
+    let find = || {
+        let mut defaults = Vec::new();
+        for stored in view.of::<PriorityClass>().list(None) {
+            let class = stored.shared()?;
+            if class.global_default == Some(true) {
+                defaults.push((class.value, stored.key().name.clone()));
+            }
+        }
+        Ok(defaults.into_iter().min().map(|(_, name)| name))
+    };
+    let found = view.derived(&[PriorityClass::RESOURCE], |_, _| DefaultPriority(find()));
     found.0.clone()
 }
 
 /// An Ingress that names no class gets the newest default one.
 pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
-    if !review.creates("networking.k8s.io", "ingresses")
+    if !review.creates_kind::<Ingress>()
         || !object["spec"].is_object()
         || object["spec"]["ingressClassName"].is_string()
         || object["metadata"]["annotations"]["kubernetes.io/ingress.class"].is_string()
     {
         return Ok(());
     }
-    let classes = review
-        .view
-        .list("ingressclasses.networking.k8s.io", None)
-        .filter_map(|class| class.value().ok());
-    let defaults = classes.filter(|class| {
-        class["metadata"]["annotations"]["ingressclass.kubernetes.io/is-default-class"] == "true"
-    });
-    if let Some(class) =
-        defaults.max_by_key(|class| meta_text(class, "creationTimestamp").to_owned())
-    {
-        object["spec"]["ingressClassName"] = meta_text(&class, "name").into();
+    let mut defaults = Vec::new();
+    for stored in review.view.of::<IngressClass>().list(None) {
+        let metadata = &stored.shared()?.metadata;
+        let mark = metadata
+            .annotations
+            .as_ref()
+            .and_then(|it| it.get(IS_DEFAULT));
+        if mark.is_some_and(|mark| mark == "true") {
+            defaults.push((metadata.creation_timestamp.clone(), &*stored.key().name));
+        }
+    }
+    if let Some((_, name)) = defaults.into_iter().max() {
+        object["spec"]["ingressClassName"] = name.into();
     }
     Ok(())
 }
 
 pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
-    if !review.writes("scheduling.k8s.io", "priorityclasses") {
+    if !review.writes_kind::<PriorityClass>() {
         return Ok(());
     }
     let target = review.target;
@@ -64,10 +79,9 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
             .into());
     }
     if object.is_some_and(|class| class["globalDefault"] == true)
-        && let Some(other) = default_priority(review.view)
-        && meta_text(&other, "name") != target.name
+        && let Some(other) = default_priority(review.view)?
+        && *other != *target.name
     {
-        let other = meta_text(&other, "name");
         return Err(target
             .forbidden(format!(
                 "PriorityClass {other} is the default; take its globalDefault away first"

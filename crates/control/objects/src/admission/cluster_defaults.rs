@@ -5,8 +5,9 @@
 //! A cluster that lacks one of these labels has no such rule.
 
 use super::host_image;
-use crate::json::{meta_mut, namespace_key};
+use crate::json::meta_mut;
 use crate::{Review, Stop, notes};
+use k8s_openapi::api::core::v1::Namespace;
 use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
@@ -34,7 +35,10 @@ pub(super) const POD_SECURITY: [(&str, &str); 3] = [
 /// A store with objects in namespaces belongs to a cluster that is in use, and gets no new rule.
 #[must_use]
 pub fn first_labels(view: &View) -> Value {
-    if view.iter().any(|object| !object.key.namespace.is_empty()) {
+    if view
+        .stored_after(None)
+        .any(|object| !object.key().namespace.is_empty())
+    {
         json!({})
     } else {
         json!({HOST_IMAGE: host_image::RESTRICTED, (notes::LABEL): notes::OFF})
@@ -43,14 +47,14 @@ pub fn first_labels(view: &View) -> Value {
 
 /// The value of a default.
 pub(crate) fn get<'a>(view: &'a View, label: &str) -> Option<&'a str> {
-    let labels = &view.get(&namespace_key(NAMESPACE))?.meta.labels;
+    let labels = &view.of::<Namespace>().find("", NAMESPACE)?.meta().labels;
     labels.get(label).map(|value| &**value)
 }
 
 /// Keeps the labels that the cluster sets. A manifest of the namespace does not have them, and
 /// `kubectl replace` would open all nodes.
 pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
-    if !review.target.is("", "namespaces") || review.target.name != NAMESPACE {
+    if !review.target.is_kind::<Namespace>() || review.target.name != NAMESPACE {
         return Ok(());
     }
     for key in [HOST_IMAGE, notes::LABEL] {
@@ -72,7 +76,7 @@ pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop
 /// Checks changes of the defaults and of [`host_image::LABEL`]. The right to write a Namespace is
 /// not enough for them.
 pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
-    let Some(new) = object.filter(|_| review.target.is("", "namespaces")) else {
+    let Some(new) = object.filter(|_| review.target.is_kind::<Namespace>()) else {
         return Ok(());
     };
     let old = review.old.unwrap_or(&Value::Null);

@@ -17,7 +17,7 @@ mod webhook;
 pub use configuration::VALIDATING_POLICIES;
 pub use expressions::type_warnings;
 
-use crate::{Review, Stop};
+use crate::{Review, Stop, VerbError};
 use configuration::{Configuration, GROUP};
 use policy::Bound;
 use serde_json::Value;
@@ -38,6 +38,9 @@ enum Mutated {
 /// Whether the rules of a policy or a webhook name the request's resource, whatever its object is.
 pub(crate) fn is_configured_for(review: &Review<'_>) -> bool {
     let configuration = Configuration::of(review.view);
+    if configuration.is_unknown_for(review) {
+        return true;
+    }
     [&configuration.mutating, &configuration.validating]
         .iter()
         .any(|phase| {
@@ -84,6 +87,10 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         params::authorize(review, object)?;
     }
     let configuration = Configuration::of(review.view);
+    if configuration.is_unknown_for(review) {
+        let why = "a stored admission policy, binding or webhook configuration cannot be read";
+        return Err(VerbError::Internal(why.into()).into());
+    }
     if object.is_none() {
         // A deletion has nothing to mutate, but mutating webhooks may refuse it.
         for webhook in configuration.mutating.webhooks(review) {

@@ -6,8 +6,8 @@
 use super::cluster_defaults::NAMESPACE;
 use super::host_image::pod_of;
 use super::traffic::has_right_everywhere;
-use crate::json::items;
 use crate::{Origin, Review, Stop};
+use k8s_openapi::api::core::v1::ResourceQuota;
 use pontoon_api::admission::PRIORITIES;
 use serde_json::Value;
 
@@ -26,10 +26,10 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     {
         return Ok(());
     }
-    let quotas = review.view.list("resourcequotas", Some(&key.namespace));
-    let mut quotas = quotas.filter_map(|quota| quota.value().ok());
-    if quotas.any(|quota| names(&quota, class)) {
-        return Ok(());
+    for quota in review.view.of::<ResourceQuota>().list(Some(&key.namespace)) {
+        if names(quota.content()?, class) {
+            return Ok(());
+        }
     }
     let why = format!(
         "a pod of the class {class} evicts those of other namespaces: choose another priorityClassName, or have an administrator add a ResourceQuota whose scopeSelector names this class"
@@ -37,10 +37,13 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     Err(review.target.forbidden(why).into())
 }
 
-fn names(quota: &Value, class: &str) -> bool {
-    items(&quota["spec"]["scopeSelector"]["matchExpressions"]).any(|it| {
-        it["scopeName"] == "PriorityClass"
-            && it["operator"] == "In"
-            && items(&it["values"]).any(|value| value == class)
+fn names(quota: ResourceQuota, class: &str) -> bool {
+    let scopes = quota
+        .spec
+        .and_then(|spec| spec.scope_selector?.match_expressions);
+    scopes.iter().flatten().any(|it| {
+        it.scope_name == "PriorityClass"
+            && it.operator == "In"
+            && it.values.iter().flatten().any(|value| value == class)
     })
 }

@@ -4,6 +4,7 @@ use super::cluster_defaults::{self, NAMESPACE};
 use super::host_image;
 use crate::json::meta_mut;
 use crate::{Review, Stop};
+use k8s_openapi::api::core::v1::{Namespace, Node};
 use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
@@ -19,7 +20,7 @@ pub fn is_on(view: &View) -> bool {
 
 /// Keeps encryption on when the namespace is replaced by a manifest without the label.
 pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
-    if review.target.is("", "namespaces")
+    if review.target.is_kind::<Namespace>()
         && review.target.name == NAMESPACE
         && review.old.is_some_and(|old| *setting(old) == ON)
         && setting(object).is_null()
@@ -40,9 +41,9 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     let (Some(new), old) = (object, review.old.unwrap_or(&Value::Null)) else {
         return Ok(());
     };
-    let mistake = if review.target.is("", "nodes") {
+    let mistake = if review.target.is_kind::<Node>() {
         wrong_endpoint(old, new)
-    } else if review.target.is("", "namespaces") && setting(old) != setting(new) {
+    } else if review.target.is_kind::<Namespace>() && setting(old) != setting(new) {
         if !host_image::is_administrator(review) {
             let why = format!("only a cluster administrator may change the label {LABEL}");
             return Err(review.target.forbidden(why).into());

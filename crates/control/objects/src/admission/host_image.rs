@@ -2,15 +2,23 @@
 //!
 //! In a restricted namespace, only cluster administrators decide what such a container runs. Each
 //! write is judged by its writer, so a stored template with this image has passed this step, and
-//! controllers may make pods from it.
+//! controllers may make pods from it. A stored object that cannot be read counts against the writer.
 
 use super::cluster_defaults;
 use super::pod_security::containers;
-use crate::json::{config_sources, items, namespace_key};
+use crate::json::{config_sources, items};
 use crate::rbac::{self, Access};
 use crate::{Catalogue, Operation, Origin, Review, Stop, Target};
-use pontoon_api::rollout;
-use pontoon_state::{Key, Object};
+use k8s_openapi::api::apps::v1::{
+    ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet,
+};
+use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscaler;
+use k8s_openapi::api::batch::v1::{CronJob, Job};
+use k8s_openapi::api::core::v1::{
+    ConfigMap, Event, Namespace, Pod, PodTemplate, ReplicationController, Secret,
+};
+use pontoon_api::{Resource as _, rollout};
+use pontoon_state::{DecodeError, Key, Object, Stored, Summary};
 use serde_json::Value;
 
 /// The label of a namespace that says who may run the image there.
@@ -21,23 +29,40 @@ pub(super) const ALLOWED: &str = "allowed";
 pub(super) const RESTRICTED: &str = "restricted";
 
 const IMAGE: &str = "host";
-const REPLICA_SETS: &str = "replicasets.apps";
-const REVISIONS: &str = "controllerrevisions.apps";
 
 /// Each resource that holds a pod or its template, and where. Owners come first, so that a refusal
 /// names the object that a person wrote.
 const HOLDERS: [(&str, &str); 10] = [
-    ("deployments.apps", "/spec/template"),
-    ("statefulsets.apps", "/spec/template"),
-    ("daemonsets.apps", "/spec/template"),
-    ("cronjobs.batch", "/spec/jobTemplate/spec/template"),
-    ("jobs.batch", "/spec/template"),
-    (REPLICA_SETS, "/spec/template"),
-    ("replicationcontrollers", "/spec/template"),
-    (REVISIONS, "/data/spec/template"),
-    ("podtemplates", "/template"),
-    ("pods", ""),
+    (Deployment::RESOURCE, "/spec/template"),
+    (StatefulSet::RESOURCE, "/spec/template"),
+    (DaemonSet::RESOURCE, "/spec/template"),
+    (CronJob::RESOURCE, "/spec/jobTemplate/spec/template"),
+    (Job::RESOURCE, "/spec/template"),
+    (ReplicaSet::RESOURCE, "/spec/template"),
+    (ReplicationController::RESOURCE, "/spec/template"),
+    (ControllerRevision::RESOURCE, "/data/spec/template"),
+    (PodTemplate::RESOURCE, "/template"),
+    (Pod::RESOURCE, ""),
 ];
+
+/// The ConfigMaps and Secrets of a pod or a template that has the image. `None` for all others.
+struct HostSources(Option<Vec<Key>>);
+
+impl Summary for HostSources {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        if !has_string(object, IMAGE) {
+            return Ok(Self(None));
+        }
+        let (key, value) = (&object.key, object.value()?);
+        let pod = pod_of(&key.resource, &value).filter(|pod| host_container(pod).is_some());
+        Ok(Self(pod.map(|pod| {
+            let sources = config_sources(&pod["spec"]).into_iter();
+            sources
+                .map(|(resource, name)| Key::new(resource, &key.namespace, name))
+                .collect()
+        })))
+    }
+}
 
 pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
     let Some(object) = object.filter(|_| is_restricted(review)) else {
@@ -78,8 +103,8 @@ fn is_restricted(review: &Review<'_>) -> bool {
     if namespace.is_empty() {
         return false;
     }
-    let stored = review.view.get(&namespace_key(namespace));
-    let own = stored.and_then(|stored| stored.meta.labels.get(LABEL));
+    let stored = review.view.of::<Namespace>().find("", namespace);
+    let own = stored.and_then(|stored| stored.meta().labels.get(LABEL));
     own.map(|value| &**value)
         .or_else(|| cluster_defaults::get(review.view, cluster_defaults::HOST_IMAGE))
         .is_some_and(|value| value != ALLOWED)
@@ -95,13 +120,13 @@ fn of_client(review: &Review<'_>, object: &Value) -> Option<String> {
         let is_safe = || {
             review
                 .view
-                .get(&key)
-                .is_some_and(|pod| stored(pod).is_none())
+                .stored(&key)
+                .is_some_and(|pod| matches!(runs_host(pod), Ok(false)))
         };
         return (enters && !is_safe()).then(|| "the pod runs image: host".to_owned());
     }
     match resource {
-        "configmaps" | "secrets" => {
+        ConfigMap::RESOURCE | Secret::RESOURCE => {
             let is_same = |old: &Value| {
                 ["data", "binaryData"]
                     .iter()
@@ -110,10 +135,10 @@ fn of_client(review: &Review<'_>, object: &Value) -> Option<String> {
             let user = (!old.is_some_and(is_same)).then(|| user_of(review, &key))??;
             Some(format!("{user} runs image: host with its data"))
         }
-        "horizontalpodautoscalers.autoscaling" => {
+        HorizontalPodAutoscaler::RESOURCE => {
             let is_same = old.is_some_and(|old| old["spec"] == object["spec"]);
             let scaled = &object["spec"]["scaleTargetRef"];
-            let scales_host = !is_same && stored(referred(review, scaled)?).is_some();
+            let scales_host = !is_same && runs_host(referred(review, scaled)?).unwrap_or(true);
             scales_host.then(|| "it scales a workload that runs image: host".to_owned())
         }
         _ => {
@@ -129,7 +154,7 @@ fn of_client(review: &Review<'_>, object: &Value) -> Option<String> {
 /// could get it from a webhook that injects containers, or let a Deployment adopt or revive an
 /// administrator's ReplicaSet.
 fn of_controller(review: &Review<'_>, object: &Value) -> Option<String> {
-    let is_set = review.target.is("apps", "replicasets");
+    let is_set = review.target.is_kind::<ReplicaSet>();
     let starts = review.old.is_none_or(|old| {
         let owner = controller(object);
         let is_adopted = owner.is_some() && owner != controller(old);
@@ -142,9 +167,11 @@ fn of_controller(review: &Review<'_>, object: &Value) -> Option<String> {
     let owner = controller(object).and_then(|owner| referred(review, owner));
     let is_asked_for = owner.is_some_and(|owner| {
         // Below its partition, a StatefulSet makes pods of an earlier template.
-        let mut earlier = review.view.owned_by(&owner.meta.uid);
-        stored(owner).is_some()
-            || earlier.any(|owned| &*owned.key.resource == REVISIONS && stored(owned).is_some())
+        let earlier = review.view.of_resource(ControllerRevision::RESOURCE);
+        let mut holders = [owner]
+            .into_iter()
+            .chain(earlier.owned_by(&owner.meta().uid));
+        holders.any(|holder| runs_host(holder).unwrap_or(false))
     });
     (!is_asked_for).then(|| {
         let name = &container["name"];
@@ -175,26 +202,36 @@ fn starts_nothing(old: &Value, new: &Value) -> bool {
 
 /// A pod or a workload with the image that takes variables or files from this ConfigMap or Secret.
 fn user_of(review: &Review<'_>, source: &Key) -> Option<String> {
-    let name = format!("\"{}\"", source.name);
-    let name = memchr::memmem::Finder::new(&name);
-    let holders = HOLDERS.iter();
-    let mut holders =
-        holders.flat_map(|(resource, _)| review.view.list(resource, Some(&source.namespace)));
-    let user = holders.find(|holder| {
-        let pod = name.find(&holder.json).and_then(|_| stored(holder));
-        pod.is_some_and(|pod| {
-            config_sources(&pod["spec"]).contains(&(&*source.resource, &*source.name))
-        })
-    })?;
-    Some(format!("{}/{}", user.key.resource, user.key.name))
+    let listers = HOLDERS
+        .iter()
+        .map(|(resource, _)| review.view.of_resource(resource));
+    let mut holders = listers.flat_map(|all| all.list(Some(&source.namespace)));
+    let user = holders
+        .find(|holder| uses(*holder, source).unwrap_or(true))?
+        .key();
+    Some(format!("{}/{}", user.resource, user.name))
 }
 
-/// The pod or the template of a stored object, if it has the image. Others are not decoded.
-fn stored(object: &Object) -> Option<Value> {
-    memchr::memmem::find(&object.json, b"\"host\"")?;
-    let value = object.value().ok()?;
-    let pod = pod_of(&object.key.resource, &value)?;
-    host_container(pod).map(|_| pod.clone())
+fn uses(holder: Stored<'_>, source: &Key) -> Result<bool, DecodeError> {
+    let has = |sources: &HostSources| sources.0.iter().flatten().any(|it| it == source);
+    if !holder.key().is::<Pod>() {
+        return Ok(has(&*holder.summary()?));
+    }
+    let pod = holder.object();
+    Ok(has_string(&pod, &source.name) && has(&HostSources::of(&pod)?))
+}
+
+fn runs_host(holder: Stored<'_>) -> Result<bool, DecodeError> {
+    Ok(match &*holder.key().resource {
+        // A packed object has room for one summary, which is not this one.
+        Pod::RESOURCE | Event::RESOURCE => HostSources::of(&holder.object())?.0.is_some(),
+        _ => holder.summary::<HostSources>()?.0.is_some(),
+    })
+}
+
+/// Spares decoding every pod of a namespace for each write of a ConfigMap.
+fn has_string(object: &Object, text: &str) -> bool {
+    memchr::memmem::find(&object.json, format!("\"{text}\"").as_bytes()).is_some()
 }
 
 pub(super) fn pod_of<'a>(resource: &str, object: &'a Value) -> Option<&'a Value> {
@@ -220,12 +257,12 @@ fn controller_in(metadata: &Value) -> Option<&Value> {
 }
 
 /// The object of the request's namespace that a reference names.
-fn referred<'a>(review: &Review<'a>, reference: &Value) -> Option<&'a Object> {
+fn referred<'a>(review: &Review<'a>, reference: &Value) -> Option<Stored<'a>> {
     let text = |member: &str| reference[member].as_str();
     let kind = Catalogue::of(review.view)
         .by_reference(text("apiVersion").unwrap_or("v1"), text("kind")?)?;
     let target = Target::new(kind, &review.target.namespace, text("name")?);
-    review.view.get(&target.key()).map(|found| &**found)
+    review.view.stored(&target.key())
 }
 
 #[cfg(test)]

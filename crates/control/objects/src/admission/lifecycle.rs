@@ -2,7 +2,8 @@
 
 use crate::json::namespace_key;
 use crate::{Operation, Request, Review, Stop, Target, VerbError};
-use pontoon_api::kinds;
+use k8s_openapi::api::core::v1::Namespace;
+use pontoon_api::{Resource as _, kinds};
 use pontoon_state::{Precondition, View};
 use serde_json::Value;
 
@@ -11,7 +12,7 @@ const IMMORTAL: [&str; 3] = ["default", "kube-public", "kube-system"];
 pub(super) fn validate(review: &Review<'_>, _object: Option<&Value>) -> Result<(), Stop> {
     let target = review.target;
     if review.operation == Operation::Delete
-        && target.is("", "namespaces")
+        && target.is_kind::<Namespace>()
         && IMMORTAL.contains(&target.name.as_str())
     {
         return Err(target.forbidden("this namespace may not be deleted").into());
@@ -35,7 +36,8 @@ pub(crate) fn living_namespace(
         Some(_) => Ok(Some(Precondition::Live(key))),
         None if request.brought.contains_key(&key) => Ok(None),
         None => {
-            let kind = kinds::by_plural("", "v1", "namespaces").expect("the kind is built in");
+            let kind =
+                kinds::by_plural("", "v1", Namespace::RESOURCE).expect("the kind is built in");
             Err(Target::new(kind, "", &target.namespace).not_found())
         }
     }

@@ -1,38 +1,49 @@
 //! Kubernetes' LimitRanger: defaults and bounds for the resources of pods and claims.
 
 use crate::amounts::{self, Amounts};
-use crate::json::{items, meta_mut};
+use crate::json::meta_mut;
 use crate::{Review, Stop};
+use k8s_openapi::api::core::v1::{LimitRange, LimitRangeItem, PersistentVolumeClaim, Pod};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use pontoon_api::pod;
+use pontoon_state::{DecodeError, Stored};
 use serde_json::Value;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
-/// The entries of all limit ranges in the namespace of a write.
-fn entries(review: &Review<'_>) -> Vec<Value> {
+/// The limit ranges in the namespace of a write.
+fn ranges(review: &Review<'_>) -> Result<Vec<Arc<LimitRange>>, DecodeError> {
     let ranges = review
         .view
-        .list("limitranges", Some(&review.target.namespace));
-    let ranges = ranges.filter_map(|range| range.value().ok());
+        .of::<LimitRange>()
+        .list(Some(&review.target.namespace));
+    ranges.map(Stored::shared).collect()
+}
+
+fn entries(ranges: &[Arc<LimitRange>]) -> impl Iterator<Item = &LimitRangeItem> {
     ranges
-        .flat_map(|range| items(&range["spec"]["limits"]).cloned().collect::<Vec<_>>())
-        .collect()
+        .iter()
+        .flat_map(|range| &range.spec)
+        .flat_map(|spec| &spec.limits)
 }
 
 pub(super) fn mutate(review: &Review<'_>, pod: &mut Value) -> Result<(), Stop> {
-    if !review.creates("", "pods") {
+    if !review.creates_kind::<Pod>() {
         return Ok(());
     }
     let mut told = Vec::new();
-    for entry in entries(review)
-        .iter()
-        .filter(|entry| entry["type"] == "Container")
-    {
+    for entry in entries(&ranges(review)?).filter(|entry| entry.type_ == "Container") {
         for (list, what) in [
             ("/spec/containers", "container"),
             ("/spec/initContainers", "init container"),
         ] {
             let containers = pod.pointer_mut(list).and_then(Value::as_array_mut);
             for container in containers.into_iter().flatten() {
-                for (side, defaults) in [("request", "defaultRequest"), ("limit", "default")] {
-                    let given = fill(container, &format!("{side}s"), &entry[defaults]).join(", ");
+                for (side, defaults) in [
+                    ("request", &entry.default_request),
+                    ("limit", &entry.default),
+                ] {
+                    let given = fill(container, &format!("{side}s"), defaults.as_ref()).join(", ");
                     if !given.is_empty() {
                         let name = container["name"].as_str().unwrap_or("");
                         told.push(format!("{given} {side} for {what} {name}"));
@@ -50,12 +61,16 @@ pub(super) fn mutate(review: &Review<'_>, pod: &mut Value) -> Result<(), Stop> {
 }
 
 /// Gives a container the defaults that it lacks, and names them. Its own limit stands for a request.
-fn fill(container: &mut Value, side: &str, defaults: &Value) -> Vec<String> {
+fn fill(
+    container: &mut Value,
+    side: &str,
+    defaults: Option<&BTreeMap<String, Quantity>>,
+) -> Vec<String> {
     let mut given = Vec::new();
-    for (name, amount) in defaults.as_object().into_iter().flatten() {
+    for (name, amount) in defaults.into_iter().flatten() {
         let resources = &container["resources"];
         if resources[side][name].is_null() && resources["limits"][name].is_null() {
-            container["resources"][side][name] = amount.clone();
+            container["resources"][side][name] = amount.0.as_str().into();
             given.push(name.clone());
         }
     }
@@ -66,9 +81,9 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     let Some(object) = object else { return Ok(()) };
     let target = review.target;
     let is_pod =
-        review.creates("", "pods") || (target.is("", "pods") && target.subresource == "resize");
+        review.creates_kind::<Pod>() || (target.is_kind::<Pod>() && target.subresource == "resize");
     let size = &object["spec"]["resources"]["requests"];
-    let is_claim = review.writes("", "persistentvolumeclaims")
+    let is_claim = review.writes_kind::<PersistentVolumeClaim>()
         && review
             .old
             .is_none_or(|old| old["spec"]["resources"]["requests"] != *size);
@@ -76,22 +91,22 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         return Ok(());
     }
     let (sides, mut problems) = (["requests", "limits"], Vec::new());
-    for entry in entries(review) {
-        match entry["type"].as_str() {
-            Some("Container") if is_pod => {
+    for entry in entries(&ranges(review)?) {
+        match entry.type_.as_str() {
+            "Container" if is_pod => {
                 for container in amounts::containers(object) {
                     let own = sides.map(|side| amounts::read(&container["resources"][side]));
-                    check(&entry, &own, "limit", &mut problems);
+                    check(entry, &own, "limit", &mut problems);
                 }
             }
-            Some("Pod") if is_pod => check(
-                &entry,
+            "Pod" if is_pod => check(
+                entry,
                 &sides.map(|side| amounts::of_pod(object, side)),
                 "limit",
                 &mut problems,
             ),
-            Some("PersistentVolumeClaim") if is_claim => check(
-                &entry,
+            "PersistentVolumeClaim" if is_claim => check(
+                entry,
                 &sides.map(|_| amounts::read(size)),
                 "request",
                 &mut problems,
@@ -108,18 +123,18 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
 
 /// Holds requests and limits against one entry. `upper` is the word for what a maximum bounds.
 fn check(
-    entry: &Value,
+    entry: &LimitRangeItem,
     [requests, limits]: &[Amounts; 2],
     upper: &str,
     problems: &mut Vec<String>,
 ) {
-    let per = entry["type"].as_str().unwrap_or("");
+    let per = &entry.type_;
     let shown = |amounts: &Amounts, name: &str| {
         amounts
             .get(name)
             .map_or("not set".into(), ToString::to_string)
     };
-    for (name, least) in amounts::read(&entry["min"]) {
+    for (name, least) in pod::amounts(entry.min.as_ref()) {
         if requests.get(&name).is_none_or(|request| *request < least) {
             problems.push(format!(
                 "minimum {name} usage per {per} is {least}, but request is {}",
@@ -127,7 +142,7 @@ fn check(
             ));
         }
     }
-    for (name, most) in amounts::read(&entry["max"]) {
+    for (name, most) in pod::amounts(entry.max.as_ref()) {
         let (word, amounts) = if limits.get(&name).is_none_or(|limit| *limit > most) {
             (upper, limits)
         } else if requests.get(&name).is_some_and(|request| *request > most) {
@@ -140,7 +155,7 @@ fn check(
             shown(amounts, &name)
         ));
     }
-    for (name, ratio) in amounts::read(&entry["maxLimitRequestRatio"]) {
+    for (name, ratio) in pod::amounts(entry.max_limit_request_ratio.as_ref()) {
         let [request, limit] =
             [requests, limits].map(|amounts| amounts.get(&name).map_or(0, |amount| amount.nanos()));
         if limit == 0 || limit * 1000 > request.saturating_mul(ratio.millis().into()) {

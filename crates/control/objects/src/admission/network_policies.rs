@@ -2,11 +2,12 @@
 
 use crate::json::namespace_key;
 use crate::{Review, Stop};
+use k8s_openapi::api::networking::v1::NetworkPolicy;
 use pontoon_policy::{Direction, End, Endpoint, Policy, RESOURCE, SYSTEM_NAMESPACE, dns_advice};
 use serde_json::Value;
 
 pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
-    if review.writes("networking.k8s.io", "networkpolicies")
+    if review.writes_kind::<NetworkPolicy>()
         && let Some(policy) = object.and_then(|object| Policy::read(object.to_string().as_bytes()))
         && policy.limits(Direction::Egress)
         && !keeps_dns(review, &policy)

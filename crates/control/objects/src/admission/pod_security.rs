@@ -9,9 +9,12 @@ use super::cluster_defaults;
 use crate::json::namespace_key;
 use crate::limits::PODS_CHECKED_ON_LABELLING;
 use crate::{Review, Stop};
-use pontoon_api::FieldError;
+use k8s_openapi::Resource as _;
+use k8s_openapi::api::batch::v1::CronJob;
+use k8s_openapi::api::core::v1::{Namespace, Pod, PodTemplate, ReplicationController};
 use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
+use pontoon_api::{FieldError, Resource as _};
 use pontoon_state::View;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -41,7 +44,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     let (Some(object), target) = (object, review.target) else {
         return Ok(());
     };
-    if target.is("", "namespaces") {
+    if target.is_kind::<Namespace>() {
         return namespace(review, object);
     }
     let Some(pod) = pod_in(review, object) else {
@@ -68,7 +71,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
             format!("would violate {breach}"),
         );
     }
-    if target.is("", "pods")
+    if target.is_kind::<Pod>()
         && let Some(breach) = breach("enforce")
     {
         let mut why = format!("violates {breach}");
@@ -90,14 +93,14 @@ pub(super) fn pod_in<'a>(review: &Review<'_>, object: &'a Value) -> Option<&'a V
     let kind = review.target.descriptor();
     let pointer = match (kind.group, kind.plural, review.target.subresource.as_str()) {
         // A pod from before the label can still lose its finalizers, and change its labels.
-        ("", "pods", "" | "ephemeralcontainers") => {
+        ("", Pod::RESOURCE, "" | "ephemeralcontainers") => {
             let images = |pod| containers(pod).map(|container| &container["image"]);
             let runs_the_same = review.old.is_some_and(|old| images(old).eq(images(object)));
             return (!runs_the_same).then_some(object);
         }
-        ("", "podtemplates", "") => "/template",
-        ("batch", "cronjobs", "") => "/spec/jobTemplate/spec/template",
-        ("", "replicationcontrollers", "") | ("apps" | "batch", _, "") => "/spec/template",
+        ("", PodTemplate::RESOURCE, "") => "/template",
+        (CronJob::GROUP, CronJob::URL_PATH_SEGMENT, "") => "/spec/jobTemplate/spec/template",
+        ("", ReplicationController::RESOURCE, "") | ("apps" | "batch", _, "") => "/spec/template",
         _ => return None,
     };
     object.pointer(pointer)
@@ -148,16 +151,16 @@ fn mistake(key: &str, value: &str) -> Option<FieldError> {
 /// Names the pods that are there and that the new standard would not let in.
 fn warn_of_pods(review: &Review<'_>, standard: Standard) -> Result<(), Stop> {
     let namespace = review.target.name.as_str();
-    let mut pods = review.view.list("pods", Some(namespace));
+    let mut pods = review.view.of::<Pod>().list(Some(namespace));
     let mut by_reasons = BTreeMap::<String, Vec<&str>>::new();
     for pod in pods.by_ref().take(PODS_CHECKED_ON_LABELLING) {
-        let found = checks::violations(standard, &pod.value()?);
+        let found = checks::violations(standard, &pod.object().value()?);
         let reasons: Vec<_> = found.iter().map(|(reason, _)| *reason).collect();
         if !reasons.is_empty() {
             by_reasons
                 .entry(reasons.join(", "))
                 .or_default()
-                .push(&pod.key.name);
+                .push(&pod.key().name);
         }
     }
     if pods.next().is_some() {

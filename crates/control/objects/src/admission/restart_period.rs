@@ -2,6 +2,9 @@
 
 use super::pod_security::pod_in;
 use crate::{Review, Stop};
+use k8s_openapi::Resource as _;
+use k8s_openapi::api::batch::v1::CronJob;
+use k8s_openapi::api::core::v1::{Pod, PodTemplate};
 use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_api::pod_metadata::{MAX_RESTART_PERIOD, max_restart_period};
@@ -18,9 +21,9 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         return Ok(());
     }
     let path = match review.target.descriptor().plural {
-        "pods" => "metadata.annotations",
-        "podtemplates" => "template.metadata.annotations",
-        "cronjobs" => "spec.jobTemplate.spec.template.metadata.annotations",
+        Pod::URL_PATH_SEGMENT => "metadata.annotations",
+        PodTemplate::URL_PATH_SEGMENT => "template.metadata.annotations",
+        CronJob::URL_PATH_SEGMENT => "spec.jobTemplate.spec.template.metadata.annotations",
         _ => "spec.template.metadata.annotations",
     };
     let detail = "must be a duration from 1s to 5m, such as 10s";
@@ -29,7 +32,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
 }
 
 fn annotation<'a>(review: &Review<'_>, object: &'a Value) -> Option<&'a str> {
-    let pod = if review.writes("", "pods") {
+    let pod = if review.writes_kind::<Pod>() {
         object
     } else {
         pod_in(review, object)?

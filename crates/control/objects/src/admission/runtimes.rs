@@ -5,14 +5,14 @@
 use super::pod_security::pod_in;
 use crate::json::items;
 use crate::{Review, Stop};
-use pontoon_state::Key;
+use k8s_openapi::api::node::v1::RuntimeClass;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
 pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
     if let Some(pod) = object.and_then(|object| pod_in(review, object))
         && let Some(name) = pod["spec"]["runtimeClassName"].as_str()
-        && let Some(class) = review.find(&Key::new("runtimeclasses.node.k8s.io", "", name))
+        && let Some(class) = super::pods::settings::<RuntimeClass>(review, "", name)?
         && let Some(runtime) = class["handler"].as_str()
     {
         let spec = &pod["spec"];

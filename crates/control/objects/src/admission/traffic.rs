@@ -11,6 +11,7 @@ pub(super) use addresses::has_right_everywhere;
 use super::host_image::pod_of;
 use crate::traffic::{self, ports};
 use crate::{Operation, Origin, Review, Stop};
+use k8s_openapi::api::core::v1::{Namespace, Service};
 use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
@@ -24,10 +25,10 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     else {
         return Ok(());
     };
-    if review.target.is("", "namespaces") {
+    if review.target.is_kind::<Namespace>() {
         return namespace(review, object);
     }
-    if review.writes("", "services") {
+    if review.writes_kind::<Service>() {
         warn_of_ports(review, object);
     }
     match host_port(review, object).or_else(|| addresses::objection(review, object)) {

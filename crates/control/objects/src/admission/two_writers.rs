@@ -4,13 +4,14 @@
 
 use crate::json::items;
 use crate::{Review, Stop};
+use k8s_openapi::api::apps::v1::Deployment;
 use pontoon_api::volume::CLAIMS;
 use pontoon_state::Key;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
 pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
-    let is_deployment = review.writes("apps", "deployments");
+    let is_deployment = review.writes_kind::<Deployment>();
     let Some(object) = object.filter(|_| is_deployment) else {
         return Ok(());
     };

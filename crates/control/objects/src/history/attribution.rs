@@ -1,9 +1,12 @@
 //! Whose writes the history has, and the note that asks for an entry.
 
-use super::{NAMESPACES, Run, cascade};
+use super::{Run, cascade};
 use crate::limits::NOTE_BYTES;
 use crate::rbac::inherent::{POD, node_of};
 use crate::{Origin, Request, Target, User};
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::{Event, Namespace};
+use pontoon_api::Resource as _;
 use pontoon_api::volume::CLAIMS;
 use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
 use pontoon_state::journal::{Author, Note};
@@ -20,7 +23,7 @@ const OF_THE_CLUSTER: [&str; 3] = [
 ];
 
 /// Signs of life and news. Nobody takes them back.
-pub(super) const FLEETING: [&str; 2] = ["events", "leases.coordination.k8s.io"];
+pub(super) const FLEETING: [&str; 2] = [Event::RESOURCE, Lease::RESOURCE];
 
 /// Under whose name the history lists a request.
 #[derive(Debug, Clone)]
@@ -112,7 +115,7 @@ impl Recording {
         (object, orphans): (&Object, bool),
         write: usize,
     ) {
-        let is_grave = [NAMESPACES, DEFINITIONS, CLAIMS].contains(&&*object.key.resource);
+        let is_grave = [Namespace::RESOURCE, DEFINITIONS, CLAIMS].contains(&&*object.key.resource);
         if attribution(request, target, &object.key).is_some_and(|it| !it.is_operator || is_grave)
             && !object.meta.deleting
         {

@@ -1,21 +1,24 @@
 //! The objects that controllers will delete because of a write, and would not make again.
 
-use super::NAMESPACES;
 use super::attribution::FLEETING;
 use crate::json::items;
+use k8s_openapi::api::apps::v1::{ControllerRevision, ReplicaSet, StatefulSet};
+use k8s_openapi::api::core::v1::{ConfigMap, Endpoints, Namespace, Pod, Service};
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use pontoon_api::Resource as _;
 use pontoon_api::volume::CLAIMS;
 use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
-use pontoon_state::{Key, Meta, Object, View};
+use pontoon_state::{Key, Meta, Object, Stored, View};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// What controllers make from their owners, with nothing in them that the owner lacks.
 const DERIVED: [&str; 4] = [
-    "pods",
-    "replicasets.apps",
-    "controllerrevisions.apps",
-    "endpointslices.discovery.k8s.io",
+    Pod::RESOURCE,
+    ReplicaSet::RESOURCE,
+    ControllerRevision::RESOURCE,
+    EndpointSlice::RESOURCE,
 ];
 
 /// Whether a controller makes the object again when its owner needs it. An operator's Secrets and
@@ -31,50 +34,50 @@ pub(super) fn is_derived(key: &Key, meta: &Meta) -> bool {
         )
 }
 
-fn is_worth_keeping(view: &View, object: &Object) -> bool {
-    let key = &object.key;
+fn is_worth_keeping(view: &View, object: Stored<'_>) -> bool {
+    let key = object.key();
     let follows_service = || {
-        let service = view.get(&Key::new("services", &key.namespace, &key.name));
-        let service = service.and_then(|service| service.value().ok());
-        service.is_some_and(|service| service["spec"]["selector"].is_object())
+        let service = view.of::<Service>().find(&key.namespace, &key.name);
+        // In doubt, the endpoints are kept.
+        service
+            .and_then(|it| it.content().ok()?.spec?.selector)
+            .is_some()
     };
-    !object.meta.deleting
+    !object.meta().deleting
         && !FLEETING.contains(&&*key.resource)
-        && !is_derived(key, &object.meta)
-        && (&*key.resource, &*key.name) != ("configmaps", "kube-root-ca.crt")
-        && (&*key.resource != "endpoints" || !follows_service())
+        && !is_derived(key, object.meta())
+        && (&*key.resource, &*key.name) != (ConfigMap::RESOURCE, "kube-root-ca.crt")
+        && (!key.is::<Endpoints>() || !follows_service())
 }
 
 /// The content of a namespace, the objects of a definition, and all that these or the object own.
 /// With `orphans`, what the object itself owns stays.
 pub(super) fn of_deletion(view: &View, deleted: &Object, orphans: bool) -> Vec<Arc<Object>> {
     let name = &*deleted.key.name;
-    let content: Vec<&Arc<Object>> = match &*deleted.key.resource {
-        NAMESPACES => {
-            let resources = view.resources_in(name).into_iter();
-            resources
-                .flat_map(|it| view.list(&it, Some(name)))
-                .collect()
-        }
-        DEFINITIONS => view.list(name, None).collect(),
-        _ => Vec::new(),
+    let (resources, namespace) = match &*deleted.key.resource {
+        Namespace::RESOURCE => (view.resources_in(name), Some(name)),
+        DEFINITIONS => (vec![name.into()], None),
+        _ => (Vec::new(), None),
     };
-    let content = content.into_iter().filter(|it| is_worth_keeping(view, it));
-    let mut found: Vec<Arc<Object>> = content.cloned().collect();
+    let content = resources
+        .iter()
+        .flat_map(|it| view.of_resource(it).list(namespace));
+    let content = content.filter(|it| is_worth_keeping(view, *it));
+    let mut found: Vec<Arc<Object>> = content.map(Stored::object).collect();
     let mut unasked: Vec<&str> = Vec::new();
     let uids: Vec<Arc<str>> = found.iter().map(|it| it.meta.uid.clone()).collect();
     unasked.extend(uids.iter().map(|uid| &**uid));
     unasked.extend((!orphans).then_some(&*deleted.meta.uid));
     let mut going: BTreeSet<&str> = unasked.iter().copied().collect();
     while let Some(owner) = unasked.pop() {
-        for dependent in view.owned_by(owner) {
-            let mut owners = dependent.meta.owners.iter();
+        for dependent in view.dependents(owner) {
+            let mut owners = dependent.meta().owners.iter();
             if owners.all(|owner| going.contains(&*owner.uid))
                 && is_worth_keeping(view, dependent)
-                && going.insert(&dependent.meta.uid)
+                && going.insert(&dependent.meta().uid)
             {
-                unasked.push(&dependent.meta.uid);
-                found.push(dependent.clone());
+                unasked.push(&dependent.meta().uid);
+                found.push(dependent.object());
             }
         }
     }
@@ -84,7 +87,7 @@ pub(super) fn of_deletion(view: &View, deleted: &Object, orphans: bool) -> Vec<A
 /// The claims that a StatefulSet deletes because it shrinks.
 pub(super) fn of_change(view: &View, key: &Key, old: &Value, new: &Value) -> Vec<Arc<Object>> {
     let policy = &new["spec"]["persistentVolumeClaimRetentionPolicy"];
-    if &*key.resource != "statefulsets.apps" || policy["whenScaled"] != "Delete" {
+    if !key.is::<StatefulSet>() || policy["whenScaled"] != "Delete" {
         return Vec::new();
     }
     let [before, after] = [old, new].map(|set| {

@@ -3,7 +3,7 @@
 use crate::json::meta_text;
 use pontoon_api::Revision;
 use pontoon_state::journal::{Action, Item, Journal};
-use pontoon_state::{Key, KvError, Meta, Object, View};
+use pontoon_state::{Key, KvError, Meta, Object, Stored, View};
 use serde::Deserialize;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -38,9 +38,24 @@ pub fn between(
 pub fn objects_at(
     journal: &Journal,
     view: &View,
-    (resource, namespace): (&str, Option<&str>),
+    collection: (&str, Option<&str>),
     time: i64,
 ) -> Result<(Vec<Arc<Object>>, Vec<Key>), KvError> {
+    let (objects, lost) = walk_at(journal, view, collection, time, &|_| true)?;
+    Ok((objects.collect(), lost))
+}
+
+/// As [`objects_at`], for the wanted keys. It unpacks each object when that is taken.
+///
+/// # Errors
+/// [`KvError`] when the store cannot be read.
+pub fn walk_at<'a>(
+    journal: &Journal,
+    view: &'a View,
+    (resource, namespace): (&'a str, Option<&str>),
+    time: i64,
+    is_wanted: &'a dyn Fn(&Key) -> bool,
+) -> Result<(impl Iterator<Item = Arc<Object>> + use<'a>, Vec<Key>), KvError> {
     let is_asked = |key: &Key| {
         *key.resource == *resource && namespace.is_none_or(|asked| *key.namespace == *asked)
     };
@@ -53,19 +68,24 @@ pub fn objects_at(
         let items = entry.items.into_iter().filter(|item| is_asked(&item.key));
         first_after.extend(items.map(|item| (item.key.clone(), item)));
     }
-    let untouched = view.list(resource, namespace);
-    let untouched = untouched.filter(|object| !first_after.contains_key(&object.key));
-    let (mut objects, mut lost): (Vec<_>, _) = (untouched.cloned().collect(), Vec::new());
-    for (key, item) in first_after {
+    let (mut earlier, mut lost) = (Vec::new(), Vec::new());
+    for (key, item) in first_after.iter().filter(|(key, _)| is_wanted(key)) {
         match journal.body(item.before)? {
-            Some(json) => objects.push(Arc::new(stored(key, json)?)),
+            Some(json) => earlier.push(Arc::new(stored(key.clone(), json)?)),
             None if item.action == Action::Created => {}
-            None => lost.push(key),
+            None => lost.push(key.clone()),
         }
     }
-    objects.retain(|object| created(object).is_none_or(|created| created <= time));
-    objects.sort_by(|a, b| a.key.cmp(&b.key));
-    Ok((objects, lost))
+    let present = view.of_resource(resource).list(namespace);
+    let untouched =
+        present.filter(move |it| !first_after.contains_key(it.key()) && is_wanted(it.key()));
+    let (mut earlier, mut untouched) = (earlier.into_iter().peekable(), untouched.peekable());
+    let merged = std::iter::from_fn(move || {
+        let first = earlier.next_if(|it| untouched.peek().is_none_or(|next| it.key < *next.key()));
+        first.or_else(|| untouched.next().map(Stored::object))
+    });
+    let existing = merged.filter(move |it| created(it).is_none_or(|created| created <= time));
+    Ok((existing, lost))
 }
 
 /// When an object was created, rounded down to a second.

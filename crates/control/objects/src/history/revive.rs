@@ -1,37 +1,42 @@
 //! A deleted object as the body that creates it again. It gets a new uid, so whatever was tied to
 //! the old one must be cut or tied anew.
 
-use super::NAMESPACES;
 use crate::json::{items, meta_text};
+use crate::summaries::PodSummary;
 use crate::{Catalogue, services};
-use k8s_openapi::api::core::v1::PersistentVolume;
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::{Namespace, Node, PersistentVolume, Pod, Secret, Service};
 use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
-use pontoon_api::{Scope, claim};
+use pontoon_api::{Resource as _, Scope, claim};
 use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
+use pontoon_state::Summary as _;
 use pontoon_state::{Key, Object, Owner, Transaction, View};
 use serde_json::Value;
 use std::sync::Arc;
+
+const UNREADABLE: Option<&str> = Some("its old version cannot be read");
 
 const JOB_UID_LABELS: [&str; 2] = ["controller-uid", "batch.kubernetes.io/controller-uid"];
 
 /// Why an object is not created again, if it is not.
 pub(super) fn reason_to_stay_gone(object: &Object) -> Option<&'static str> {
     match &*object.key.resource {
-        "nodes" => Some("a node comes back when its agent starts again"),
-        "pods" => {
-            let pod = object.value().ok()?;
-            let has_ended = matches!(pod["status"]["phase"].as_str()?, "Succeeded" | "Failed");
-            has_ended.then_some("it had ended, and would run again")
-        }
-        VOLUMES => local::is_local(&object.decode().ok()?)
-            .then_some("a local volume that was deleted does not come back: restore a backup"),
+        Node::RESOURCE => Some("a node comes back when its agent starts again"),
+        Pod::RESOURCE => PodSummary::of(object).map_or(UNREADABLE, |pod| {
+            pod.is_terminal()
+                .then_some("it had ended, and would run again")
+        }),
+        VOLUMES => object.content().map_or(UNREADABLE, |volume| {
+            let why = "a local volume that was deleted does not come back: restore a backup";
+            local::is_local(&volume).then_some(why)
+        }),
         _ => None,
     }
 }
 
 /// Whether an object holds too much to be deleted only to make room for an older one.
 pub(super) fn stays_as_it_is(key: &Key) -> bool {
-    [NAMESPACES, DEFINITIONS, CLAIMS, VOLUMES].contains(&&*key.resource)
+    [Namespace::RESOURCE, DEFINITIONS, CLAIMS, VOLUMES].contains(&&*key.resource)
 }
 
 /// The living object with the kind and name of an owner. `None` when the kind is not served.
@@ -75,12 +80,12 @@ pub(super) fn revive(
 ) -> Revived {
     let (mut notes, mut kept) = (Vec::new(), None);
     match &*key.resource {
-        "services" => service(view, transaction, &mut body, &mut notes),
+        Service::RESOURCE => service(view, transaction, &mut body, &mut notes),
         CLAIMS => notes.extend(volume_claim(view, &mut body, brings)),
         VOLUMES => remove(&mut body, "/spec/claimRef", &["resourceVersion"]),
-        "pods" => pod(&mut body),
-        "jobs.batch" => kept = job(&mut body, &mut notes),
-        "secrets" if body["type"] == "kubernetes.io/service-account-token" => {
+        Pod::RESOURCE => pod(&mut body),
+        Job::RESOURCE => kept = job(&mut body, &mut notes),
+        Secret::RESOURCE if body["type"] == "kubernetes.io/service-account-token" => {
             let account = "kubernetes.io/service-account.uid";
             remove(&mut body, "/metadata/annotations", &[account]);
             remove(&mut body, "/data", &["token"]);

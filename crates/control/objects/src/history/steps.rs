@@ -3,28 +3,32 @@
 use super::cascade::is_derived;
 use super::revive::{reason_to_stay_gone, stays_as_it_is};
 use super::subjects::{Later, Subject, Undo};
-use super::{NAMESPACES, Sees, type_name};
+use super::{Sees, type_name};
 use crate::json::items;
 use crate::limits::{OWNER_LEVELS, UNDO_BYTES, UNDO_OBJECTS};
 use crate::{Catalogue, fields, services};
+use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, ReplicaSet, StatefulSet};
+use k8s_openapi::api::batch::v1::{CronJob, Job};
+use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Pod, ReplicationController, Secret};
+use pontoon_api::Resource as _;
 use pontoon_api::schema::Schema;
 use pontoon_api::volume::CLAIMS;
 use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
 use pontoon_state::journal::Action;
-use pontoon_state::{Key, Object, View};
+use pontoon_state::{Key, Object, Stored, View};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Resources whose objects start pods, or make claims.
 const WORKLOADS: [&str; 8] = [
-    "pods",
-    "replicationcontrollers",
-    "replicasets.apps",
-    "deployments.apps",
-    "statefulsets.apps",
-    "daemonsets.apps",
-    "jobs.batch",
-    "cronjobs.batch",
+    Pod::RESOURCE,
+    ReplicationController::RESOURCE,
+    ReplicaSet::RESOURCE,
+    Deployment::RESOURCE,
+    StatefulSet::RESOURCE,
+    DaemonSet::RESOURCE,
+    Job::RESOURCE,
+    CronJob::RESOURCE,
 ];
 
 /// What to do with objects that people have changed since.
@@ -131,7 +135,8 @@ impl Undo {
             awaits: None,
             is_deferred: false,
         };
-        let (present, standing) = (view.get(key).map(|it| &**it), subject.standing());
+        let present = view.stored(key).map(Stored::object);
+        let (present, standing) = (present.as_deref(), subject.standing());
         let undone = standing.first().filter(|it| subject.is_undone_by(it));
         // An undo that replaces an object has deleted it, and has yet to create it.
         let is_halfway = subject.existed && undone.is_some_and(|it| it.action == Action::Deleted);
@@ -207,7 +212,7 @@ impl Undo {
         }
         match &*key.resource {
             _ if depth > 0 => 2 + depth,
-            NAMESPACES | DEFINITIONS => 0,
+            Namespace::RESOURCE | DEFINITIONS => 0,
             resource => 1 + usize::from(WORKLOADS.contains(&resource)),
         }
     }
@@ -219,8 +224,8 @@ impl Undo {
         let going: BTreeSet<Key> = going.map(|step| step.key.clone()).collect();
         let size = |step: &Step| {
             let before = self.subjects[&step.key].before.as_ref();
-            let object = before.or_else(|| view.get(&step.key).map(|it| &**it));
-            object.map_or(0, Object::weight)
+            let present = || view.stored(&step.key).map_or(0, |it| it.object().weight());
+            before.map_or_else(present, Object::weight)
         };
         let due = steps.iter().filter(|step| step.is_due());
         let fits =
@@ -254,7 +259,7 @@ fn take_back_creation(step: &mut Step, present: Option<&Object>) {
     }
     step.deed = Deed::Delete;
     let note = match &*step.key.resource {
-        NAMESPACES => "all that is in it goes too, also the claims that controllers made",
+        Namespace::RESOURCE => "all that is in it goes too, also the claims that controllers made",
         DEFINITIONS => "all its objects go too",
         CLAIMS => "its volume loses its claim",
         _ => return,
@@ -274,10 +279,10 @@ fn take_back_deletion(step: &mut Step, view: &View, before: &Object, present: Op
     let definition = Key::new(DEFINITIONS, "", &key.resource);
     let holders = [
         key.clone(),
-        Key::new(NAMESPACES, "", &key.namespace),
+        Key::of::<Namespace>("", &key.namespace),
         definition.clone(),
     ];
-    let is_going = |key: &Key| view.get(key).is_some_and(|it| it.meta.deleting);
+    let is_going = |key: &Key| view.stored(key).is_some_and(|it| it.meta().deleting);
     let catalogue = Catalogue::of(view);
     let defined = catalogue.definition(&key.resource);
     step.awaits = holders.into_iter().find(is_going).or_else(|| {
@@ -308,7 +313,7 @@ fn take_back_deletion(step: &mut Step, view: &View, before: &Object, present: Op
 fn take_back_change(step: &mut Step, subject: &Subject, before: &Object, present: Option<&Object>) {
     match present {
         Some(present) if !present.meta.deleting => {
-            let is_sealed = matches!(&*step.key.resource, "configmaps" | "secrets")
+            let is_sealed = matches!(&*step.key.resource, ConfigMap::RESOURCE | Secret::RESOURCE)
                 && present.value().is_ok_and(|now| {
                     let old = before.value().unwrap_or_default();
                     let fixed = ["immutable", "data", "binaryData"];
@@ -370,7 +375,8 @@ fn adds_up_to_nothing(standing: &[&Later], present: &Object) -> Option<bool> {
 /// Deleting a namespace or a definition would take along what others have put into it.
 fn filled_since(view: &View, subject: &Subject, sees: Sees<'_>) -> Option<String> {
     let mut content = subject.content.iter();
-    let (key, time) = content.find(|(key, _)| view.get(key).is_some_and(|it| !it.meta.deleting))?;
+    let (key, time) =
+        content.find(|(key, _)| view.stored(key).is_some_and(|it| !it.meta().deleting))?;
     Some(if sees(key, *time) {
         let name = type_name(&Catalogue::of(view), &key.resource);
         format!(

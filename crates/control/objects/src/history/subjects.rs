@@ -1,9 +1,10 @@
 //! What a run did to each of its objects, and what people have done to them since.
 
+use super::Run;
 use super::past::stored;
-use super::{NAMESPACES, Run};
 use crate::limits::LATER_CHANGES;
 use bytes::Bytes;
+use k8s_openapi::api::core::v1::Namespace;
 use pontoon_api::Revision;
 use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
 use pontoon_state::journal::{Action, Author, Entry, Extent, Item, Journal};
@@ -150,7 +151,7 @@ impl Undo {
         }
         let key = &item.key;
         for holder in [
-            Key::new(NAMESPACES, "", &key.namespace),
+            Key::of::<Namespace>("", &key.namespace),
             Key::new(DEFINITIONS, "", &key.resource),
         ] {
             if let Some(holder) = self.subjects.get_mut(&holder).filter(|it| !it.existed) {

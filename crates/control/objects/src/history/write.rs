@@ -4,6 +4,7 @@ use super::revive::{named_owner, revive};
 use super::{Deed, Step, Undo};
 use crate::json::meta_text;
 use crate::{Catalogue, Draft, Effect, Foreseen, Stop, Target, VerbError, fields};
+use k8s_openapi::api::core::v1::{Pod, Service};
 use pontoon_api::deletion::{Options, Propagation};
 use pontoon_api::volume::{CLAIMS, VOLUMES, local};
 use pontoon_api::{Part, Verb};
@@ -110,7 +111,7 @@ impl<'a> Reversal<'a> {
             return Ok(Outcome::default());
         };
         // Which addresses are free for a service is known only when its turn has come.
-        if step.deed == Deed::Change || &*step.key.resource == "services" {
+        if step.deed == Deed::Change || step.key.is::<Service>() {
             return Ok(Outcome {
                 object: Some(before.value()?),
                 ..Outcome::default()
@@ -286,7 +287,7 @@ impl<'a> Reversal<'a> {
             let containers = lists.into_iter().flat_map(crate::json::items);
             containers.map(|it| it["resources"].clone()).collect()
         };
-        if target.is("", "pods") && resources(old) != resources(new) {
+        if target.is_kind::<Pod>() && resources(old) != resources(new) {
             return permit(target.clone().part("resize"), Part::Resize);
         }
         permit(target.clone(), Part::Main).or_else(|refusal| {

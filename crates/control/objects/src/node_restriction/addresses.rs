@@ -5,9 +5,11 @@ use super::labels::is_other_node;
 use crate::Request;
 use crate::json::items;
 use crate::summaries::NodeSummary;
+use crate::traffic::ServiceAddresses;
 use ipnet::{IpNet, Ipv4Net};
+use k8s_openapi::api::core::v1::{Node, Service};
 use pontoon_state::records::{self, Wish};
-use pontoon_state::{Key, Object, View};
+use pontoon_state::{DecodeError, View};
 use serde_json::Value;
 use std::net::{IpAddr, SocketAddr};
 
@@ -99,36 +101,25 @@ impl<'a> Claimant<'a> {
         }) {
             return Some(format!("that of server {id}"));
         }
-        let text = address.to_string();
-        let has = |list: &Value, member: &str| items(list).any(|entry| entry[member] == text);
-        let of_node = |node: &Value| has(&node["status"]["addresses"], "address");
-        let of_service = |service: &Value| {
-            has(&service["status"]["loadBalancer"]["ingress"], "ip")
-                || ["externalIPs", "clusterIPs"]
-                    .iter()
-                    .any(|list| items(&service["spec"][list]).any(|ip| *ip == text))
-        };
-        let node = self.find("nodes", &text, &of_node);
-        node.map(|node| format!("that of node {}", node.key.name))
-            .or_else(|| {
-                let service = self.find("services", &text, &of_service);
-                service.map(|_| "that of a service".into())
-            })
+        self.stored_holder(address)
+            .unwrap_or_else(|error| Some(format!("not known to be free: {error}")))
     }
 
-    /// A search for the text spares decoding all other objects.
-    fn find(&self, resource: &str, text: &str, has: &dyn Fn(&Value) -> bool) -> Option<&Object> {
-        let quoted = format!("\"{text}\"");
-        let finder = memchr::memmem::Finder::new(&quoted);
-        let own = Key::new("nodes", "", self.node);
-        self.view
-            .list(resource, None)
-            .map(AsRef::as_ref)
-            .find(|object: &&Object| {
-                finder.find(&object.json).is_some()
-                    && object.key != own
-                    && object.value().is_ok_and(|value| has(&value))
-            })
+    /// The other node or the service that has an address.
+    fn stored_holder(&self, address: IpAddr) -> Result<Option<String>, DecodeError> {
+        let text = address.to_string().into_boxed_str();
+        for node in self.view.of::<Node>().list(None) {
+            let name = &*node.key().name;
+            if name != self.node && node.summary::<NodeSummary>()?.addresses.contains(&text) {
+                return Ok(Some(format!("that of node {name}")));
+            }
+        }
+        for service in self.view.of::<Service>().list(None) {
+            if service.summary::<ServiceAddresses>()?.has(address) {
+                return Ok(Some("that of a service".into()));
+            }
+        }
+        Ok(None)
     }
 }
 
@@ -158,8 +149,8 @@ pub fn foreign_to_pods<'a>(
     if new.is_empty() {
         return new;
     }
-    let node = view.find("nodes", "", node);
-    let Some(node) = node.and_then(|it| view.summary::<NodeSummary>(it).ok()) else {
+    let node = view.of::<Node>().find("", node);
+    let Some(node) = node.and_then(|it| it.summary::<NodeSummary>().ok()) else {
         return new;
     };
     let is_own = |text: &str| {

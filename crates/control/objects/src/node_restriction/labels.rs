@@ -1,7 +1,8 @@
 //! The labels that a node may give itself. Administrators single out nodes by the others, for pods
 //! and for the keys of the gateway.
 
-use pontoon_state::{Key, View};
+use k8s_openapi::api::core::v1::Node;
+use pontoon_state::View;
 use serde_json::Value;
 
 const HOSTNAME: &str = "kubernetes.io/hostname";
@@ -48,5 +49,5 @@ pub fn may_set(view: &View, node: &str, key: &str, value: &Value) -> bool {
 }
 
 pub(super) fn is_other_node(view: &View, node: &str, name: &str) -> bool {
-    name != node && view.get(&Key::new("nodes", "", name)).is_some()
+    name != node && view.of::<Node>().find("", name).is_some()
 }

@@ -3,26 +3,33 @@
 
 use crate::amounts::{self, Amounts};
 use crate::json::items;
+use k8s_openapi::api::core::v1::{
+    ConfigMap, Event, PersistentVolumeClaim, Pod, ReplicationController, ResourceQuota, Secret,
+    Service,
+};
+use pontoon_api::Resource as _;
 use pontoon_api::quantity::Quantity;
 use serde_json::Value;
-
-const CLAIMS: &str = "persistentvolumeclaims";
 
 /// What stands between a storage class and a resource in the name of a limit for that class.
 const OF_CLASS: &str = ".storageclass.storage.k8s.io/";
 
 /// Resources whose objects use more than their number.
-pub(super) const WEIGHED: [&str; 3] = ["pods", "services", CLAIMS];
+pub(super) const WEIGHED: [&str; 3] = [
+    Pod::RESOURCE,
+    Service::RESOURCE,
+    PersistentVolumeClaim::RESOURCE,
+];
 
 /// Resources that a quota can count without the prefix `count/`.
 const PLAIN: [&str; 7] = [
-    "configmaps",
-    CLAIMS,
-    "pods",
-    "replicationcontrollers",
-    "resourcequotas",
-    "secrets",
-    "services",
+    ConfigMap::RESOURCE,
+    PersistentVolumeClaim::RESOURCE,
+    Pod::RESOURCE,
+    ReplicationController::RESOURCE,
+    ResourceQuota::RESOURCE,
+    Secret::RESOURCE,
+    Service::RESOURCE,
 ];
 
 const COMPUTE: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];
@@ -33,20 +40,22 @@ const ONE: Quantity = Quantity::from_units(1);
 pub(super) fn resource_of(name: &str) -> Option<&str> {
     let of_pods = ["requests.", "limits.", "hugepages-"];
     match name.strip_prefix("count/") {
-        Some("events" | "events.events.k8s.io") => None,
+        Some(Event::RESOURCE | "events.events.k8s.io") => None,
         Some(resource) => Some(resource),
         None if PLAIN.contains(&name) => Some(name),
-        None if name == "requests.storage" || name.contains(OF_CLASS) => Some(CLAIMS),
-        None if name.starts_with("services.") => Some("services"),
+        None if name == "requests.storage" || name.contains(OF_CLASS) => {
+            Some(PersistentVolumeClaim::RESOURCE)
+        }
+        None if name.starts_with("services.") => Some(Service::RESOURCE),
         None => (COMPUTE.contains(&name) || of_pods.iter().any(|start| name.starts_with(start)))
-            .then_some("pods"),
+            .then_some(Pod::RESOURCE),
     }
 }
 
 pub(super) fn of(resource: &str, object: &Value) -> Amounts {
     let mut usage = Amounts::from([(format!("count/{resource}"), ONE)]);
     match resource {
-        "pods"
+        Pod::RESOURCE
             if matches!(
                 object["status"]["phase"].as_str(),
                 Some("Succeeded" | "Failed")
@@ -54,9 +63,9 @@ pub(super) fn of(resource: &str, object: &Value) -> Amounts {
         {
             return usage;
         }
-        "pods" => pod(object, &mut usage),
-        "services" => service(&object["spec"], &mut usage),
-        CLAIMS => claim(object, &mut usage),
+        Pod::RESOURCE => pod(object, &mut usage),
+        Service::RESOURCE => service(&object["spec"], &mut usage),
+        PersistentVolumeClaim::RESOURCE => claim(object, &mut usage),
         _ => {}
     }
     if PLAIN.contains(&resource) {
@@ -106,7 +115,10 @@ fn claim(claim: &Value, usage: &mut Amounts) {
         claim["metadata"]["annotations"]["volume.beta.kubernetes.io/storage-class"].as_str();
     if let Some(class) = annotated.or(claim["spec"]["storageClassName"].as_str()) {
         usage.insert(format!("{class}{OF_CLASS}requests.storage"), size);
-        usage.insert(format!("{class}{OF_CLASS}{CLAIMS}"), ONE);
+        usage.insert(
+            format!("{class}{OF_CLASS}{}", PersistentVolumeClaim::RESOURCE),
+            ONE,
+        );
     }
 }
 
@@ -140,13 +152,13 @@ pub(super) fn is_in_scope(quota: &Value, resource: &str, object: &Value) -> bool
     let spec = &object["spec"];
     scopes.all(
         |(scope, selector)| match (resource, scope.as_str().unwrap_or("")) {
-            ("pods", "Terminating") => spec["activeDeadlineSeconds"].is_number(),
-            ("pods", "NotTerminating") => spec["activeDeadlineSeconds"].is_null(),
-            ("pods", "BestEffort") => object["status"]["qosClass"] == "BestEffort",
-            ("pods", "NotBestEffort") => object["status"]["qosClass"] != "BestEffort",
-            ("pods", "PriorityClass") => selects(selector, &spec["priorityClassName"]),
-            ("pods", "CrossNamespacePodAffinity") => crosses_namespaces(&spec["affinity"]),
-            (CLAIMS, "VolumeAttributesClass") => {
+            (Pod::RESOURCE, "Terminating") => spec["activeDeadlineSeconds"].is_number(),
+            (Pod::RESOURCE, "NotTerminating") => spec["activeDeadlineSeconds"].is_null(),
+            (Pod::RESOURCE, "BestEffort") => object["status"]["qosClass"] == "BestEffort",
+            (Pod::RESOURCE, "NotBestEffort") => object["status"]["qosClass"] != "BestEffort",
+            (Pod::RESOURCE, "PriorityClass") => selects(selector, &spec["priorityClassName"]),
+            (Pod::RESOURCE, "CrossNamespacePodAffinity") => crosses_namespaces(&spec["affinity"]),
+            (PersistentVolumeClaim::RESOURCE, "VolumeAttributesClass") => {
                 selects(selector, &spec["volumeAttributesClassName"])
             }
             _ => false,

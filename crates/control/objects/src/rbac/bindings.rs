@@ -3,8 +3,9 @@
 
 use super::{BINDINGS, CLUSTER_BINDINGS, CLUSTER_ROLES, ROLES, built_in};
 use crate::User;
+use k8s_openapi::api::rbac::v1::{RoleRef, Subject};
 use pontoon_state::{Key, Object, View};
-use serde_json::Value;
+use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
@@ -13,6 +14,14 @@ use std::sync::{Arc, OnceLock};
 pub(super) struct Binding {
     pub(super) key: Key,
     pub(super) role: Key,
+}
+
+/// What both kinds of bindings have.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+struct Spec {
+    role_ref: RoleRef,
+    subjects: Option<Vec<Subject>>,
 }
 
 /// By namespace. The empty one has the ClusterRoleBindings.
@@ -97,31 +106,37 @@ impl Index {
     fn of(namespace: &str, objects: &[Arc<Object>]) -> Self {
         let mut index = Self::default();
         for object in objects {
-            index.add(&object.key, &object.value().unwrap_or_default());
+            // A binding that cannot be read allows nothing.
+            if let Ok(spec) = object.decode() {
+                index.add(&object.key, spec);
+            }
         }
         for (key, binding) in built_in::objects() {
             if namespace.is_empty()
                 && &*key.resource == CLUSTER_BINDINGS
                 && objects.iter().all(|object| object.key != *key)
             {
-                index.add(key, binding);
+                index.add(
+                    key,
+                    Spec::deserialize(binding).expect("built-in bindings fit their kind"),
+                );
             }
         }
         index
     }
 
-    fn add(&mut self, key: &Key, object: &Value) {
+    fn add(&mut self, key: &Key, spec: Spec) {
         let binding = Arc::new(Binding {
             key: key.clone(),
-            role: role_of(&key.namespace, object),
+            role: role_of(&key.namespace, &spec.role_ref.kind, &spec.role_ref.name),
         });
-        for subject in object["subjects"].as_array().into_iter().flatten() {
-            let name = subject["name"].as_str().unwrap_or("");
-            let entry = match subject["kind"].as_str() {
-                Some("User") => self.users.entry(name.to_owned()),
-                Some("Group") => self.groups.entry(name.to_owned()),
-                Some("ServiceAccount") => {
-                    let namespace = subject["namespace"].as_str().unwrap_or(&key.namespace);
+        for subject in spec.subjects.into_iter().flatten() {
+            let name = subject.name;
+            let entry = match subject.kind.as_str() {
+                "User" => self.users.entry(name),
+                "Group" => self.groups.entry(name),
+                "ServiceAccount" => {
+                    let namespace = subject.namespace.as_deref().unwrap_or(&key.namespace);
                     self.users
                         .entry(format!("system:serviceaccount:{namespace}:{name}"))
                 }
@@ -133,9 +148,8 @@ impl Index {
 }
 
 /// The role that a binding in a namespace gives.
-pub(super) fn role_of(namespace: &str, binding: &Value) -> Key {
-    let name = binding["roleRef"]["name"].as_str().unwrap_or("");
-    if binding["roleRef"]["kind"] == "Role" {
+pub(super) fn role_of(namespace: &str, kind: &str, name: &str) -> Key {
+    if kind == "Role" {
         Key::new(ROLES, namespace, name)
     } else {
         Key::new(CLUSTER_ROLES, "", name)

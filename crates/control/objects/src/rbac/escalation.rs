@@ -5,7 +5,8 @@ use super::bindings::role_of;
 use super::{Access, GROUP, Request, Roles, Rule};
 use crate::limits::{ESCALATION_COMPARISONS, MISSING_RIGHTS_TOLD};
 use crate::{Origin, ResourceName, Review, Stop, VerbError};
-use k8s_openapi::api::rbac::v1::PolicyRule;
+use k8s_openapi::Resource as _;
+use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding, PolicyRule, Role, RoleBinding};
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -22,8 +23,10 @@ pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         return Ok(());
     }
     match kind.plural {
-        "roles" | "clusterroles" => Ok(role(review, object)?),
-        "rolebindings" | "clusterrolebindings" => Ok(binding(review, object)?),
+        Role::URL_PATH_SEGMENT | ClusterRole::URL_PATH_SEGMENT => Ok(role(review, object)?),
+        RoleBinding::URL_PATH_SEGMENT | ClusterRoleBinding::URL_PATH_SEGMENT => {
+            Ok(binding(review, object)?)
+        }
         _ => Ok(()),
     }
 }
@@ -51,11 +54,12 @@ fn role(review: &Review<'_>, role: &Value) -> Result<(), VerbError> {
 }
 
 fn binding(review: &Review<'_>, binding: &Value) -> Result<(), VerbError> {
-    let key = role_of(&review.target.namespace, binding);
+    let [kind, name] = ["kind", "name"].map(|it| binding["roleRef"][it].as_str().unwrap_or(""));
+    let key = role_of(&review.target.namespace, kind, name);
     let resource = if key.namespace.is_empty() {
-        "clusterroles"
+        ClusterRole::URL_PATH_SEGMENT
     } else {
-        "roles"
+        Role::URL_PATH_SEGMENT
     };
     let bind = Request {
         resource,

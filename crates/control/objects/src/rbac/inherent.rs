@@ -2,11 +2,16 @@
 
 use super::Request;
 use crate::{User, certificates, node_restriction};
+use k8s_openapi::Resource as _;
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::{Endpoints, Namespace, Node, Pod, Service};
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use k8s_openapi::api::node::v1::RuntimeClass;
+use pontoon_api::Resource as _;
 use pontoon_state::View;
 
 /// Where a token says which pod has it.
 pub(crate) const POD: &str = "authentication.kubernetes.io/pod-name";
-const COORDINATION: &str = "coordination.k8s.io";
 
 pub(super) fn allows(view: &View, user: &User, request: &Request<'_>) -> bool {
     if user.in_group("system:masters") {
@@ -38,7 +43,7 @@ fn is_own_pod(user: &User, request: &Request<'_>) -> bool {
         *request
             == Request {
                 verb: "get",
-                resource: "pods",
+                resource: Pod::RESOURCE,
                 namespace,
                 name,
                 ..Request::default()
@@ -60,14 +65,16 @@ fn node_may(view: &View, node: &str, request: &Request<'_>) -> bool {
     let own = name == node || (verb == "create" && name.is_empty());
     matches!(request.subresource, "" | "status")
         && match (request.group, request.resource) {
-            ("", "nodes") => own && (reads || matches!(verb, "create" | "update" | "patch")),
-            ("", "pods") if verb == "get" => node_restriction::has_pod(view, node, namespace, name),
-            ("", "pods") => reads && request.node == node,
-            (COORDINATION, "leases") => own && namespace == "kube-node-lease",
+            ("", Node::RESOURCE) => own && (reads || matches!(verb, "create" | "update" | "patch")),
+            ("", Pod::RESOURCE) if verb == "get" => {
+                node_restriction::has_pod(view, node, namespace, name)
+            }
+            ("", Pod::RESOURCE) => reads && request.node == node,
+            (Lease::GROUP, Lease::URL_PATH_SEGMENT) => own && namespace == "kube-node-lease",
             (certificates::GROUP, certificates::PLURAL) => reads || verb == "create",
-            ("", "services" | "endpoints" | "namespaces")
-            | ("discovery.k8s.io", "endpointslices")
-            | ("node.k8s.io", "runtimeclasses") => reads,
+            ("", Service::RESOURCE | Endpoints::RESOURCE | Namespace::RESOURCE)
+            | (EndpointSlice::GROUP, EndpointSlice::URL_PATH_SEGMENT)
+            | (RuntimeClass::GROUP, RuntimeClass::URL_PATH_SEGMENT) => reads,
             _ => false,
         }
 }

@@ -1,15 +1,15 @@
 //! What ServiceCIDR and IPAddress objects mean for the addresses of services.
 
-use crate::json::items;
 use ipnet::Ipv4Net;
-use pontoon_api::claim;
+use k8s_openapi::api::networking::v1::{IPAddress, ServiceCIDR};
+use pontoon_api::{Resource as _, claim};
 use pontoon_state::{Key, Object, View};
 use std::net::Ipv4Addr;
 
 /// The resource of ServiceCIDR objects.
-pub const CIDRS: &str = "servicecidrs.networking.k8s.io";
+pub const CIDRS: &str = ServiceCIDR::RESOURCE;
 /// The resource of IPAddress objects.
-pub const ADDRESSES: &str = "ipaddresses.networking.k8s.io";
+pub const ADDRESSES: &str = IPAddress::RESOURCE;
 /// The label, and its value, of IPAddress objects that show the address of a service.
 pub const MANAGED: (&str, &str) = ("ipaddress.kubernetes.io/managed-by", "ipallocator.k8s.io");
 
@@ -70,5 +70,6 @@ pub(super) fn is_reserved(view: &View, address: &str) -> bool {
 }
 
 fn range_of(cidr: &Object) -> Option<Ipv4Net> {
-    items(&cidr.value().ok()?["spec"]["cidrs"]).find_map(|text| text.as_str()?.parse().ok())
+    let cidrs = cidr.content::<ServiceCIDR>().ok()?.spec?.cidrs?;
+    cidrs.iter().find_map(|text| text.parse().ok())
 }

@@ -5,7 +5,8 @@ use crate::amounts::containers;
 use crate::json::{items, meta_text, namespace_key};
 use crate::rbac::{self, Access};
 use crate::{Draft, Origin, Target, User, VerbError, pools, routing};
-use pontoon_api::pool;
+use k8s_openapi::api::core::v1::Service;
+use pontoon_api::{Resource as _, pool};
 use pontoon_routes::tenancy::{Excuse, Record};
 use pontoon_state::{View, level};
 use serde_json::{Value, json};
@@ -110,7 +111,7 @@ pub fn excuse(service: &Value, subject: &str, ports: &BTreeSet<u16>) -> Record {
     let [namespace, name, uid] = ["namespace", "name", "uid"].map(|it| meta_text(service, it));
     let uses = ports.iter().map(u16::to_string).collect();
     Record::Excuse(Excuse::new(
-        ["services", namespace, name, uid],
+        [Service::RESOURCE, namespace, name, uid],
         subject,
         uses,
     ))
@@ -169,7 +170,7 @@ impl Draft<'_> {
         old: Option<&Value>,
     ) -> Result<(), VerbError> {
         let (view, request) = (self.view, self.request);
-        if !target.is("", "services") || request.origin != Origin::Client {
+        if !target.is_kind::<Service>() || request.origin != Origin::Client {
             return Ok(());
         }
         let before = old.map(|old| wanted(view, old)).unwrap_or_default();

@@ -4,6 +4,11 @@ use super::policy::{Binding, Bound, Policy};
 use super::text;
 use super::webhook::Webhook;
 use crate::Review;
+use k8s_openapi::api::admissionregistration::v1::{
+    MutatingAdmissionPolicy, MutatingAdmissionPolicyBinding, MutatingWebhookConfiguration,
+    ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding, ValidatingWebhookConfiguration,
+};
+use pontoon_api::Resource as _;
 use pontoon_state::{Object, View};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -12,20 +17,20 @@ use std::sync::Arc;
 pub(super) const GROUP: &str = "admissionregistration.k8s.io";
 
 /// The resource under which ValidatingAdmissionPolicies are stored.
-pub const VALIDATING_POLICIES: &str = "validatingadmissionpolicies.admissionregistration.k8s.io";
-pub(super) const MUTATING_POLICIES: &str = "mutatingadmissionpolicies.admissionregistration.k8s.io";
+pub const VALIDATING_POLICIES: &str = ValidatingAdmissionPolicy::RESOURCE;
+pub(super) const MUTATING_POLICIES: &str = MutatingAdmissionPolicy::RESOURCE;
 
 /// Policies, bindings and webhook configurations: the mutating ones, then the validating ones.
 const RESOURCES: [[&str; 3]; 2] = [
     [
         MUTATING_POLICIES,
-        "mutatingadmissionpolicybindings.admissionregistration.k8s.io",
-        "mutatingwebhookconfigurations.admissionregistration.k8s.io",
+        MutatingAdmissionPolicyBinding::RESOURCE,
+        MutatingWebhookConfiguration::RESOURCE,
     ],
     [
         VALIDATING_POLICIES,
-        "validatingadmissionpolicybindings.admissionregistration.k8s.io",
-        "validatingwebhookconfigurations.admissionregistration.k8s.io",
+        ValidatingAdmissionPolicyBinding::RESOURCE,
+        ValidatingWebhookConfiguration::RESOURCE,
     ],
 ];
 
@@ -42,6 +47,8 @@ pub(super) struct Phase {
     bindings: Compiled<Binding>,
     webhooks: Compiled<Vec<Webhook>>,
     bound: Vec<Bound>,
+    /// Whether all of its stored objects could be read.
+    is_complete: bool,
 }
 
 impl Configuration {
@@ -52,6 +59,12 @@ impl Configuration {
                 validating: Phase::of(view, RESOURCES[1], before.map(|before| &before.validating)),
             }
         })
+    }
+
+    /// Whether a policy or a webhook that cannot be read may concern the request.
+    pub(super) fn is_unknown_for(&self, review: &Review<'_>) -> bool {
+        let is_complete = self.mutating.is_complete && self.validating.is_complete;
+        !is_complete && review.target.descriptor().group != GROUP
     }
 }
 
@@ -74,6 +87,7 @@ impl Phase {
     }
 
     fn of(view: &View, [policies, bindings, webhooks]: [&str; 3], before: Option<&Self>) -> Self {
+        let stored = [policies, bindings, webhooks].map(|resource| view.count(resource, None));
         let policies = compile(
             view,
             policies,
@@ -102,6 +116,7 @@ impl Phase {
         let mut bound: Vec<_> = bound.collect();
         bound.sort_by(|a, b| a.policy.name.cmp(&b.policy.name));
         Self {
+            is_complete: stored == [policies.len(), bindings.len(), webhooks.len()],
             policies,
             bindings,
             webhooks,

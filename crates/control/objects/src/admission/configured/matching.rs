@@ -3,6 +3,7 @@
 use super::{lists, text};
 use crate::json::{items, namespace_key};
 use crate::{Catalogue, Review, Target};
+use k8s_openapi::api::core::v1::Namespace;
 use pontoon_api::KindRef;
 use pontoon_api::selector::LabelSelector;
 use serde_json::Value;
@@ -124,7 +125,7 @@ fn selects_namespace(
     if !target.is_namespaced() {
         let namespace = object
             .or(review.old)
-            .filter(|_| target.is("", "namespaces"));
+            .filter(|_| target.is_kind::<Namespace>());
         return namespace.is_none_or(|namespace| selects(selector, namespace));
     }
     let key = namespace_key(&target.namespace);

@@ -100,16 +100,21 @@ fn stored(review: &Review<'_>, kind: &KindRef, reference: &Value) -> Result<Vec<
             .collect()
     } else {
         let selector = matching::selector(&reference["selector"]);
-        let selected = review.view.list(&resource, namespace).filter(|object| {
-            let label = |label: &str| object.meta.labels.get(label).map(|value| &**value);
-            selector
-                .as_ref()
-                .is_none_or(|selector| selector.matches(label))
-        });
+        let selected = review
+            .view
+            .of_resource(&resource)
+            .list(namespace)
+            .filter(|object| {
+                let label = |label: &str| object.meta().labels.get(label).map(|value| &**value);
+                selector
+                    .as_ref()
+                    .is_none_or(|selector| selector.matches(label))
+            });
         selected
             .take(POLICY_PARAMS + 1)
-            .filter_map(|object| object.value().ok())
-            .collect()
+            .map(|stored| stored.object().value())
+            .collect::<Result<_, _>>()
+            .map_err(|error| error.to_string())?
     };
     if found.len() > POLICY_PARAMS {
         return Err(format!(

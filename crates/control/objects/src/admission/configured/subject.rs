@@ -5,12 +5,15 @@ use super::Mutated;
 use crate::json::namespace_key;
 use crate::rbac::{self, Access};
 use crate::{Operation, Review, Stop, User, VerbError, scale, show};
-use pontoon_api::KindRef;
+use k8s_openapi::api::core::v1::Namespace;
 use pontoon_api::limits::BODY_BYTES;
+use pontoon_api::{KindRef, Resource as _};
 use pontoon_expression::{AccessCheck, Bindings};
+use pontoon_state::{DecodeError, Object, Stored, Summary};
 use serde_json::{Value, json};
 use std::borrow::Cow;
 use std::cell::OnceCell;
+use std::sync::Arc;
 
 pub(super) struct Subject<'a> {
     pub(super) review: &'a Review<'a>,
@@ -20,6 +23,15 @@ pub(super) struct Subject<'a> {
     /// Null for a creation.
     pub(super) old: Cow<'a, Value>,
     request: OnceCell<Value>,
+}
+
+/// The variable `namespaceObject` of a stored namespace.
+struct NamespaceObject(Arc<Value>);
+
+impl Summary for NamespaceObject {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        Ok(Self(defaulted_namespace(object.value()?)))
+    }
 }
 
 impl<'a> Subject<'a> {
@@ -63,7 +75,7 @@ impl<'a> Subject<'a> {
             let user = json!({
                 "username": user.name, "uid": user.uid, "groups": user.groups, "extra": user.extra,
             });
-            let namespace = if target.is("", "namespaces") {
+            let namespace = if target.is_kind::<Namespace>() {
                 &target.name
             } else {
                 &target.namespace
@@ -92,7 +104,7 @@ impl<'a> Subject<'a> {
         let namespace = if uses("namespaceObject") {
             namespace_of(review)
         } else {
-            Value::Null
+            Arc::default()
         };
         let mut bindings = Bindings::new()
             .json("object", &self.object)
@@ -160,12 +172,27 @@ impl<'a> Subject<'a> {
 
 /// The namespace of the request's object, or null. One that comes in the same apply does not have
 /// the label with its name yet.
-pub(super) fn namespace_of(review: &Review<'_>) -> Value {
-    let kind = pontoon_api::kinds::by_plural("", "v1", "namespaces").expect("the kind is built in");
-    let found = review.find(&namespace_key(&review.target.namespace));
-    found
-        .and_then(|namespace| kind.defaulted(namespace).ok())
-        .unwrap_or_default()
+pub(super) fn namespace_of(review: &Review<'_>) -> Arc<Value> {
+    let key = namespace_key(&review.target.namespace);
+    match review
+        .view
+        .stored(&key)
+        .map(Stored::summary::<NamespaceObject>)
+    {
+        Some(Ok(stored)) => stored.0.clone(),
+        // An expression fails on null, and its failure policy decides.
+        Some(Err(_)) => Arc::default(),
+        None => review
+            .find(&key)
+            .map(defaulted_namespace)
+            .unwrap_or_default(),
+    }
+}
+
+fn defaulted_namespace(namespace: Value) -> Arc<Value> {
+    let kind =
+        pontoon_api::kinds::by_plural("", "v1", Namespace::RESOURCE).expect("the kind is built in");
+    Arc::new(kind.defaulted(namespace).unwrap_or_default())
 }
 
 /// An object in another version of its kind.

@@ -8,15 +8,18 @@
 use crate::Review;
 use crate::json::items;
 use crate::rbac::{self, Access};
-use crate::services::ranges;
+use crate::summaries::{NodeSummary, PodSummary};
+use crate::traffic::ServiceAddresses;
 use ipnet::IpNet;
-use pontoon_api::pool;
-use pontoon_state::View;
+use k8s_openapi::Resource as _;
+use k8s_openapi::api::core::v1::{Endpoints, Node, Pod, Service};
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use k8s_openapi::api::networking::v1::ServiceCIDR;
+use pontoon_api::{Resource as _, pool};
+use pontoon_state::{DecodeError, View};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-
-const SERVICES: &str = "services";
 
 /// The addresses of pods, services and nodes.
 struct Inside(Vec<IpNet>);
@@ -25,14 +28,15 @@ pub(super) fn objection(review: &Review<'_>, new: &Value) -> Option<String> {
     let (target, old) = (review.target, review.old.unwrap_or(&Value::Null));
     let kind = target.descriptor();
     let what = match (kind.group, kind.plural, &*target.subresource) {
-        ("", SERVICES, "status") if balances(old) != balances(new) => {
+        ("", Service::RESOURCE, "status") if balances(old) != balances(new) => {
             "the addresses of a load balancer"
         }
-        ("", "pods", "status") if !review.user.in_group("system:nodes") => {
+        ("", Pod::RESOURCE, "status") if !review.user.in_group("system:nodes") => {
             let differs = |member| old["status"][member] != new["status"][member];
             (differs("podIP") || differs("podIPs")).then_some("the address of a pod")?
         }
-        ("", "endpoints", "") | ("discovery.k8s.io", "endpointslices", "") => {
+        ("", Endpoints::RESOURCE, "")
+        | (EndpointSlice::GROUP, EndpointSlice::URL_PATH_SEGMENT, "") => {
             let address = (!has_right_everywhere(review)).then(|| foreign(review, old, new))??;
             return Some(format!(
                 "{address} is an address of the cluster, and of no pod in this namespace. Such an endpoint needs the right to write {} in all namespaces",
@@ -78,18 +82,23 @@ fn foreign(review: &Review<'_>, old: &Value, new: &Value) -> Option<IpAddr> {
         added.retain(|address| !before.contains(address));
     }
     added.first()?;
-    for pod in review.view.list("pods", Some(&review.target.namespace)) {
-        let status = pod.value().ok().unwrap_or_default()["status"].take();
-        if !matches!(status["phase"].as_str(), Some("Succeeded" | "Failed"))
-            && let Some(own) = address(&status["podIP"])
+    for pod in review.view.of::<Pod>().list(Some(&review.target.namespace)) {
+        // A pod that cannot be read makes no address the namespace's own.
+        if let Ok(pod) = pod.summary::<PodSummary>()
+            && !pod.is_terminal()
+            && let Some(own) = pod.address.as_deref().and_then(address)
         {
             added.remove(&own);
         }
     }
     added.first()?;
-    let resources = ["nodes", SERVICES, ranges::CIDRS];
+    let resources = [Node::RESOURCE, Service::RESOURCE, ServiceCIDR::RESOURCE];
     let inside = review.view.derived(&resources, |view, _| Inside::of(view));
-    added.into_iter().find(|address| inside.has(*address))
+    match &*inside {
+        Ok(inside) => added.into_iter().find(|address| inside.has(*address)),
+        // No address is known to be outside.
+        Err(_) => added.pop_first(),
+    }
 }
 
 /// The addresses and the ports of Endpoints or of an EndpointSlice.
@@ -103,36 +112,35 @@ fn endpoints(object: &Value) -> (BTreeSet<IpAddr>, BTreeSet<u64>) {
         listed
             .map(|it| &it["ip"])
             .chain(sliced)
-            .filter_map(address)
+            .filter_map(|it| address(it.as_str()?))
             .collect(),
         ports.filter_map(|it| it["port"].as_u64()).collect(),
     )
 }
 
-fn address(text: &Value) -> Option<IpAddr> {
-    Some(text.as_str()?.parse::<IpAddr>().ok()?.to_canonical())
+fn address(text: &str) -> Option<IpAddr> {
+    Some(text.parse::<IpAddr>().ok()?.to_canonical())
 }
 
 impl Inside {
-    fn of(view: &View) -> Self {
-        let all = |resource| view.list(resource, None).filter_map(|it| it.value().ok());
-        let range = |text: &Value| text.as_str()?.parse::<IpNet>().ok();
-        let single = |text: &Value| address(text).map(IpNet::from);
+    fn of(view: &View) -> Result<Self, DecodeError> {
+        let range = |text: &String| text.parse::<IpNet>().ok();
         let mut ranges = Vec::new();
-        for node in all("nodes") {
-            ranges.extend(range(&node["spec"]["podCIDR"]));
-            let addresses = items(&node["status"]["addresses"]);
-            ranges.extend(addresses.filter_map(|it| single(&it["address"])));
+        for node in view.of::<Node>().list(None) {
+            let node = node.summary::<NodeSummary>()?;
+            ranges.extend(node.pod_cidr.as_ref().and_then(range));
+            let addresses = node.addresses.iter().filter_map(|it| address(it));
+            ranges.extend(addresses.map(IpNet::from));
         }
-        for cidr in all(ranges::CIDRS) {
-            ranges.extend(items(&cidr["spec"]["cidrs"]).filter_map(range));
+        for cidr in view.of::<ServiceCIDR>().list(None) {
+            let cidrs = cidr.content()?.spec.and_then(|spec| spec.cidrs);
+            ranges.extend(cidrs.iter().flatten().filter_map(range));
         }
-        for service in all(SERVICES) {
-            ranges.extend(single(&service["spec"]["clusterIP"]));
-            let given = items(&service["status"]["loadBalancer"]["ingress"]);
-            ranges.extend(given.filter_map(|it| single(&it["ip"])));
+        for service in view.of::<Service>().list(None) {
+            let service = service.summary::<ServiceAddresses>()?;
+            ranges.extend(service.assigned.iter().copied().map(IpNet::from));
         }
-        Self(IpNet::aggregate(&ranges))
+        Ok(Self(IpNet::aggregate(&ranges)))
     }
 
     /// Aggregated ranges are sorted and do not overlap.
