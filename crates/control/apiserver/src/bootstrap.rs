@@ -6,11 +6,13 @@ use crate::error::VerbError;
 use crate::limits::{BOOTSTRAP_PERIOD, SILENT_MS};
 use crate::request::{Caller, FieldValidation, Target, WriteOptions};
 use crate::server::ApiServer;
+use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::discovery::v1::EndpointSlice;
 use pontoon_api::decode::Document;
 use pontoon_api::kinds;
 use pontoon_objects::admission::cluster_defaults;
 use pontoon_state::records::{self, Wish};
-use pontoon_state::{Key, Progress, level};
+use pontoon_state::{Key, ObjectRef, Progress, level};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
@@ -95,14 +97,15 @@ fn reachable(server: &ApiServer, silent: &BTreeSet<u64>) -> BTreeSet<IpAddr> {
 
 /// Whether the `kubernetes` service leads to all servers, and to no others.
 fn leads_right(server: &ApiServer, silent: &BTreeSet<u64>) -> bool {
-    let key = Key::new("endpointslices.discovery.k8s.io", "default", "kubernetes");
     let view = server.verbs.replica.view();
-    let slice = view.get(&key).and_then(|slice| slice.value().ok());
+    let Ok(slice) = view.read(&ObjectRef::<EndpointSlice>::new("default", "kubernetes")) else {
+        return false;
+    };
     let listed = slice
-        .as_ref()
-        .and_then(|slice| slice["endpoints"].as_array());
-    let listed = listed.into_iter().flatten();
-    let addresses = listed.filter_map(|endpoint| endpoint["addresses"][0].as_str()?.parse().ok());
+        .and_then(|slice| slice.endpoints)
+        .into_iter()
+        .flatten();
+    let addresses = listed.filter_map(|endpoint| endpoint.addresses.first()?.parse().ok());
     addresses.collect::<BTreeSet<IpAddr>>() == reachable(server, silent)
 }
 
@@ -139,7 +142,7 @@ pub(crate) async fn maintain(server: std::sync::Arc<ApiServer>) {
         };
         let missing = replica
             .view()
-            .get(&Key::new("services", "default", "kubernetes"))
+            .get(&Key::of::<Service>("default", "kubernetes"))
             .is_none();
         if (missing || (is_settled && !leads_right(&server, &silent)))
             && term.is_some()

@@ -15,6 +15,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
+use k8s_openapi::api::core::v1::Service;
 use pontoon_state::{Key, Object};
 use pontoon_trust::Trust;
 use rustls::client::WantsClientCert;
@@ -79,7 +80,7 @@ impl Destination {
                 .and_then(|port| port.try_into().ok())
                 .unwrap_or(443),
             path: if path.is_empty() { "/" } else { path }.to_owned(),
-            service: Some(Key::new("services", namespace, name)),
+            service: Some(Key::of::<Service>(namespace, name)),
         })
     }
 
@@ -94,16 +95,17 @@ impl Destination {
         };
         let view = server.verbs.replica.view();
         let service = view
+            .of::<Service>()
             .get(key)
             .ok_or_else(|| format!("service {:?} not found", key.name))?;
-        let spec = service.value().map_err(|error| error.to_string())?["spec"].take();
-        if let Some(host) = spec["externalName"]
-            .as_str()
-            .filter(|_| spec["type"] == "ExternalName")
+        let typed = service.shared().map_err(|error| error.to_string())?;
+        if let Some(spec) = &typed.spec
+            && spec.type_.as_deref() == Some("ExternalName")
+            && let Some(host) = &spec.external_name
         {
             return Ok(Route::Direct(format!("{host}:{}", self.port)));
         }
-        let endpoint = proxy::endpoint(server, service, &self.port.to_string());
+        let endpoint = proxy::endpoint(server, key, &typed, &self.port.to_string());
         endpoint
             .map(|(pod, port)| Route::Pod(pod, port))
             .map_err(|error| error.to_string())

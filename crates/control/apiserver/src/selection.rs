@@ -3,10 +3,11 @@
 use crate::error::VerbError;
 use crate::limits::SELECTOR_BYTES;
 use crate::request::Target;
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Kind;
 use pontoon_api::selector::{FieldSelector, LabelSelector, SelectorError};
 use pontoon_custom::CustomKind;
-use pontoon_state::{Key, Object, View};
+use pontoon_state::{DecodeError, Key, Lister, Meta, Object, Stored, View};
 use serde_json::Value;
 use std::sync::Arc;
 
@@ -59,9 +60,20 @@ impl Selection {
     /// Whether one object is selected. Parses it only when a field beside name, namespace and node is asked for.
     #[must_use]
     pub fn matches(&self, kind: &dyn Kind, object: &Object) -> bool {
-        self.labels
-            .matches(|key| object.meta.labels.get(key).map(AsRef::as_ref))
-            && (self.fields.is_empty() || self.fields_match(kind, object))
+        self.admits(kind, &object.key, &object.meta, || object.value())
+    }
+
+    /// The selected objects of a view behind `after`, in the order of keys. An object is unpacked
+    /// only for a field that its metadata lack.
+    pub(crate) fn select<'a>(
+        &'a self,
+        view: &'a View,
+        target: &'a Target,
+        resource: &'a str,
+        after: Option<&Key>,
+    ) -> impl Iterator<Item = Stored<'a>> + use<'a> {
+        self.indexed(view.of_resource(resource), target, after)
+            .filter(|it| self.admits(&*target.kind, it.key(), it.meta(), || it.object().value()))
     }
 
     /// Whether objects must be matched again after a webhook has converted them. Until then, an
@@ -73,10 +85,21 @@ impl Selection {
                 .is_some_and(|definition| definition.webhook().is_some())
     }
 
-    fn fields_match(&self, kind: &dyn Kind, object: &Object) -> bool {
-        let known = |field: &str| {
-            matches!(field, NAME | NAMESPACE) || (field == NODE && &*object.key.resource == "pods")
-        };
+    fn admits(
+        &self,
+        kind: &dyn Kind,
+        key: &Key,
+        meta: &Meta,
+        value: impl FnOnce() -> Result<Value, DecodeError>,
+    ) -> bool {
+        if !self
+            .labels
+            .matches(|label| meta.labels.get(label).map(AsRef::as_ref))
+        {
+            return false;
+        }
+        let known =
+            |field: &str| matches!(field, NAME | NAMESPACE) || (field == NODE && key.is::<Pod>());
         let parsed = if self
             .fields
             .requirements
@@ -85,7 +108,7 @@ impl Selection {
         {
             Vec::new()
         } else {
-            let Ok(mut value) = object.value() else {
+            let Ok(mut value) = value() else {
                 return false;
             };
             if let Some(definition) = CustomKind::of(kind).map(CustomKind::definition) {
@@ -99,9 +122,9 @@ impl Selection {
             kind.fields(&value)
         };
         self.fields.matches(|field| match field {
-            NAME => Some(&object.key.name),
-            NAMESPACE => Some(&object.key.namespace),
-            _ if known(field) => object.meta.node.as_deref(),
+            NAME => Some(&key.name),
+            NAMESPACE => Some(&key.namespace),
+            _ if known(field) => meta.node.as_deref(),
             _ => parsed
                 .iter()
                 .find(|(name, _)| *name == field)
@@ -121,45 +144,58 @@ impl Selection {
     }
 
     /// Objects of a view that may be selected, behind `after`, in the order of keys: from the narrowest
-    /// index there is.
+    /// index there is. They stay unpacked for a while.
     pub fn candidates<'a>(
         &self,
         view: &'a View,
         target: &Target,
         after: Option<&Key>,
     ) -> Box<dyn Iterator<Item = &'a Arc<Object>> + Send + 'a> {
-        let resource = target.kind.storage();
+        // The name of the resource must live as long as the view, so it comes from an object.
+        let start = Key::new(&target.kind.storage(), "", "");
+        let first = view.stored_after(Some(&start)).next().map(Stored::key);
+        let first = first.filter(|key| key.resource == start.resource);
+        let found = first.map(|key| self.indexed(view.of_resource(&key.resource), target, after));
+        Box::new(found.into_iter().flatten().map(Stored::as_object))
+    }
+
+    fn indexed<'a>(
+        &self,
+        all: Lister<'a>,
+        target: &Target,
+        after: Option<&Key>,
+    ) -> Box<dyn Iterator<Item = Stored<'a>> + Send + 'a> {
         let namespace = target
             .scope()
             .or_else(|| self.fields.equality(NAMESPACE))
             .map(str::to_owned);
         let behind = after.cloned();
         let is_behind =
-            move |object: &&'a Arc<Object>| behind.as_ref().is_none_or(|after| object.key > *after);
+            move |object: &Stored<'a>| behind.as_ref().is_none_or(|after| object.key() > after);
         if let (Some(name), true) = (
             self.demands_name(),
             namespace.is_some() || !target.is_namespaced(),
         ) {
-            let key = Key::new(&resource, namespace.as_deref().unwrap_or(""), name);
-            return Box::new(view.get(&key).into_iter().filter(is_behind));
+            let found = all.find(namespace.as_deref().unwrap_or(""), name);
+            return Box::new(found.into_iter().filter(is_behind));
         }
-        if resource == "pods"
+        if target.is_kind::<Pod>()
             && let Some(node) = self.fields.equality(NODE).filter(|node| !node.is_empty())
         {
-            let inside = move |object: &&'a Arc<Object>| {
+            let inside = move |object: &Stored<'a>| {
                 namespace
                     .as_ref()
-                    .is_none_or(|namespace| *object.key.namespace == **namespace)
+                    .is_none_or(|namespace| *object.key().namespace == **namespace)
             };
-            return Box::new(view.on_node(node).filter(inside).filter(is_behind));
+            return Box::new(all.on_node(node).filter(inside).filter(is_behind));
         }
         if let Some((label, value)) = self.labels.equality() {
             return Box::new(
-                view.labelled(&resource, namespace.as_deref(), label, value)
+                all.labelled(namespace.as_deref(), label, value)
                     .filter(is_behind),
             );
         }
-        Box::new(view.list_after(&resource, namespace.as_deref(), after))
+        Box::new(all.list_after(namespace.as_deref(), after))
     }
 }
 

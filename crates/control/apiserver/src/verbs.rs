@@ -12,6 +12,7 @@ mod delete;
 mod delete_collection;
 mod get;
 pub(crate) mod history;
+mod items;
 mod kinds;
 mod list;
 pub(crate) mod manager;
@@ -45,8 +46,10 @@ use tokio::sync::Semaphore;
 
 pub use apply::{Action, Applied, Planned};
 pub use delete::Deleted;
+pub(crate) use items::Items;
 pub(crate) use kinds::Purpose;
 pub use list::Listed;
+pub(crate) use list::Listing;
 pub use manager::managed_by;
 pub(crate) use pontoon_objects::json::{fit_type, meta_mut, meta_text, timestamp};
 pub use watch::{Event, EventKind, WatchStream};

@@ -3,8 +3,9 @@
 //!
 //! The first rule that matches decides. A request that no rule matches is not recorded.
 
+use k8s_openapi::api::core::v1::Secret;
 use pontoon_api::validation::format::dns_subdomain;
-use pontoon_api::{decode, text};
+use pontoon_api::{Resource as _, decode, text};
 use pontoon_objects::rbac::Request;
 use serde::Deserialize;
 use serde_json::Value;
@@ -130,7 +131,7 @@ impl Policy {
         let mut omitted = self.omit_stages.iter().chain(&rule.omit_stages);
         let level = match (request.group, request.resource) {
             _ if omitted.any(|stage| *stage == Stage::ResponseComplete) => Level::None,
-            ("", "secrets") => rule.level.min(Level::Metadata),
+            ("", Secret::RESOURCE) => rule.level.min(Level::Metadata),
             _ => rule.level,
         };
         Detail {

@@ -3,6 +3,8 @@
 use super::{ACCOUNT_PREFIX, Identity, account};
 use crate::error::VerbError;
 use http::{HeaderMap, HeaderName};
+use k8s_openapi::api::core::v1::ServiceAccount;
+use pontoon_api::Resource as _;
 use pontoon_api::validation::format;
 use pontoon_identity::peer::AUTHENTICATED;
 use pontoon_objects::rbac::Request;
@@ -77,7 +79,7 @@ pub(super) fn rights(wanted: &Identity) -> Vec<Request<'_>> {
     let mut rights = vec![match account_of(&wanted.user) {
         Some((namespace, name)) => Request {
             namespace,
-            ..right("", "serviceaccounts", name)
+            ..right("", ServiceAccount::RESOURCE, name)
         },
         None => right("", "users", wanted.user.as_str()),
     }];

@@ -9,6 +9,8 @@ use crate::request::user_of;
 use crate::request::{Caller, Target, Verb};
 use crate::selection::Selection;
 use crate::verbs::Verbs;
+use k8s_openapi::api::core::v1::{Namespace, Pod};
+use pontoon_api::Resource as _;
 use pontoon_objects::rbac::{Access, Grant, Request};
 use pontoon_state::View;
 
@@ -162,8 +164,9 @@ impl Verbs {
         let account = identity.user.strip_prefix(ACCOUNT_PREFIX).unwrap_or("");
         has_right_in(account.split(':').next().unwrap_or(""))
             || view
-                .list("namespaces", None)
-                .any(|namespace| has_right_in(&namespace.key.name))
+                .of::<Namespace>()
+                .list(None)
+                .any(|namespace| has_right_in(&namespace.key().name))
     }
 
     /// Takes out of a forecast what is in namespaces where the user may not list pods.
@@ -172,7 +175,7 @@ impl Verbs {
         let sees = |namespace: &str| {
             let request = Request {
                 verb: "list",
-                resource: "pods",
+                resource: Pod::RESOURCE,
                 namespace,
                 ..Request::default()
             };

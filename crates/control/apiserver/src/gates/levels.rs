@@ -9,12 +9,13 @@ use crate::authenticate::{ACCOUNT_PREFIX, Identity};
 use crate::limits::CONCURRENT_REQUESTS;
 use http::HeaderValue;
 use k8s_openapi::api::flowcontrol::v1::{
-    FlowSchemaSpec, NonResourcePolicyRule, PolicyRulesWithSubjects, ResourcePolicyRule, Subject,
+    FlowSchema, FlowSchemaSpec, LimitedPriorityLevelConfiguration, NonResourcePolicyRule,
+    PolicyRulesWithSubjects, PriorityLevelConfiguration, ResourcePolicyRule, Subject,
 };
+use pontoon_api::Resource;
 use pontoon_api::flow_control::{self, BuiltIn, CATCH_ALL, LEVELS, SCHEMAS};
 use pontoon_objects::rbac::Request;
 use pontoon_state::View;
-use serde_json::Value;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -58,31 +59,24 @@ pub(super) fn classify(view: &View, identity: &Identity, request: &Request<'_>) 
 
 impl Schemas {
     fn read(view: &View) -> Self {
-        let levels = objects(view, LEVELS, flow_control::levels());
-        let number = |value: &Value| {
-            value
-                .as_u64()
-                .and_then(|it| usize::try_from(it).ok())
-                .unwrap_or(0)
-        };
-        let shares = |level: &Value| number(&level["spec"]["limited"]["nominalConcurrencyShares"]);
+        let levels = objects::<PriorityLevelConfiguration>(view, flow_control::levels());
+        let number = |value: Option<i32>| usize::try_from(value.unwrap_or(0)).unwrap_or(0);
+        let shares = |level| number(limited(level).and_then(|it| it.nominal_concurrency_shares));
         let all_shares = levels.values().map(shares).sum::<usize>().max(1);
-        let uid = |object: &Value| {
-            object["metadata"]["uid"]
-                .as_str()?
-                .parse::<HeaderValue>()
-                .ok()
-        };
-        let schema = |(name, object): (String, Value)| {
-            let spec: FlowSchemaSpec = pontoon_api::decode::typed(&object["spec"]).ok()?;
+        let uid = |uid: &Option<String>| uid.as_ref()?.parse::<HeaderValue>().ok();
+        let schema = |(name, object): (String, FlowSchema)| {
+            let spec = object.spec?;
             let level = levels.get(&spec.priority_level_configuration.name)?;
             let nominal = (CONCURRENT_REQUESTS * shares(level)).div_ceil(all_shares);
-            let response = &level["spec"]["limited"]["limitResponse"];
-            let queue = ["handSize", "queueLengthLimit"].map(|it| number(&response["queuing"][it]));
-            let limit = match response["type"].as_str() {
+            let limit = match limited(level).and_then(|it| it.limit_response.as_ref()) {
                 None => Limit::None,
-                Some("Reject") => Limit::Open(nominal),
-                Some(_) => Limit::Queued(nominal + queue[0] * queue[1]),
+                Some(response) if response.type_ == "Reject" => Limit::Open(nominal),
+                Some(response) => {
+                    let queuing = response.queuing.as_ref();
+                    let queued = queuing
+                        .map_or(0, |it| number(it.hand_size) * number(it.queue_length_limit));
+                    Limit::Queued(nominal + queued)
+                }
             };
             Some(Arc::new(Schema {
                 name,
@@ -90,10 +84,10 @@ impl Schemas {
                 spec,
                 limit,
                 shares: shares(level).try_into().unwrap_or(u32::MAX),
-                uids: [uid(&object), uid(level)],
+                uids: [uid(&object.metadata.uid), uid(&level.metadata.uid)],
             }))
         };
-        let all = objects(view, SCHEMAS, flow_control::schemas());
+        let all = objects(view, flow_control::schemas());
         let mut all: Vec<Arc<Schema>> = all.into_iter().filter_map(schema).collect();
         // The sort is stable, so names decide among equals.
         all.sort_by_key(|schema| schema.spec.matching_precedence);
@@ -101,13 +95,22 @@ impl Schemas {
     }
 }
 
-fn objects(view: &View, resource: &str, built_in: &BuiltIn) -> BTreeMap<String, Value> {
-    let built_in = built_in
-        .iter()
-        .map(|(name, object)| ((*name).to_owned(), object.clone()));
-    let stored = view
-        .list(resource, None)
-        .filter_map(|object| Some((object.key.name.to_string(), object.value().ok()?)));
+fn limited(level: &PriorityLevelConfiguration) -> Option<&LimitedPriorityLevelConfiguration> {
+    level.spec.as_ref()?.limited.as_ref()
+}
+
+/// One that cannot be read counts as absent, because the request that mends it needs a flow too.
+fn objects<K: Resource>(view: &View, built_in: &BuiltIn) -> BTreeMap<String, K> {
+    let built_in = built_in.iter().map(|(name, object)| {
+        let object = pontoon_api::decode::typed(object).expect("built-in objects fit their kind");
+        ((*name).to_owned(), object)
+    });
+    let stored = view.of::<K>().list(None).filter_map(|stored| {
+        let read = stored
+            .content()
+            .inspect_err(|error| tracing::error!(%error, "flow control skips an object"));
+        Some((stored.key().name.to_string(), read.ok()?))
+    });
     built_in.chain(stored).collect()
 }
 

@@ -11,12 +11,14 @@ use crate::verbs::Purpose;
 use axum::body::Body;
 use bytes::Bytes;
 use http::{Request, StatusCode, header::HOST};
+use k8s_openapi::api::core::v1::Pod;
+use pontoon_api::Resource as _;
 use pontoon_node_service::NodeService;
 use pontoon_wire::AGENT_PORT;
 use pontoon_wire::pontoon::v1 as wire;
 
 pub(super) fn is_asked(target: &wire::Target) -> bool {
-    target.group.is_empty() && target.resource == "pods" && target.subresource == "listeners"
+    target.group.is_empty() && target.resource == Pod::RESOURCE && target.subresource == "listeners"
 }
 
 /// The listeners as JSON, for a caller who may read the pod.

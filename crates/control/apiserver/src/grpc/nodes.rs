@@ -8,7 +8,9 @@ use crate::authenticate::Identity;
 use crate::error::VerbError;
 use crate::respond;
 use crate::server::ApiServer;
+use k8s_openapi::api::core::v1::Node;
 use pontoon_administration::accounts::Unrecognized;
+use pontoon_api::Resource as _;
 use pontoon_identity::CertificateSummary;
 use pontoon_node_service::NodeService;
 use pontoon_objects::rbac;
@@ -62,7 +64,7 @@ impl NodesFront {
         for subresource in subresources(&question.path) {
             let right = rbac::Request {
                 verb: "get",
-                resource: "nodes",
+                resource: Node::RESOURCE,
                 subresource,
                 name: node,
                 ..rbac::Request::default()

@@ -7,7 +7,8 @@ use crate::limits::{ABORT_DELAY, TUNNEL_FRAMES, TUNNEL_OPEN};
 use crate::request::{Caller, Freshness, Target, Verb};
 use crate::server::ApiServer;
 use futures::{Stream, StreamExt as _};
-use pontoon_api::kinds;
+use k8s_openapi::api::core::v1::Pod;
+use pontoon_api::{Resource as _, kinds};
 use pontoon_node_service::{ExecOptions, LogOptions, Tunnel};
 use pontoon_state::Object;
 use pontoon_wire::node::v1 as node;
@@ -85,7 +86,7 @@ impl PodsFront {
         verb: Verb,
         subresource: &str,
     ) -> Result<(Arc<Object>, Target), VerbError> {
-        let kind = kinds::by_plural("", "v1", "pods").ok_or(VerbError::NoSuchResource)?;
+        let kind = kinds::by_plural("", "v1", Pod::RESOURCE).ok_or(VerbError::NoSuchResource)?;
         let namespace = if namespace.is_empty() {
             "default"
         } else {

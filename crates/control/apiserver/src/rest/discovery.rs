@@ -4,8 +4,9 @@
 
 use super::openapi::digest;
 use bytes::Bytes;
+use k8s_openapi::api::core::v1::{Node, Pod, Service};
 use parking_lot::Mutex;
-use pontoon_api::{Descriptor, Kind, Scope, Verb, reviews};
+use pontoon_api::{Descriptor, Kind, Resource as _, Scope, Verb, reviews};
 use pontoon_custom::{definitions, version_order};
 use pontoon_objects::Catalogue;
 use serde_json::{Value, json};
@@ -283,7 +284,11 @@ fn resources(kinds: &[&Descriptor]) -> Vec<Value> {
             resources.push(resource);
         }
         // `proxy.rs` serves these before any kind is asked.
-        if descriptor.group.is_empty() && matches!(descriptor.plural, "nodes" | "pods" | "services")
+        if descriptor.group.is_empty()
+            && matches!(
+                descriptor.plural,
+                Node::RESOURCE | Pod::RESOURCE | Service::RESOURCE
+            )
         {
             resources.push(json!({
                 "name": format!("{}/proxy", descriptor.plural), "singularName": "", "namespaced": namespaced,

@@ -18,8 +18,9 @@ use crate::server::ApiServer;
 use axum::body::Body;
 use futures::StreamExt as _;
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Response};
+use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use pontoon_api::Verb;
+use pontoon_api::{Resource as _, Verb};
 use pontoon_identity::{tls::Presented, unverified};
 use pontoon_objects::rbac;
 use rustls::ClientConfig;
@@ -27,8 +28,6 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
-
-const RESOURCE: &str = "apiservices.apiregistration.k8s.io";
 
 type Failure = Box<dyn Error + Send + Sync>;
 
@@ -45,25 +44,29 @@ pub(super) struct Extension {
 struct Extensions(BTreeMap<Arc<str>, Arc<Extension>>);
 
 fn extensions(server: &ApiServer) -> Arc<Extensions> {
-    server.verbs.replica.view().derived(&[RESOURCE], |view, _| {
-        let built_in = discovery::versions();
-        let found = view.list(RESOURCE, None).filter_map(|stored| {
-            let object = stored
-                .value()
-                .ok()
-                .filter(|object| object["spec"]["service"].is_object())?;
-            let (version, group) = stored.key.name.split_once('.')?;
-            let is_built_in = built_in.contains(&(group.into(), version.into()));
-            let extension = Extension {
-                object,
-                group: group.into(),
-                version: version.into(),
-                is_built_in,
-            };
-            Some((stored.key.name.clone(), Arc::new(extension)))
-        });
-        Extensions(found.collect())
-    })
+    server
+        .verbs
+        .replica
+        .view()
+        .derived(&[APIService::RESOURCE], |view, _| {
+            let built_in = discovery::versions();
+            let found = view.list(APIService::RESOURCE, None).filter_map(|stored| {
+                let object = stored
+                    .value()
+                    .ok()
+                    .filter(|object| object["spec"]["service"].is_object())?;
+                let (version, group) = stored.key.name.split_once('.')?;
+                let is_built_in = built_in.contains(&(group.into(), version.into()));
+                let extension = Extension {
+                    object,
+                    group: group.into(),
+                    version: version.into(),
+                    is_built_in,
+                };
+                Some((stored.key.name.clone(), Arc::new(extension)))
+            });
+            Extensions(found.collect())
+        })
 }
 
 /// The extension that answers for a path, if there is one.

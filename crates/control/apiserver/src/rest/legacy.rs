@@ -9,7 +9,8 @@ use crate::request::{ResourceName, Target};
 use crate::server::ApiServer;
 use crate::verbs::meta_text;
 use http::{Method, StatusCode};
-use pontoon_api::{Descriptor, Scope, Verb, kinds};
+use k8s_openapi::api::core::v1::Pod;
+use pontoon_api::{Descriptor, Resource as _, Scope, Verb, kinds};
 use pontoon_objects::rbac::Request;
 use pontoon_telemetry::health::Probe;
 use serde_json::json;
@@ -63,7 +64,7 @@ pub(super) async fn bind(
     let binding = body::document_up_to(&mut asked, crate::limits::SMALL_BODY_BYTES)
         .await?
         .value;
-    let pods = kinds::by_plural("", "v1", "pods").ok_or(VerbError::NoSuchResource)?;
+    let pods = kinds::by_plural("", "v1", Pod::RESOURCE).ok_or(VerbError::NoSuchResource)?;
     let target = Target::new(pods, namespace, meta_text(&binding, "name")).part("binding");
     server
         .verbs

@@ -18,17 +18,17 @@ use http::header::{
     AUTHORIZATION, CONNECTION, HOST, LOCATION, PROXY_AUTHORIZATION, TRAILER, UPGRADE,
 };
 use http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode};
-use pontoon_api::kinds;
+use k8s_openapi::api::core::v1::{Node, Pod, Service};
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use pontoon_api::{Resource as _, kinds};
 use pontoon_node_service::Tunnel;
-use pontoon_state::{Key, Object, View};
+use pontoon_state::{DecodeError, Key, Object, Stored, View};
 use pontoon_wire::AGENT_PORT;
 use pontoon_wire::node::v1 as wire;
-use serde_json::Value;
 use std::sync::Arc;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream};
 use wire::tunnel_frame::Frame;
 
-const SLICES: &str = "endpointslices.discovery.k8s.io";
 const SERVICE_LABEL: &str = "kubernetes.io/service-name";
 
 /// Bytes of a connection on their way between the server and the tunnel.
@@ -58,9 +58,9 @@ pub(super) fn way(path: &str) -> Option<Way> {
     };
     let mut parts = inner.splitn(4, '/');
     let plural = match (parts.next()?, namespace.is_empty()) {
-        ("nodes", true) => "nodes",
-        ("pods", false) => "pods",
-        ("services", false) => "services",
+        (Node::RESOURCE, true) => Node::RESOURCE,
+        (Pod::RESOURCE, false) => Pod::RESOURCE,
+        (Service::RESOURCE, false) => Service::RESOURCE,
         _ => return None,
     };
     let id = parts.next()?;
@@ -129,7 +129,7 @@ pub(super) async fn answer(
     request
         .headers_mut()
         .insert(HOST, host.unwrap_or(HeaderValue::from_static("localhost")));
-    let is_agent = way.plural == "nodes" && port == AGENT_PORT;
+    let is_agent = way.plural == Node::RESOURCE && port == AGENT_PORT;
     let mut response = exchange::send(tunnel, request, way.tls && !is_agent).await?;
     *response.headers_mut() = passed_on(std::mem::take(response.headers_mut()));
     keep_inside(response.headers_mut(), &way.prefix);
@@ -145,8 +145,8 @@ async fn open(
 ) -> Result<(Tunnel, u32), VerbError> {
     let nodes = server.nodes.used_by(identity);
     let (pod, port) = match way.plural {
-        "pods" => (found.clone(), port_of_pod(found, &way.port)?),
-        "services" => endpoint(server, found, &way.port)?,
+        Pod::RESOURCE => (found.clone(), port_of_pod(found, &way.port)?),
+        Service::RESOURCE => endpoint(server, &found.key, &found.content()?, &way.port)?,
         _ => {
             let port = port_of_node(&way.port)?;
             return Ok((nodes.forward_to_node(&way.name, port).await?, port));
@@ -230,13 +230,14 @@ fn port_of_pod(pod: &Object, port: &str) -> Result<u32, VerbError> {
     if let Ok(number) = port.parse() {
         return Ok(number);
     }
-    let value = pod
-        .value()
-        .map_err(|error| VerbError::Internal(error.to_string()))?;
-    let containers = value["spec"]["containers"].as_array().into_iter().flatten();
-    let mut ports = containers.flat_map(|c| c["ports"].as_array().into_iter().flatten());
-    let found = ports.find(|known| port.is_empty() || known["name"] == port);
-    match found.and_then(|found| found["containerPort"].as_u64()) {
+    let containers = pod
+        .content::<Pod>()?
+        .spec
+        .into_iter()
+        .flat_map(|spec| spec.containers);
+    let mut ports = containers.flat_map(|it| it.ports.unwrap_or_default());
+    let found = ports.find(|known| port.is_empty() || known.name.as_deref() == Some(port));
+    match found.map(|found| found.container_port) {
         Some(number) => Ok(u32::try_from(number).unwrap_or(0)),
         None if port.is_empty() => Ok(80),
         None => Err(VerbError::Unavailable(format!(
@@ -249,19 +250,14 @@ fn port_of_pod(pod: &Object, port: &str) -> Result<u32, VerbError> {
 /// A pod that serves a port of a service, and the pod's own port.
 pub(crate) fn endpoint(
     server: &ApiServer,
-    service: &Object,
+    key: &Key,
+    service: &Service,
     port: &str,
 ) -> Result<(Arc<Object>, u32), VerbError> {
-    let name = &service.key.name;
-    let value = service
-        .value()
-        .map_err(|error| VerbError::Internal(error.to_string()))?;
-    let number: Option<u64> = port.parse().ok();
-    let ports = value["spec"]["ports"].as_array().into_iter().flatten();
+    let name = &key.name;
+    let ports = service.spec.iter().flat_map(|spec| &spec.ports).flatten();
     let mut matching = ports.filter(|known| {
-        port.is_empty()
-            || known["name"] == port
-            || (number.is_some() && known["port"].as_u64() == number)
+        port.is_empty() || known.name.as_deref() == Some(port) || port.parse() == Ok(known.port)
     });
     let chosen = matching.next().ok_or_else(|| {
         VerbError::Unavailable(format!(
@@ -269,34 +265,42 @@ pub(crate) fn endpoint(
         ))
     })?;
     let view = server.verbs.replica.view();
-    let mut serving = serving(&view, service, &chosen["name"]);
+    let mut serving = serving(&view, key, chosen.name.as_deref().unwrap_or(""))?;
     if serving.is_empty() {
         let message = format!("no endpoints available for service {name:?}");
         return Err(VerbError::Unavailable(message));
     }
     let draw = server.verbs.world.entropy().uuid().as_u128() % serving.len() as u128;
-    Ok(serving.swap_remove(usize::try_from(draw).unwrap_or(0)))
+    let (pod, port) = serving.swap_remove(usize::try_from(draw).unwrap_or(0));
+    Ok((pod.object(), port))
 }
 
 /// The pods that are ready behind a port of a service.
-fn serving(view: &View, service: &Object, port_name: &Value) -> Vec<(Arc<Object>, u32)> {
-    let (namespace, name) = (&service.key.namespace, &service.key.name);
-    let port_name = port_name.as_str().unwrap_or("");
+fn serving<'a>(
+    view: &'a View,
+    service: &Key,
+    port_name: &str,
+) -> Result<Vec<(Stored<'a, Pod>, u32)>, DecodeError> {
+    let (namespace, name) = (&service.namespace, &service.name);
     let mut found = Vec::new();
-    for slice in view.labelled(SLICES, Some(namespace), SERVICE_LABEL, name) {
-        let Ok(slice) = slice.value() else { continue };
-        let mut ports = slice["ports"].as_array().into_iter().flatten();
-        let port = ports.find(|port| port["name"].as_str().unwrap_or("") == port_name);
-        let Some(port) = port.and_then(|port| port["port"].as_u64()) else {
+    for slice in view
+        .of::<EndpointSlice>()
+        .labelled(Some(namespace), SERVICE_LABEL, name)
+    {
+        let slice = slice.shared()?;
+        let mut ports = slice.ports.iter().flatten();
+        let port = ports.find(|port| port.name.as_deref().unwrap_or("") == port_name);
+        let Some(port) = port.and_then(|port| port.port) else {
             continue;
         };
-        let endpoints = slice["endpoints"].as_array().into_iter().flatten();
-        let ready = endpoints.filter(|endpoint| endpoint["conditions"]["ready"] != false);
-        let pods = ready.filter_map(|endpoint| endpoint["targetRef"]["name"].as_str());
-        let pods = pods.filter_map(|pod| view.get(&Key::new("pods", namespace, pod)).cloned());
+        let endpoints = slice.endpoints.iter().flatten();
+        let ready =
+            endpoints.filter(|it| it.conditions.as_ref().and_then(|it| it.ready) != Some(false));
+        let pods = ready.filter_map(|endpoint| endpoint.target_ref.as_ref()?.name.as_ref());
+        let pods = pods.filter_map(|pod| view.of::<Pod>().find(namespace, pod));
         found.extend(pods.map(|pod| (pod, u32::try_from(port).unwrap_or(0))));
     }
-    found
+    Ok(found)
 }
 
 /// Carries a connection's bytes until either side ends it. Gives the node's reason if it broke.

@@ -11,7 +11,7 @@ use crate::error::VerbError;
 use crate::limits::LIST_CHUNK_BYTES;
 use crate::request::Target;
 use crate::server::ApiServer;
-use crate::verbs::Listed;
+use crate::verbs::{Items, Listing};
 use axum::body::Body;
 use bytes::Bytes;
 use http::Method;
@@ -58,7 +58,10 @@ pub(super) async fn answer(
     if target.name.is_empty() {
         let options = options::list(&query, &target)?;
         let _turn = server.gates.turn_to_list(&asked.caller.identity).await;
-        let listed = server.verbs.list(&asked.caller, &target, &options).await?;
+        let listed = server
+            .verbs
+            .listing(&asked.caller, &target, &options)
+            .await?;
         return list(target.kind.clone(), listed, form, &maker);
     }
     let freshness = options::get(&query)?;
@@ -98,7 +101,7 @@ fn one(object: &Object, form: Form, maker: &Maker) -> Result<Answer, VerbError> 
     }
 }
 
-fn list_metadata(listed: &Listed) -> Value {
+fn list_metadata(listed: &Listing) -> Value {
     let mut metadata = json!({"resourceVersion": listed.revision.to_string()});
     if let Some(token) = &listed.token {
         metadata["continue"] = json!(token);
@@ -109,21 +112,21 @@ fn list_metadata(listed: &Listed) -> Value {
     metadata
 }
 
-fn list(kind: KindRef, listed: Listed, form: Form, maker: &Maker) -> Result<Answer, VerbError> {
+fn list(kind: KindRef, listed: Listing, form: Form, maker: &Maker) -> Result<Answer, VerbError> {
     let metadata = list_metadata(&listed);
     if form == Form::JSON {
-        return Ok(Answer::new(
-            JSON,
-            streamed(&kind, &metadata, listed.objects),
-        ));
+        return Ok(Answer::new(JSON, streamed(&kind, &metadata, listed.items)));
+    }
+    if form.encoding == Encoding::Json && listed.items.bytes().is_none() {
+        let body = reshaped(maker.clone(), form.shape, metadata, listed.items);
+        return Ok(Answer::new(JSON, body));
     }
     // Parsing and rendering thousands of objects takes long enough to hold up everybody else on
     // this thread.
     let api_version = kind.descriptor().api_version();
     let render = move || -> Result<Answer, VerbError> {
         let values: Vec<Value> = listed
-            .objects
-            .iter()
+            .items
             .map(|object| object.value())
             .collect::<Result<_, _>>()?;
         let document = match form.shape {
@@ -141,40 +144,52 @@ fn list(kind: KindRef, listed: Listed, form: Form, maker: &Maker) -> Result<Answ
 
 /// A list as JSON, put together in chunks as the client takes them: never whole in memory a second
 /// time.
-fn streamed(kind: &KindRef, metadata: &Value, objects: Vec<Arc<Object>>) -> Body {
+fn streamed(kind: &KindRef, metadata: &Value, items: Items) -> Body {
     let head = format!(
         "{{\"kind\":\"{}\",\"apiVersion\":\"{}\",\"metadata\":{metadata},\"items\":[",
         kind.list_kind(),
         kind.descriptor().api_version()
     );
-    let size: usize = head.len()
-        + 2
-        + objects
-            .iter()
-            .map(|object| object.json.len() + 1)
-            .sum::<usize>();
-    if size <= LIST_CHUNK_BYTES {
-        let mut whole = Vec::with_capacity(size);
-        whole.extend_from_slice(head.as_bytes());
-        let own_type = type_of(kind);
-        for (index, object) in objects.iter().enumerate() {
-            if index > 0 {
-                whole.push(b',');
-            }
-            push_item(&mut whole, &object.json, &own_type);
-        }
-        whole.extend_from_slice(b"]}");
+    let own_type = type_of(kind);
+    let mut chunks = Chunks::new(head, items, move |chunk, object| {
+        push_item(chunk, &object.json, &own_type);
+        Ok::<_, Infallible>(())
+    });
+    if chunks.capacity < LIST_CHUNK_BYTES
+        && let Some(Ok(whole)) = chunks.next()
+    {
         return Body::from(whole);
     }
-    Body::from_stream(futures::stream::iter(
-        Chunks {
-            head: Some(head),
-            own_type: type_of(kind),
-            objects,
-            next: 0,
+    Body::from_stream(futures::stream::iter(chunks))
+}
+
+/// As [`streamed`], for a Table or a list of metadata. An error aborts the body.
+fn reshaped(maker: Maker, shape: Shape, metadata: Value, items: Items) -> Body {
+    let (mut empty, member) = match shape {
+        Shape::Partial(version) => (partial_list([].iter(), metadata, version), "items"),
+        _ => (maker.table([].iter(), metadata, true), "rows"),
+    };
+    if let Some(members) = empty.as_object_mut() {
+        members.remove(member);
+    }
+    let mut head = empty.to_string();
+    head.pop();
+    head += &format!(",\"{member}\":[");
+    let chunks = Chunks::new(head, items, move |chunk, object| {
+        let item = match shape {
+            Shape::Partial(version) => partial(&object.value()?, version),
+            _ => maker.row_of(&object.value()?),
+        };
+        chunk.extend_from_slice(item.to_string().as_bytes());
+        Ok::<_, VerbError>(())
+    });
+    Body::from_stream(async_stream::stream! {
+        for chunk in chunks {
+            yield chunk;
+            // A client that reads fast would keep the thread.
+            tokio::task::yield_now().await;
         }
-        .map(Ok::<_, Infallible>),
-    ))
+    })
 }
 
 /// How the stored JSON of a kind's objects begins, as far as items of lists leave it out.
@@ -219,36 +234,54 @@ fn without_type(mut object: Value) -> Value {
     object
 }
 
-struct Chunks {
+/// Each chunk is made from about [`LIST_CHUNK_BYTES`] of objects.
+struct Chunks<W> {
+    /// `None` after the first chunk.
     head: Option<String>,
-    /// See [`type_of`].
-    own_type: String,
-    objects: Vec<Arc<Object>>,
-    next: usize,
+    /// `None` after the last chunk.
+    items: Option<Items>,
+    /// Less than [`LIST_CHUNK_BYTES`] only if there is one chunk.
+    capacity: usize,
+    write: W,
 }
 
-impl Iterator for Chunks {
-    type Item = Bytes;
-
-    fn next(&mut self) -> Option<Bytes> {
-        if self.next > self.objects.len() {
-            return None;
+impl<E, W: Fn(&mut Vec<u8>, &Object) -> Result<(), E>> Chunks<W> {
+    fn new(head: String, items: Items, write: W) -> Self {
+        let most = LIST_CHUNK_BYTES + 4_096;
+        Self {
+            capacity: items
+                .bytes()
+                .map_or(most, |bytes| most.min(head.len() + bytes + 2)),
+            head: Some(head),
+            items: Some(items),
+            write,
         }
-        let mut chunk = Vec::with_capacity(LIST_CHUNK_BYTES + 4_096);
+    }
+}
+
+impl<E, W: Fn(&mut Vec<u8>, &Object) -> Result<(), E>> Iterator for Chunks<W> {
+    type Item = Result<Bytes, E>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let mut items = self.items.take()?;
+        let (mut is_first, mut read) = (self.head.is_some(), 0);
+        let mut chunk = Vec::with_capacity(self.capacity);
         chunk.extend_from_slice(self.head.take().unwrap_or_default().as_bytes());
-        while chunk.len() < LIST_CHUNK_BYTES {
-            let Some(object) = self.objects.get(self.next) else {
+        while read < LIST_CHUNK_BYTES {
+            let Some(object) = items.next() else {
                 chunk.extend_from_slice(b"]}");
-                self.next = self.objects.len() + 1;
-                break;
+                return Some(Ok(chunk.into()));
             };
-            if self.next > 0 {
+            if !std::mem::take(&mut is_first) {
                 chunk.push(b',');
             }
-            push_item(&mut chunk, &object.json, &self.own_type);
-            self.next += 1;
+            if let Err(error) = (self.write)(&mut chunk, &object) {
+                return Some(Err(error));
+            }
+            read += object.json.len();
         }
-        Some(chunk.into())
+        self.items = Some(items);
+        Some(Ok(chunk.into()))
     }
 }
 

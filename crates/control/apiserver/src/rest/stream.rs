@@ -62,8 +62,8 @@ pub(super) async fn watch(
             let Some(event) = next else { return };
             whole = !matches!(event, Ok(Event::Change { whole: false, .. }));
             maker.now = world.now();
-            let (line, last) = match event {
-                Ok(event) => (render(&event, form, &maker, first), false),
+            let (line, last) = match event.and_then(|event| render(&event, form, &maker, first)) {
+                Ok(line) => (line, false),
                 Err(error) => (line_of_text("ERROR", &respond::status(&error).to_string()), true),
             };
             first = false;
@@ -99,11 +99,11 @@ fn handshake(asked: &mut Asked) -> Result<Option<Handshake>, VerbError> {
         .transpose()
 }
 
-fn render(event: &Event, form: Form, maker: &Maker, first: bool) -> Bytes {
-    match event {
+fn render(event: &Event, form: Form, maker: &Maker, first: bool) -> Result<Bytes, VerbError> {
+    Ok(match event {
         Event::Change { line, .. } if form.shape == Shape::Object => line.clone(),
         Event::Change { kind, object, .. } => {
-            let value = object.value().unwrap_or(Value::Null);
+            let value = object.value()?;
             let shaped = match form.shape {
                 Shape::Partial(version) => partial(&value, version),
                 _ => {
@@ -120,7 +120,7 @@ fn render(event: &Event, form: Form, maker: &Maker, first: bool) -> Bytes {
             let shaped = bookmark(&revision.to_string(), *initial_end, (form, first), maker);
             line_of_text("BOOKMARK", &shaped.to_string())
         }
-    }
+    })
 }
 
 fn bookmark(

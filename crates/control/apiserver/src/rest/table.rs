@@ -81,13 +81,18 @@ impl Maker {
         metadata: Value,
         columns: bool,
     ) -> Value {
-        let rows = objects.map(|object| self.row(object, self.kind.cells(object, self.now)));
+        let rows = objects.map(|object| self.row_of(object));
         let definitions = if columns {
             Self::columns(self.kind.descriptor().columns)
         } else {
             Value::Null
         };
         self.of(definitions, rows.collect(), metadata)
+    }
+
+    /// The row of one object.
+    pub(super) fn row_of(&self, object: &Value) -> Value {
+        self.row(object, self.kind.cells(object, self.now))
     }
 
     /// A Table of the `scale` of an object, which has columns of its own.

@@ -7,6 +7,7 @@ use crate::audit;
 use crate::error::VerbError;
 use crate::request::{Caller, DeleteOptions, ResourceName, Target, Verb};
 use bytes::Bytes;
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::deletion::{self, Propagation};
 use pontoon_objects::json::meta_text;
 use pontoon_objects::write::Current;
@@ -77,7 +78,7 @@ impl Verbs {
         };
         let gone = done.result.effect == Effect::Removed;
         // A pod that goes at once is shown with a grace period of zero.
-        let json = if gone && target.is("", "pods") && !options.dry_run {
+        let json = if gone && target.is_kind::<Pod>() && !options.dry_run {
             plain_json(&deletion::ended(&done.result.object, now))?
         } else {
             done.json()

@@ -28,10 +28,11 @@ impl Verbs {
             ));
         }
         let listed = self.list_unchecked(target, selected).await?;
-        let deletions = listed.objects.into_iter().map(|object| {
+        let keys: Vec<_> = listed.items.map(|object| object.key.clone()).collect();
+        let deletions = keys.into_iter().map(|key| {
             let mut one = target.clone();
-            one.namespace = object.key.namespace.to_string();
-            one.name = object.key.name.to_string();
+            one.namespace = key.namespace.to_string();
+            one.name = key.name.to_string();
             async move {
                 match self
                     .delete_unchecked(caller, &one, options, |_, _| Ok(None))

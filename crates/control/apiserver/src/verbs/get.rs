@@ -5,8 +5,8 @@ use crate::audit;
 use crate::error::VerbError;
 use crate::request::{Caller, Freshness, Target, Verb};
 use pontoon_api::Revision;
-use pontoon_state::Object;
 use pontoon_state::apply::PastError;
+use pontoon_state::{Object, Stored};
 use std::sync::Arc;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
@@ -38,8 +38,8 @@ impl Verbs {
             self.get_at(target, revision).await?
         } else {
             let view = self.view(freshness).await?;
-            view.get(&target.key())
-                .cloned()
+            view.stored(&target.key())
+                .map(Stored::object)
                 .ok_or_else(|| target.not_found())?
         };
         self.shown(target, found).await
@@ -49,8 +49,8 @@ impl Verbs {
         let view = self.reached(revision).await?;
         if view.revision() == revision {
             return view
-                .get(&target.key())
-                .cloned()
+                .stored(&target.key())
+                .map(Stored::object)
                 .ok_or_else(|| target.not_found());
         }
         let (history, key) = (self.replica.history(), target.key());

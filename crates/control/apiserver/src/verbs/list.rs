@@ -5,6 +5,7 @@
 
 use super::Verbs;
 use super::get::{blocking, past};
+use super::items::{Deferred, Items, most_held};
 use crate::error::VerbError;
 use crate::limits::HISTORY_PAGE;
 use crate::request::{Caller, Freshness, ListOptions, Target, Verb};
@@ -28,6 +29,14 @@ pub struct Listed {
     /// How to get the next page; `None` on the last.
     pub token: Option<String>,
     /// Objects not yet given; `None` when a selector makes it unknown, or on the last page.
+    pub remaining: Option<u64>,
+}
+
+/// As [`Listed`], with objects that are unpacked as they are taken.
+pub(crate) struct Listing {
+    pub revision: Revision,
+    pub items: Items,
+    pub token: Option<String>,
     pub remaining: Option<u64>,
 }
 
@@ -75,11 +84,17 @@ struct Limit {
 #[derive(Default)]
 struct Page {
     objects: Vec<Arc<Object>>,
+    /// What follows `objects`.
+    deferred: Option<Deferred>,
     bytes: usize,
     more: bool,
 }
 
 impl Page {
+    fn deferred_keys(&self) -> &[Key] {
+        self.deferred.as_ref().map_or(&[], |it| it.keys.as_slice())
+    }
+
     /// Adds an object; `false` when the page is full without it.
     fn take(&mut self, object: Arc<Object>, limit: Limit) -> bool {
         let heavy =
@@ -110,6 +125,22 @@ impl Verbs {
         target: &Target,
         options: &ListOptions,
     ) -> Result<Listed, VerbError> {
+        let listing = self.listing(caller, target, options).await?;
+        Ok(Listed {
+            revision: listing.revision,
+            objects: listing.items.collect(),
+            token: listing.token,
+            remaining: listing.remaining,
+        })
+    }
+
+    /// As [`Verbs::list`], for a page that no limit in bytes bounds.
+    pub(crate) async fn listing(
+        &self,
+        caller: &Caller,
+        target: &Target,
+        options: &ListOptions,
+    ) -> Result<Listing, VerbError> {
         self.permit_selected(caller, Verb::List, target, &options.selection)
             .await?;
         if let Some(measured) = super::usage::measured(target) {
@@ -122,7 +153,7 @@ impl Verbs {
         &self,
         target: &Target,
         options: &ListOptions,
-    ) -> Result<Listed, VerbError> {
+    ) -> Result<Listing, VerbError> {
         let token = options.token.as_deref().map(Token::decode).transpose()?;
         // A page begins where its token says, and the caller's right is for the target alone.
         if token
@@ -166,17 +197,41 @@ impl Verbs {
         if let (Some(_), Source::View(view)) = (&next, &source) {
             self.pages.keep(view, self.world.clock().monotonic());
         }
-        let mut objects = page.objects;
-        self.show(target, &mut objects).await?;
-        if options.selection.awaits_conversion(target) {
-            objects.retain(|object| options.selection.matches(&*target.kind, object));
-        }
-        Ok(Listed {
+        Ok(Listing {
             revision,
-            objects,
             token: next,
             remaining: remaining.filter(|_| page.more),
+            items: self.items(target, &options.selection, page).await?,
         })
+    }
+
+    /// All selected objects of a view.
+    pub(super) async fn selected(
+        &self,
+        view: &Arc<View>,
+        target: &Target,
+        selection: &Selection,
+    ) -> Result<Items, VerbError> {
+        let limit = Limit {
+            count: usize::MAX,
+            bytes: usize::MAX,
+        };
+        let page = page_of_view(view, target, selection, None, limit);
+        self.items(target, selection, page).await
+    }
+
+    async fn items(
+        &self,
+        target: &Target,
+        selection: &Selection,
+        page: Page,
+    ) -> Result<Items, VerbError> {
+        let mut objects = page.objects;
+        self.show(target, &mut objects).await?;
+        if selection.awaits_conversion(target) {
+            objects.retain(|object| selection.matches(&*target.kind, object));
+        }
+        Ok(Items::new(objects, page.deferred))
     }
 
     async fn source(
@@ -248,21 +303,33 @@ impl Verbs {
 }
 
 fn page_of_view(
-    view: &View,
+    view: &Arc<View>,
     target: &Target,
     selection: &Selection,
     after: Option<&Key>,
     limit: Limit,
 ) -> Page {
     let mut page = Page::default();
-    for object in selection
-        .candidates(view, target, after)
-        .filter(|object| selection.matches(&*target.kind, object))
-    {
-        if !page.take(object.clone(), limit) {
-            break;
+    let resource = target.kind.storage();
+    let mut selected = selection.select(view, target, &resource, after).fuse();
+    // A limit in bytes needs the size of each object, and bounds the memory itself.
+    let held = match limit.bytes {
+        usize::MAX => most_held(&resource),
+        _ => usize::MAX,
+    };
+    for stored in selected.by_ref().take(held) {
+        if !page.take(stored.object(), limit) {
+            return page;
         }
     }
+    let rest = selected.by_ref().take(limit.count - page.objects.len());
+    let keys: Vec<Key> = rest.map(|stored| stored.key().clone()).collect();
+    page.more = selected.next().is_some();
+    page.deferred = (!keys.is_empty()).then(|| Deferred {
+        view: view.clone(),
+        target: target.clone(),
+        keys: keys.into_iter(),
+    });
     page
 }
 
@@ -284,11 +351,15 @@ fn left(
         }
         (None, Source::Past(_)) => return None,
     };
-    Some(before.saturating_sub(u64::try_from(page.objects.len()).unwrap_or(u64::MAX)))
+    let given = page.objects.len() + page.deferred_keys().len();
+    Some(before.saturating_sub(u64::try_from(given).unwrap_or(u64::MAX)))
 }
 
 fn next_token(revision: Revision, page: &Page, left: Option<u64>) -> Option<String> {
-    let key = &page.objects.last()?.key;
+    let key = page
+        .deferred_keys()
+        .last()
+        .unwrap_or(&page.objects.last()?.key);
     Some(
         Token {
             rv: revision.0,

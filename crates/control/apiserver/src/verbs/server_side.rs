@@ -33,7 +33,7 @@ impl Verbs {
         let tag = caller.tag(Verb::Patch, target, &target.name);
         let request = self.request(caller, Verb::Patch, tag, options.dry_run);
         let written = self.write(request, Start::Newest, target, |draft| {
-            if target.subresource.is_empty() && draft.view.get(&target.key()).is_none() {
+            if target.subresource.is_empty() && draft.view.stored(&target.key()).is_none() {
                 self.authorize(caller, Verb::Create, target)?;
                 let sent = of_new(target, sent.clone())?;
                 return draft.apply(target, None, &sent, part, mode);

@@ -74,7 +74,7 @@ impl Verbs {
                 return finalize(draft, target, &object);
             }
             let part = part_of(target)?;
-            if is_created(target, &object) && draft.view.get(&target.key()).is_none() {
+            if is_created(target, &object) && draft.view.stored(&target.key()).is_none() {
                 self.authorize(caller, Verb::Create, target)?;
                 return draft.create(target, object.clone());
             }

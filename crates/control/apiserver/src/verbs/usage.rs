@@ -1,8 +1,7 @@
 //! get and list of `metrics.k8s.io`: nodes and pods are read as usual, and each is replaced by its
 //! last measurement.
 
-use super::Verbs;
-use super::list::Listed;
+use super::{Items, Listing, Verbs};
 use crate::error::VerbError;
 use crate::request::{Freshness, ListOptions, Target};
 use pontoon_api::{kinds, usage};
@@ -36,15 +35,14 @@ impl Verbs {
         &self,
         measured: &Target,
         options: &ListOptions,
-    ) -> Result<Listed, VerbError> {
+    ) -> Result<Listing, VerbError> {
         let listed = self.list_unchecked(measured, options).await?;
         let objects = listed
-            .objects
-            .iter()
-            .filter_map(|object| self.usage_of(object))
+            .items
+            .filter_map(|object| self.usage_of(&object))
             .collect();
-        Ok(Listed {
-            objects,
+        Ok(Listing {
+            items: Items::new(objects, None),
             remaining: None,
             ..listed
         })

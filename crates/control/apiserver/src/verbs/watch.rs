@@ -148,7 +148,7 @@ impl Watcher {
         let end = tokio::time::Instant::now() + lifetime;
         async_stream::stream! {
             if let Some(view) = present {
-                let initial = match self.initial(&view).await {
+                let initial = match self.verbs.selected(&view, &self.target, &self.selection).await {
                     Ok(initial) => initial,
                     Err(error) => {
                         yield Err(error);
@@ -257,25 +257,6 @@ impl Watcher {
                 .definition(&known.name)
                 .is_none_or(|found| found.edition != known.edition)
         })
-    }
-
-    async fn initial(&mut self, view: &View) -> Result<Vec<Arc<Object>>, VerbError> {
-        let Self {
-            selection,
-            target,
-            verbs,
-            ..
-        } = self;
-        let mut objects: Vec<_> = selection
-            .candidates(view, target, None)
-            .filter(|object| selection.matches(&*target.kind, object))
-            .cloned()
-            .collect();
-        verbs.show(target, &mut objects).await?;
-        if selection.awaits_conversion(target) {
-            objects.retain(|object| selection.matches(&*target.kind, object));
-        }
-        Ok(objects)
     }
 
     async fn of_set(&mut self, frames: &Frames) -> Result<Vec<Event>, VerbError> {

@@ -9,6 +9,7 @@ mod golden;
 mod grpc_only;
 mod history;
 mod host_image;
+mod long_lists;
 mod node;
 mod node_port;
 mod node_restriction;

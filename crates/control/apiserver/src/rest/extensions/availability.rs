@@ -12,6 +12,7 @@ use crate::rest::discovery::Remote;
 use crate::server::ApiServer;
 use axum::body::Body;
 use futures::future::join_all;
+use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::APIResourceList;
 use pontoon_api::{Part, kinds};
 use pontoon_identity::authority::front_proxy;
@@ -92,7 +93,7 @@ async fn check(server: &ApiServer, extension: &Extension) -> Checked {
             .verbs
             .replica
             .view()
-            .get(&Key::new("services", namespace, name))
+            .get(&Key::of::<Service>(namespace, name))
             .is_some();
         return Err((
             if exists {

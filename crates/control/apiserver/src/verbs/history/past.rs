@@ -9,7 +9,7 @@ use crate::request::{Caller, Freshness, Target, Verb};
 use crate::selection::Selection;
 use pontoon_api::Revision;
 use pontoon_api::kinds::duration::human;
-use pontoon_objects::history::{between, objects_at};
+use pontoon_objects::history::{between, walk_at};
 use pontoon_objects::json::timestamp;
 use pontoon_state::Object;
 use pontoon_wire::pontoon::v1 as wire;
@@ -93,24 +93,25 @@ impl Verbs {
         let (asked, selected) = (target.clone(), selection.clone());
         let read = move |reader: &Reader| {
             let (resource, after) = (asked.kind.storage(), split(&after));
-            let found = objects_at(
-                &reader.journal,
-                &reader.view,
-                (&resource, asked.scope()),
-                time,
-            );
-            let (mut objects, lost) = found.map_err(unreadable)?;
-            // Asked last, so that it covers what was dropped during the scan.
-            let since = complete_since(reader)?.unwrap_or(now);
-            if time < since {
-                return Err(too_early(time, since, now));
-            }
             let is_asked = |key: &pontoon_state::Key| {
                 (asked.name.is_empty() || *key.name == *asked.name)
                     && (&*key.namespace, &*key.name) > after
                     && reader.sees(key, time)
             };
-            if let Some(key) = lost.iter().find(|key| is_asked(key)) {
+            let found = walk_at(
+                &reader.journal,
+                &reader.view,
+                (&resource, asked.scope()),
+                time,
+                &is_asked,
+            );
+            let (objects, lost) = found.map_err(unreadable)?;
+            // Asked last, so that it covers what was dropped during the scan.
+            let since = complete_since(reader)?.unwrap_or(now);
+            if time < since {
+                return Err(too_early(time, since, now));
+            }
+            if let Some(key) = lost.first() {
                 let message =
                     format!("{key} was too large for the history to keep its version of that time");
                 return Err(VerbError::Expired {
@@ -118,14 +119,14 @@ impl Verbs {
                     token: None,
                 });
             }
-            objects.retain(|it| is_asked(&it.key) && selected.matches(&*asked.kind, it));
-            let (count, mut bytes) = (objects.len(), 0);
-            objects.retain(|object| {
+            let mut bytes = 0;
+            let objects = objects.filter(|it| selected.matches(&*asked.kind, it));
+            let page = objects.take_while(|object| {
                 bytes += object.weight();
                 bytes <= HISTORY_ANSWER_BYTES
             });
-            let has_more = objects.len() < count;
-            Ok((objects, has_more))
+            let page: Vec<_> = page.collect();
+            Ok((page, bytes > HISTORY_ANSWER_BYTES))
         };
         let (mut objects, has_more) = self.read_history(caller, view, read).await?;
         if objects.is_empty() && !target.name.is_empty() {

@@ -3,6 +3,8 @@
 use super::Verbs;
 use crate::authenticate::Identity;
 use crate::limits::HISTORY_MILLISECONDS;
+use k8s_openapi::api::core::v1::Namespace;
+use pontoon_api::Resource as _;
 use pontoon_objects::history::created;
 use pontoon_objects::json::namespace_key;
 use pontoon_objects::rbac::Request;
@@ -33,7 +35,7 @@ struct Right {
 /// A namespace counts as being in itself.
 pub(super) fn namespace_of(key: &Key) -> &str {
     match &*key.resource {
-        "namespaces" => &key.name,
+        Namespace::RESOURCE => &key.name,
         _ => &key.namespace,
     }
 }

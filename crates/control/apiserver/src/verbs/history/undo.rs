@@ -11,7 +11,7 @@ use crate::planner::Forecast;
 use crate::request::{Caller, Target, Verb};
 use pontoon_objects::history::{Conflicts, Deed, Outcome, Reversal, Step, Undo, latest};
 use pontoon_objects::{Catalogue, Request};
-use pontoon_state::{Key, Refusal, RequestTag, Transaction, View};
+use pontoon_state::{Key, Refusal, RequestTag, Stored, Transaction, View};
 use pontoon_wire::pontoon::v1 as wire;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
@@ -150,15 +150,15 @@ impl Verbs {
     async fn await_all(&self, view: Arc<View>, keys: BTreeSet<Key>) {
         let objects: Vec<_> = keys
             .iter()
-            .filter_map(|key| view.get(key).cloned())
+            .filter_map(|key| view.stored(key).map(Stored::object))
             .collect();
         let mut revision = view.revision();
         drop(view);
         for object in objects {
             while let Some(view) = self.replica.reached(revision).await
-                && let Some(present) = view.get(&object.key)
-                && present.meta.uid == object.meta.uid
-                && (present.meta.deleting || present.revision == object.revision)
+                && let Some(present) = view.stored(&object.key)
+                && present.meta().uid == object.meta.uid
+                && (present.meta().deleting || present.revision() == object.revision)
             {
                 revision = view.revision().next();
             }
@@ -256,8 +256,10 @@ fn answer<'s>(
         };
         digest.update(prost::Message::encode_length_delimited_to_vec(&told));
         if with_objects && deed != Sent::Keep && bytes < HISTORY_ANSWER_BYTES {
-            let present = view.get(&step.key).filter(|_| deed != Sent::Create);
-            told.present = present.map(|it| it.json.clone()).unwrap_or_default();
+            let present = view.stored(&step.key).filter(|_| deed != Sent::Create);
+            told.present = present
+                .map(|it| it.object().json.clone())
+                .unwrap_or_default();
             told.planned = outcome
                 .object
                 .map(|it| it.to_string().into())

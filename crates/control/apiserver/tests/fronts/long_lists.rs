@@ -1,0 +1,68 @@
+//! Lists with more pods than a server unpacks at once.
+
+use crate::suite::front::{Collection, Front as _, Query};
+use crate::suite::rest::Rest;
+use crate::suite::stage::{next, pod};
+use crate::suite::{admin, server_on};
+use pontoon_state::{Key, Replica as _, Solo, Transaction, encode};
+use serde_json::Value;
+
+const PODS: &str = "/api/v1/namespaces/default/pods";
+
+async fn with_pods() -> (Rest, Vec<String>) {
+    let store = Solo::new();
+    let rest = Rest::new(server_on(store.clone()).await, admin());
+    let names: Vec<_> = (0..600).map(|number| format!("p{number:03}")).collect();
+    for name in &names {
+        let put = Transaction::default().put(
+            Key::new("pods", "default", name),
+            encode(&pod(name)).unwrap(),
+        );
+        store.propose(put).await.unwrap().committed().unwrap();
+    }
+    (rest, names)
+}
+
+fn names_in(list: &Value) -> Vec<&str> {
+    let items = list
+        .get("rows")
+        .unwrap_or(&list["items"])
+        .as_array()
+        .unwrap();
+    let objects = items.iter().map(|it| it.get("object").unwrap_or(it));
+    objects
+        .map(|it| it["metadata"]["name"].as_str().unwrap())
+        .collect()
+}
+
+#[tokio::test]
+async fn every_shape_and_a_watch_have_each_pod_once() {
+    let (rest, names) = with_pods().await;
+    assert_eq!(names_in(&rest.get(PODS).await.json()), names);
+    for kind in ["Table", "PartialObjectMetadataList"] {
+        let accept = format!("application/json;as={kind};v=v1;g=meta.k8s.io");
+        let list = rest.accepting(PODS, &accept).await.json();
+        assert_eq!(list["kind"], kind);
+        assert_eq!(names_in(&list), names);
+    }
+    let pods = Collection::core("pods", "default");
+    let mut watching = rest.watch(&pods, &Query::default(), 0).await;
+    for name in names {
+        assert_eq!(next(&mut watching).await.object["metadata"]["name"], name);
+    }
+}
+
+#[tokio::test]
+async fn a_page_ends_at_its_limit_wherever_that_is() {
+    let (rest, names) = with_pods().await;
+    for limit in [1, 499, 500, 501, 599] {
+        let page = rest.get(&format!("{PODS}?limit={limit}")).await.json();
+        assert_eq!(names_in(&page), names[..limit]);
+        assert_eq!(page["metadata"]["remainingItemCount"], names.len() - limit);
+        let token = page["metadata"]["continue"].as_str().unwrap();
+        let path = format!("{PODS}?limit={}&continue={token}", names.len() - limit);
+        let last = rest.get(&path).await.json();
+        assert_eq!(names_in(&last), names[limit..]);
+        assert!(last["metadata"]["continue"].is_null());
+    }
+}
