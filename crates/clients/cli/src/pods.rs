@@ -45,8 +45,7 @@ pub async fn behind(
         .await?;
     pods.sort_by_key(|pod| {
         let running = fields::text(&pod.value, "/status/phase") == "Running";
-        let ready = fields::condition(&pod.value, "Ready")
-            .is_some_and(|condition| fields::text(condition, "/status") == "True");
+        let ready = fields::pod_ready(&pod.value).is_some();
         let going = pod.value.pointer("/metadata/deletionTimestamp").is_some();
         let created = fields::time(&pod.value, "/metadata/creationTimestamp");
         let ended = matches!(

@@ -73,6 +73,11 @@ pub fn condition<'a>(object: &'a Value, kind: &str) -> Option<&'a Value> {
     find(list(object, "/status/conditions"), "type", kind)
 }
 
+/// A pod's condition Ready, if the pod is ready.
+pub fn pod_ready(pod: &Value) -> Option<&Value> {
+    condition(pod, "Ready").filter(|ready| ready["status"] == "True")
+}
+
 /// A scalar as it reads in a table.
 pub fn plain(value: &Value) -> String {
     match value {

@@ -12,7 +12,7 @@ use crate::{
     claim, fields,
     look::Look,
     node, pulls, rootless,
-    story::{Story, command, holds, said, verb},
+    story::{Story, command, said, verb},
 };
 use jiff::Timestamp;
 use serde_json::Value;
@@ -66,7 +66,7 @@ fn own_state(look: &Look<'_>, pod: &Value) -> Story {
 }
 
 pub(crate) fn is_ready(pod: &Value) -> bool {
-    holds(pod, "Ready").is_some() && !has_ended(pod)
+    fields::pod_ready(pod).is_some() && !has_ended(pod)
 }
 
 pub(crate) fn has_ended(pod: &Value) -> bool {
@@ -208,7 +208,7 @@ fn starting(pod: &Value, on: &str) -> Story {
 }
 
 fn running(look: &Look<'_>, pod: &Value) -> Story {
-    if let Some(ready) = holds(pod, "Ready") {
+    if let Some(ready) = fields::pod_ready(pod) {
         return ready::story(look, pod, ready);
     }
     let mut containers = fields::list(pod, "/status/containerStatuses").iter();

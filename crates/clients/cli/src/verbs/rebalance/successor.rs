@@ -95,7 +95,7 @@ fn obstacle(pod: &Value) -> String {
             "was not placed ({})",
             fields::text(condition("PodScheduled"), "/message")
         )
-    } else if condition("Ready")["status"] == "True" {
+    } else if fields::pod_ready(pod).is_some() {
         "was ready, but minReadySeconds, a disruption budget or a server of an older version held it".to_owned()
     } else {
         "was not ready in time".to_owned()
