@@ -10,6 +10,8 @@ VENV := $(TARGET)/venv
 RCLONE ?= $(TARGET)/s3/bin/rclone
 # DENY=PATH names a cargo-deny that is installed.
 DENY ?= $(TARGET)/deny/bin/cargo-deny
+# SEMVER=PATH names a cargo-semver-checks that is installed.
+SEMVER ?= $(TARGET)/semver/bin/cargo-semver-checks
 
 .PHONY: help
 help: ## Shows this list
@@ -74,6 +76,10 @@ deny: $(DENY) ## Checks the licences and sources of all libraries, and which cra
 .PHONY: advisories
 advisories: $(DENY) ## Looks for libraries with known faults in the RustSec database
 	$(DENY) --locked check advisories
+
+.PHONY: compat
+compat: packages $(SEMVER) ## Holds the public API of all library crates against the commit RELEASED=ddb9ecc
+	CARGO="$(CARGO)" python3 -B tests/compat/check.py $(SEMVER) $(or $(RELEASED),ddb9ecc) $(TARGET)
 
 .PHONY: verify
 verify: lint deny engines clients images guest ## Checks format, lints, documentation and tests, and changes nothing
@@ -196,6 +202,11 @@ $(TARGET)/s3/bin/rclone:
 $(TARGET)/deny/bin/cargo-deny:
 	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/deny --channel conda-forge cargo-deny=0.19 2>/dev/null || \
 	  $(CARGO) install --locked --debug --root $(TARGET)/deny cargo-deny@^0.19
+
+# Unoptimised, it compiles in some minutes. A newer Rust may need a newer version, for rustdoc's format.
+$(TARGET)/semver/bin/cargo-semver-checks:
+	$(CARGO) install --locked --debug --root $(TARGET)/semver cargo-semver-checks@^0.51 \
+	  --config 'profile.dev.package."*".opt-level=0' --config 'profile.dev.package."*".debug-assertions=false'
 
 .PHONY: clients
 clients: $(VENV)/.ready
