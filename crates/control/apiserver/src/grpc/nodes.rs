@@ -8,10 +8,12 @@ use crate::authenticate::Identity;
 use crate::error::VerbError;
 use crate::respond;
 use crate::server::ApiServer;
+use k8s_openapi::api::core::v1::Node;
 use pontoon_administration::accounts::Unrecognized;
+use pontoon_api::Resource as _;
 use pontoon_identity::CertificateSummary;
 use pontoon_node_service::NodeService;
-use pontoon_objects::access;
+use pontoon_objects::rbac;
 use pontoon_wire::node::v1 as wire;
 use pontoon_wire::node::v1::nodes_server::Nodes;
 use rustls::pki_types::CertificateDer;
@@ -60,12 +62,12 @@ impl NodesFront {
         };
         let mut decided = Err(VerbError::Unauthorized);
         for subresource in subresources(&question.path) {
-            let right = access::Request {
+            let right = rbac::Request {
                 verb: "get",
-                resource: "nodes",
+                resource: Node::RESOURCE,
                 subresource,
                 name: node,
-                ..access::Request::default()
+                ..rbac::Request::default()
             };
             decided = self.0.verbs.permit(&caller, &right).await;
             if decided.is_ok() {
