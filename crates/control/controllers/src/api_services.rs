@@ -1,15 +1,14 @@
 //! An APIService for each group and version that the cluster serves itself.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
 use pontoon_api::deletion::Options;
-use pontoon_api::reviews;
+use pontoon_api::{Resource as _, reviews};
 use pontoon_custom::definitions;
 use pontoon_objects::Catalogue;
 use pontoon_state::{Change, Key, View, level, records};
 use serde_json::json;
 use std::collections::BTreeMap;
-
-const RESOURCE: &str = "apiservices.apiregistration.k8s.io";
 
 /// Kubernetes' label: `onstart` for built-in groups, `true` for those of definitions.
 const MANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
@@ -27,15 +26,19 @@ impl Controller for LocalApiServices {
     }
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
-        if [RESOURCE, definitions::RESOURCE, records::MEMBERS]
-            .contains(&&*change.object().key.resource)
+        if [
+            APIService::RESOURCE,
+            definitions::RESOURCE,
+            records::MEMBERS,
+        ]
+        .contains(&&*change.object().key.resource)
         {
             self.keys(view).into_iter().for_each(wake);
         }
     }
 
     fn keys(&self, _view: &View) -> Vec<Key> {
-        vec![Key::new(RESOURCE, "", "v1.")]
+        vec![Key::of::<APIService>("", "v1.")]
     }
 
     fn plan(&self, view: &View, _key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -59,15 +62,15 @@ impl Controller for LocalApiServices {
         }
         // The chart of metrics-server could not be installed if its APIService existed.
         missing.retain(|_, (kind, _)| kind.group != pontoon_api::usage::GROUP);
-        for object in view.list(RESOURCE, None) {
+        for object in view.of::<APIService>().list(None) {
             let is_ours = object
-                .meta
+                .meta()
                 .labels
                 .get(MANAGED)
                 .is_some_and(|how| &**how == "true");
-            if missing.remove(&*object.key.name).is_none() && is_ours && !object.meta.deleting {
+            if missing.remove(&*object.key().name).is_none() && is_ours && !object.meta().deleting {
                 plan.writes.push(Intent::Delete {
-                    base: object.clone(),
+                    base: object.object(),
                     options: Options::default(),
                 });
             }

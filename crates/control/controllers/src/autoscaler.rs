@@ -10,6 +10,7 @@ mod ratio;
 mod target;
 
 use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
+use crate::summaries::may_differ;
 use behaviour::History;
 use jiff::Timestamp;
 use k8s_openapi::api::autoscaling::v2::{
@@ -21,12 +22,10 @@ use metrics::{Meter, Missing};
 use pontoon_api::Part;
 use pontoon_api::usage::Reports;
 use pontoon_objects::notes::SCALING;
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
 use std::sync::Arc;
 use std::time::Duration;
 use target::Target;
-
-const AUTOSCALERS: &str = "horizontalpodautoscalers.autoscaling";
 
 /// How often an autoscaler looks, as in Kubernetes.
 const PERIOD: Duration = Duration::from_secs(15);
@@ -53,6 +52,16 @@ struct Look<'a> {
     plan: Plan,
 }
 
+/// What the author of an autoscaler has written.
+#[derive(PartialEq)]
+struct Spec(HorizontalPodAutoscalerSpec);
+
+impl Summary for Spec {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        Ok(Self(object.content::<HorizontalPodAutoscaler>()?.spec))
+    }
+}
+
 impl Autoscaler {
     /// A controller that reads its metrics here.
     #[must_use]
@@ -66,20 +75,16 @@ impl Controller for Autoscaler {
         "horizontal-pod-autoscaler"
     }
 
-    fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
+    fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
-        let spec = |object: Option<&Arc<Object>>| Some(object?.value().ok()?["spec"].take());
-        if &*key.resource == AUTOSCALERS
-            && spec(change.before.as_ref()) != spec(change.after.as_ref())
-        {
+        if key.is::<HorizontalPodAutoscaler>() && may_differ::<Spec>(view, change) {
             wake(key.clone());
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(AUTOSCALERS, None)
-            .map(|object| object.key.clone())
-            .collect()
+        let all = view.of::<HorizontalPodAutoscaler>().list(None);
+        all.map(|it| it.key().clone()).collect()
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -133,7 +138,7 @@ impl Look<'_> {
                 "ScalingDisabled",
                 "the target has 0 replicas; scale it up to resume",
             );
-        } else if target::has_rival(view, self.base, &self.spec.scale_target_ref) {
+        } else if target::has_rival(view, self.base, &self.spec.scale_target_ref)? {
             self.idle(
                 "AmbiguousSelector",
                 "another autoscaler has the same target; delete one",

@@ -5,8 +5,11 @@
 //! the template, so a rollback does not start the same rollout again.
 
 use crate::controller::{Context, Controller, EventType, Plan, PlanError};
+use crate::deployment;
 use crate::summaries::{RolloutAnnotations, may};
-use crate::{daemon_set, deployment, stateful_set};
+use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
+use k8s_openapi::api::core::v1::{ConfigMap, Secret};
+use pontoon_api::Resource as _;
 use pontoon_api::rollout::{CONFIG, ON_CONFIG_CHANGE};
 use pontoon_objects::json::{config_sources, namespace_key};
 use pontoon_objects::notes;
@@ -17,9 +20,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 const WORKLOADS: [&str; 3] = [
-    deployment::RESOURCE,
-    stateful_set::KIND.resource,
-    daemon_set::KIND.resource,
+    Deployment::RESOURCE,
+    StatefulSet::RESOURCE,
+    DaemonSet::RESOURCE,
 ];
 
 /// The ConfigMaps and Secrets that a workload's pods use.
@@ -45,7 +48,7 @@ impl Controller for ConfigRollout {
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
-        if matches!(&*key.resource, "configmaps" | "secrets") {
+        if matches!(&*key.resource, ConfigMap::RESOURCE | Secret::RESOURCE) {
             annotated(view, &key.namespace)
                 .filter(|workload| may(view, workload, |it: &Sources| it.0.contains(key)))
                 .for_each(|workload| wake(workload.key.clone()));
@@ -149,7 +152,7 @@ fn annotated<'a>(view: &'a View, namespace: &'a str) -> impl Iterator<Item = &'a
 /// A Secret's digest includes its uid, so who reads only the workload cannot test guesses of it.
 fn content(source: &Object) -> Result<String, PlanError> {
     let value = source.value()?;
-    let salt = (&*source.key.resource == "secrets").then_some(&source.meta.uid);
+    let salt = source.key.is::<Secret>().then_some(&source.meta.uid);
     Ok(digest(&json!([salt, value["data"], value["binaryData"]])))
 }
 

@@ -14,6 +14,7 @@ use jiff::tz::TimeZone;
 use k8s_openapi::api::batch::v1::{CronJob, CronJobSpec, CronJobStatus, Job, JobStatus};
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
+use pontoon_api::Resource as _;
 use pontoon_api::batch::{self, Schedule};
 use pontoon_api::deletion::{Options, Propagation};
 use pontoon_state::{Change, Key, Object, View};
@@ -22,7 +23,7 @@ use std::sync::Arc;
 const KIND: OwnerKind = OwnerKind {
     api_version: "batch/v1",
     kind: "CronJob",
-    resource: "cronjobs.batch",
+    resource: CronJob::RESOURCE,
 };
 
 const SCHEDULED: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";
@@ -38,9 +39,9 @@ impl Controller for CronJobController {
 
     fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
-        if *key.resource == *KIND.resource {
+        if key.is::<CronJob>() {
             wake(key.clone());
-        } else if *key.resource == *job::KIND.resource {
+        } else if key.is::<Job>() {
             let jobs = change.before.iter().chain(&change.after);
             jobs.filter_map(|job| KIND.controller_of(job))
                 .for_each(wake);
@@ -161,13 +162,12 @@ fn note_planned(plan: &Plan, active: &mut Vec<ObjectReference>) {
 /// The Jobs of the CronJob, oldest first.
 fn runs<'a>(step: &Step<'a>) -> Result<Vec<Run<'a>>, PlanError> {
     let mut runs = Vec::new();
-    for object in step.view.owned_by(&step.object.meta.uid) {
-        if *object.key.resource == *job::KIND.resource
-            && KIND.controller_of(object).as_ref() == Some(&step.object.key)
-        {
+    for job in step.view.of::<Job>().owned_by(&step.object.meta.uid) {
+        let object = job.as_object();
+        if KIND.controller_of(object).as_ref() == Some(&step.object.key) {
             let Job {
                 metadata, status, ..
-            } = object.decode()?;
+            } = job.content()?;
             let status = status.unwrap_or_default();
             let is_scheduled = metadata
                 .annotations
@@ -231,15 +231,8 @@ fn run_if_due(
         return Ok(None);
     }
     let name = format!("{}-{}", step.object.key.name, due.as_second() / 60);
-    if step
-        .view
-        .get(&Key::new(
-            job::KIND.resource,
-            &step.object.key.namespace,
-            &name,
-        ))
-        .is_some()
-    {
+    let jobs = step.view.of::<Job>();
+    if jobs.find(&step.object.key.namespace, &name).is_some() {
         step.tell(
             "JobAlreadyExists",
             format!("Job {name} exists, and stands for this run"),

@@ -10,17 +10,18 @@ use crate::deployment::resolve;
 use crate::ownership::{OwnerKind, claim, selector};
 use crate::pod;
 use crate::revisions::{self, History};
-use crate::workload::{self, Member, PODS, Step, count, nonzero};
-use k8s_openapi::api::apps::v1::{DaemonSet, DaemonSetSpec, DaemonSetStatus};
-use k8s_openapi::api::core::v1::Pod;
+use crate::workload::{self, Member, Step, count, nonzero};
+use k8s_openapi::api::apps::v1::{ControllerRevision, DaemonSet, DaemonSetSpec, DaemonSetStatus};
+use k8s_openapi::api::core::v1::{Node, Pod};
 use nodes::Post;
+use pontoon_api::Resource as _;
 use pontoon_scheduler::suitability::Suitability;
 use pontoon_state::{Change, Key, View};
 
 pub(crate) const KIND: OwnerKind = OwnerKind {
     api_version: "apps/v1",
     kind: "DaemonSet",
-    resource: "daemonsets.apps",
+    resource: DaemonSet::RESOURCE,
 };
 
 /// See the module.
@@ -33,7 +34,12 @@ impl Controller for DaemonSetController {
     }
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
-        KIND.wakes(&[PODS, revisions::RESOURCE], change, view, wake);
+        KIND.wakes(
+            &[Pod::RESOURCE, ControllerRevision::RESOURCE],
+            change,
+            view,
+            wake,
+        );
         if nodes::matters(change, view) {
             KIND.keys(view).into_iter().for_each(wake);
         }
@@ -73,7 +79,7 @@ fn decide(step: &mut Step<'_>) -> Result<(), PlanError> {
         return Ok(());
     };
     let (owner, selector) = (KIND.owner(step.object), selector(&spec.selector)?);
-    let claimed = claim(step.view, &owner, &selector, PODS, |_| true)?;
+    let claimed = claim(step.view, &owner, &selector, Pod::RESOURCE, |_| true)?;
     if !claimed.writes.is_empty() {
         step.plan.writes = claimed.writes;
         return Ok(());
@@ -244,7 +250,7 @@ impl Set<'_> {
                 posts
                     .iter()
                     .filter(|post| !post.is_wanted() && !post.pods.is_empty())
-                    .filter(|post| step.view.get(&Key::new("nodes", "", &post.node)).is_some()),
+                    .filter(|post| step.view.of::<Node>().find("", &post.node).is_some()),
             ),
             number_ready: count(pods().filter(|member| member.is_available(None, step.now))),
             number_available: nonzero(available),

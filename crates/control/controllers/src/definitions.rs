@@ -222,15 +222,15 @@ fn delete_content(view: &View, resource: &str) -> Plan {
 /// collector could no longer tell that the owner is gone.
 fn has_dependents(view: &View, resource: &str) -> bool {
     let group = resource.split_once('.').map_or("", |(_, group)| group);
-    view.iter()
-        .filter(|object| !object.meta.deleting)
+    view.stored_after(None)
+        .filter(|object| !object.meta().deleting)
         .any(|object| {
             let near = object
-                .meta
+                .meta()
                 .owners
                 .iter()
                 .filter(|owner| owner.api_version.starts_with(group));
-            near.filter_map(|owner| owner_key(view, object, owner))
+            near.filter_map(|owner| owner_key(view, &object.object(), owner))
                 .any(|key| &*key.resource == resource)
         })
 }

@@ -1,12 +1,14 @@
 //! The status of a PodDisruptionBudget. It is for people and tools: evictions count by themselves.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
-use jiff::{SignedDuration, Timestamp};
-use pontoon_api::Part;
-use pontoon_objects::disruption::{BUDGETS, Budget};
-use pontoon_objects::json::{items, set_condition, timestamp};
+use crate::workload::time;
+use jiff::SignedDuration;
+use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetStatus};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use pontoon_api::{Part, Resource as _};
+use pontoon_objects::disruption::Budget;
 use pontoon_state::{Change, Key, View};
-use serde_json::{Value, json};
 
 /// How long an entry that a client wrote to `disruptedPods` stays: Kubernetes' `DeletionTimeout`.
 const DISRUPTED: SignedDuration = SignedDuration::from_mins(2);
@@ -29,8 +31,8 @@ impl Controller for DisruptionController {
                 .map(|found| (found.meta.generation, &found.meta.owners))
         });
         match &*object.key.resource {
-            BUDGETS => wake(object.key.clone()),
-            "pods" => {
+            PodDisruptionBudget::RESOURCE => wake(object.key.clone()),
+            Pod::RESOURCE => {
                 let budgets = versions
                     .into_iter()
                     .flatten()
@@ -40,19 +42,19 @@ impl Controller for DisruptionController {
             // An owner of pods may want another number of them.
             _ if object.meta.generation > 0
                 && before != after
-                && view.owned_by(&object.meta.uid).next().is_some() =>
+                && view.dependents(&object.meta.uid).next().is_some() =>
             {
-                view.list(BUDGETS, Some(&object.key.namespace))
-                    .for_each(|budget| wake(budget.key.clone()));
+                view.of::<PodDisruptionBudget>()
+                    .list(Some(&object.key.namespace))
+                    .for_each(|budget| wake(budget.key().clone()));
             }
             _ => {}
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(BUDGETS, None)
-            .map(|budget| budget.key.clone())
-            .collect()
+        let all = view.of::<PodDisruptionBudget>().list(None);
+        all.map(|it| it.key().clone()).collect()
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -60,7 +62,8 @@ impl Controller for DisruptionController {
         let Some(base) = view.get(key) else {
             return Ok(plan);
         };
-        let stored = base.value()?;
+        let budget: PodDisruptionBudget = base.content()?;
+        let before = budget.status.unwrap_or_default();
         let balance = Budget::read(base).balance(view);
         let (allows, reason, message) = match &balance {
             Ok(balance) if balance.allowed() > 0 => ("True", "SufficientPods", String::new()),
@@ -68,37 +71,35 @@ impl Controller for DisruptionController {
             Err(why) => ("False", "SyncFailed", why.clone()),
         };
         let (balance, generation) = (balance.unwrap_or_default(), base.meta.generation);
-        let conditions = &stored["status"]["conditions"];
-        let mut object = stored.clone();
-        object["status"] = json!({
-            "observedGeneration": generation, "disruptionsAllowed": balance.allowed(),
-            "currentHealthy": balance.healthy.len(), "desiredHealthy": balance.desired,
-            "expectedPods": balance.expected, "conditions": conditions,
-        });
-        let same = items(conditions)
-            .find(|found| found["type"] == "DisruptionAllowed" && found["status"] == allows);
-        let since = same.map_or_else(
-            || timestamp(context.now).into(),
-            |found| found["lastTransitionTime"].clone(),
-        );
-        set_condition(
-            &mut object,
-            json!({
-                "type": "DisruptionAllowed", "status": allows, "reason": reason, "message": message,
-                "observedGeneration": generation, "lastTransitionTime": since,
-            }),
-        );
-        for (name, time) in stored["status"]["disruptedPods"]
-            .as_object()
-            .into_iter()
-            .flatten()
-        {
-            if let Some(left) = time_left(time, context.now) {
-                object["status"]["disruptedPods"][name] = time.clone();
-                plan.look_again(left.unsigned_abs());
+        let condition = Condition {
+            type_: "DisruptionAllowed".into(),
+            status: allows.into(),
+            reason: reason.into(),
+            message,
+            observed_generation: Some(generation),
+            last_transition_time: time(context.now),
+        };
+        let mut disrupted = before.disrupted_pods.clone().unwrap_or_default();
+        disrupted.retain(|_, since| {
+            let left = DISRUPTED - context.now.duration_since(since.0);
+            if left.is_positive() {
+                plan.look_again(left.min(DISRUPTED).unsigned_abs());
             }
-        }
-        if object != stored {
+            left.is_positive()
+        });
+        let number = |count: usize| Some(i32::try_from(count).unwrap_or(i32::MAX));
+        let status = PodDisruptionBudgetStatus {
+            observed_generation: Some(generation),
+            disruptions_allowed: number(balance.allowed()),
+            current_healthy: number(balance.healthy.len()),
+            desired_healthy: number(balance.desired),
+            expected_pods: number(balance.expected),
+            conditions: Some(conditions_with(&before, condition)),
+            disrupted_pods: (!disrupted.is_empty()).then_some(disrupted),
+        };
+        if status != before {
+            let mut object = base.value()?;
+            object["status"] = serde_json::to_value(status)?;
             plan.writes.push(Intent::Update {
                 base: base.clone(),
                 object,
@@ -109,7 +110,16 @@ impl Controller for DisruptionController {
     }
 }
 
-fn time_left(since: &Value, now: Timestamp) -> Option<SignedDuration> {
-    let left = DISRUPTED - now.duration_since(since.as_str()?.parse().ok()?);
-    left.is_positive().then_some(left.min(DISRUPTED))
+/// A condition keeps its time while its status stays.
+fn conditions_with(before: &PodDisruptionBudgetStatus, mut new: Condition) -> Vec<Condition> {
+    let mut conditions = before.conditions.clone().unwrap_or_default();
+    if let Some(known) = conditions.iter_mut().find(|it| it.type_ == new.type_) {
+        if known.status == new.status {
+            new.last_transition_time = known.last_transition_time.clone();
+        }
+        *known = new;
+    } else {
+        conditions.push(new);
+    }
+    conditions
 }

@@ -2,12 +2,16 @@
 //! level exists.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
-use pontoon_api::Part;
-use pontoon_api::flow_control::{self, AUTOUPDATE, LEVELS, SCHEMAS};
-use pontoon_objects::json::{items, timestamp};
+use crate::workload::time;
+use k8s_openapi::api::flowcontrol::v1::{
+    FlowSchema, FlowSchemaCondition, PriorityLevelConfiguration,
+};
+use pontoon_api::flow_control::{self, AUTOUPDATE};
+use pontoon_api::{Part, Resource as _};
+use pontoon_objects::json::items;
 use pontoon_state::records::MEMBERS;
 use pontoon_state::{Change, Key, View, level};
-use serde_json::{Value, json};
+use serde_json::json;
 
 /// Objects written in one plan.
 const WRITES: usize = 200;
@@ -23,7 +27,13 @@ impl Controller for FlowControl {
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         // The records of members hold the level of the cluster.
-        if [SCHEMAS, LEVELS, MEMBERS].contains(&&*change.object().key.resource) {
+        if [
+            FlowSchema::RESOURCE,
+            PriorityLevelConfiguration::RESOURCE,
+            MEMBERS,
+        ]
+        .contains(&&*change.object().key.resource)
+        {
             self.keys(view).into_iter().for_each(wake);
         }
     }
@@ -33,7 +43,7 @@ impl Controller for FlowControl {
         if view.count(MEMBERS, None) == 0 || level::of(view) < level::TENANTS {
             return Vec::new();
         }
-        vec![Key::new(SCHEMAS, "", flow_control::EXEMPT)]
+        vec![Key::of::<FlowSchema>("", flow_control::EXEMPT)]
     }
 
     fn plan(&self, view: &View, _key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -53,8 +63,8 @@ impl Controller for FlowControl {
 fn built_in(view: &View) -> Result<Vec<Intent>, PlanError> {
     let mut writes = Vec::new();
     for (resource, all) in [
-        (LEVELS, flow_control::levels()),
-        (SCHEMAS, flow_control::schemas()),
+        (PriorityLevelConfiguration::RESOURCE, flow_control::levels()),
+        (FlowSchema::RESOURCE, flow_control::schemas()),
     ] {
         for (name, wanted) in all {
             let Some(base) = view.get(&Key::new(resource, "", name)) else {
@@ -79,12 +89,12 @@ fn built_in(view: &View) -> Result<Vec<Intent>, PlanError> {
 
 fn conditions(view: &View, context: &Context<'_>) -> Result<Vec<Intent>, PlanError> {
     let mut writes = Vec::new();
-    for base in view.list(SCHEMAS, None) {
-        let mut object = base.value()?;
-        let level = object["spec"]["priorityLevelConfiguration"]["name"]
-            .as_str()
-            .unwrap_or("");
-        let (status, reason, outcome) = match view.get(&Key::new(LEVELS, "", level)) {
+    let levels = view.of::<PriorityLevelConfiguration>();
+    for stored in view.of::<FlowSchema>().list(None) {
+        let schema = stored.content()?;
+        let spec = schema.spec.unwrap_or_default();
+        let level = spec.priority_level_configuration.name;
+        let (status, reason, outcome) = match levels.find("", &level) {
             Some(_) => ("False", "Found", "exists"),
             None => (
                 "True",
@@ -93,22 +103,27 @@ fn conditions(view: &View, context: &Context<'_>) -> Result<Vec<Intent>, PlanErr
             ),
         };
         let message = format!("The PriorityLevelConfiguration {level:?} {outcome}");
-        let (own, mut others): (Vec<Value>, Vec<Value>) = items(&object["status"]["conditions"])
-            .cloned()
-            .partition(|it| it["type"] == "Dangling");
-        if own
+        let wanted = FlowSchemaCondition {
+            type_: Some("Dangling".into()),
+            status: Some(status.into()),
+            reason: Some(reason.into()),
+            message: Some(message),
+            last_transition_time: Some(time(context.now)),
+        };
+        let conditions = schema.status.and_then(|it| it.conditions);
+        let mut own = conditions
             .iter()
-            .any(|it| it["status"] == status && it["message"] == message)
-        {
+            .flatten()
+            .filter(|it| it.type_ == wanted.type_);
+        if own.any(|it| it.status == wanted.status && it.message == wanted.message) {
             continue;
         }
-        others.push(json!({
-            "type": "Dangling", "status": status, "reason": reason, "message": message,
-            "lastTransitionTime": timestamp(context.now),
-        }));
-        object["status"]["conditions"] = others.into();
+        let base = stored.object();
+        let mut object = base.value()?;
+        let others = items(&object["status"]["conditions"]).filter(|it| it["type"] != "Dangling");
+        object["status"]["conditions"] = others.cloned().chain([json!(wanted)]).collect();
         writes.push(Intent::Update {
-            base: base.clone(),
+            base,
             object,
             part: Part::Status,
         });

@@ -5,23 +5,23 @@
 
 use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
 use crate::limits::{GATEWAY_ADDRESSES, PLAN_BYTES, ROUTES_PER_PLAN};
+use crate::summaries::NodeEntrance;
 use jiff::Timestamp;
-use pontoon_api::Part;
+use k8s_openapi::api::core::v1::{Node, Service};
 use pontoon_api::deletion::Options;
+use pontoon_api::{Part, Resource as _};
 use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
 use pontoon_objects::json::{items, meta_text, timestamp};
 use pontoon_objects::notes::{self, ROUTING};
 use pontoon_objects::{Catalogue, routing};
 use pontoon_routes::{GATEWAY_LABEL, Kind, Name, Report, Stated};
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_state::{Change, DecodeError, Key, Object, View};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-const NODES: &str = "nodes";
 const GATEWAYS: &str = Kind::Gateway.resource();
-const SERVICES: &str = Kind::Service.resource();
 
 /// See the module.
 #[derive(Debug, Clone, Copy)]
@@ -52,23 +52,24 @@ impl Controller for GatewayController {
         }
         let kind = Kind::of(&key.resource);
         let defines = &*key.resource == DEFINITIONS && Kind::of(&key.name).is_some();
-        if !routing::may_touch(change) && !defines && &*key.resource != NODES {
+        if !routing::may_touch(change) && !defines && !key.is::<Node>() {
             return;
         }
         let keys = all_keys(view);
         if keys.0.is_empty() {
             return;
         }
-        let (before, after) = (change.before.as_deref(), change.after.as_deref());
+        let (before, after) = (change.before.as_ref(), change.after.as_ref());
         let matters = match kind {
             None if defines => true,
-            None if &*key.resource == NODES => {
-                let facts = |node: &Object| (routing::is_chosen(node), entrance(node));
+            None if key.is::<Node>() => {
+                let facts = |node: &Arc<Object>| (routing::is_chosen(node), entrance(view, node));
                 before.map(facts) != after.map(facts)
             }
             Some(kind) if Kind::REPORTED.contains(&kind) => {
                 wake(statuses_key(&key.namespace));
-                before.map(wish) != after.map(wish)
+                let wishes = [before, after].map(|version| version.map(|it| wish(it)));
+                !matches!(wishes, [Some(Ok(was)), Some(Ok(is))] if was == is)
             }
             _ => {
                 change.object().meta.labels.contains_key(GATEWAY_LABEL)
@@ -118,11 +119,11 @@ fn all_keys(view: &View) -> Arc<Keys> {
 }
 
 /// What changes when the author changes an object, and not when its status is written.
-fn wish(object: &Object) -> Option<(i64, Value)> {
-    let mut value = object.value().ok()?;
+fn wish(object: &Object) -> Result<(i64, Value), DecodeError> {
+    let mut value = object.value()?;
     Stated::default().put(&mut value);
     let annotations = value["metadata"]["annotations"].as_object().cloned();
-    Some((
+    Ok((
         object.meta.generation,
         annotations.unwrap_or_default().into(),
     ))
@@ -141,7 +142,7 @@ fn statuses(view: &View, namespace: &str, now: Timestamp) -> Result<Plan, PlanEr
     let shared = match compiled.shared_address {
         Some(address) => vec![address.to_string()],
         None => view
-            .derived(&[NODES], |view, _| node_addresses(view))
+            .derived(&[Node::RESOURCE], |view, _| node_addresses(view))
             .0
             .clone(),
     };
@@ -234,19 +235,16 @@ fn service(view: &View, gateway: &Object) -> Result<Plan, PlanError> {
     let report = compiled.reports.get(&name(Kind::Gateway, &gateway.key));
     let mut plan = Plan::default();
     let Some(wanted) = report.and_then(|report| report.service.as_ref()) else {
-        let owned = view.owned_by(&gateway.meta.uid).filter(|owned| {
-            &*owned.key.resource == SERVICES
-                && owned.meta.labels.contains_key(GATEWAY_LABEL)
-                && !owned.meta.deleting
-        });
-        plan.writes.extend(owned.map(|base| Intent::Delete {
-            base: base.clone(),
+        let owned = view.of::<Service>().owned_by(&gateway.meta.uid);
+        let owned =
+            owned.filter(|it| it.meta().labels.contains_key(GATEWAY_LABEL) && !it.meta().deleting);
+        plan.writes.extend(owned.map(|service| Intent::Delete {
+            base: service.object(),
             options: Options::default(),
         }));
         return Ok(plan);
     };
-    let Some(base) = view.get(&Key::new(
-        SERVICES,
+    let Some(base) = view.get(&Key::of::<Service>(
         &gateway.key.namespace,
         meta_text(wanted, "name"),
     )) else {
@@ -287,10 +285,10 @@ fn node_addresses(view: &View) -> NodeAddresses {
     let all = routing::all_serve(view);
     let of = |ready: bool| -> BTreeSet<String> {
         let nodes = view
-            .list(NODES, None)
+            .list(Node::RESOURCE, None)
             .filter(|node| all || routing::is_chosen(node));
         let fitting = nodes
-            .filter_map(|node| entrance(node))
+            .filter_map(|node| entrance(view, node))
             .filter(|node| node.ready == ready);
         fitting
             .map(|node| node.address)
@@ -306,21 +304,11 @@ fn node_addresses(view: &View) -> NodeAddresses {
 }
 
 /// Only Pontoon's agent has a gateway.
-fn entrance(node: &Object) -> Option<Entrance> {
-    let status = node.value().ok()?["status"].take();
-    status["nodeInfo"]["kubeletVersion"]
-        .as_str()?
-        .find("-pontoon")?;
-    let of_type =
-        |wanted: &str| items(&status["addresses"]).find(|address| address["type"] == wanted);
-    let address = of_type("ExternalIP").or_else(|| of_type("InternalIP"))?;
+fn entrance(view: &View, node: &Arc<Object>) -> Option<Entrance> {
+    let node = NodeEntrance::of_agent(view, node)?;
+    let address = node.external.as_ref().or(node.internal.as_ref())?;
     Some(Entrance {
-        address: address["address"]
-            .as_str()?
-            .parse::<std::net::IpAddr>()
-            .ok()?
-            .to_string(),
-        ready: items(&status["conditions"])
-            .any(|one| one["type"] == "Ready" && one["status"] == "True"),
+        address: address.parse::<std::net::IpAddr>().ok()?.to_string(),
+        ready: node.is_ready,
     })
 }

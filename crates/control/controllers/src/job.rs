@@ -10,24 +10,26 @@ mod tally;
 mod verdict;
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
-use crate::garbage_collector::{has_finalizer, without_finalizer};
+use crate::garbage_collector::without_finalizer;
 use crate::ownership::{OwnerKind, claim, selector};
 use crate::pod;
 use crate::summaries::may;
-use crate::workload::{self, PODS, Step, count, nonzero, time};
+use crate::workload::{self, Step, count, nonzero, time};
 use attempt::{Attempt, Outcome};
 use k8s_openapi::api::batch::v1::{Job, JobCondition, JobSpec, JobStatus};
+use k8s_openapi::api::core::v1::Pod;
+use pontoon_api::Resource as _;
 use pontoon_api::batch::{self, Indexes};
 use pontoon_api::deletion::{Options, Propagation};
 use pontoon_objects::summaries::{Phase, PodSummary};
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_state::{Change, Key, Meta, Object, Stored, View};
 use serde_json::json;
 use verdict::Verdict;
 
 pub(crate) const KIND: OwnerKind = OwnerKind {
     api_version: "batch/v1",
     kind: "Job",
-    resource: "jobs.batch",
+    resource: Job::RESOURCE,
 };
 
 /// The finalizer of a pod that is not counted yet.
@@ -43,7 +45,7 @@ impl Controller for JobController {
     }
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
-        KIND.wakes(&[PODS], change, view, wake);
+        KIND.wakes(&[Pod::RESOURCE], change, view, wake);
         let stays = |job: &Object| {
             change
                 .after
@@ -53,17 +55,18 @@ impl Controller for JobController {
         let gone = change
             .before
             .iter()
-            .filter(|job| *job.key.resource == *KIND.resource && !stays(job));
-        gone.flat_map(|job| view.owned_by(&job.meta.uid))
-            .chain(&change.after)
-            .filter(|pod| is_stray(view, pod))
-            .for_each(|pod| wake(pod.key.clone()));
+            .filter(|job| job.key.is::<Job>() && !stays(job));
+        gone.flat_map(|job| view.of::<Pod>().owned_by(&job.meta.uid))
+            .map(|pod| (pod.key(), pod.meta()))
+            .chain(change.after.iter().map(|it| (&it.key, &it.meta)))
+            .filter(|(key, meta)| is_stray(view, key, meta))
+            .for_each(|(key, _)| wake(key.clone()));
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let strays = view.list(PODS, None).filter(|pod| is_stray(view, pod));
-        strays
-            .map(|pod| pod.key.clone())
+        let pods = view.of::<Pod>().list(None);
+        pods.filter(|pod| is_stray(view, pod.key(), pod.meta()))
+            .map(|pod| pod.key().clone())
             .chain(KIND.keys(view))
             .collect()
     }
@@ -78,16 +81,19 @@ impl Controller for JobController {
 }
 
 /// Whether a pod waits to be counted by a Job that is gone, is going, or has let it go.
-fn is_stray(view: &View, pod: &Object) -> bool {
-    has_finalizer(pod, TRACKING)
-        && &*pod.key.resource == PODS
-        && pod.controller().is_none_or(|owner| {
-            let is_gone = |key| {
-                view.get(&key)
-                    .is_none_or(|job| job.meta.uid != owner.uid || job.meta.deleting)
-            };
-            KIND.controller_of(pod).is_some_and(is_gone)
-        })
+fn is_stray(view: &View, key: &Key, pod: &Meta) -> bool {
+    if !is_tracked(pod) || !key.is::<Pod>() {
+        return false;
+    }
+    let Some(owner) = pod.owners.iter().find(|it| it.controller) else {
+        return true;
+    };
+    let job = view.of::<Job>().find(&key.namespace, &owner.name);
+    KIND.is(owner) && job.is_none_or(|job| job.meta().uid != owner.uid || job.meta().deleting)
+}
+
+fn is_tracked(pod: &Meta) -> bool {
+    pod.finalizers.iter().any(|name| &**name == TRACKING)
 }
 
 /// A Job that has not finished, and the status that the plan gives it.
@@ -103,12 +109,12 @@ struct Run<'a> {
 }
 
 fn decide(step: &mut Step<'_>) -> Result<(), PlanError> {
-    if is_stray(step.view, step.object) {
+    if is_stray(step.view, &step.object.key, &step.object.meta) {
         step.plan
             .writes
             .push(without_finalizer(step.object, TRACKING)?);
     }
-    if &*step.object.key.resource == PODS || step.object.meta.deleting {
+    if step.object.key.is::<Pod>() || step.object.meta.deleting {
         return Ok(());
     }
     let Job {
@@ -157,21 +163,27 @@ fn pods(
     let selector = selector(&spec.selector.clone().unwrap_or_default())?;
     // A pod that has ended may have been counted already.
     let runs = |pod: &Object| pod::outline(pod).is_ok_and(|pod| !pod::is_terminal(&pod));
-    let mut claimed = claim(step.view, &KIND.owner(step.object), &selector, PODS, runs)?;
+    let mut claimed = claim(
+        step.view,
+        &KIND.owner(step.object),
+        &selector,
+        Pod::RESOURCE,
+        runs,
+    )?;
     for write in &mut claimed.writes {
         if let Intent::Update { base, object, .. } = write
             && base.controller().is_none()
-            && !has_finalizer(base, TRACKING)
+            && !is_tracked(&base.meta)
         {
             object["metadata"]["finalizers"] =
                 json!([&base.meta.finalizers[..], &[TRACKING.into()]].concat());
         }
     }
     // A pod that lost its labels while it was being deleted is not released, so it still counts.
-    let unselected = step.view.owned_by(&step.object.meta.uid).filter(|pod| {
-        pod.meta.deleting
-            && has_finalizer(pod, TRACKING)
-            && KIND.controller_of(pod).as_ref() == Some(&step.object.key)
+    let owned = step.view.of::<Pod>().owned_by(&step.object.meta.uid);
+    let ending = owned.filter(|pod| pod.meta().deleting && is_tracked(pod.meta()));
+    let unselected = ending.map(Stored::as_object).filter(|pod| {
+        KIND.controller_of(pod).as_ref() == Some(&step.object.key)
             && !selector.matches(|label| pod.meta.labels.get(label).map(|value| &**value))
     });
     if !claimed.writes.is_empty() {
@@ -183,7 +195,7 @@ fn pods(
     let pods = claimed.owned.iter().chain(unselected);
     pods.filter(|pod| {
         may_back_off
-            || has_finalizer(pod, TRACKING)
+            || is_tracked(&pod.meta)
             || may(step.view, pod, |it: &PodSummary| {
                 it.phase != Phase::Succeeded
             })
@@ -194,9 +206,10 @@ fn pods(
 
 /// Deletes a finished Job when its time is over, and lets go of pods that it will never count.
 fn clean_up(step: &mut Step<'_>, spec: &JobSpec, end: &JobCondition) -> Result<(), PlanError> {
-    for pod in step.view.owned_by(&step.object.meta.uid) {
-        if has_finalizer(pod, TRACKING) && step.has_room_for(pod) {
-            step.plan.writes.push(without_finalizer(pod, TRACKING)?);
+    let owned = step.view.dependents(&step.object.meta.uid);
+    for pod in owned.filter(|it| is_tracked(it.meta())).map(Stored::object) {
+        if step.has_room_for(&pod) {
+            step.plan.writes.push(without_finalizer(&pod, TRACKING)?);
         }
     }
     if let (Some(seconds), Some(end)) = (spec.ttl_seconds_after_finished, &end.last_transition_time)

@@ -4,32 +4,33 @@
 //! service. A condition tells the nodes which addresses are from a pool.
 //! A service with a `loadBalancerClass`, or with an address that another program wrote, is left alone.
 
+mod balancer;
 mod stock;
 
 use crate::controller::{Context, Controller, EventNote, EventType, Intent, Plan, PlanError};
 use crate::limits::{BALANCER_ADDRESSES, BALANCERS_PER_PLAN};
-use crate::summaries::{Exposure, may};
+use crate::summaries::{Exposure, May as _, NodeEntrance, may};
+use balancer::Balancer;
 use jiff::Timestamp;
-use pontoon_api::{Part, pool};
+use k8s_openapi::api::core::v1::{
+    EndpointAddress, EndpointSubset, Endpoints, LoadBalancerIngress, Namespace, Node, PortStatus,
+    Service,
+};
+use pontoon_api::{Part, Resource as _, pool};
 use pontoon_objects::json::{items, set_condition, timestamp};
-use pontoon_objects::notes;
-use pontoon_objects::pools::{self, holds_for_gateway as is_gateway};
 use pontoon_objects::traffic::ports::{self as gateway_ports, GIVEN};
+use pontoon_objects::{notes, pools};
 use pontoon_routes::{Kind, tenancy};
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_state::{Change, Key, Object, Stored, View};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use stock::Stock;
 
-const SERVICES: &str = "services";
-const NODES: &str = "nodes";
-const ENDPOINTS: &str = "endpoints";
-const TYPE: &str = "LoadBalancer";
 const FAILED: &str = "SyncLoadBalancerFailed";
 
 /// Who has each port, by number and protocol.
-type Holders = BTreeMap<(u64, String), String>;
+type Holders = BTreeMap<(i32, String), String>;
 
 /// See the module.
 #[derive(Debug, Clone, Copy)]
@@ -57,26 +58,27 @@ impl Controller for LoadBalancers {
     }
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
-        let (before, after) = (change.before.as_deref(), change.after.as_deref());
+        let (before, after) = (change.before.as_ref(), change.after.as_ref());
         let key = &change.object().key;
         let matters = match &*key.resource {
-            SERVICES => change
+            Service::RESOURCE => change
                 .before
                 .iter()
                 .chain(&change.after)
-                .any(|it| may_matter(view, it)),
-            NODES => before.and_then(entrance) != after.and_then(entrance),
-            ENDPOINTS => {
-                let service = view.get(&Key::new(SERVICES, &key.namespace, &key.name));
+                .any(|it| may(view, it, is_concerned)),
+            Node::RESOURCE => {
+                let entrance = |node| entrance(view, node);
+                before.and_then(entrance) != after.and_then(entrance)
+            }
+            Endpoints::RESOURCE => {
+                let service = view.of::<Service>().find(&key.namespace, &key.name);
                 *key == api_endpoints()
                     || service.is_some_and(|found| {
-                        may(view, found, |it: &Exposure| {
-                            it.is_load_balancer && it.is_local
-                        })
+                        found.may(|it: &Exposure| it.is_load_balancer && it.is_local)
                     })
             }
-            "namespaces" => {
-                let word = |it: &Object| it.meta.labels.get(gateway_ports::LABEL).cloned();
+            Namespace::RESOURCE => {
+                let word = |it: &Arc<Object>| it.meta.labels.get(gateway_ports::LABEL).cloned();
                 before.and_then(word) != after.and_then(word)
             }
             tenancy::RESOURCE => !key.name.starts_with("claim/"),
@@ -88,65 +90,56 @@ impl Controller for LoadBalancers {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let any = view
-            .list(SERVICES, None)
-            .any(|service| may_matter(view, service));
+        let mut services = view.of::<Service>().list(None);
+        let any = services.any(|it| it.may(is_concerned));
         any.then(only_key).into_iter().collect()
     }
 
     fn plan(&self, view: &View, _key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
-        let mut services = Vec::new();
-        for object in view
-            .list(SERVICES, None)
-            .filter(|service| may_matter(view, service))
-        {
-            services.push((object, object.value()?));
-        }
+        let services = view.of::<Service>().list(None);
+        let services = services.filter(|it| it.may(is_concerned));
+        let mut services: Vec<_> = services.map(Balancer::read).collect::<Result<_, _>>()?;
         if services.is_empty() {
             return Ok(plan);
         }
         let nodes: Vec<Entrance> = view
-            .list(NODES, None)
-            .filter_map(|node| entrance(node))
+            .list(Node::RESOURCE, None)
+            .filter_map(|node| entrance(view, node))
             .collect();
         // A service keeps the ports that it has. Then the older one comes first.
-        services.sort_by_cached_key(|(_, service)| {
-            let given = &service["status"]["loadBalancer"]["ingress"][0];
-            let created = service["metadata"]["creationTimestamp"].to_string();
-            (
-                ports(given) != ports(&service["spec"]),
-                given.is_null(),
-                created,
-            )
+        services.sort_by_cached_key(|it| {
+            let created = it.typed.metadata.creation_timestamp.clone();
+            (!it.has_its_ports(), it.ingress().is_empty(), created)
         });
         let (pools, servers) = (pools::of(view), subsets(view, &api_endpoints())?);
         let (mut stock, mut holders) = (Stock::new(&pools), reserved(&servers));
         for node in &nodes {
             stock.note(&node.address, &format!("node {}", node.name));
         }
-        for address in ready(&servers, "ip") {
-            stock.note(address, "a server");
+        for address in ready(&servers) {
+            stock.note(&address.ip, "a server");
         }
-        for (object, service) in &services {
-            stock.note_service(service, &name_of(&object.key));
+        for service in &services {
+            stock.note_service(service, &name_of(&service.base.key));
         }
-        services.retain(|(_, service)| is_ours(service, &nodes));
-        for (object, service) in services {
-            let key = &object.key;
-            let of_pool =
-                (service["spec"]["type"] == TYPE).then(|| stock.give(&service, &name_of(key)));
+        services.retain(|service| is_ours(service, &nodes));
+        for service in services {
+            let (key, exposure) = (&service.base.key, &service.exposure);
+            let of_pool = exposure
+                .is_load_balancer
+                .then(|| stock.give(&service, &name_of(key)));
             let given = match of_pool {
                 None => Ok(Given::Own(Vec::new())),
                 Some(Ok(Some(own))) => Ok(Given::Own(own)),
                 Some(Ok(None)) => {
-                    let is_local = service["spec"]["externalTrafficPolicy"] == "Local";
-                    let pods = is_local
-                        .then(|| subsets(view, &Key::new(ENDPOINTS, &key.namespace, &key.name)));
+                    let pods = exposure
+                        .is_local
+                        .then(|| subsets(view, &Key::of::<Endpoints>(&key.namespace, &key.name)));
                     of_nodes(&service, &nodes, &pods.transpose()?.unwrap_or_default()).and_then(
                         |addresses| {
                             if !addresses.is_empty() {
-                                gateway_ports::refusal(view, &service).map_or(Ok(()), Err)?;
+                                gateway_ports::refusal(view, &service.json).map_or(Ok(()), Err)?;
                                 claim(key, &service, &mut holders)?;
                             }
                             Ok(Given::OfNodes(addresses))
@@ -155,7 +148,7 @@ impl Controller for LoadBalancers {
                 }
                 Some(Err(why)) => Err(why),
             };
-            write(view, object, service, given, context.now, &mut plan);
+            write(view, service, given, context.now, &mut plan);
             // The writes wake the next plan.
             if plan.writes.len() == BALANCERS_PER_PLAN {
                 break;
@@ -166,26 +159,15 @@ impl Controller for LoadBalancers {
 }
 
 fn only_key() -> Key {
-    Key::new(SERVICES, "", "load-balancers")
+    Key::of::<Service>("", "load-balancers")
 }
 
 fn api_endpoints() -> Key {
-    Key::new(ENDPOINTS, "default", "kubernetes")
+    Key::of::<Endpoints>("default", "kubernetes")
 }
 
-fn may_matter(view: &View, service: &Arc<Object>) -> bool {
-    may(view, service, |it: &Exposure| {
-        it.is_load_balancer || it.was_served
-    })
-}
-
-fn ingress(service: &Value) -> impl Iterator<Item = &Value> {
-    items(&service["status"]["loadBalancer"]["ingress"])
-}
-
-/// The addresses that a service has from a pool, with commas.
-fn from_pool(service: &Value) -> Option<&str> {
-    items(&service["status"]["conditions"]).find(|found| found["type"] == pool::CONDITION)?["message"].as_str()
+const fn is_concerned(service: &Exposure) -> bool {
+    service.is_load_balancer || service.was_served
 }
 
 fn name_of(service: &Key) -> String {
@@ -193,54 +175,35 @@ fn name_of(service: &Key) -> String {
 }
 
 /// The subsets of an Endpoints object.
-fn subsets(view: &View, key: &Key) -> Result<Value, PlanError> {
-    let endpoints = view.get(key).map(|found| found.value()).transpose()?;
-    Ok(endpoints.unwrap_or_default()["subsets"].take())
+fn subsets(view: &View, key: &Key) -> Result<Vec<EndpointSubset>, PlanError> {
+    let endpoints = view.of::<Endpoints>().get(key).map(Stored::content);
+    let subsets = endpoints.transpose()?.and_then(|it| it.subsets);
+    Ok(subsets.unwrap_or_default())
 }
 
-/// One field of all ready addresses.
-fn ready<'a>(subsets: &'a Value, field: &str) -> BTreeSet<&'a str> {
-    let addresses = items(subsets).flat_map(|subset| items(&subset["addresses"]));
-    addresses
-        .filter_map(|address| address[field].as_str())
-        .collect()
+fn ready(subsets: &[EndpointSubset]) -> impl Iterator<Item = &EndpointAddress> {
+    subsets.iter().flat_map(|it| it.addresses.iter().flatten())
 }
 
-fn ports(owner: &Value) -> Vec<(u64, String)> {
-    items(&owner["ports"])
-        .filter_map(|port| {
-            Some((
-                port["port"].as_u64()?,
-                port["protocol"].as_str()?.to_owned(),
-            ))
-        })
-        .collect()
-}
-
-fn entrance(node: &Object) -> Option<Entrance> {
-    let value = node.value().ok()?;
-    let status = &value["status"];
-    if !status["nodeInfo"]["kubeletVersion"]
-        .as_str()?
-        .contains("-pontoon")
-    {
-        return None;
-    }
-    let address = items(&status["addresses"]).find(|address| address["type"] == "InternalIP")?;
+fn entrance(view: &View, node: &Arc<Object>) -> Option<Entrance> {
+    let found = NodeEntrance::of_agent(view, node)?;
     let excluded = node.meta.labels.contains_key(pool::EXCLUDED);
-    let ready = items(&status["conditions"]).any(|c| c["type"] == "Ready" && c["status"] == "True");
     Some(Entrance {
         name: node.key.name.clone(),
-        address: address["address"].as_str()?.to_owned(),
-        open: ready && !excluded,
+        address: found.internal.clone()?,
+        open: found.is_ready && !excluded,
         excluded,
     })
 }
 
 /// The addresses of nodes for a service. Nodes with one of the `pods` are preferred.
-fn of_nodes(service: &Value, nodes: &[Entrance], pods: &Value) -> Result<Vec<String>, String> {
+fn of_nodes(
+    service: &Balancer,
+    nodes: &[Entrance],
+    pods: &[EndpointSubset],
+) -> Result<Vec<String>, String> {
     let mut chosen: Vec<&Entrance> = nodes.iter().filter(|node| !node.excluded).collect();
-    if let Some(asked) = stock::asked(service)?.map(|asked| asked.to_string()) {
+    if let Some(asked) = service.asked()?.map(|asked| asked.to_string()) {
         chosen.retain(|node| node.address == asked);
         if chosen.is_empty() {
             return Err(format!(
@@ -251,14 +214,14 @@ fn of_nodes(service: &Value, nodes: &[Entrance], pods: &Value) -> Result<Vec<Str
         }
     }
     // The gateway listens at the nodes' addresses anyway.
-    if is_gateway(service) {
+    if service.is_gateway() {
         return Ok(Vec::new());
     }
     // When no node is ready, the servers are probably cut off, and the nodes still serve.
     if chosen.iter().any(|node| node.open) {
         chosen.retain(|node| node.open);
     }
-    let with_pods = ready(pods, "nodeName");
+    let with_pods = BTreeSet::from_iter(ready(pods).filter_map(|it| it.node_name.as_deref()));
     if chosen.iter().any(|node| with_pods.contains(&*node.name)) {
         chosen.retain(|node| with_pods.contains(&*node.name));
     }
@@ -271,27 +234,28 @@ fn of_nodes(service: &Value, nodes: &[Entrance], pods: &Value) -> Result<Vec<Str
 }
 
 /// An annotation is lost when somebody replaces the service. Then the addresses tell.
-fn is_ours(service: &Value, nodes: &[Entrance]) -> bool {
-    let given = gateway_ports::given(service).unwrap_or("");
-    let is_known = |ingress: &Value| {
-        let is_it = |ip: &str| ingress["ip"] == ip;
+fn is_ours(service: &Balancer, nodes: &[Entrance]) -> bool {
+    let given = gateway_ports::given(&service.json).unwrap_or("");
+    let from_pool = service.message(pool::CONDITION);
+    let is_known = |ingress: &LoadBalancerIngress| {
+        let is_it = |ip: &str| ingress.ip.as_deref() == Some(ip);
         let mut of_nodes = given
             .split(',')
             .chain(nodes.iter().map(|node| &*node.address));
-        (ingress["ports"].is_array() && of_nodes.any(is_it))
-            || from_pool(service).is_some_and(|all| all.split(',').any(is_it))
+        (ingress.ports.is_some() && of_nodes.any(is_it))
+            || from_pool.is_some_and(|all| all.split(',').any(is_it))
     };
-    service["spec"]["loadBalancerClass"].is_null() && ingress(service).all(is_known)
+    !service.has_class() && service.ingress().iter().all(is_known)
 }
 
 /// The ports without which nobody could reach the machines to undo a mistake.
-fn reserved(servers: &Value) -> Holders {
+fn reserved(servers: &[EndpointSubset]) -> Holders {
     let mut all = vec![(22, "TCP", "SSH"), (4_789, "UDP", "the network of pods")];
     all.push((51_830, "UDP", "WireGuard between nodes"));
     // A service there would get the tokens of those who read the nodes' metrics.
     all.push((10_250, "TCP", "the nodes' metrics"));
-    let of_api = items(servers).flat_map(ports).map(|(port, _)| port);
-    for port in of_api.chain([6_443]) {
+    let of_api = servers.iter().flat_map(|it| it.ports.iter().flatten());
+    for port in of_api.map(|it| it.port).chain([6_443]) {
         all.extend([port, port + 1].map(|port| (port, "TCP", "the servers")));
     }
     let all = all
@@ -301,8 +265,8 @@ fn reserved(servers: &Value) -> Holders {
 }
 
 /// Gives a service all its ports, or says why it gets none.
-fn claim(key: &Key, service: &Value, holders: &mut Holders) -> Result<(), String> {
-    let wanted = ports(&service["spec"]);
+fn claim(key: &Key, service: &Balancer, holders: &mut Holders) -> Result<(), String> {
+    let wanted = service.ports();
     if let Some(((port, protocol), holder)) =
         wanted.iter().find_map(|port| holders.get_key_value(port))
     {
@@ -318,29 +282,27 @@ fn claim(key: &Key, service: &Value, holders: &mut Holders) -> Result<(), String
 /// Plans the status of a service, and in an upgraded cluster its annotation, unless it has them.
 fn write(
     view: &View,
-    base: &Arc<Object>,
-    mut service: Value,
+    service: Balancer,
     given: Result<Given, String>,
     now: Timestamp,
     plan: &mut Plan,
 ) {
-    let ports = ports(&service["spec"]).into_iter();
-    let ports: Vec<Value> = ports
-        .map(|(port, protocol)| json!({"port": port, "protocol": protocol}))
-        .collect();
-    let (entries, note): (Vec<Value>, String) = match &given {
-        Ok(Given::Own(all)) => (
-            all.iter()
-                .map(|ip| json!({"ip": ip, "ipMode": "VIP"}))
-                .collect(),
-            all.join(","),
-        ),
-        Ok(Given::OfNodes(all)) => (
-            all.iter()
-                .map(|ip| json!({"ip": ip, "ipMode": "VIP", "ports": ports}))
-                .collect(),
-            all.join(","),
-        ),
+    let ports = service.ports().into_iter();
+    let ports = Vec::from_iter(ports.map(|(port, protocol)| PortStatus {
+        port,
+        protocol,
+        error: None,
+    }));
+    let entry = |ip: &String| LoadBalancerIngress {
+        ip: Some(ip.clone()),
+        ip_mode: Some("VIP".into()),
+        ports: matches!(given, Ok(Given::OfNodes(_))).then(|| ports.clone()),
+        hostname: None,
+    };
+    let (entries, note) = match &given {
+        Ok(Given::Own(all) | Given::OfNodes(all)) => {
+            (all.iter().map(entry).collect(), all.join(","))
+        }
         Err(why) => (Vec::new(), why.clone()),
     };
     let own = matches!(&given, Ok(Given::Own(all)) if !all.is_empty()).then_some(&*note);
@@ -350,13 +312,14 @@ fn write(
     } else {
         (None, told)
     };
-    if ingress(&service).eq(&entries)
-        && from_pool(&service) == own
-        && service["metadata"]["annotations"][GIVEN].as_str() == annotated
-        && gateway_ports::condition(&service).and_then(|it| it["message"].as_str()) == stated
+    if service.ingress() == entries
+        && service.message(pool::CONDITION) == own
+        && service.annotation(GIVEN) == annotated
+        && service.message(gateway_ports::CONDITION) == stated
     {
         return;
     }
+    let (base, mut service) = (service.base, service.json);
     service["status"]["loadBalancer"] = json!({"ingress": entries});
     state(&mut service, pool::CONDITION, own.map(Ok), now);
     let stated = stated.map(|it| if given.is_ok() { Ok(it) } else { Err(it) });
@@ -372,7 +335,7 @@ fn write(
         part: Part::Status,
     });
     plan.events.extend(given.err().map(|message| EventNote {
-        about: base.clone(),
+        about: base,
         kind: EventType::Warning,
         reason: FAILED.to_owned(),
         message,

@@ -5,19 +5,21 @@
 //! this one is headless, and its name still leads there.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
-use pontoon_api::claim;
+use k8s_openapi::api::core::v1::{Namespace, Service};
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use k8s_openapi::api::networking::v1::{IPAddress, ServiceCIDR};
 use pontoon_api::deletion::Options;
-use pontoon_objects::json::{items, namespace_key};
+use pontoon_api::{Resource as _, claim};
+use pontoon_objects::json::namespace_key;
 use pontoon_objects::services::ServiceAddresses;
-use pontoon_objects::services::ranges::{self, ADDRESSES, CIDRS};
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_objects::services::ranges;
+use pontoon_state::{Change, Key, Object, ObjectRef, View};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
 const NAMESPACE: &str = "kube-system";
 const NAME: &str = "kube-dns";
 const SLICE: &str = "kube-dns-nodes";
-const SLICES: &str = "endpointslices.discovery.k8s.io";
 const MANAGED_BY: &str = "app.kubernetes.io/managed-by";
 const SLICE_MANAGED_BY: &str = "endpointslice.kubernetes.io/managed-by";
 const MANAGER: &str = "pontoon";
@@ -34,11 +36,11 @@ impl Controller for NameServerService {
     fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
         let matters = match &*key.resource {
-            "services" => (&*key.namespace, &*key.name) == (NAMESPACE, NAME),
-            SLICES => (&*key.namespace, &*key.name) == (NAMESPACE, SLICE),
-            "namespaces" => &*key.name == NAMESPACE,
-            CIDRS => true,
-            claim::RESOURCE | ADDRESSES => change.after.is_none(),
+            Service::RESOURCE => (&*key.namespace, &*key.name) == (NAMESPACE, NAME),
+            EndpointSlice::RESOURCE => (&*key.namespace, &*key.name) == (NAMESPACE, SLICE),
+            Namespace::RESOURCE => &*key.name == NAMESPACE,
+            ServiceCIDR::RESOURCE => true,
+            claim::RESOURCE | IPAddress::RESOURCE => change.after.is_none(),
             _ => false,
         };
         if matters {
@@ -52,7 +54,7 @@ impl Controller for NameServerService {
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
-        let range = range(view).filter(|_| view.get(&namespace_key(NAMESPACE)).is_some());
+        let range = range(view)?.filter(|_| view.get(&namespace_key(NAMESPACE)).is_some());
         let Some(address) = range.map(|range| range.dns_address().to_string()) else {
             return Ok(plan);
         };
@@ -62,23 +64,23 @@ impl Controller for NameServerService {
             plan.writes.push(Intent::Create(service(address)));
             return Ok(plan);
         };
-        let stored = base.value()?;
+        let spec = base.content::<Service>()?.spec.unwrap_or_default();
+        let manager = base.meta.labels.get(MANAGED_BY);
         // A manifest of another name server may have been applied over it.
-        let is_ours = stored["metadata"]["labels"][MANAGED_BY] == MANAGER
-            && stored["spec"]["selector"].is_null();
-        let present = view.get(&Key::new(SLICES, NAMESPACE, SLICE));
+        let is_ours = manager.is_some_and(|it| &**it == MANAGER) && spec.selector.is_none();
+        let present = view.get(&Key::of::<EndpointSlice>(NAMESPACE, SLICE));
         if !is_ours || base.meta.deleting {
             let is_ours = |it: &&Arc<Object>| {
                 let manager = it.meta.labels.get(SLICE_MANAGED_BY);
                 manager.is_some_and(|it| &**it == MANAGER)
             };
             plan.writes.extend(present.filter(is_ours).and_then(delete));
-        } else if is_free && stored["spec"]["clusterIP"] == "None" {
+        } else if is_free && spec.cluster_ip.as_deref() == Some("None") {
             // The address of a service cannot be changed.
             plan.writes.extend(delete(base));
         } else if let Some(present) = present {
-            let (value, wanted) = (present.value()?, slice(&address));
-            let leads_there = items(&value["endpoints"]).eq(items(&wanted["endpoints"]));
+            let wanted: EndpointSlice = pontoon_api::decode::typed(&slice(&address))?;
+            let leads_there = present.content::<EndpointSlice>()?.endpoints == wanted.endpoints;
             plan.writes.extend(delete(present).filter(|_| !leads_there));
         } else {
             plan.writes.push(Intent::Create(slice(&address)));
@@ -88,13 +90,13 @@ impl Controller for NameServerService {
 }
 
 fn service_key() -> Key {
-    Key::new("services", NAMESPACE, NAME)
+    Key::of::<Service>(NAMESPACE, NAME)
 }
 
 /// The range that the cluster was founded with.
-fn range(view: &View) -> Option<ServiceAddresses> {
-    let cidr = view.get(&Key::new(CIDRS, "", "kubernetes"))?.value().ok()?;
-    ServiceAddresses::parse(cidr["spec"]["cidrs"][0].as_str()?).ok()
+fn range(view: &View) -> Result<Option<ServiceAddresses>, PlanError> {
+    let cidr = view.read(&ObjectRef::<ServiceCIDR>::new("", "kubernetes"))?;
+    Ok(cidr.and_then(|it| ServiceAddresses::parse(it.spec?.cidrs?.first()?).ok()))
 }
 
 fn delete(base: &Arc<Object>) -> Option<Intent> {

@@ -7,17 +7,14 @@
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::PLAN_BYTES;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Namespace, NamespaceCondition};
+use k8s_openapi::api::core::v1::{Namespace, NamespaceCondition, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use pontoon_api::Part;
 use pontoon_api::deletion::{Options, Propagation};
+use pontoon_api::{Part, Resource as _};
 use pontoon_state::{Change, Key, Object, View};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-
-const RESOURCE: &str = "namespaces";
-const PODS: &str = "pods";
 
 /// Objects deleted in one plan.
 const CONTENT: usize = 500;
@@ -36,10 +33,10 @@ impl Controller for NamespaceController {
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let object = change.object();
-        if &*object.key.resource == RESOURCE {
+        if object.key.is::<Namespace>() {
             wake(object.key.clone());
         } else if !object.key.namespace.is_empty() {
-            let key = Key::new(RESOURCE, "", &object.key.namespace);
+            let key = Key::of::<Namespace>("", &object.key.namespace);
             if view
                 .get(&key)
                 .is_some_and(|namespace| namespace.meta.deleting)
@@ -50,9 +47,10 @@ impl Controller for NamespaceController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(RESOURCE, None)
-            .filter(|object| object.meta.deleting)
-            .map(|object| object.key.clone())
+        view.of::<Namespace>()
+            .list(None)
+            .filter(|object| object.meta().deleting)
+            .map(|object| object.key().clone())
             .collect()
     }
 
@@ -72,24 +70,24 @@ impl Controller for NamespaceController {
             }
             return Ok(plan);
         }
-        let pods_first = resources.iter().any(|resource| &**resource == PODS);
+        let pods_first = resources
+            .iter()
+            .any(|resource| &**resource == Pod::RESOURCE);
         let next = resources
             .iter()
-            .filter(|resource| !pods_first || &***resource == PODS);
+            .filter(|resource| !pods_first || &***resource == Pod::RESOURCE);
         let mut bytes = 0;
-        for object in next.flat_map(|resource| view.list(resource, Some(&key.name))) {
-            if object.meta.deleting {
+        for object in next.flat_map(|resource| view.of_resource(resource).list(Some(&key.name))) {
+            if object.meta().deleting {
                 continue;
             }
             let options = Options {
                 grace_seconds: None,
                 propagation: Some(Propagation::Background),
             };
-            plan.writes.push(Intent::Delete {
-                base: object.clone(),
-                options,
-            });
-            bytes += object.json.len();
+            let base = object.object();
+            bytes += base.json.len();
+            plan.writes.push(Intent::Delete { base, options });
             if plan.writes.len() == CONTENT || bytes > PLAN_BYTES {
                 break;
             }
@@ -183,9 +181,9 @@ fn remaining(view: &View, namespace: &str, resources: &[Arc<str>]) -> [Told; 5] 
     let mut held: BTreeMap<Arc<str>, usize> = BTreeMap::new();
     for object in resources
         .iter()
-        .flat_map(|resource| view.list(resource, Some(namespace)))
+        .flat_map(|resource| view.of_resource(resource).list(Some(namespace)))
     {
-        for finalizer in &object.meta.finalizers {
+        for finalizer in &object.meta().finalizers {
             *held.entry(finalizer.clone()).or_insert(0) += 1;
         }
     }

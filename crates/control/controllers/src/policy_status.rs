@@ -1,8 +1,9 @@
 //! The status of a ValidatingAdmissionPolicy tells of expressions that do not fit their kinds.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use k8s_openapi::api::admissionregistration::v1::ValidatingAdmissionPolicy;
 use pontoon_api::Part;
-use pontoon_objects::admission::{VALIDATING_POLICIES, type_warnings};
+use pontoon_objects::admission::type_warnings;
 use pontoon_state::{Change, Key, View};
 use serde_json::json;
 
@@ -17,15 +18,14 @@ impl Controller for PolicyStatus {
 
     fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
-        if &*key.resource == VALIDATING_POLICIES {
+        if key.is::<ValidatingAdmissionPolicy>() {
             wake(key.clone());
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(VALIDATING_POLICIES, None)
-            .map(|policy| policy.key.clone())
-            .collect()
+        let all = view.of::<ValidatingAdmissionPolicy>().list(None);
+        all.map(|it| it.key().clone()).collect()
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {

@@ -1,12 +1,11 @@
 //! Every cluster has the two priority classes of the system.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use k8s_openapi::api::scheduling::v1::PriorityClass;
 use pontoon_api::admission::PRIORITIES;
 use pontoon_state::records::{Member, Record as _};
 use pontoon_state::{Change, Key, View, level};
 use serde_json::json;
-
-const RESOURCE: &str = "priorityclasses.scheduling.k8s.io";
 
 /// See the module.
 #[derive(Debug, Clone, Copy)]
@@ -30,7 +29,7 @@ impl Controller for BuiltInPriorities {
             return Vec::new();
         }
         PRIORITIES
-            .map(|(name, _)| Key::new(RESOURCE, "", name))
+            .map(|(name, _)| Key::of::<PriorityClass>("", name))
             .into()
     }
 

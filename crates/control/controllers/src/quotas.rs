@@ -2,9 +2,13 @@
 //! ([`pontoon_objects::quota`]), so a burst of creations causes no count.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use crate::summaries::may_differ;
+use k8s_openapi::api::core::v1::{ResourceQuota, ResourceQuotaSpec};
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use pontoon_api::Part;
-use pontoon_objects::quota::{self, QUOTAS};
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_objects::quota;
+use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// See the module.
@@ -17,17 +21,17 @@ impl Controller for QuotaController {
     }
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
-        for quota in view.list(QUOTAS, Some(&change.object().key.namespace)) {
-            if needs_count(quota, change) {
-                wake(quota.key.clone());
+        let namespace = &*change.object().key.namespace;
+        for quota in view.of::<ResourceQuota>().list(Some(namespace)) {
+            if needs_count(view, quota.as_object(), change).unwrap_or(true) {
+                wake(quota.key().clone());
             }
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(QUOTAS, None)
-            .map(|quota| quota.key.clone())
-            .collect()
+        let all = view.of::<ResourceQuota>().list(None);
+        all.map(|it| it.key().clone()).collect()
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -52,33 +56,39 @@ impl Controller for QuotaController {
     }
 }
 
-fn needs_count(stored: &Object, change: &Change) -> bool {
+/// What a quota allows, and what its status says of that.
+#[derive(PartialEq)]
+struct Bounds(
+    Option<ResourceQuotaSpec>,
+    Option<BTreeMap<String, Quantity>>,
+);
+
+impl Summary for Bounds {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        let quota: ResourceQuota = object.content()?;
+        Ok(Self(quota.spec, quota.status.and_then(|it| it.hard)))
+    }
+}
+
+fn needs_count(view: &View, stored: &Object, change: &Change) -> Result<bool, DecodeError> {
     let object = change.object();
-    let value = |version: &Option<Arc<Object>>| version.as_ref()?.value().ok();
     if object.key == stored.key {
-        let bounds = |version| {
-            value(version).map(|quota| [quota["spec"].clone(), quota["status"]["hard"].clone()])
-        };
-        return bounds(&change.before) != bounds(&change.after);
+        return Ok(may_differ::<Bounds>(view, change));
     }
-    let Ok(quota) = stored.value() else {
-        return false;
-    };
-    let resource = &object.key.resource;
+    let (quota, resource) = (stored.value()?, &object.key.resource);
     if !quota::concerns(&quota, resource) {
-        return false;
+        return Ok(false);
     }
-    let taken = |version| {
-        value(version)
-            .map(|found| quota::taken(&quota, resource, &found))
-            .unwrap_or_default()
+    let taken = |version: &Option<Arc<Object>>| match version {
+        Some(found) => found.value().map(|it| quota::taken(&quota, resource, &it)),
+        None => Ok(BTreeMap::new()),
     };
-    match &change.before {
+    Ok(match &change.before {
         // A creation that began before the quota existed was not charged.
-        None => stored.revision < object.revision && !taken(&change.after).is_empty(),
+        None => stored.revision < object.revision && !taken(&change.after)?.is_empty(),
         Some(before) => {
             before.meta.deleting != object.meta.deleting
-                || taken(&change.before) != taken(&change.after)
+                || taken(&change.before)? != taken(&change.after)?
         }
-    }
+    })
 }

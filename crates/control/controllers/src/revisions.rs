@@ -8,14 +8,14 @@ use crate::deployment::template_hash;
 use crate::limits::REVISION_STEM_BYTES;
 use crate::ownership::{OwnerOf, claim};
 use crate::workload::Step;
+use k8s_openapi::api::apps::v1::ControllerRevision;
 use k8s_openapi::api::core::v1::PodTemplateSpec;
+use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_api::selector::LabelSelector;
 use pontoon_state::{Key, Object};
 use serde_json::json;
 use std::sync::Arc;
-
-pub(crate) const RESOURCE: &str = "controllerrevisions.apps";
 
 /// The label by which a pod names its revision.
 pub(crate) const LABEL: &str = "controller-revision-hash";
@@ -35,14 +35,14 @@ pub(crate) struct History {
 
 impl Revision {
     fn read(object: &Arc<Object>) -> Result<Self, PlanError> {
-        let value = object.value()?;
+        let ControllerRevision { data, revision, .. } = object.content()?;
+        let data = data.unwrap_or_default().0;
         // Anybody may store a revision, with any data.
-        let template =
-            pontoon_api::decode::typed(&value["data"]["spec"]["template"]).unwrap_or_default();
+        let template = pontoon_api::decode::typed(&data["spec"]["template"]).unwrap_or_default();
         Ok(Self {
             object: object.clone(),
             template,
-            number: value["revision"].as_i64().unwrap_or(0),
+            number: revision,
         })
     }
 
@@ -63,7 +63,13 @@ impl History {
         selector: &LabelSelector,
         template: &PodTemplateSpec,
     ) -> Result<Option<Self>, PlanError> {
-        let claimed = claim(step.view, owner, selector, RESOURCE, |_| true)?;
+        let claimed = claim(
+            step.view,
+            owner,
+            selector,
+            ControllerRevision::RESOURCE,
+            |_| true,
+        )?;
         if !claimed.writes.is_empty() {
             step.plan.writes.extend(claimed.writes);
             return Ok(None);
@@ -132,7 +138,8 @@ fn create(
         let name = format!("{stem}-{hash}");
         if step
             .view
-            .get(&Key::new(RESOURCE, namespace, &name))
+            .of::<ControllerRevision>()
+            .find(namespace, &name)
             .is_none()
         {
             break (name, hash);

@@ -4,14 +4,14 @@
 //! Follows Kubernetes' root-ca-cert-publisher: what somebody deletes or changes is put back.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
-use pontoon_api::Part;
+use k8s_openapi::api::core::v1::{ConfigMap, Namespace};
+use pontoon_api::{Part, Resource as _};
 use pontoon_objects::access::trust_bundle::TrustBundle;
 use pontoon_state::records::Record as _;
 use pontoon_state::{Change, Key, View};
 use serde_json::{Value, json};
+use std::collections::BTreeMap;
 
-const NAMESPACES: &str = "namespaces";
-const RESOURCE: &str = "configmaps";
 const NAME: &str = "kube-root-ca.crt";
 const DESCRIPTION: &str = "kubernetes.io/description";
 
@@ -28,8 +28,9 @@ impl RootCaPublisher {
         Self { certificate }
     }
 
-    fn data(&self, view: &View) -> Value {
-        json!({"ca.crt": TrustBundle::or_first(view, &self.certificate).certificates})
+    fn data(&self, view: &View) -> BTreeMap<String, String> {
+        let bundle = TrustBundle::or_first(view, &self.certificate);
+        [("ca.crt".to_owned(), bundle.certificates)].into()
     }
 }
 
@@ -45,17 +46,18 @@ impl Controller for RootCaPublisher {
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
         match &*key.resource {
-            NAMESPACES => wake(key.clone()),
-            RESOURCE if &*key.name == NAME => wake(Key::new(NAMESPACES, "", &key.namespace)),
+            Namespace::RESOURCE => wake(key.clone()),
+            ConfigMap::RESOURCE if &*key.name == NAME => {
+                wake(Key::of::<Namespace>("", &key.namespace))
+            }
             TrustBundle::RESOURCE => self.keys(view).into_iter().for_each(wake),
             _ => {}
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(NAMESPACES, None)
-            .map(|object| object.key.clone())
-            .collect()
+        let all = view.of::<Namespace>().list(None);
+        all.map(|it| it.key().clone()).collect()
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -66,7 +68,7 @@ impl Controller for RootCaPublisher {
         if !is_live {
             return Ok(plan);
         }
-        let Some(object) = view.get(&Key::new(RESOURCE, &key.name, NAME)) else {
+        let Some(object) = view.get(&Key::of::<ConfigMap>(&key.name, NAME)) else {
             plan.writes.push(Intent::Create(json!({
                 "apiVersion": "v1",
                 "kind": "ConfigMap",
@@ -77,13 +79,14 @@ impl Controller for RootCaPublisher {
             })));
             return Ok(plan);
         };
-        let mut value = object.value()?;
-        let told = value["metadata"]["annotations"][DESCRIPTION].as_str();
+        let ConfigMap { metadata, data, .. } = object.content()?;
+        let told = metadata.annotations.unwrap_or_default().remove(DESCRIPTION);
         let is_told = told.is_some_and(|told| !told.is_empty());
-        if object.meta.deleting || (value["data"] == self.data(view) && is_told) {
+        if object.meta.deleting || (data == Some(self.data(view)) && is_told) {
             return Ok(plan);
         }
-        value["data"] = self.data(view);
+        let mut value = object.value()?;
+        value["data"] = json!(self.data(view));
         value["metadata"]["annotations"][DESCRIPTION] = description();
         plan.writes.push(Intent::Update {
             base: object.clone(),

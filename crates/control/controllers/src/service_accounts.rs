@@ -1,11 +1,11 @@
 //! Every namespace has a ServiceAccount named `default`.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
+use k8s_openapi::api::core::v1::{Namespace, ServiceAccount};
+use pontoon_api::Resource as _;
 use pontoon_state::{Change, Key, View};
 use serde_json::json;
 
-const NAMESPACES: &str = "namespaces";
-const RESOURCE: &str = "serviceaccounts";
 const NAME: &str = "default";
 
 /// See the module.
@@ -20,16 +20,17 @@ impl Controller for ServiceAccountController {
     fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
         match &*key.resource {
-            NAMESPACES => wake(key.clone()),
-            RESOURCE if &*key.name == NAME => wake(Key::new(NAMESPACES, "", &key.namespace)),
+            Namespace::RESOURCE => wake(key.clone()),
+            ServiceAccount::RESOURCE if &*key.name == NAME => {
+                wake(Key::of::<Namespace>("", &key.namespace))
+            }
             _ => {}
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(NAMESPACES, None)
-            .map(|object| object.key.clone())
-            .collect()
+        let all = view.of::<Namespace>().list(None);
+        all.map(|it| it.key().clone()).collect()
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -37,7 +38,7 @@ impl Controller for ServiceAccountController {
         let live = view
             .get(key)
             .is_some_and(|namespace| !namespace.meta.deleting);
-        if live && view.get(&Key::new(RESOURCE, &key.name, NAME)).is_none() {
+        if live && view.of::<ServiceAccount>().find(&key.name, NAME).is_none() {
             plan.writes.push(Intent::Create(json!({
                 "apiVersion": "v1",
                 "kind": "ServiceAccount",

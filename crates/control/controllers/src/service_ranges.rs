@@ -2,12 +2,14 @@
 //! while a service needs it. The claim on a service's address is shown as an IPAddress.
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
-use pontoon_api::claim;
+use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::networking::v1::{IPAddress, ParentReference, ServiceCIDR};
 use pontoon_api::deletion::Options;
-use pontoon_objects::json::{items, timestamp};
-use pontoon_objects::services::ranges::{self, ADDRESSES, CIDRS, MANAGED};
+use pontoon_api::{Resource as _, claim};
+use pontoon_objects::json::timestamp;
+use pontoon_objects::services::ranges::{self, MANAGED};
 use pontoon_state::records::{Member, Record as _};
-use pontoon_state::{Change, Key, View, level};
+use pontoon_state::{Change, Key, Stored, View, level};
 use serde_json::json;
 
 const DEFAULT: &str = "kubernetes";
@@ -20,6 +22,13 @@ pub struct ServiceRanges {
     pub cidr: String,
 }
 
+#[derive(serde::Deserialize)]
+struct AddressClaim {
+    /// It has only namespace and name.
+    #[serde(default)]
+    service: ParentReference,
+}
+
 impl Controller for ServiceRanges {
     fn name(&self) -> &'static str {
         "service-cidr-controller"
@@ -29,13 +38,16 @@ impl Controller for ServiceRanges {
         let key = &change.object().key;
         let woken = match &*key.resource {
             Member::RESOURCE => return self.keys(view).into_iter().for_each(wake),
-            CIDRS | ADDRESSES => Some(key.clone()),
+            ServiceCIDR::RESOURCE | IPAddress::RESOURCE => Some(key.clone()),
             _ => shown_as(key),
         };
         if let Some(key) = woken.filter(|_| has_kinds(view)) {
             wake(key);
-            let leaving = view.list(CIDRS, None).filter(|cidr| cidr.meta.deleting);
-            leaving.for_each(|cidr| wake(cidr.key.clone()));
+            let leaving = view
+                .of::<ServiceCIDR>()
+                .list(None)
+                .filter(|cidr| cidr.meta().deleting);
+            leaving.for_each(|cidr| wake(cidr.key().clone()));
         }
     }
 
@@ -47,18 +59,16 @@ impl Controller for ServiceRanges {
             .list(claim::RESOURCE, None)
             .filter_map(|claim| shown_as(&claim.key));
         let missing = wanted
-            .chain([Key::new(CIDRS, "", DEFAULT)])
+            .chain([Key::of::<ServiceCIDR>("", DEFAULT)])
             .filter(|key| view.get(key).is_none());
-        let present = view.list(CIDRS, None).chain(view.list(ADDRESSES, None));
-        present
-            .map(|object| object.key.clone())
-            .chain(missing)
-            .collect()
+        let cidrs = view.of::<ServiceCIDR>().list(None).map(Stored::key);
+        let addresses = view.of::<IPAddress>().list(None).map(Stored::key);
+        cidrs.chain(addresses).cloned().chain(missing).collect()
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
-        if &*key.resource == ADDRESSES {
+        if key.is::<IPAddress>() {
             plan.writes.extend(address(view, key)?);
             return Ok(plan);
         }
@@ -90,9 +100,9 @@ impl Controller for ServiceRanges {
         } else {
             ("True", "Ready", "Services can get addresses of this range")
         };
-        if !items(&cidr.value()?["status"]["conditions"])
-            .any(|found| found["type"] == "Ready" && found["status"] == status)
-        {
+        let stated = cidr.content::<ServiceCIDR>()?.status.unwrap_or_default();
+        let mut conditions = stated.conditions.iter().flatten();
+        if !conditions.any(|it| it.type_ == "Ready" && it.status == status) {
             let condition = json!({
                 "type": "Ready", "status": status, "reason": reason, "message": message,
                 "lastTransitionTime": timestamp(context.now),
@@ -112,7 +122,7 @@ fn has_kinds(view: &View) -> bool {
 }
 
 fn shown_as(claim: &Key) -> Option<Key> {
-    ranges::claimed(claim).map(|address| Key::new(ADDRESSES, "", &address.to_string()))
+    ranges::claimed(claim).map(|address| Key::of::<IPAddress>("", &address.to_string()))
 }
 
 /// The parent of an IPAddress cannot change, so one with a wrong parent is deleted first.
@@ -122,9 +132,10 @@ fn address(view: &View, key: &Key) -> Result<Option<Intent>, PlanError> {
         "",
         &claim::address_claim(&key.name),
     ));
-    let parent = claim.map(|claim| claim.value()).transpose()?.map(|claim| {
-        let service = &claim["service"];
-        json!({"resource": "services", "namespace": service["namespace"], "name": service["name"]})
+    let claim = claim.map(|it| it.decode::<AddressClaim>()).transpose()?;
+    let parent = claim.map(|AddressClaim { service }| ParentReference {
+        resource: Service::RESOURCE.into(),
+        ..service
     });
     let Some(shown) = view.get(key) else {
         return Ok(parent.map(|parent| {
@@ -137,7 +148,7 @@ fn address(view: &View, key: &Key) -> Result<Option<Intent>, PlanError> {
         }));
     };
     let is_wrong =
-        ranges::is_managed(shown) && parent.as_ref() != Some(&shown.value()?["spec"]["parentRef"]);
+        ranges::is_managed(shown) && parent != Some(shown.content::<IPAddress>()?.spec.parent_ref);
     Ok((is_wrong && !shown.meta.deleting).then(|| Intent::Delete {
         base: shown.clone(),
         options: Options::default(),

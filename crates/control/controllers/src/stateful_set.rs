@@ -12,11 +12,14 @@ use crate::deployment::resolve;
 use crate::ownership::{OwnerKind, claim, selector};
 use crate::pod;
 use crate::revisions::{self, History, Revision};
-use crate::workload::{self, Member, PODS, Step, count, nonzero};
+use crate::workload::{self, Member, Step, count, nonzero};
 use k8s_openapi::api::apps::v1::{
-    RollingUpdateStatefulSetStrategy, StatefulSet, StatefulSetSpec, StatefulSetStatus,
+    ControllerRevision, RollingUpdateStatefulSetStrategy, StatefulSet, StatefulSetSpec,
+    StatefulSetStatus,
 };
-use pontoon_api::volume::{CLAIMS, CLASSES};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use k8s_openapi::api::storage::v1::StorageClass;
+use pontoon_api::Resource as _;
 use pontoon_state::{Change, Key, Object, View};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -24,7 +27,7 @@ use std::ops::Range;
 pub(crate) const KIND: OwnerKind = OwnerKind {
     api_version: "apps/v1",
     kind: "StatefulSet",
-    resource: "statefulsets.apps",
+    resource: StatefulSet::RESOURCE,
 };
 
 const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
@@ -40,18 +43,23 @@ impl Controller for StatefulSetController {
     }
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
-        KIND.wakes(&[PODS, revisions::RESOURCE], change, view, wake);
+        KIND.wakes(
+            &[Pod::RESOURCE, ControllerRevision::RESOURCE],
+            change,
+            view,
+            wake,
+        );
         let key = &change.object().key;
         match &*key.resource {
             // Names say which set waits for them: SET-0 for pods, TEMPLATE-SET-0 for claims.
-            PODS | CLAIMS => {
+            Pod::RESOURCE | PersistentVolumeClaim::RESOURCE => {
                 let stem = numbered(&key.name).map(|(stem, _)| stem);
                 std::iter::successors(stem, |stem| Some(stem.split_once('-')?.1))
-                    .map(|name| Key::new(KIND.resource, &key.namespace, name))
+                    .map(|name| Key::of::<StatefulSet>(&key.namespace, name))
                     .filter(|set| view.get(set).is_some())
                     .for_each(wake);
             }
-            CLASSES => KIND.keys(view).into_iter().for_each(wake),
+            StorageClass::RESOURCE => KIND.keys(view).into_iter().for_each(wake),
             _ => {}
         }
     }
@@ -95,7 +103,7 @@ fn decide(step: &mut Step<'_>) -> Result<(), PlanError> {
         let (stem, ordinal) = numbered(&pod.key.name)?;
         (*stem == *owner.object.key.name).then_some(ordinal)
     };
-    let claimed = claim(step.view, &owner, &selector, PODS, |pod| {
+    let claimed = claim(step.view, &owner, &selector, Pod::RESOURCE, |pod| {
         ordinal(pod).is_some()
     })?;
     if !claimed.writes.is_empty() {
@@ -231,11 +239,8 @@ impl Set<'_> {
 
     fn create(&self, step: &mut Step<'_>, ordinal: i64) -> Result<(), PlanError> {
         let name = format!("{}-{ordinal}", step.object.key.name);
-        if step
-            .view
-            .get(&Key::new(PODS, &step.object.key.namespace, &name))
-            .is_some()
-        {
+        let pods = step.view.of::<Pod>();
+        if pods.find(&step.object.key.namespace, &name).is_some() {
             step.warn(
                 "FailedCreate",
                 format!("Pod {name} exists and does not belong to this StatefulSet"),

@@ -8,20 +8,23 @@
 use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
 use crate::limits::{SUCCESSOR_BUDGET_RETRY, SUCCESSOR_DEADLINE_SECONDS};
 use crate::ownership::{OwnerKind, add_reference, drop_references, selector};
-use crate::workload::{Member, PODS};
+use crate::workload::Member;
 use crate::{pod, replica_set};
 use jiff::Timestamp;
 use k8s_openapi::api::apps::v1::ReplicaSet;
+use k8s_openapi::api::core::v1::Pod;
+use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_api::pod_metadata::SUCCESSOR;
 use pontoon_objects::disruption::{Budget, is_successor};
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_objects::summaries::PodSummary;
+use pontoon_state::{Change, Key, Object, Stored, View};
 use std::sync::Arc;
 
 const POD: OwnerKind = OwnerKind {
     api_version: "v1",
     kind: "Pod",
-    resource: PODS,
+    resource: Pod::RESOURCE,
 };
 
 /// See the module.
@@ -35,17 +38,18 @@ impl Controller for SuccessorController {
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let object = change.object();
-        if *object.key.resource == *PODS {
-            std::iter::once(object)
-                .chain(view.owned_by(&object.meta.uid))
-                .filter(|pod| *pod.key.resource == *PODS && is_successor(pod))
+        if object.key.is::<Pod>() {
+            let owned = view.of::<Pod>().owned_by(&object.meta.uid);
+            std::iter::once(object.clone())
+                .chain(owned.map(Stored::object))
+                .filter(|pod| is_successor(pod))
                 .for_each(|pod| wake(pod.key.clone()));
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let successors = view.labelled(PODS, None, SUCCESSOR, "true");
-        successors.map(|pod| pod.key.clone()).collect()
+        let successors = view.of::<Pod>().labelled(None, SUCCESSOR, "true");
+        successors.map(|pod| pod.key().clone()).collect()
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
@@ -89,7 +93,7 @@ fn advance(
     let Some((old, set)) = old.zip(set) else {
         return Ok(Some("the old pod has left its ReplicaSet"));
     };
-    if pod::is_terminal(&new.pod) || pod::is_terminal(&pod::outline(old)?) {
+    if pod::is_terminal(&new.pod) || view.summary::<PodSummary>(old)?.is_terminal() {
         return Ok(Some("one of the two has ended"));
     }
     let spec = set.decode::<ReplicaSet>()?.spec.unwrap_or_default();

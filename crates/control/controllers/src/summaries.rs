@@ -1,12 +1,12 @@
 //! The few facts by which controllers see that an object is none of their business. A view reads
 //! them once for each version.
 
-use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Service};
+use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Service};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use pontoon_api::quantity::Quantity;
 use pontoon_api::{pool, rollout};
 use pontoon_objects::traffic::ports;
-use pontoon_state::{DecodeError, Object, Summary, View};
+use pontoon_state::{Change, DecodeError, Object, Stored, Summary, View};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use std::collections::BTreeMap;
@@ -20,6 +20,59 @@ pub(crate) fn may<T: Summary>(
     test: impl FnOnce(&T) -> bool,
 ) -> bool {
     view.summary(object).map_or(true, |summary| test(&summary))
+}
+
+/// [`may`] for a handle. A packed object stays packed.
+pub(crate) trait May {
+    fn may<T: Summary>(self, test: impl FnOnce(&T) -> bool) -> bool;
+}
+
+impl<K> May for Stored<'_, K> {
+    fn may<T: Summary>(self, test: impl FnOnce(&T) -> bool) -> bool {
+        self.summary().map_or(true, |summary| test(&summary))
+    }
+}
+
+/// Whether a change gives an object another summary. As in [`may`], one that cannot be read does.
+pub(crate) fn may_differ<T: Summary + PartialEq>(view: &View, change: &Change) -> bool {
+    let both = change.before.as_ref().zip(change.after.as_ref());
+    both.is_none_or(|(before, after)| {
+        may(view, before, |was: &T| may(view, after, |is: &T| was != is))
+    })
+}
+
+/// Where clients reach a node.
+pub(crate) struct NodeEntrance {
+    pub(crate) internal: Option<String>,
+    pub(crate) external: Option<String>,
+    pub(crate) is_ready: bool,
+    has_agent: bool,
+}
+
+impl Summary for NodeEntrance {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        let status = object.content::<Node>()?.status.unwrap_or_default();
+        let address = |kind: &str| {
+            let mut addresses = status.addresses.iter().flatten();
+            Some(addresses.find(|it| it.type_ == kind)?.address.clone())
+        };
+        let mut conditions = status.conditions.iter().flatten();
+        let version = status.node_info.map(|it| it.kubelet_version);
+        Ok(Self {
+            internal: address("InternalIP"),
+            external: address("ExternalIP"),
+            is_ready: conditions.any(|it| it.type_ == "Ready" && it.status == "True"),
+            has_agent: version.is_some_and(|it| it.contains("-pontoon")),
+        })
+    }
+}
+
+impl NodeEntrance {
+    /// `None` unless the node runs Pontoon's agent. One that cannot be read gets no traffic, and does
+    /// not hold up the plans for the others.
+    pub(crate) fn of_agent(view: &View, node: &Arc<Object>) -> Option<Arc<Self>> {
+        view.summary::<Self>(node).ok().filter(|it| it.has_agent)
+    }
 }
 
 /// A claim or a volume.

@@ -7,7 +7,9 @@ mod report;
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::{PLAN_BYTES, TRAFFIC_RECORDS_PER_PLAN};
-use crate::summaries::{Exposure, may};
+use crate::summaries::{Exposure, May as _, may};
+use k8s_openapi::api::core::v1::{Namespace, Pod, Service};
+use pontoon_api::Resource as _;
 use pontoon_objects::json::namespace_key;
 use pontoon_objects::routing;
 use pontoon_objects::summaries::PodSummary;
@@ -15,13 +17,10 @@ use pontoon_objects::traffic::{self, ports};
 use pontoon_routes::Kind;
 use pontoon_routes::tenancy::{Excuse, RESOURCE, Record};
 use pontoon_state::records::MEMBERS;
-use pontoon_state::{Change, Key, Object, View, level};
+use pontoon_state::{Change, DecodeError, Key, Object, Stored, View, level};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-
-const PODS: &str = "pods";
-const SERVICES: &str = "services";
 
 /// The subject of the excuse of a namespace whose pods had a port of the gateway. Admission judges
 /// only new ports, so this one serves only the list.
@@ -40,12 +39,12 @@ impl Controller for TrafficController {
         let object = change.object();
         let mut both = change.before.iter().chain(&change.after);
         let matters = match &*object.key.resource {
-            RESOURCE | MEMBERS | "namespaces" => true,
-            SERVICES if both.any(|it| is_load_balancer(view, it)) => true,
+            RESOURCE | MEMBERS | Namespace::RESOURCE => true,
+            Service::RESOURCE if both.any(|it| is_load_balancer(view, it)) => true,
             // It changes nothing but the list.
             resource
                 if report::is_key(&object.key)
-                    || (resource == PODS && has_host_port(view, object)) =>
+                    || (resource == Pod::RESOURCE && may(view, object, has_host_port)) =>
             {
                 return wake(report::key());
             }
@@ -114,8 +113,8 @@ fn is_load_balancer(view: &View, service: &Arc<Object>) -> bool {
     may(view, service, |it: &Exposure| it.is_load_balancer)
 }
 
-fn has_host_port(view: &View, pod: &Arc<Object>) -> bool {
-    may(view, pod, |it: &PodSummary| it.has_host_port)
+const fn has_host_port(pod: &PodSummary) -> bool {
+    pod.has_host_port
 }
 
 /// The object of an excuse, while it exists.
@@ -128,21 +127,23 @@ fn excused<'a>(view: &'a View, excuse: &Excuse) -> Option<&'a Arc<Object>> {
 fn on_gateway_ports<'a>(
     view: &'a View,
     namespace: Option<&str>,
-) -> impl Iterator<Item = (&'a Key, u16)> + use<'a> {
-    let pods = view
-        .list(PODS, namespace)
-        .filter(|pod| has_host_port(view, pod));
-    pods.filter_map(move |pod| {
-        let mut taken = ports::of_pod(&pod.value().ok()?).into_iter();
-        Some((&pod.key, taken.find(|it| ports::is_gateways(view, *it))?))
-    })
+) -> impl Iterator<Item = Result<(&'a Key, u16), DecodeError>> + use<'a> {
+    let lowest = move |pod: Stored<'a, Pod>| {
+        let mut taken = ports::of_pod(&pod.object().value()?).into_iter();
+        let port = taken.find(|it| ports::is_gateways(view, *it));
+        Ok(port.map(|port| (pod.key(), port)))
+    };
+    let pods = view.of::<Pod>().list(namespace);
+    pods.filter(|pod| pod.may(has_host_port))
+        .map(lowest)
+        .filter_map(Result::transpose)
 }
 
 /// The missing excuses of services and pods that have ports of the gateway.
 fn older_ports(view: &View) -> Result<Vec<Record>, PlanError> {
     let mut records = Vec::new();
     for service in view
-        .list(SERVICES, None)
+        .list(Service::RESOURCE, None)
         .filter(|it| is_load_balancer(view, it))
     {
         let service = service.value()?;
@@ -152,7 +153,8 @@ fn older_ports(view: &View) -> Result<Vec<Record>, PlanError> {
             records.push(ports::excuse(&service, ports::OLDER, &held));
         }
     }
-    let namespaces = on_gateway_ports(view, None).map(|(pod, _)| &*pod.namespace);
+    let pods: Vec<_> = on_gateway_ports(view, None).collect::<Result<_, _>>()?;
+    let namespaces = pods.iter().map(|(pod, _)| &*pod.namespace);
     for name in BTreeSet::from_iter(namespaces) {
         let record = view.get(&namespace_key(name)).map(|namespace| {
             let object = [&*namespace.key.resource, "", name, &*namespace.meta.uid];

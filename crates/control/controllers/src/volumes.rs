@@ -27,18 +27,15 @@ pub use ephemeral::EphemeralClaims;
 pub use phases::VolumeController;
 
 use crate::controller::{EventType, Intent, Plan, PlanError};
-use crate::summaries::may;
+use crate::summaries::May as _;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::StorageClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use pontoon_api::{Part, volume};
+use pontoon_api::{Part, Resource, volume};
 use pontoon_objects::summaries::PodSummary;
-use pontoon_state::{Key, Object, View};
+use pontoon_state::{Key, Object, ObjectRef, Stored, View};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
 use std::sync::Arc;
-
-const DRIVERS: &str = "csidrivers.storage.k8s.io";
 
 /// The annotation of a claim that has had its volume.
 const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
@@ -47,15 +44,15 @@ const BOUND_BY_CONTROLLER: &str = "pv.kubernetes.io/bound-by-controller";
 
 /// A stored object, and a decoded copy that a plan may change.
 #[derive(Debug, Clone)]
-struct Stored<T> {
+struct Editable<T> {
     base: Arc<Object>,
     object: T,
 }
 
-type Claim = Stored<PersistentVolumeClaim>;
-type Volume = Stored<PersistentVolume>;
+type Claim = Editable<PersistentVolumeClaim>;
+type Volume = Editable<PersistentVolume>;
 
-impl<T: DeserializeOwned + Serialize> Stored<T> {
+impl<T: Resource + Serialize> Editable<T> {
     fn of(base: &Arc<Object>) -> Result<Self, PlanError> {
         Ok(Self {
             base: base.clone(),
@@ -64,7 +61,8 @@ impl<T: DeserializeOwned + Serialize> Stored<T> {
     }
 
     fn get(view: &View, key: &Key) -> Result<Option<Self>, PlanError> {
-        view.get(key).map(Self::of).transpose()
+        let found = view.of::<T>().get(key);
+        found.map(|it| Self::of(&it.object())).transpose()
     }
 
     fn update(&self, part: Part) -> Result<Intent, PlanError> {
@@ -94,13 +92,12 @@ impl Claim {
     }
 
     fn class(&self, view: &View) -> Result<Option<StorageClass>, PlanError> {
-        let found = view.get(&Key::new(volume::CLASSES, "", self.class_name()));
-        Ok(found.map(|class| class.decode()).transpose()?)
+        Ok(view.read(&ObjectRef::new("", self.class_name()))?)
     }
 
     fn volume_key(&self) -> Option<Key> {
         let name = self.object.spec.as_ref()?.volume_name.as_ref()?;
-        Some(Key::new(volume::VOLUMES, "", name))
+        Some(Key::of::<PersistentVolume>("", name))
     }
 
     fn selected_node(&self) -> Option<&str> {
@@ -133,7 +130,7 @@ fn annotate(metadata: &mut ObjectMeta, name: &str, value: &str) -> bool {
 
 fn claim_keys(pod: &Pod) -> impl Iterator<Item = Key> {
     let namespace = pod.metadata.namespace.as_deref().unwrap_or("");
-    volume::claims_of(pod).map(move |(_, name)| Key::new(volume::CLAIMS, namespace, &name))
+    volume::claims_of(pod).map(move |(_, name)| Key::of::<PersistentVolumeClaim>(namespace, &name))
 }
 
 /// Decodes a pod if it has claims. Most have none.
@@ -146,16 +143,16 @@ fn with_claims(view: &View, pod: &Arc<Object>) -> Result<Option<Pod>, PlanError>
 fn possible_users<'a>(
     view: &'a View,
     claim: &Key,
-) -> Result<Vec<(&'a Arc<Object>, Pod)>, PlanError> {
+) -> Result<Vec<(Stored<'a, Pod>, Pod)>, PlanError> {
     let names = |pod: &PodSummary| pod.claims.iter().any(|name| **name == *claim.name);
-    view.list("pods", Some(&claim.namespace))
-        .filter(|pod| pod.meta.node.is_some() && may(view, pod, names))
+    view.of::<Pod>()
+        .list(Some(&claim.namespace))
+        .filter(|pod| pod.meta().node.is_some() && pod.may(names))
         .map(|pod| Ok((pod, pod.content()?)))
         .collect()
 }
 
-fn keys_of(view: &View, resource: &str) -> Vec<Key> {
-    view.list(resource, None)
-        .map(|object| object.key.clone())
-        .collect()
+fn keys_of<K: Resource>(view: &View) -> Vec<Key> {
+    let all = view.of::<K>().list(None);
+    all.map(|it| it.key().clone()).collect()
 }

@@ -2,8 +2,9 @@
 
 use super::{only, update};
 use crate::controller::{Context, Controller, Plan, PlanError};
+use k8s_openapi::api::rbac::v1::ClusterRole;
 use pontoon_api::Part;
-use pontoon_objects::access::{CLUSTER_ROLES, Roles};
+use pontoon_objects::access::Roles;
 use pontoon_state::{Change, Key, View};
 
 /// Writes the rules of aggregated ClusterRoles.
@@ -16,7 +17,7 @@ impl Controller for RoleAggregation {
     }
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
-        if &*change.object().key.resource == CLUSTER_ROLES {
+        if change.object().key.is::<ClusterRole>() {
             self.keys(view).into_iter().for_each(wake);
         }
     }

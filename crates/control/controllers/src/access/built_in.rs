@@ -3,7 +3,8 @@
 
 use super::{delete, push, update};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
-use pontoon_api::Part;
+use k8s_openapi::api::core::v1::Namespace;
+use pontoon_api::{Part, Resource as _};
 use pontoon_objects::access::GROUP;
 use pontoon_objects::access::built_in::{AUTOUPDATE, objects};
 use pontoon_objects::json::items;
@@ -11,7 +12,6 @@ use pontoon_state::records::{Member, Record as _};
 use pontoon_state::{Change, Key, View, level};
 use serde_json::Value;
 
-const NAMESPACES: &str = "namespaces";
 const PLACES: [&str; 2] = ["", "kube-system"];
 
 /// Makes and mends the built-in roles and bindings.
@@ -28,7 +28,7 @@ impl Controller for BuiltInRoles {
         let concerns = match &*key.resource {
             // The record of a member holds its level.
             Member::RESOURCE => true,
-            NAMESPACES => PLACES.contains(&&*key.name),
+            Namespace::RESOURCE => PLACES.contains(&&*key.name),
             resource => resource.ends_with(GROUP) && objects().contains_key(key),
         };
         if concerns {
@@ -37,7 +37,7 @@ impl Controller for BuiltInRoles {
     }
 
     fn keys(&self, _: &View) -> Vec<Key> {
-        PLACES.map(|place| Key::new(NAMESPACES, "", place)).into()
+        PLACES.map(|place| Key::of::<Namespace>("", place)).into()
     }
 
     fn plan(&self, view: &View, place: &Key, _: &Context<'_>) -> Result<Plan, PlanError> {

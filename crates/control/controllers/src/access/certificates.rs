@@ -5,19 +5,21 @@ use super::{delete, only, push, update};
 use crate::controller::{Context, Controller, Plan, PlanError};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use jiff::{SignedDuration, Timestamp};
-use pontoon_api::Part;
+use k8s_openapi::api::certificates::v1::{
+    CertificateSigningRequest, CertificateSigningRequestSpec as Spec,
+};
+use k8s_openapi::api::rbac::v1::{ClusterRole, ClusterRoleBinding};
+use pontoon_api::{Part, Resource as _};
 use pontoon_objects::User;
 use pontoon_objects::access::{
-    Access, CLUSTER_BINDINGS, CLUSTER_ROLES, Issuer, Request,
+    Access, Issuer, Request,
     certificates::{FOR_NODES, FOR_USERS, GROUP, PLURAL, objection},
 };
-use pontoon_objects::json::items;
 use pontoon_state::{Change, Key, View};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use std::time::Duration;
 
-const REQUESTS: &str = "certificatesigningrequests.certificates.k8s.io";
 const USAGES: [&str; 3] = ["client auth", "digital signature", "key encipherment"];
 
 /// How long a request is kept after its last condition, when it is settled and when not. These are
@@ -35,34 +37,38 @@ impl Controller for CertificateSigner {
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
         match &*key.resource {
-            REQUESTS => wake(key.clone()),
-            CLUSTER_BINDINGS | CLUSTER_ROLES => self.keys(view).into_iter().for_each(wake),
+            CertificateSigningRequest::RESOURCE => wake(key.clone()),
+            ClusterRoleBinding::RESOURCE | ClusterRole::RESOURCE => {
+                self.keys(view).into_iter().for_each(wake)
+            }
             _ => {}
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(REQUESTS, None)
-            .map(|object| object.key.clone())
-            .collect()
+        let all = view.of::<CertificateSigningRequest>().list(None);
+        all.map(|it| it.key().clone()).collect()
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
-        let Some(base) = view.get(key).filter(|base| !base.meta.deleting) else {
+        let requests = view.of::<CertificateSigningRequest>();
+        let Some(stored) = requests.get(key).filter(|it| !it.meta().deleting) else {
             return Ok(Plan::default());
         };
-        let mut object = base.value()?;
-        let settled = has(&object, "Denied")
-            || has(&object, "Failed")
-            || object["status"]["certificate"].is_string();
-        if !settled && self.advance(view, &mut object, context.now) {
-            return Ok(only(update(base, object, Part::Status)));
+        let (base, request) = (stored.as_object(), stored.content()?);
+        let status = request.status.unwrap_or_default();
+        let conditions = status.conditions.unwrap_or_default();
+        let has = |kind: &str| conditions.iter().any(|it| it.type_ == kind);
+        let settled = has("Denied") || has("Failed") || status.certificate.is_some();
+        if !settled {
+            let (mut object, approved) = (base.value()?, has("Approved"));
+            if self.advance(view, &request.spec, approved, &mut object, context.now) {
+                return Ok(only(update(base, object, Part::Status)));
+            }
         }
-        let times = items(&object["status"]["conditions"]).map(|found| &found["lastUpdateTime"]);
-        let times = times.chain([&object["metadata"]["creationTimestamp"]]);
-        let last = times
-            .filter_map(|time| time.as_str()?.parse::<Timestamp>().ok())
-            .max();
+        let times = conditions.iter().map(|it| &it.last_update_time);
+        let times = times.chain([&request.metadata.creation_timestamp]);
+        let last = times.flatten().map(|time| time.0).max();
         let kept = if settled { KEPT_SETTLED } else { KEPT_OPEN };
         let left = kept - context.now.duration_since(last.unwrap_or(context.now));
         if !left.is_positive() {
@@ -76,30 +82,32 @@ impl Controller for CertificateSigner {
 
 impl CertificateSigner {
     /// Approves, signs or fails a request. `false` when it waits for somebody else.
-    fn advance(&self, view: &View, object: &mut Value, now: Timestamp) -> bool {
-        let spec = object["spec"].clone();
-        let (approved, signer) = (has(object, "Approved"), &spec["signerName"]);
+    fn advance(
+        &self,
+        view: &View,
+        spec: &Spec,
+        approved: bool,
+        object: &mut Value,
+        now: Timestamp,
+    ) -> bool {
+        let signer = &spec.signer_name;
         if !(signer == FOR_NODES || (signer == FOR_USERS && approved)) {
             return false;
         }
-        let pem = BASE64_STANDARD
-            .decode(spec["request"].as_str().unwrap_or(""))
-            .unwrap_or_default();
-        let subject = self.subject(view, &spec, &pem);
+        let subject = self.subject(view, spec);
         if !approved {
             if !subject
                 .as_ref()
-                .is_ok_and(|node| is_entitled(view, &spec, node))
+                .is_ok_and(|node| is_entitled(view, spec, node))
             {
                 return false;
             }
             let why = "A role lets the requester have this node's certificate.";
             note(object, ("Approved", "AutoApproved"), why, now);
         }
-        let life = spec["expirationSeconds"]
-            .as_u64()
-            .map_or(Duration::MAX, Duration::from_secs);
-        match subject.and_then(|_| self.0.certificate(view, &pem, life, now)) {
+        let seconds = spec.expiration_seconds.and_then(|it| it.try_into().ok());
+        let life = seconds.map_or(Duration::MAX, Duration::from_secs);
+        match subject.and_then(|_| self.0.certificate(view, &spec.request.0, life, now)) {
             Ok(issued) => object["status"]["certificate"] = BASE64_STANDARD.encode(issued).into(),
             Err(why) => note(object, ("Failed", "SignerValidationFailure"), &why, now),
         }
@@ -107,8 +115,8 @@ impl CertificateSigner {
     }
 
     /// Whose certificate it would be, if the signer signs such a request.
-    fn subject(&self, view: &View, spec: &Value, pem: &[u8]) -> Result<User, String> {
-        let usages: Vec<&str> = items(&spec["usages"]).filter_map(Value::as_str).collect();
+    fn subject(&self, view: &View, spec: &Spec) -> Result<User, String> {
+        let usages: Vec<&str> = spec.usages.iter().flatten().map(String::as_str).collect();
         if !usages.contains(&USAGES[0]) || usages.iter().any(|usage| !USAGES.contains(usage)) {
             return Err(format!(
                 "spec.usages: must have \"client auth\", and only values of {USAGES:?}"
@@ -116,16 +124,15 @@ impl CertificateSigner {
         }
         let user = self
             .0
-            .subject(pem)
+            .subject(&spec.request.0)
             .map_err(|why| format!("spec.request: {why}"))?;
         // Admission has asked the same, unless the request is older than this rule or than its node.
-        let signer = spec["signerName"].as_str().unwrap_or("");
-        if let Some(why) = objection(view, signer, &requester(spec), &user) {
+        if let Some(why) = objection(view, &spec.signer_name, &requester(spec), &user) {
             return Err(format!("spec.request: {why}"));
         }
         let is_node = user.name.starts_with("system:node:")
             && user.groups == ["system:nodes", "system:authenticated"];
-        if spec["signerName"] == FOR_NODES && !is_node {
+        if spec.signer_name == FOR_NODES && !is_node {
             return Err(
                 "spec.request: the subject must be O=system:nodes, CN=system:node:NAME".into(),
             );
@@ -134,15 +141,15 @@ impl CertificateSigner {
     }
 }
 
-fn requester(spec: &Value) -> User {
+fn requester(spec: &Spec) -> User {
     User {
-        name: spec["username"].as_str().unwrap_or("").to_owned(),
-        groups: serde_json::from_value(spec["groups"].clone()).unwrap_or_default(),
+        name: spec.username.clone().unwrap_or_default(),
+        groups: spec.groups.clone().unwrap_or_default(),
         ..User::default()
     }
 }
 
-fn is_entitled(view: &View, spec: &Value, node: &User) -> bool {
+fn is_entitled(view: &View, spec: &Spec, node: &User) -> bool {
     let requester = requester(spec);
     let may = |subresource| {
         let request = Request {
@@ -155,10 +162,6 @@ fn is_entitled(view: &View, spec: &Value, node: &User) -> bool {
         Access::of(view).allows(&requester, &request)
     };
     may("nodeclient") || (requester.name == node.name && may("selfnodeclient"))
-}
-
-fn has(object: &Value, condition: &str) -> bool {
-    items(&object["status"]["conditions"]).any(|found| found["type"] == condition)
 }
 
 fn note(object: &mut Value, (condition, reason): (&str, &str), message: &str, now: Timestamp) {

@@ -4,17 +4,16 @@
 
 use super::{delete, only, update};
 use crate::controller::{Context, Controller, Plan, PlanError};
-use crate::summaries::{SecretType, may};
+use crate::summaries::{May as _, SecretType, may};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use pontoon_api::Part;
+use k8s_openapi::api::core::v1::{Secret, ServiceAccount};
+use pontoon_api::{Part, Resource as _};
 use pontoon_objects::access::Issuer;
 use pontoon_objects::access::trust_bundle::TrustBundle;
 use pontoon_state::records::{Member, Record as _, TokenKeys};
-use pontoon_state::{Change, Key, Object, View, level};
+use pontoon_state::{Change, Key, View, level};
 use std::sync::Arc;
 
-const SECRETS: &str = "secrets";
-const ACCOUNTS: &str = "serviceaccounts";
 const TYPE: &str = "kubernetes.io/service-account-token";
 const ACCOUNT_NAME: &str = "kubernetes.io/service-account.name";
 const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
@@ -24,17 +23,16 @@ pub(super) struct TokenSecrets {
     pub(super) root_certificate: String,
 }
 
-fn may_be_one(view: &View, secret: &Arc<Object>) -> bool {
-    may(view, secret, |it: &SecretType| {
-        it.name.as_deref() == Some(TYPE)
-    })
+fn is_for_token(kind: &SecretType) -> bool {
+    kind.name.as_deref() == Some(TYPE)
 }
 
 fn candidates(view: &View, namespace: Option<&str>) -> Vec<Key> {
     let found = view
-        .list(SECRETS, namespace)
-        .filter(|secret| may_be_one(view, secret));
-    found.map(|secret| secret.key.clone()).collect()
+        .of::<Secret>()
+        .list(namespace)
+        .filter(|secret| secret.may(is_for_token));
+    found.map(|secret| secret.key().clone()).collect()
 }
 
 impl Controller for TokenSecrets {
@@ -45,8 +43,8 @@ impl Controller for TokenSecrets {
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
         match &*key.resource {
-            SECRETS if may_be_one(view, change.object()) => wake(key.clone()),
-            ACCOUNTS => candidates(view, Some(&key.namespace))
+            Secret::RESOURCE if may(view, change.object(), is_for_token) => wake(key.clone()),
+            ServiceAccount::RESOURCE => candidates(view, Some(&key.namespace))
                 .into_iter()
                 .for_each(wake),
             TokenKeys::RESOURCE | Member::RESOURCE | TrustBundle::RESOURCE => {
@@ -64,41 +62,36 @@ impl Controller for TokenSecrets {
         let Some(base) = view.get(key).filter(|base| !base.meta.deleting) else {
             return Ok(Plan::default());
         };
-        let stored = base.value()?;
-        if stored["type"] != TYPE
-            || stored["immutable"] == true
+        let secret: Secret = base.content()?;
+        if secret.type_.as_deref() != Some(TYPE)
+            || secret.immutable == Some(true)
             || level::of(view) < level::ANY_KIND
         {
             return Ok(Plan::default());
         }
-        let annotation = |name| {
-            stored["metadata"]["annotations"][name]
-                .as_str()
-                .unwrap_or("")
-        };
+        let annotations = secret.metadata.annotations.unwrap_or_default();
+        let annotation = |name: &str| annotations.get(name).map_or("", String::as_str);
+        let data = secret.data.unwrap_or_default();
+        let trusts = |pem: &str| data.get("ca.crt").is_some_and(|it| it.0 == pem.as_bytes());
         let (name, uid) = (annotation(ACCOUNT_NAME), annotation(ACCOUNT_UID));
         let bundle = TrustBundle::or_first(view, &self.root_certificate);
-        let root = BASE64_STANDARD.encode(&bundle.certificates);
-        let mut earlier = bundle.earlier.iter();
-        let age = earlier.position(|old| stored["data"]["ca.crt"] == BASE64_STANDARD.encode(old));
-        let account = view.get(&Key::new(ACCOUNTS, &key.namespace, name));
-        let Some(account) = account.filter(|account| uid.is_empty() || *account.meta.uid == *uid)
+        let age = bundle.earlier.iter().position(|old| trusts(old));
+        let account = view.of::<ServiceAccount>().find(&key.namespace, name);
+        let Some(account) = account.filter(|account| uid.is_empty() || *account.meta().uid == *uid)
         else {
             // A Secret that was copied from another cluster is its user's data.
-            let is_ours = !uid.is_empty() && (stored["data"]["ca.crt"] == root || age.is_some());
+            let is_ours = !uid.is_empty() && (trusts(&bundle.certificates) || age.is_some());
             return Ok(if is_ours {
                 only(delete(base))
             } else {
                 Plan::default()
             });
         };
-        let has_token = stored["data"]["token"]
-            .as_str()
-            .is_some_and(|token| !token.is_empty());
+        let has_token = data.get("token").is_some_and(|token| !token.0.is_empty());
         if has_token && age.is_none() {
             return Ok(Plan::default());
         }
-        let mut object = stored.clone();
+        let mut object = base.value()?;
         // A Secret that has only the old authority has a token of an old key.
         if !has_token || age == Some(0) {
             let token = self.issuer.token(view, name, key, context.now);
@@ -106,8 +99,8 @@ impl Controller for TokenSecrets {
                 .encode(token.map_err(PlanError::Impossible)?)
                 .into();
         }
-        object["metadata"]["annotations"][ACCOUNT_UID] = (*account.meta.uid).into();
-        object["data"]["ca.crt"] = root.into();
+        object["metadata"]["annotations"][ACCOUNT_UID] = (*account.meta().uid).into();
+        object["data"]["ca.crt"] = BASE64_STANDARD.encode(&bundle.certificates).into();
         object["data"]["namespace"] = BASE64_STANDARD.encode(&*key.namespace).into();
         Ok(only(update(base, object, Part::Main)))
     }

@@ -8,8 +8,9 @@ use k8s_openapi::api::autoscaling::v2::{
     CrossVersionObjectReference, MetricIdentifier, MetricSpec, MetricStatus, MetricTarget,
     MetricValueStatus,
 };
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Namespace, Pod};
 use k8s_openapi::apimachinery::pkg::api::resource;
+use pontoon_api::Resource as _;
 use pontoon_api::quantity::Quantity;
 use pontoon_api::selector::LabelSelector;
 use pontoon_api::usage::{CUSTOM, EXTERNAL, Query, Report, Reports, Usage, Values};
@@ -178,7 +179,7 @@ impl Meter<'_> {
             kind.ok_or_else(|| failed(format!("no kind {} in {version} is served", object.kind)))?;
         match kind.descriptor().resource().as_str() {
             // An autoscaler sees no namespace but its own.
-            "namespaces" => self.ask(CUSTOM, &["metrics"], metric, None),
+            Namespace::RESOURCE => self.ask(CUSTOM, &["metrics"], metric, None),
             resource => self.ask(CUSTOM, &[resource, &object.name], metric, None),
         }
     }
@@ -304,7 +305,7 @@ fn request(pod: &Pod, resource: &str, only: Option<&str>) -> Result<i128, Missin
         let init = spec.init_containers.iter().flatten();
         spec.containers
             .iter()
-            .chain(init.filter(|it| it.restart_policy.as_deref() == Some("Always")))
+            .chain(init.filter(|it| pontoon_api::pod::is_sidecar(it)))
     });
     containers
         .filter(|container| only.is_none_or(|name| name == container.name))

@@ -1,16 +1,16 @@
 //! What an autoscaler scales.
 
-use super::AUTOSCALERS;
+use super::Spec;
 use crate::controller::{Intent, PlanError};
 use crate::{ownership, pod};
 use k8s_openapi::api::autoscaling::v2::{
     CrossVersionObjectReference as Reference, HorizontalPodAutoscaler,
 };
 use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::Part;
 use pontoon_api::selector::LabelSelector;
+use pontoon_api::{Part, Resource as _};
 use pontoon_objects::{Catalogue, scale};
-use pontoon_state::{DecodeError, Key, Object, Summary, View};
+use pontoon_state::{Key, Object, View};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -76,7 +76,7 @@ impl Target {
         let Some(selector) = &self.selector else {
             return Ok(None);
         };
-        let selected = ownership::selected(view, selector, "pods", &self.base.key.namespace);
+        let selected = ownership::selected(view, selector, Pod::RESOURCE, &self.base.key.namespace);
         let mut pods: Vec<Pod> = selected.map(|pod| pod.decode()).collect::<Result<_, _>>()?;
         pods.retain(pod::is_active);
         Ok(Some(pods))
@@ -100,21 +100,13 @@ impl Target {
 }
 
 /// Whether another autoscaler has the same target. The two would undo each other's changes.
-pub(super) fn has_rival(view: &View, own: &Object, target: &Reference) -> bool {
-    view.list(AUTOSCALERS, Some(&own.key.namespace))
-        .filter(|other| other.key != own.key && !other.meta.deleting)
-        .any(|other| {
-            view.summary::<Scaled>(other)
-                .is_ok_and(|it| it.0 == *target)
-        })
-}
-
-/// The target of an autoscaler.
-struct Scaled(Reference);
-
-impl Summary for Scaled {
-    fn of(object: &Object) -> Result<Self, DecodeError> {
-        let autoscaler: HorizontalPodAutoscaler = object.content()?;
-        Ok(Self(autoscaler.spec.scale_target_ref))
+pub(super) fn has_rival(view: &View, own: &Object, target: &Reference) -> Result<bool, PlanError> {
+    let autoscalers = view.of::<HorizontalPodAutoscaler>();
+    for other in autoscalers.list(Some(&own.key.namespace)) {
+        let counts = *other.key() != own.key && !other.meta().deleting;
+        if counts && other.summary::<Spec>()?.0.scale_target_ref == *target {
+            return Ok(true);
+        }
     }
+    Ok(false)
 }

@@ -3,16 +3,16 @@
 use crate::controller::PlanError;
 use crate::node_health::NodeHealth;
 use crate::pod;
+use crate::summaries::may;
 use crate::workload::Member;
 use k8s_openapi::api::core::v1::{
-    NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, Pod, PodSpec, Taint, Toleration,
+    Node, NodeSelector, NodeSelectorRequirement, NodeSelectorTerm, Pod, PodSpec, Taint, Toleration,
 };
 use pontoon_scheduler::suitability::{NodeRules, Suitability};
 use pontoon_state::{Change, Object, View};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-const NODES: &str = "nodes";
 const NOT_READY: &str = "node.kubernetes.io/not-ready";
 
 /// What every pod of a DaemonSet tolerates (Kubernetes' `AddOrUpdateDaemonPodTolerations`).
@@ -49,14 +49,16 @@ impl Post {
 
 /// Whether a change can alter which nodes suit a set. A node's heartbeat cannot.
 pub(super) fn matters(change: &Change, view: &View) -> bool {
-    &*change.object().key.resource == NODES
+    change.object().key.is::<Node>()
         && change
             .before
             .as_ref()
             .zip(change.after.as_ref())
             .is_none_or(|(before, after)| {
                 before.meta.labels != after.meta.labels
-                    || taints(view, before).ok() != taints(view, after).ok()
+                    || may(view, before, |was| {
+                        may(view, after, |is| taints(was) != taints(is))
+                    })
             })
 }
 
@@ -75,9 +77,9 @@ pub(super) fn posts(
         gets_pod: false,
     };
     let mut posts = BTreeMap::new();
-    for node in view.list(NODES, None) {
-        let name = &node.key.name;
-        let suitability = rules.judge(name, &node.meta.labels, &taints(view, node)?);
+    for node in view.of::<Node>().list(None) {
+        let name = &node.key().name;
+        let suitability = rules.judge(name, &node.meta().labels, &taints(&*node.summary()?));
         posts.insert(name.clone(), post(name.clone(), suitability));
     }
     for object in pods {
@@ -110,10 +112,9 @@ pub(super) fn posts(
 }
 
 /// The taints that count. A node that has never reported gets its pod, which waits for it.
-fn taints(view: &View, node: &Arc<Object>) -> Result<Vec<Taint>, PlanError> {
-    let node = view.summary::<NodeHealth>(node)?;
+fn taints(node: &NodeHealth) -> Vec<Taint> {
     let counts = |taint: &&Taint| node.ready.is_some() || taint.key != NOT_READY;
-    Ok(node.taints.iter().filter(counts).cloned().collect())
+    node.taints.iter().filter(counts).cloned().collect()
 }
 
 pub(super) fn tolerate_troubles(spec: &mut PodSpec) {

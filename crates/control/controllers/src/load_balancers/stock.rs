@@ -3,12 +3,10 @@
 //! The statuses of services are the record. An address is free when no status has it, so it passes
 //! from one service to another in two plans and is never in two statuses.
 
-use super::{ingress, is_gateway};
+use super::Balancer;
 use crate::limits::POOL_ADDRESSES;
 use pontoon_api::pool::{self, Pool};
-use pontoon_objects::json::items;
 use pontoon_objects::pools;
-use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -48,11 +46,11 @@ impl<'a> Stock<'a> {
     }
 
     /// Notes what a service has and asks for.
-    pub(super) fn note_service(&mut self, service: &Value, name: &str) {
-        ingress(service)
-            .filter_map(|entry| entry["ip"].as_str())
+    pub(super) fn note_service(&mut self, service: &Balancer, name: &str) {
+        service
+            .addresses()
             .for_each(|address| self.note(address, name));
-        self.asked.extend(asked(service).ok().flatten());
+        self.asked.extend(service.asked().ok().flatten());
     }
 
     fn pool_of(&self, address: IpAddr) -> Option<&'a str> {
@@ -66,18 +64,18 @@ impl<'a> Stock<'a> {
     /// The addresses of a service, or why it gets none. `None` when it uses no pool.
     pub(super) fn give(
         &mut self,
-        service: &Value,
+        service: &Balancer,
         name: &str,
     ) -> Result<Option<Vec<String>>, String> {
-        let asked = asked(service)?;
-        let Some(chosen) = pools::chosen(self.pools, service) else {
+        let asked = service.asked()?;
+        let Some(chosen) = pools::chosen(self.pools, &service.json) else {
             return Ok(None);
         };
         let source = format!("ConfigMap {}/{}", pool::NAMESPACE, pool::NAME);
         let Some(Pool { ranges, .. }) = self.pools.get(chosen) else {
             return Err(format!("there is no pool {chosen:.63}: add it to {source}"));
         };
-        if is_gateway(service) && restricts_clients(service) {
+        if service.is_gateway() && service.restricts_clients() {
             return Err(
                 "the gateway's address cannot restrict clients: remove loadBalancerSourceRanges"
                     .into(),
@@ -87,7 +85,7 @@ impl<'a> Stock<'a> {
             if !ranges.contains(address) {
                 return Err(format!("loadBalancerIP {address} is not in pool {chosen}"));
             }
-            if address.is_ipv6() && !is_gateway(service) {
+            if address.is_ipv6() && !service.is_gateway() {
                 return Err(format!(
                     "loadBalancerIP {address} cannot lead to pods: they have IPv4 only"
                 ));
@@ -105,11 +103,12 @@ impl<'a> Stock<'a> {
             |address: &IpAddr| !self.holders.contains_key(address) && !self.asked.contains(address);
         let families = FAMILIES
             .into_iter()
-            .filter(|family| family.is_ipv4() || is_gateway(service));
+            .filter(|family| family.is_ipv4() || service.is_gateway());
         let mut given: Vec<IpAddr> = families
             .filter_map(|family| {
-                let had = ingress(service)
-                    .filter_map(|entry| entry["ip"].as_str()?.parse().ok())
+                let had = service
+                    .addresses()
+                    .filter_map(|address| address.parse().ok())
                     .filter(is_own);
                 let fits = |address: &IpAddr| {
                     address.is_ipv4() == family.is_ipv4() && ranges.contains(*address)
@@ -136,21 +135,4 @@ impl<'a> Stock<'a> {
             .extend(given.iter().map(|address| (*address, name.to_owned())));
         Ok(Some(given.iter().map(IpAddr::to_string).collect()))
     }
-}
-
-/// The address in `loadBalancerIP`, which Kubernetes' validation does not check.
-pub(super) fn asked(service: &Value) -> Result<Option<IpAddr>, String> {
-    let text = service["spec"]["loadBalancerIP"]
-        .as_str()
-        .filter(|text| !text.is_empty());
-    text.map(|text| {
-        text.parse()
-            .map_err(|_| format!("loadBalancerIP {text:.63} is not an IP address"))
-    })
-    .transpose()
-}
-
-fn restricts_clients(service: &Value) -> bool {
-    items(&service["spec"]["loadBalancerSourceRanges"]).len() > 0
-        || service["metadata"]["annotations"][pool::SOURCE_RANGES].is_string()
 }

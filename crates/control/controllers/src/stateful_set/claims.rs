@@ -9,15 +9,15 @@ use crate::workload::Step;
 use k8s_openapi::api::core::v1::{
     PersistentVolumeClaim, PersistentVolumeClaimVolumeSource, PodSpec, Volume,
 };
+use k8s_openapi::api::storage::v1::StorageClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use pontoon_api::volume::{CLAIMS, CLASSES, class_of_claim, requested};
-use pontoon_state::{Key, Object, Owner, View};
+use pontoon_api::volume::{class_of_claim, requested};
+use pontoon_state::{Key, Object, Owner, Stored, View};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 fn claim_of<'a>(step: &Step<'a>, template: &str, pod: &str) -> Option<&'a Arc<Object>> {
-    step.view.get(&Key::new(
-        CLAIMS,
+    step.view.get(&Key::of::<PersistentVolumeClaim>(
         &step.object.key.namespace,
         &format!("{template}-{pod}"),
     ))
@@ -135,9 +135,9 @@ impl Set<'_> {
         let goes_with_pod =
             policy.and_then(|policy| policy.when_scaled.as_deref()) == Some("Delete");
         // A change to Retain must also reach the claims that have no pod any more.
-        let owned = step.view.owned_by(&set.meta.uid).filter(|object| {
-            &*object.key.resource == CLAIMS && KIND.controller_of(object).is_some()
-        });
+        let stored = step.view.of::<PersistentVolumeClaim>();
+        let owned = stored.owned_by(&set.meta.uid).map(Stored::as_object);
+        let owned = owned.filter(|claim| KIND.controller_of(claim).is_some());
         let mut claims: BTreeMap<_, _> = owned.map(|claim| (&claim.key, (claim, None))).collect();
         for (ordinal, member) in &self.pods {
             let found = templates
@@ -200,7 +200,7 @@ impl Set<'_> {
                 if phase != Some("Bound") {
                     continue;
                 }
-                if !may_grow(step.view, &claim) {
+                if !may_grow(step.view, &claim)? {
                     stuck.get_or_insert(&object.key.name);
                 } else if step.has_room_for(object) {
                     step.plan.edit(object, |claim| {
@@ -224,8 +224,8 @@ impl Set<'_> {
     }
 }
 
-fn may_grow(view: &View, claim: &PersistentVolumeClaim) -> bool {
-    let class =
-        class_of_claim(claim).and_then(|name| view.get(&Key::new(CLASSES, "", name))?.value().ok());
-    class.is_some_and(|class| class["allowVolumeExpansion"] == true)
+fn may_grow(view: &View, claim: &PersistentVolumeClaim) -> Result<bool, PlanError> {
+    let class = class_of_claim(claim).and_then(|name| view.of::<StorageClass>().find("", name));
+    let class = class.map(Stored::shared).transpose()?;
+    Ok(class.is_some_and(|class| class.allow_volume_expansion == Some(true)))
 }

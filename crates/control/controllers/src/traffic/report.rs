@@ -4,34 +4,41 @@
 use super::{HOST_PORTS, excused, on_gateway_ports};
 use crate::controller::{Intent, Plan, PlanError};
 use crate::limits::EXCUSES_LISTED;
+use k8s_openapi::api::core::v1::ConfigMap;
+use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_objects::routing;
 use pontoon_objects::traffic::ports;
 use pontoon_routes::tenancy::Excuse;
 use pontoon_state::{Key, View};
 use serde_json::json;
+use std::collections::BTreeMap;
 
 const NAMESPACE: &str = "kube-system";
 const NAME: &str = "pontoon-excused-traffic";
 
 pub(super) fn key() -> Key {
-    Key::new("configmaps", NAMESPACE, NAME)
+    Key::of::<ConfigMap>(NAMESPACE, NAME)
 }
 
 pub(super) fn is_key(key: &Key) -> bool {
-    (&*key.name, &*key.namespace, &*key.resource) == (NAME, NAMESPACE, "configmaps")
+    (&*key.name, &*key.namespace, &*key.resource) == (NAME, NAMESPACE, ConfigMap::RESOURCE)
 }
 
 pub(super) fn plan(view: &View) -> Result<Plan, PlanError> {
     let compiled = routing::compiled(view);
     let tenancy = &compiled.tenancy;
-    let of_ports = tenancy.excuses().filter_map(|it| of_ports(view, it));
-    let mut lines: Vec<String> = of_ports.chain(tenancy.notices().iter().cloned()).collect();
+    let mut lines = Vec::new();
+    for excuse in tenancy.excuses() {
+        lines.extend(of_ports(view, excuse)?);
+    }
+    lines.extend(tenancy.notices().iter().cloned());
     if let more @ 1.. = lines.len().saturating_sub(EXCUSES_LISTED) {
         lines.truncate(EXCUSES_LISTED);
         lines.push(format!("{more} more are listed when these are settled."));
     }
-    let (mut plan, data) = (Plan::default(), json!({"uses": lines.join("\n")}));
+    let mut plan = Plan::default();
+    let data = BTreeMap::from([("uses".to_owned(), lines.join("\n"))]);
     match (view.get(&key()), lines.is_empty()) {
         (None, true) => {}
         (None, false) => plan.writes.push(Intent::Create(json!({
@@ -43,33 +50,35 @@ pub(super) fn plan(view: &View) -> Result<Plan, PlanError> {
             base: base.clone(),
             options: Options::default(),
         }),
-        (Some(base), false) if base.value()?["data"] == data => {}
-        (Some(base), false) => plan.edit(base, |object| object["data"] = data)?,
+        (Some(base), false) if base.content::<ConfigMap>()?.data.as_ref() == Some(&data) => {}
+        (Some(base), false) => plan.edit(base, |object| object["data"] = json!(data))?,
     }
     Ok(plan)
 }
 
-fn of_ports(view: &View, excuse: &Excuse) -> Option<String> {
-    let (kind, key, port) = match &*excuse.subject {
+fn of_ports(view: &View, excuse: &Excuse) -> Result<Option<String>, PlanError> {
+    let (kind, found) = match &*excuse.subject {
         HOST_PORTS => {
-            let (pod, port) = on_gateway_ports(view, Some(&excuse.name)).next()?;
-            ("Pod", pod, port)
+            let mut pods = on_gateway_ports(view, Some(&excuse.name));
+            ("Pod", pods.next().transpose()?)
         }
-        ports::OLDER => {
-            let service = excused(view, excuse)?;
-            let mut held = ports::held(&service.value().ok()?).into_iter();
-            let port = held.find(|port| excuse.uses.contains(&port.to_string()))?;
-            ("Service", &service.key, port)
+        ports::OLDER if let Some(service) = excused(view, excuse) => {
+            let mut held = ports::held(&service.value()?).into_iter();
+            let port = held.find(|port| excuse.uses.contains(&port.to_string()));
+            ("Service", port.map(|port| (&service.key, port)))
         }
-        _ => return None,
+        _ => return Ok(None),
+    };
+    let Some((key, port)) = found else {
+        return Ok(None);
     };
     let Key {
         namespace, name, ..
     } = key;
-    (!ports::are_open_to(view, namespace)).then(|| {
+    Ok((!ports::are_open_to(view, namespace)).then(|| {
         format!(
             "{kind} {namespace}/{name} has port {port} of the nodes, and so gets the gateway's requests: give it another port, or allow it with {}.",
             ports::advice(namespace)
         )
-    })
+    }))
 }

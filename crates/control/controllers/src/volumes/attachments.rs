@@ -6,29 +6,30 @@
 //! - an attachment goes only when its node has unmounted the volume, is out of service, or is
 //!   deleted. Time is no reason: a silent node may still write.
 
-use super::{Claim, DRIVERS, Stored, Volume, claim_keys, possible_users, with_claims};
+use super::{Claim, Editable, Volume, claim_keys, possible_users, with_claims};
 use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
 use crate::limits::ATTACHMENT_WAIT_PERIOD;
 use crate::node_health::NodeHealth;
 use crate::pod;
 use crate::summaries::{Binding, may};
-use k8s_openapi::api::core::v1::{Node, Pod};
+use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
 use k8s_openapi::api::storage::v1::{CSIDriver, VolumeAttachment};
+use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
-use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_api::volume::{self, local};
+use pontoon_objects::summaries::PodSummary;
+use pontoon_state::{Change, Key, Object, ObjectRef, Stored, View};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-const ATTACHMENTS: &str = "volumeattachments.storage.k8s.io";
 /// As an annotation, the volume's name in `volumesInUse`. As a label, the digest of that name.
 const VOLUME: &str = "pontoon/volume";
 /// The label with the digest of the node's name.
 const NODE: &str = "pontoon/node-digest";
 
-type Attachment = Stored<VolumeAttachment>;
+type Attachment = Editable<VolumeAttachment>;
 
 /// Attaches for the key of a volume, and detaches for the key of an attachment.
 #[derive(Debug, Clone, Copy)]
@@ -48,24 +49,26 @@ impl Controller for AttachController {
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let object = change.object();
+        // A claim that cannot be read names no volume. Its own plan reports the error.
+        let volume_of = |claim: &Key| volume_of(view, claim).unwrap_or_default();
         match &*object.key.resource {
-            VOLUMES if may_attach(view, object) => wake(object.key.clone()),
-            CLAIMS => volume_of(view, &object.key).into_iter().for_each(wake),
-            DRIVERS => self.keys(view).into_iter().for_each(wake),
-            "nodes" => wake_node(view, &object.key.name, wake),
-            "pods" => {
+            PersistentVolume::RESOURCE if may_attach(view, object) => wake(object.key.clone()),
+            PersistentVolumeClaim::RESOURCE => volume_of(&object.key).into_iter().for_each(wake),
+            CSIDriver::RESOURCE => self.keys(view).into_iter().for_each(wake),
+            Node::RESOURCE => wake_node(view, &object.key.name, wake),
+            Pod::RESOURCE => {
                 if let Some(node) = &object.meta.node
                     && let Ok(Some(pod)) = with_claims(view, object)
                 {
                     claim_keys(&pod)
-                        .filter_map(|claim| volume_of(view, &claim))
+                        .filter_map(|claim| volume_of(&claim))
                         .for_each(&mut *wake);
                     if change.after.is_none() || has_ended(&pod) {
                         wake_node(view, node, wake);
                     }
                 }
             }
-            ATTACHMENTS => {
+            VolumeAttachment::RESOURCE => {
                 wake(object.key.clone());
                 Attachment::of(object)
                     .iter()
@@ -77,16 +80,18 @@ impl Controller for AttachController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let volumes = view.list(VOLUMES, None).filter(|it| may_attach(view, it));
+        let volumes = view
+            .list(PersistentVolume::RESOURCE, None)
+            .filter(|it| may_attach(view, it));
         volumes
-            .chain(view.list(ATTACHMENTS, None))
+            .chain(view.list(VolumeAttachment::RESOURCE, None))
             .map(|it| it.key.clone())
             .collect()
     }
 
     fn plan(&self, view: &View, key: &Key, _: &Context<'_>) -> Result<Plan, PlanError> {
         match view.get(key) {
-            Some(base) if &*key.resource == VOLUMES => attach(view, &Volume::of(base)?),
+            Some(base) if key.is::<PersistentVolume>() => attach(view, &Volume::of(base)?),
             Some(base) if !base.meta.deleting => detach(view, &Attachment::of(base)?),
             _ => Ok(Plan::default()),
         }
@@ -95,7 +100,7 @@ impl Controller for AttachController {
 
 fn attach(view: &View, volume: &Volume) -> Result<Plan, PlanError> {
     let mut plan = Plan::default();
-    let Some(disk) = Disk::of(view, volume) else {
+    let Some(disk) = Disk::of(view, volume)? else {
         return Ok(plan);
     };
     let present = disk
@@ -123,7 +128,12 @@ fn attach(view: &View, volume: &Volume) -> Result<Plan, PlanError> {
         };
         if let Some(why) = obstacle {
             let message = format!("volume {:?}: {why}", volume.base.key.name);
-            plan.note(pod, EventType::Warning, "FailedAttachVolume", message);
+            plan.note(
+                &pod.object(),
+                EventType::Warning,
+                "FailedAttachVolume",
+                message,
+            );
             plan.look_again(ATTACHMENT_WAIT_PERIOD);
         }
     }
@@ -143,16 +153,7 @@ fn detach(view: &View, attachment: &Attachment) -> Result<Plan, PlanError> {
     if in_use.iter().any(|it| it == name) {
         return Ok(plan);
     }
-    let pods = view.on_node(attachment.node());
-    let pods: Result<Vec<_>, _> = pods.map(|pod| with_claims(view, pod)).collect();
-    let wanted = pods?
-        .into_iter()
-        .flatten()
-        .filter(|pod| !has_ended(pod))
-        .flat_map(|pod| Vec::from_iter(claim_keys(&pod)))
-        .filter_map(|claim| Volume::get(view, &volume_of(view, &claim)?).ok()?)
-        .filter_map(|volume| Disk::of(view, &volume))
-        .find(|disk| disk.unique_name() == name);
+    let wanted = wanted_on(view, attachment.node(), name)?;
     // Two PersistentVolumes with one handle may have raced. Then an unused attachment gives way.
     if wanted.is_some_and(|disk| {
         disk.is_shared
@@ -168,16 +169,36 @@ fn detach(view: &View, attachment: &Attachment) -> Result<Plan, PlanError> {
         base: attachment.base.clone(),
         options: Options::default(),
     });
-    let node = view.get(&Key::new("nodes", "", attachment.node()));
+    let node = view.get(&Key::of::<Node>("", attachment.node()));
     plan.writes.extend(node.cloned().map(Intent::Unchanged));
     Ok(plan)
+}
+
+/// The disk of this name, if a pod of the node needs it.
+fn wanted_on(view: &View, node: &str, name: &str) -> Result<Option<Disk>, PlanError> {
+    for pod in view.of::<Pod>().on_node(node) {
+        if pod.summary::<PodSummary>()?.claims.is_empty() {
+            continue;
+        }
+        let pod = pod.content()?;
+        for claim in claim_keys(&pod).filter(|_| !has_ended(&pod)) {
+            if let Some(key) = volume_of(view, &claim)?
+                && let Some(volume) = Volume::get(view, &key)?
+                && let Some(disk) = Disk::of(view, &volume)?
+                && disk.unique_name() == name
+            {
+                return Ok(Some(disk));
+            }
+        }
+    }
+    Ok(None)
 }
 
 /// The pods that want the volume, each with its node.
 fn users<'a>(
     view: &'a View,
     volume: &Volume,
-) -> Result<Vec<(&'a Arc<Object>, &'a str)>, PlanError> {
+) -> Result<Vec<(Stored<'a, Pod>, &'a str)>, PlanError> {
     let claim = volume
         .claim_key()
         .map(|key| Claim::get(view, &key))
@@ -192,12 +213,12 @@ fn users<'a>(
     let users = possible_users(view, &claim.base.key)?
         .into_iter()
         .filter(|(base, pod)| {
-            !base.meta.deleting
+            !base.meta().deleting
                 && !has_ended(pod)
                 && claim_keys(pod).any(|key| key == claim.base.key)
         });
     Ok(users
-        .filter_map(|(base, _)| Some((base, base.meta.node.as_deref()?)))
+        .filter_map(|(base, _)| Some((base, base.meta().node.as_deref()?)))
         .collect())
 }
 
@@ -206,8 +227,8 @@ fn has_ended(pod: &Pod) -> bool {
 }
 
 fn in_service(view: &View, node: &str) -> Result<Option<Node>, PlanError> {
-    match view.get(&Key::new("nodes", "", node)) {
-        Some(node) if !view.summary::<NodeHealth>(node)?.is_out_of_service() => {
+    match view.of::<Node>().find("", node) {
+        Some(node) if !node.summary::<NodeHealth>()?.is_out_of_service() => {
             Ok(Some(node.decode()?))
         }
         _ => Ok(None),
@@ -218,14 +239,15 @@ fn may_attach(view: &View, volume: &Arc<Object>) -> bool {
     !volume.meta.labels.contains_key(local::NODE) && may(view, volume, Binding::is_csi)
 }
 
-fn volume_of(view: &View, claim: &Key) -> Option<Key> {
-    let key = Claim::get(view, claim).ok()??.volume_key()?;
-    may_attach(view, view.get(&key)?).then_some(key)
+fn volume_of(view: &View, claim: &Key) -> Result<Option<Key>, PlanError> {
+    let key = Claim::get(view, claim)?.and_then(|it| it.volume_key());
+    Ok(key.filter(|key| view.get(key).is_some_and(|it| may_attach(view, it))))
 }
 
 fn wake_node(view: &View, node: &str, wake: &mut dyn FnMut(Key)) {
-    view.labelled(ATTACHMENTS, None, NODE, &label(node))
-        .for_each(|it| wake(it.key.clone()));
+    view.of::<VolumeAttachment>()
+        .labelled(None, NODE, &label(node))
+        .for_each(|it| wake(it.key().clone()));
 }
 
 /// A label value for a text of any length.
@@ -234,12 +256,16 @@ fn label(text: &str) -> String {
 }
 
 impl Disk {
-    fn of(view: &View, volume: &Volume) -> Option<Self> {
-        let spec = volume.object.spec.as_ref()?;
-        let source = spec.csi.as_ref().filter(|it| it.driver != local::DRIVER)?;
-        let driver = view.get(&Key::new(DRIVERS, "", &source.driver));
-        let required = driver.and_then(|it| it.decode::<CSIDriver>().ok()?.spec.attach_required);
-        required.unwrap_or(true).then(|| Self {
+    fn of(view: &View, volume: &Volume) -> Result<Option<Self>, PlanError> {
+        let Some(spec) = &volume.object.spec else {
+            return Ok(None);
+        };
+        let Some(source) = spec.csi.as_ref().filter(|it| it.driver != local::DRIVER) else {
+            return Ok(None);
+        };
+        let driver = view.read(&ObjectRef::<CSIDriver>::new("", &source.driver))?;
+        let required = driver.and_then(|it| it.spec.attach_required);
+        Ok(required.unwrap_or(true).then(|| Self {
             driver: source.driver.clone(),
             handle: source.volume_handle.clone(),
             is_shared: spec
@@ -247,7 +273,7 @@ impl Disk {
                 .iter()
                 .flatten()
                 .any(|mode| mode.ends_with("Many")),
-        })
+        }))
     }
 
     fn unique_name(&self) -> String {
@@ -255,7 +281,12 @@ impl Disk {
     }
 
     fn attachments<'a>(&self, view: &'a View) -> impl Iterator<Item = &'a Arc<Object>> + use<'a> {
-        view.labelled(ATTACHMENTS, None, VOLUME, &label(&self.unique_name()))
+        view.labelled(
+            VolumeAttachment::RESOURCE,
+            None,
+            VOLUME,
+            &label(&self.unique_name()),
+        )
     }
 
     /// It has the name that Kubernetes gives it, because some drivers compute that name.
@@ -281,7 +312,7 @@ impl Attachment {
 
     fn volume_key(&self) -> Key {
         let name = self.object.spec.source.persistent_volume_name.as_deref();
-        Key::new(VOLUMES, "", name.unwrap_or_default())
+        Key::of::<PersistentVolume>("", name.unwrap_or_default())
     }
 
     fn trouble(&self) -> Option<String> {

@@ -1,35 +1,40 @@
 //! Where a CSI driver has room for a new volume, by its CSIStorageCapacity objects.
 
+use super::Claim;
 use super::provision::among;
-use super::{Claim, DRIVERS};
+use crate::controller::PlanError;
 use k8s_openapi::api::core::v1::{NodeSelectorRequirement, NodeSelectorTerm};
 use k8s_openapi::api::storage::v1::{CSIDriver, CSIStorageCapacity};
 use pontoon_api::quantity::Quantity;
-use pontoon_api::volume;
+use pontoon_api::{Resource as _, volume};
 use pontoon_scheduler::volumes::Reach;
-use pontoon_state::{Key, View};
+use pontoon_state::{ObjectRef, View};
 
-pub(super) const CAPACITIES: &str = "csistoragecapacities.storage.k8s.io";
-
+/// One that cannot be read promises no room.
 struct Capacities(Vec<CSIStorageCapacity>);
 
 /// The nodes with room for the claim. `None` if its driver does not say.
-pub(super) fn reach(view: &View, claim: &Claim) -> Option<Reach> {
-    let class = claim.class(view).ok()??;
-    let driver: CSIDriver = view
-        .get(&Key::new(DRIVERS, "", &class.provisioner))?
-        .decode()
-        .ok()?;
-    if driver.spec.storage_capacity != Some(true) {
-        return None;
-    }
-    let all = view.derived(&[CAPACITIES], |view, _: Option<&Capacities>| {
-        Capacities(
-            view.list(CAPACITIES, None)
-                .filter_map(|it| it.decode().ok())
-                .collect(),
-        )
-    });
+pub(super) fn reach(view: &View, claim: &Claim) -> Result<Option<Reach>, PlanError> {
+    let Some(class) = claim.class(view)? else {
+        return Ok(None);
+    };
+    let driver = view.read(&ObjectRef::<CSIDriver>::new("", &class.provisioner))?;
+    let says = driver.is_some_and(|it| it.spec.storage_capacity == Some(true));
+    Ok(says.then(|| with_room(view, claim)))
+}
+
+fn with_room(view: &View, claim: &Claim) -> Reach {
+    let all = view.derived(
+        &[CSIStorageCapacity::RESOURCE],
+        |view, _: Option<&Capacities>| {
+            Capacities(
+                view.of::<CSIStorageCapacity>()
+                    .list(None)
+                    .filter_map(|it| it.decode().ok())
+                    .collect(),
+            )
+        },
+    );
     let wanted = volume::requested(&claim.object);
     let fitting = all.0.iter().filter(|it| {
         let largest = it.maximum_volume_size.as_ref().or(it.capacity.as_ref());
@@ -50,12 +55,12 @@ pub(super) fn reach(view: &View, claim: &Claim) -> Option<Reach> {
             }))
             .collect();
         if requirements.is_empty() {
-            return Some(Reach::default());
+            return Reach::default();
         }
         terms.push(NodeSelectorTerm {
             match_expressions: Some(requirements),
             match_fields: None,
         });
     }
-    Some(Reach::of(&terms))
+    Reach::of(&terms)
 }

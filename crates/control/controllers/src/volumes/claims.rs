@@ -7,11 +7,14 @@ use super::{
 };
 use crate::controller::EventType::{Normal, Warning};
 use crate::controller::{Context, Controller, Plan, PlanError};
-use crate::summaries::{Binding, may};
-use k8s_openapi::api::core::v1::PersistentVolumeClaimCondition;
+use crate::summaries::{Binding, May as _, may};
+use k8s_openapi::api::core::v1::{
+    Node, PersistentVolume, PersistentVolumeClaim, PersistentVolumeClaimCondition, Pod,
+};
+use k8s_openapi::api::storage::v1::StorageClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use pontoon_api::Part;
-use pontoon_api::volume::{self, CLAIMS, CLASSES, VOLUMES, local};
+use pontoon_api::volume::{self, local};
+use pontoon_api::{Part, Resource as _};
 use pontoon_objects::admission::claims::default_class;
 use pontoon_state::{Change, Key, View};
 
@@ -31,17 +34,17 @@ impl Controller for ClaimController {
         let object = change.object();
         let mut helps_any = false;
         match &*object.key.resource {
-            CLAIMS => wake(object.key.clone()),
-            VOLUMES => {
+            PersistentVolumeClaim::RESOURCE => wake(object.key.clone()),
+            PersistentVolume::RESOURCE => {
                 let versions = [&change.before, &change.after].into_iter().flatten();
                 versions
                     .filter_map(|it| Volume::of(it).ok()?.claim_key())
                     .for_each(&mut *wake);
                 helps_any = may(view, object, |it: &Binding| !it.is_reserved());
             }
-            CLASSES => helps_any = true,
-            "nodes" => helps_any = change.after.is_none(),
-            "pods" if change.after.is_none() || object.meta.deleting => {
+            StorageClass::RESOURCE => helps_any = true,
+            Node::RESOURCE => helps_any = change.after.is_none(),
+            Pod::RESOURCE if change.after.is_none() || object.meta.deleting => {
                 with_claims(view, object)
                     .iter()
                     .flatten()
@@ -52,14 +55,15 @@ impl Controller for ClaimController {
         }
         if helps_any {
             let unbound = view
-                .list(CLAIMS, None)
-                .filter(|it| may(view, it, |it: &Binding| !it.is_bound()));
-            unbound.for_each(|claim| wake(claim.key.clone()));
+                .of::<PersistentVolumeClaim>()
+                .list(None)
+                .filter(|it| it.may(|it: &Binding| !it.is_bound()));
+            unbound.for_each(|claim| wake(claim.key().clone()));
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        keys_of(view, CLAIMS)
+        keys_of::<PersistentVolumeClaim>(view)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {

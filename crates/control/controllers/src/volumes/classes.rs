@@ -1,11 +1,12 @@
 //! The class of local volumes, and the protection of attributes classes.
 
-use super::{Stored, hold, keys_of};
+use super::{Editable, hold, keys_of};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::summaries::{Binding, may};
-use k8s_openapi::api::storage::v1::VolumeAttributesClass;
-use pontoon_api::Part;
-use pontoon_api::volume::{self, ATTRIBUTES_CLASSES, CLAIMS, CLASSES, VOLUMES, local};
+use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
+use k8s_openapi::api::storage::v1::{StorageClass, VolumeAttributesClass};
+use pontoon_api::volume::{self, local};
+use pontoon_api::{Part, Resource as _};
 use pontoon_objects::admission::claims::default_class;
 use pontoon_state::records::MEMBERS;
 use pontoon_state::{Change, Key, View, level};
@@ -30,20 +31,23 @@ impl Controller for LocalClass {
     }
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
-        if matches!(&*change.object().key.resource, "nodes" | CLASSES | MEMBERS) {
+        if matches!(
+            &*change.object().key.resource,
+            Node::RESOURCE | StorageClass::RESOURCE | MEMBERS
+        ) {
             self.keys(view).into_iter().for_each(wake);
         }
     }
 
     fn keys(&self, _view: &View) -> Vec<Key> {
         [LOCAL_CLASS, DIRECTORY_CLASS]
-            .map(|name| Key::new(CLASSES, "", name))
+            .map(|name| Key::of::<StorageClass>("", name))
             .into()
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
-        let mut nodes = view.labelled("nodes", None, local::NODE_KEEPS, "true");
+        let mut nodes = view.of::<Node>().labelled(None, local::NODE_KEEPS, "true");
         if view.get(key).is_none() && nodes.next().is_some() && level::of(view) >= level::ANY_KIND {
             let mut class = json!({
                 "apiVersion": "storage.k8s.io/v1",
@@ -73,27 +77,30 @@ impl Controller for AttributesProtection {
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
         match &*key.resource {
-            ATTRIBUTES_CLASSES => wake(key.clone()),
-            CLAIMS | VOLUMES => {
+            VolumeAttributesClass::RESOURCE => wake(key.clone()),
+            PersistentVolumeClaim::RESOURCE | PersistentVolume::RESOURCE => {
                 let going = view
-                    .list(ATTRIBUTES_CLASSES, None)
-                    .filter(|it| it.meta.deleting);
-                going.for_each(|class| wake(class.key.clone()));
+                    .of::<VolumeAttributesClass>()
+                    .list(None)
+                    .filter(|it| it.meta().deleting);
+                going.for_each(|class| wake(class.key().clone()));
             }
             _ => {}
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        keys_of(view, ATTRIBUTES_CLASSES)
+        keys_of::<VolumeAttributesClass>(view)
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
-        let Some(mut class) = Stored::<VolumeAttributesClass>::get(view, key)? else {
+        let Some(mut class) = Editable::<VolumeAttributesClass>::get(view, key)? else {
             return Ok(Plan::default());
         };
         let uses = |it: &Binding| it.uses_attributes(&key.name);
-        let mut users = view.list(CLAIMS, None).chain(view.list(VOLUMES, None));
+        let mut users = view
+            .list(PersistentVolumeClaim::RESOURCE, None)
+            .chain(view.list(PersistentVolume::RESOURCE, None));
         let stays = !class.base.meta.deleting || users.any(|user| may(view, user, uses));
         if hold(
             &mut class.object.metadata,

@@ -1,22 +1,26 @@
 //! Generic ephemeral volumes: claims that a pod owns, so that they go with it.
 
-use super::{Claim, Stored};
+use super::Claim;
 use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
 use crate::ownership::OwnerOf;
-use crate::summaries::may;
-use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::volume::{self, CLAIMS};
+use crate::summaries::{May as _, may};
+use k8s_openapi::api::core::v1::{PersistentVolumeClaim, Pod};
+use pontoon_api::Resource as _;
+use pontoon_api::volume;
 use pontoon_objects::summaries::PodSummary;
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_state::{Change, Key, Stored, View};
 use serde_json::json;
-use std::sync::Arc;
 
 /// Makes the claims of ephemeral volumes.
 #[derive(Debug, Clone, Copy)]
 pub struct EphemeralClaims;
 
-fn has_template(view: &View, pod: &Arc<Object>) -> bool {
-    !pod.meta.deleting && may(view, pod, |it: &PodSummary| it.has_ephemeral_volume)
+const fn has_template(pod: &PodSummary) -> bool {
+    pod.has_ephemeral_volume
+}
+
+fn needs_claims(pod: &Stored<'_, Pod>) -> bool {
+    !pod.meta().deleting && pod.may(has_template)
 }
 
 impl Controller for EphemeralClaims {
@@ -25,15 +29,17 @@ impl Controller for EphemeralClaims {
     }
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
-        let key = &change.object().key;
+        let object = change.object();
+        let (key, is_new) = (
+            &object.key,
+            change.before.is_none() && !object.meta.deleting,
+        );
         match &*key.resource {
-            "pods" if change.before.is_none() && has_template(view, change.object()) => {
-                wake(key.clone())
-            }
+            Pod::RESOURCE if is_new && may(view, object, has_template) => wake(key.clone()),
             // The name is `POD-VOLUME`, and both may have hyphens.
-            CLAIMS if change.after.is_none() => {
+            PersistentVolumeClaim::RESOURCE if change.after.is_none() => {
                 for (at, _) in key.name.match_indices('-') {
-                    wake(Key::new("pods", &key.namespace, &key.name[..at]));
+                    wake(Key::of::<Pod>(&key.namespace, &key.name[..at]));
                 }
             }
             _ => {}
@@ -41,31 +47,33 @@ impl Controller for EphemeralClaims {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        let pods = view
-            .list("pods", None)
-            .filter(|pod| has_template(view, pod));
-        pods.map(|pod| pod.key.clone()).collect()
+        let pods = view.of::<Pod>().list(None).filter(needs_claims);
+        pods.map(|pod| pod.key().clone()).collect()
     }
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
-        let Some(base) = view.get(key).filter(|pod| has_template(view, pod)) else {
+        let Some(stored) = view.of::<Pod>().get(key).filter(needs_claims) else {
             return Ok(plan);
         };
-        let pod = Stored::<Pod>::of(base)?;
+        let base = &stored.object();
+        let pod: Pod = base.content()?;
         let owner = OwnerOf {
             object: base,
             api_version: "v1",
             kind: "Pod",
         };
-        for (source, name) in volume::claims_of(&pod.object) {
+        for (source, name) in volume::claims_of(&pod) {
             let source = source.ephemeral.as_ref();
             let Some(template) = source.and_then(|it| it.volume_claim_template.as_ref()) else {
                 continue;
             };
             let metadata = template.metadata.clone().unwrap_or_default();
-            match Claim::get(view, &Key::new(CLAIMS, &key.namespace, &name))? {
-                Some(claim) if volume::is_made_for(&claim.object, &pod.object) => {}
+            match Claim::get(
+                view,
+                &Key::of::<PersistentVolumeClaim>(&key.namespace, &name),
+            )? {
+                Some(claim) if volume::is_made_for(&claim.object, &pod) => {}
                 Some(_) => {
                     let message =
                         format!("the claim {name:?} exists and was not made for this pod");

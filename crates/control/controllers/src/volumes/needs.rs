@@ -4,9 +4,9 @@
 use super::stock::Stock;
 use super::{Claim, Volume, annotate, capacity, provision};
 use crate::controller::{Intent, PlanError};
-use k8s_openapi::api::core::v1::{Node, Pod};
+use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
 use pontoon_api::Part;
-use pontoon_api::volume::{self, CLAIMS, VOLUMES};
+use pontoon_api::volume;
 use pontoon_scheduler::volumes::{Need, Needs, Offer, Reach};
 use pontoon_state::{Key, View};
 use std::collections::BTreeMap;
@@ -36,7 +36,7 @@ impl Wanted {
         let namespace = pod.metadata.namespace.as_deref().unwrap_or("");
         let mut claims = BTreeMap::new();
         for (source, name) in volume::claims_of(pod) {
-            let claim = Claim::get(view, &Key::new(CLAIMS, namespace, &name))?;
+            let claim = Claim::get(view, &Key::of::<PersistentVolumeClaim>(namespace, &name))?;
             let claim = claim.ok_or_else(|| unusable(&name, "not found"))?;
             if claim.base.meta.deleting {
                 return Err(unusable(&name, "is being deleted"));
@@ -57,7 +57,7 @@ impl Wanted {
                 _ => "node(s) didn't match PersistentVolume's node affinity",
             };
             if stage == Stage::Open
-                && let Some(reach) = capacity::reach(view, &claim)
+                && let Some(reach) = capacity::reach(view, &claim)?
             {
                 // A free volume needs no room.
                 let free = offers.iter().filter(|it| it.free_volume.is_some());
@@ -133,14 +133,14 @@ impl Wanted {
     /// There are none if the node does not fit any more.
     pub(super) fn reserve(self, view: &View, node: &str) -> Result<Vec<Intent>, PlanError> {
         let mut writes = Vec::new();
-        let Some(found) = view.get(&Key::new("nodes", "", node)) else {
+        let Some(found) = view.of::<Node>().find("", node) else {
             return Ok(writes);
         };
-        let labels = found.decode::<Node>()?.metadata.labels.unwrap_or_default();
+        let labels = found.content()?.metadata.labels.unwrap_or_default();
         let offers = self.needs.assign(node, &labels).unwrap_or_default();
         for ((mut claim, stage), offer) in self.claims.into_iter().zip(offers) {
             if let Some(name) = &offer.free_volume
-                && let Some(mut volume) = Volume::get(view, &Key::new(VOLUMES, "", name))?
+                && let Some(mut volume) = Volume::get(view, &Key::of::<PersistentVolume>("", name))?
             {
                 volume.reserve(&claim);
                 writes.extend([volume.update(Part::Main)?, Intent::Unchanged(claim.base)]);

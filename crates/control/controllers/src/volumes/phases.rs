@@ -3,9 +3,10 @@
 use super::{BOUND_BY_CONTROLLER, Claim, Volume, hold, kept, keys_of, provision};
 use crate::controller::{Context, Controller, EventType, Plan, PlanError};
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use pontoon_api::Part;
-use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
+use pontoon_api::volume::{self, local};
+use pontoon_api::{Part, Resource as _};
 use pontoon_objects::volumes::{KEPT, kept_since};
 use pontoon_state::{Change, Key, View};
 use std::time::Duration;
@@ -26,8 +27,8 @@ impl Controller for VolumeController {
     fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
         let object = change.object();
         match &*object.key.resource {
-            VOLUMES => wake(object.key.clone()),
-            CLAIMS => {
+            PersistentVolume::RESOURCE => wake(object.key.clone()),
+            PersistentVolumeClaim::RESOURCE => {
                 // A restore gives a claim another volume, which releases the former one.
                 let versions = [&change.before, &change.after].into_iter().flatten();
                 for claim in versions.filter_map(|it| Claim::of(it).ok()) {
@@ -43,7 +44,7 @@ impl Controller for VolumeController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        keys_of(view, VOLUMES)
+        keys_of::<PersistentVolume>(view)
     }
 
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {

@@ -4,16 +4,15 @@
 //! node for the volumes, and holds the pod's room there. When all claims are bound, the pod is
 //! placed again, and its volumes lead it to that node.
 
-use super::capacity::CAPACITIES;
 use super::needs::{Stage, Wanted};
-use super::slots::{self, CSI_NODES};
+use super::slots;
 use super::space::{Disks, Shortage};
-use super::{DRIVERS, Volume, claim_keys};
+use super::{Volume, claim_keys};
 use crate::controller::Intent;
 use crate::scheduling::Placement;
-use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::volume::{CLAIMS, CLASSES, VOLUMES};
-use pontoon_api::{NodeName, PodUid};
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::storage::v1::{CSIDriver, CSINode, CSIStorageCapacity, StorageClass};
+use pontoon_api::{NodeName, PodUid, Resource as _};
 use pontoon_scheduler::{Cluster, Queue, is_pending};
 use pontoon_state::{Change, Key, View};
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,7 +85,7 @@ impl Claimants {
                 .extend(std::mem::take(&mut self.short).into_keys());
         }
         match &*object.key.resource {
-            "pods" if change.after.is_none() => {
+            Pod::RESOURCE if change.after.is_none() => {
                 if let Some(node) = &object.meta.node
                     && self.claims.contains_key(&object.key)
                 {
@@ -94,11 +93,13 @@ impl Claimants {
                 }
                 self.remove_pod(&object.key);
             }
-            CSI_NODES => self.reopen(&object.key.name),
-            "pods" if object.meta.node.is_some() => drop(self.waiting.remove(&object.key)),
-            CLAIMS => self.wake_users(&object.key),
-            CLASSES | DRIVERS | CAPACITIES => self.wake_all(),
-            VOLUMES => match Volume::of(object)
+            CSINode::RESOURCE => self.reopen(&object.key.name),
+            Pod::RESOURCE if object.meta.node.is_some() => drop(self.waiting.remove(&object.key)),
+            PersistentVolumeClaim::RESOURCE => self.wake_users(&object.key),
+            StorageClass::RESOURCE | CSIDriver::RESOURCE | CSIStorageCapacity::RESOURCE => {
+                self.wake_all()
+            }
+            PersistentVolume::RESOURCE => match Volume::of(object)
                 .ok()
                 .and_then(|volume| volume.claim_key())
             {
@@ -216,7 +217,7 @@ impl Claimants {
             return;
         }
         if let Some(view) = self.view.take() {
-            if view.count(CSI_NODES, None) > 0 {
+            if view.of::<CSINode>().count(None) > 0 {
                 self.keep_limits(&view, placements, cluster);
             }
             self.keep_space(&view, placements, cluster);
@@ -257,13 +258,13 @@ impl Claimants {
                 return true;
             };
             let coming = coming.entry(node.clone()).or_default();
-            let bound = view.on_node(node.as_str()).map(|pod| &pod.key);
+            let bound = view.of::<Pod>().on_node(node.as_str()).map(|pod| pod.key());
             let pods = bound
                 .filter(|pod| cluster.node_of(&pod.path()).is_some())
                 .chain(&*coming);
             let present = pods.filter_map(|pod| self.claims.get(pod)).flatten();
             if waiting.wanted.stage() == Stage::Coming
-                || !slots::exceeded(view, node.as_str(), present, wanted)
+                || !slots::exceeded(view, node.as_str(), present, wanted).unwrap_or(true)
             {
                 coming.push(key.clone());
                 return true;

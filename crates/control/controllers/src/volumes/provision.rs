@@ -3,7 +3,9 @@
 use super::{Claim, Volume, annotate};
 use crate::controller::EventType::{Normal, Warning};
 use crate::controller::{Intent, Plan, PlanError};
-use k8s_openapi::api::core::v1::{NodeSelectorRequirement, NodeSelectorTerm};
+use k8s_openapi::api::core::v1::{
+    Node, NodeSelectorRequirement, NodeSelectorTerm, PersistentVolume,
+};
 use k8s_openapi::api::storage::v1::StorageClass;
 use pontoon_api::Part;
 use pontoon_api::volume::{self, local};
@@ -71,7 +73,7 @@ pub(super) fn among(key: &str, values: Vec<String>) -> NodeSelectorRequirement {
 
 /// Where the volume that is made for a claim is stored.
 pub(super) fn volume_key(claim: &Claim) -> Key {
-    Key::new(volume::VOLUMES, "", &format!("pvc-{}", claim.base.meta.uid))
+    Key::of::<PersistentVolume>("", &format!("pvc-{}", claim.base.meta.uid))
 }
 
 pub(super) fn plan(view: &View, mut claim: Claim, class: &StorageClass) -> Result<Plan, PlanError> {
@@ -83,7 +85,7 @@ pub(super) fn plan(view: &View, mut claim: Claim, class: &StorageClass) -> Resul
             let message = "waiting for first consumer to be created before binding";
             Ok(claim.tell(Normal, "WaitForFirstConsumer", message))
         }
-        Some(node) if view.get(&Key::new("nodes", "", node)).is_none() => {
+        Some(node) if view.of::<Node>().find("", node).is_none() => {
             claim
                 .object
                 .metadata

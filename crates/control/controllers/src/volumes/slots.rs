@@ -4,13 +4,13 @@
 //! is placed again without that node.
 
 use super::{Claim, Volume};
+use crate::controller::PlanError;
 use k8s_openapi::api::core::v1::{NodeSelectorRequirement, NodeSelectorTerm};
 use k8s_openapi::api::storage::v1::CSINode;
 use pontoon_scheduler::volumes::{Need, Offer, Reach};
-use pontoon_state::{Key, View};
+use pontoon_state::{Key, ObjectRef, View};
 use std::collections::BTreeSet;
 
-pub(super) const CSI_NODES: &str = "csinodes.storage.k8s.io";
 pub(super) const REFUSAL: &str = "node(s) exceed max volume count";
 
 /// Whether a node with the claims `present` cannot take the claims `wanted`.
@@ -19,42 +19,44 @@ pub(super) fn exceeded<'a>(
     node: &str,
     present: impl Iterator<Item = &'a Key>,
     wanted: &[Key],
-) -> bool {
-    let Some(Ok(node)) = view
-        .get(&Key::new(CSI_NODES, "", node))
-        .map(|it| it.decode::<CSINode>())
-    else {
-        return false;
+) -> Result<bool, PlanError> {
+    let Some(node) = view.read(&ObjectRef::<CSINode>::new("", node))? else {
+        return Ok(false);
     };
     let present: BTreeSet<&Key> = present.collect();
     let added: BTreeSet<&Key> = wanted
         .iter()
         .filter(|claim| !present.contains(claim))
         .collect();
-    node.spec.drivers.iter().any(|driver| {
-        let count = |claims: &BTreeSet<&Key>| {
-            claims
-                .iter()
-                .filter(|claim| driver_of(view, claim).as_ref() == Some(&driver.name))
-                .count()
+    for driver in &node.spec.drivers {
+        let count = |claims: &BTreeSet<&Key>| -> Result<usize, PlanError> {
+            let drivers = claims.iter().map(|claim| driver_of(view, claim));
+            drivers
+                .map(|it| Ok(usize::from(it?.as_ref() == Some(&driver.name))))
+                .sum()
         };
         let limit = driver
             .allocatable
             .as_ref()
             .and_then(|it| usize::try_from(it.count?).ok());
-        limit.is_some_and(|limit| {
-            present.len() + added.len() > limit
-                && count(&added) > limit.saturating_sub(count(&present))
-        })
-    })
+        if let Some(limit) = limit
+            && present.len() + added.len() > limit
+            && count(&added)? > limit.saturating_sub(count(&present)?)
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
-fn driver_of(view: &View, claim: &Key) -> Option<String> {
-    let claim = Claim::get(view, claim).ok()??;
-    match claim.volume_key() {
-        Some(key) => Some(Volume::get(view, &key).ok()??.object.spec?.csi?.driver),
-        None => Some(claim.class(view).ok()??.provisioner),
-    }
+fn driver_of(view: &View, claim: &Key) -> Result<Option<String>, PlanError> {
+    let Some(claim) = Claim::get(view, claim)? else {
+        return Ok(None);
+    };
+    Ok(match claim.volume_key() {
+        Some(key) => Volume::get(view, &key)?.and_then(|it| Some(it.object.spec?.csi?.driver)),
+        None => claim.class(view)?.map(|class| class.provisioner),
+    })
 }
 
 /// The need for any node but these.

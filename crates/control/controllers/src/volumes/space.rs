@@ -11,12 +11,13 @@ use super::classes::DIRECTORY_CLASS;
 use super::needs::{Stage, Wanted};
 use super::{Claim, provision, slots};
 use crate::summaries::Binding;
+use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
+use pontoon_api::Resource as _;
 use pontoon_api::quantity::Quantity;
-use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
+use pontoon_api::volume::{self, local};
 use pontoon_objects::volumes::{left_on, space_of};
 use pontoon_scheduler::volumes::Need;
-use pontoon_state::Summary as _;
-use pontoon_state::{Change, Key, View};
+use pontoon_state::{Change, Key, Summary as _, View};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The disks of the nodes during one round.
@@ -68,10 +69,10 @@ impl<'a> Disks<'a> {
             return Ok(());
         }
         let (view, mut shortage) = (self.view, Shortage::default());
-        for node in view.list("nodes", None) {
-            if let Some((wanted, most_free)) = self.lack(wanted, &node.key.name) {
+        for node in view.of::<Node>().list(None) {
+            if let Some((wanted, most_free)) = self.lack(wanted, &node.key().name) {
                 shortage.join(Some(Shortage {
-                    nodes: BTreeSet::from([node.key.name.to_string()]),
+                    nodes: BTreeSet::from([node.key().name.to_string()]),
                     wanted,
                     most_free,
                 }));
@@ -97,11 +98,11 @@ impl<'a> Disks<'a> {
     }
 
     fn demands(&mut self, wanted: &Wanted, node: &str) -> BTreeMap<Key, i64> {
-        let found = self.view.get(&Key::new("nodes", "", node));
+        let found = self.view.of::<Node>().find("", node);
         let Some(found) = found.filter(|_| wanted.stage() == Stage::Open) else {
             return BTreeMap::new();
         };
-        let labels = found.meta.labels.iter();
+        let labels = found.meta().labels.iter();
         let labels = labels.map(|(key, value)| (key.to_string(), value.to_string()));
         let claims = wanted.to_make(node, &labels.collect()).into_iter();
         claims.filter_map(|claim| self.demand(claim)).collect()
@@ -130,9 +131,11 @@ impl Shortage {
             return false;
         };
         match (&*before.key.resource, &change.after) {
-            (CLAIMS | VOLUMES, None) => true,
-            (VOLUMES, Some(after)) => Binding::of(after).map_or(true, |it| it.is_released()),
-            ("nodes", Some(after)) => space_of(before) != space_of(after),
+            (PersistentVolumeClaim::RESOURCE | PersistentVolume::RESOURCE, None) => true,
+            (PersistentVolume::RESOURCE, Some(after)) => {
+                Binding::of(after).map_or(true, |it| it.is_released())
+            }
+            (Node::RESOURCE, Some(after)) => space_of(before) != space_of(after),
             _ => false,
         }
     }
@@ -158,8 +161,12 @@ fn sum(bytes: impl Iterator<Item = i64>) -> i64 {
     bytes.fold(0, i64::saturating_add)
 }
 
+/// A class that cannot be read counts as one that reserves.
 fn reserves(view: &View, claim: &Claim) -> bool {
-    claim.class(view).ok().flatten().is_some_and(|class| {
+    let Ok(class) = claim.class(view) else {
+        return true;
+    };
+    class.is_some_and(|class| {
         let parameters = class.parameters.unwrap_or_default();
         let enforces = parameters.get(local::ENFORCE_SIZE);
         class.provisioner == local::DRIVER && enforces.is_none_or(|value| value != "false")

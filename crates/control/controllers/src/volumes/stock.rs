@@ -2,9 +2,10 @@
 
 use super::{BOUND_BY_CONTROLLER, Claim, Volume, annotate};
 use crate::summaries::{Binding, may};
-use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::api::core::v1::{ObjectReference, PersistentVolume, PersistentVolumeClaim};
+use pontoon_api::Resource as _;
 use pontoon_api::selector::LabelSelector;
-use pontoon_api::volume::{self, CLAIMS, VOLUMES};
+use pontoon_api::volume;
 use pontoon_scheduler::volumes::Reach;
 use pontoon_state::{Key, View};
 use std::collections::BTreeMap;
@@ -21,27 +22,30 @@ pub(super) struct Stock {
 
 impl Stock {
     pub(super) fn of(view: &View) -> Arc<Self> {
-        view.derived(&[VOLUMES], |view, before: Option<&Self>| {
-            let mut stock = Self::default();
-            for base in view.list(VOLUMES, None) {
-                if base.meta.deleting || may(view, base, Binding::is_bound) {
-                    continue;
+        view.derived(
+            &[PersistentVolume::RESOURCE],
+            |view, before: Option<&Self>| {
+                let mut stock = Self::default();
+                for base in view.list(PersistentVolume::RESOURCE, None) {
+                    if base.meta.deleting || may(view, base, Binding::is_bound) {
+                        continue;
+                    }
+                    let known = before.and_then(|before| before.by_name.get(&base.key.name));
+                    let known = known
+                        .filter(|known| Arc::ptr_eq(&known.base, base))
+                        .cloned();
+                    let Some(volume) = known.or_else(|| Volume::of(base).ok().map(Arc::new)) else {
+                        continue;
+                    };
+                    stock.by_name.insert(base.key.name.clone(), volume.clone());
+                    match volume.claim_key() {
+                        Some(claim) => stock.reserved.entry(claim).or_default().push(volume),
+                        None => stock.free.push(volume),
+                    }
                 }
-                let known = before.and_then(|before| before.by_name.get(&base.key.name));
-                let known = known
-                    .filter(|known| Arc::ptr_eq(&known.base, base))
-                    .cloned();
-                let Some(volume) = known.or_else(|| Volume::of(base).ok().map(Arc::new)) else {
-                    continue;
-                };
-                stock.by_name.insert(base.key.name.clone(), volume.clone());
-                match volume.claim_key() {
-                    Some(claim) => stock.reserved.entry(claim).or_default().push(volume),
-                    None => stock.free.push(volume),
-                }
-            }
-            stock
-        })
+                stock
+            },
+        )
     }
 
     /// The volume that waits for this claim.
@@ -89,7 +93,7 @@ impl Volume {
             namespace, name, ..
         } = self.claim()?;
         let [namespace, name] = [namespace, name].map(|text| text.as_deref().unwrap_or(""));
-        Some(Key::new(CLAIMS, namespace, name))
+        Some(Key::of::<PersistentVolumeClaim>(namespace, name))
     }
 
     pub(super) fn claim_uid(&self) -> Option<&str> {
