@@ -18,11 +18,11 @@ mod verified;
 
 use crate::limits::CONFLICT_RETRIES;
 use check::Fault;
+use k8s_openapi::api::core::v1::ServiceAccount;
 use parking_lot::Mutex;
 use pontoon_api::Revision;
-use pontoon_identity::Identity;
-use pontoon_identity::TokenKeys;
 use pontoon_identity::account_token::{ALGORITHM, BadToken, Claims};
+use pontoon_identity::{Identity, TokenKeys};
 use pontoon_objects::VerbError;
 use pontoon_state::records::{self, Record as _};
 use pontoon_state::{Key, Object, Precondition, Replica, Transaction, View, level};
@@ -280,7 +280,7 @@ fn internal(error: impl std::fmt::Display) -> VerbError {
 }
 
 fn account_key(namespace: &str, name: &str) -> Key {
-    Key::new("serviceaccounts", namespace, name)
+    Key::of::<ServiceAccount>(namespace, name)
 }
 
 #[cfg(test)]

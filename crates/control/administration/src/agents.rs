@@ -3,12 +3,12 @@
 use super::authorities::not_while_replacing;
 use super::{ATTEMPTS, Registrar, RegistrarError, Settings, busy, certificates, succession};
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Node;
 use pontoon_api::NodeName;
-use pontoon_identity::Identity;
 use pontoon_identity::authority::IssueError;
-use pontoon_identity::{Authorities, CertificateSummary, Role, Target};
+use pontoon_identity::{Authorities, CertificateSummary, Identity, Role, Target};
 use pontoon_objects::VerbError;
-use pontoon_state::{Key, View};
+use pontoon_state::View;
 
 /// What an agent says that wants to join.
 #[derive(Debug, Clone)]
@@ -75,11 +75,7 @@ impl Registrar {
                 }
                 None => {}
             }
-            if bound.is_empty()
-                && view
-                    .get(&Key::new("nodes", "", &request.node_name))
-                    .is_some()
-            {
+            if bound.is_empty() && view.of::<Node>().find("", &request.node_name).is_some() {
                 return Err(RegistrarError::Denied(format!(
                     "there is a node {0} already: choose another name with --node-name, or make a token for it with \
                      `pontoon cluster token create --role agent --node {0}`",

@@ -9,8 +9,7 @@ use pontoon_archive::{Authorities, Authority, Header, Settings, Writer};
 use pontoon_identity::authority::Handed;
 use pontoon_identity::authority::generations::Held;
 use pontoon_objects::VerbError;
-use pontoon_state::records;
-use pontoon_state::{Digest, Key, Object, View};
+use pontoon_state::{Digest, Key, Object, View, records};
 use std::sync::Arc;
 
 /// Objects that are looked at before somebody else gets the thread.
@@ -122,7 +121,8 @@ impl Backup {
         };
         let (view, last) = (self.view.clone(), self.last.take());
         let mut looked = 0;
-        for object in view.behind(last.as_ref()).take(STRIDE) {
+        for stored in view.stored_after(last.as_ref()).take(STRIDE) {
+            let object = &stored.object();
             looked += 1;
             self.digest.add(object);
             if let Some(piece) = writer.add(record(object)) {

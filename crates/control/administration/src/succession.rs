@@ -8,11 +8,11 @@ use super::RegistrarError;
 use super::certificates::{FORGOTTEN_AT_ONCE, forget, issue_time, kept_until, over, tokens_of};
 use crate::limits::REPLACEMENT_MARGIN;
 use jiff::Timestamp;
-use pontoon_identity::Revoked;
-use pontoon_identity::Target;
+use k8s_openapi::api::core::v1::Node;
+use pontoon_identity::{Revoked, Target};
 use pontoon_objects::VerbError;
 use pontoon_state::records::{Record as _, Revocation, Token};
-use pontoon_state::{Key, Precondition, Transaction, View};
+use pontoon_state::{Precondition, Transaction, View};
 use std::time::Duration;
 
 /// The author of a join's revocations.
@@ -47,7 +47,7 @@ pub(super) fn take_name(
         Some(object) => Precondition::Revision(key.clone(), object.revision),
         None => Precondition::Absent(key.clone()),
     });
-    let has_node = view.get(&Key::new("nodes", "", node)).is_some();
+    let has_node = view.of::<Node>().find("", node).is_some();
     let reason = match &earlier {
         Some((record, _)) if !record.reason.is_empty() => record.reason.clone(),
         None if !has_node => String::new(),

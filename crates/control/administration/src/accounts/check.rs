@@ -1,10 +1,13 @@
 //! Whether what a token says still holds: its times, its account, and what it is bound to. Pure.
 
 use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::api::core::v1::{Node, Pod, Secret, ServiceAccount};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use pontoon_api::Resource as _;
 use pontoon_identity::Identity;
 use pontoon_identity::account_token::{Claims, Named};
 use pontoon_identity::users::account;
-use pontoon_state::{Key, Object, View};
+use pontoon_state::{Stored, View};
 use std::collections::BTreeMap;
 
 /// How far clocks may differ, and how long an object that is being deleted still counts: Kubernetes' leeway.
@@ -40,13 +43,13 @@ pub(super) fn identity(view: &View, claims: &Claims, now: Timestamp) -> Result<I
     }
     let bound = &claims.kubernetes;
     let lives = |resource: &str, namespace: &str, named: &Named| {
-        let object = view.get(&Key::new(resource, namespace, &named.name));
+        let object = view.of_resource(resource).find(namespace, &named.name);
         object
-            .filter(|object| *object.meta.uid == *named.uid)
+            .filter(|object| *object.meta().uid == *named.uid)
             .is_some_and(|object| !was_deleted(object, now))
     };
     let account_of = &bound.serviceaccount;
-    if !lives("serviceaccounts", &bound.namespace, account_of) {
+    if !lives(ServiceAccount::RESOURCE, &bound.namespace, account_of) {
         let (namespace, name) = (&bound.namespace, &account_of.name);
         return Err(Fault::Missing(format!(
             "service account {namespace}/{name} has been deleted"
@@ -55,9 +58,13 @@ pub(super) fn identity(view: &View, claims: &Claims, now: Timestamp) -> Result<I
     // The node of a bound pod is told and not looked at: the pod ends with it.
     let node = bound.node.as_ref().filter(|_| bound.pod.is_none());
     let others = [
-        ("pods", bound.namespace.as_str(), bound.pod.as_ref()),
-        ("secrets", bound.namespace.as_str(), bound.secret.as_ref()),
-        ("nodes", "", node),
+        (Pod::RESOURCE, bound.namespace.as_str(), bound.pod.as_ref()),
+        (
+            Secret::RESOURCE,
+            bound.namespace.as_str(),
+            bound.secret.as_ref(),
+        ),
+        (Node::RESOURCE, "", node),
     ];
     for (resource, namespace, named) in others {
         if named.is_some_and(|named| !lives(resource, namespace, named)) {
@@ -73,14 +80,20 @@ pub(super) fn identity(view: &View, claims: &Claims, now: Timestamp) -> Result<I
 }
 
 /// Whether an object's deletion is due for longer than clocks may differ. A pod has its grace period until then.
-fn was_deleted(object: &Object, now: Timestamp) -> bool {
-    if !object.meta.deleting {
+fn was_deleted(object: Stored<'_>, now: Timestamp) -> bool {
+    #[derive(serde::Deserialize)]
+    struct Partial {
+        metadata: ObjectMeta,
+    }
+    if !object.meta().deleting {
         return false;
     }
-    let value = object.value().unwrap_or_default();
-    let due = value["metadata"]["deletionTimestamp"].as_str();
-    let due = due.and_then(|due| due.parse::<Timestamp>().ok());
-    due.is_none_or(|due| due < now - LEEWAY)
+    // An object that cannot be read keeps no token alive.
+    let Ok(Partial { metadata }) = object.object().content() else {
+        return true;
+    };
+    let due = metadata.deletion_timestamp;
+    due.is_none_or(|due| due.0 < now - LEEWAY)
 }
 
 /// What Kubernetes tells of a token beside the user: its id, and the pod and node that have it.

@@ -2,12 +2,14 @@
 
 use super::account_key;
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{
+    Node, Pod, PodSpec, Secret, ServiceAccount, ServiceAccountTokenProjection,
+};
 use pontoon_api::validation::Path;
-use pontoon_api::{FieldError, kinds};
+use pontoon_api::{FieldError, Resource as _, kinds};
 use pontoon_identity::account_token::{Binding, Claims, Named};
 use pontoon_identity::users::ACCOUNT_PREFIX;
-use pontoon_objects::ResourceName;
-use pontoon_objects::VerbError;
+use pontoon_objects::{ResourceName, VerbError};
 use pontoon_state::{Key, Object, View};
 use pontoon_wire::node::v1::AccountTokenRequest;
 use serde::Deserialize;
@@ -151,33 +153,27 @@ impl From<AccountTokenRequest> for OfPod {
 impl OfPod {
     /// The account of the pod, if the node has the pod and the pod asks for such a token.
     pub(super) fn account(&self, view: &View, node: &str) -> Result<String, VerbError> {
-        let pod = view.get(&Key::new("pods", &self.namespace, &self.name));
-        let pod = pod.filter(|pod| *pod.meta.uid == *self.uid);
-        let pod = pod.filter(|pod| pod.meta.node.as_deref() == Some(node));
-        let pod = pod.ok_or_else(|| not_found("pods", &self.name))?.value()?;
-        let spec = &pod["spec"];
-        let asks = |source: &Value| {
-            let token = &source["serviceAccountToken"];
-            token.is_object()
-                && token["audience"].as_str().unwrap_or("") == self.audience
-                && token["expirationSeconds"].as_i64().unwrap_or(SECONDS) == self.seconds
+        let pod = view.of::<Pod>().find(&self.namespace, &self.name);
+        let pod = pod.filter(|pod| *pod.meta().uid == *self.uid);
+        let pod = pod.filter(|pod| pod.meta().node.as_deref() == Some(node));
+        let pod = pod.ok_or_else(|| not_found(Pod::RESOURCE, &self.name))?;
+        let spec = pod.content()?.spec.unwrap_or_default();
+        let asks = |token: &ServiceAccountTokenProjection| {
+            token.audience.as_deref().unwrap_or("") == self.audience
+                && token.expiration_seconds.unwrap_or(SECONDS) == self.seconds
         };
-        let volumes = spec["volumes"].as_array().into_iter().flatten();
-        let mut sources = volumes.flat_map(|volume| {
-            volume["projected"]["sources"]
-                .as_array()
-                .into_iter()
-                .flatten()
-        });
-        if !sources.any(asks) {
+        let volumes = spec.volumes.iter().flatten();
+        let sources = volumes.filter_map(|it| it.projected.as_ref()?.sources.as_ref());
+        let mut tokens = sources.flatten().flat_map(|it| &it.service_account_token);
+        if !tokens.any(asks) {
             return Err(VerbError::Forbidden {
-                resource: name_of("pods"),
+                resource: name_of(Pod::RESOURCE),
                 name: self.name.clone(),
                 detail: "no volume of the pod asks for such a token".into(),
                 cause: None,
             });
         }
-        Ok(account_of(&pod).to_owned())
+        Ok(account_of(&spec).to_owned())
     }
 
     /// The token that it asks for.
@@ -196,10 +192,8 @@ impl OfPod {
     }
 }
 
-fn account_of(pod: &Value) -> &str {
-    pod["spec"]["serviceAccountName"]
-        .as_str()
-        .unwrap_or("default")
+fn account_of(pod: &PodSpec) -> &str {
+    pod.service_account_name.as_deref().unwrap_or("default")
 }
 
 fn name_of(plural: &str) -> ResourceName {
@@ -223,7 +217,7 @@ pub(super) fn claims(
     (now, id): (Timestamp, String),
 ) -> Result<Claims, VerbError> {
     let account = view.get(&account_key(namespace, name));
-    let account = account.ok_or_else(|| not_found("serviceaccounts", name))?;
+    let account = account.ok_or_else(|| not_found(ServiceAccount::RESOURCE, name))?;
     let seconds = wanted.expiration_seconds.unwrap_or(SECONDS);
     check_seconds(seconds)?;
     let mut binding = Binding {
@@ -279,17 +273,17 @@ fn bind(view: &View, binding: &mut Binding, reference: &Reference) -> Result<(),
     let (version, kind) = (text(&reference.api_version), text(&reference.kind));
     let (name, uid) = (text(&reference.name), text(&reference.uid));
     let (plural, namespace) = match (version.as_str(), kind.as_str()) {
-        ("v1", "Pod") => ("pods", binding.namespace.as_str()),
-        ("v1", "Secret") => ("secrets", binding.namespace.as_str()),
-        ("v1", "Node") => ("nodes", ""),
+        ("v1", "Pod") => (Pod::RESOURCE, binding.namespace.as_str()),
+        ("v1", "Secret") => (Secret::RESOURCE, binding.namespace.as_str()),
+        ("v1", "Node") => (Node::RESOURCE, ""),
         _ => {
             return Err(VerbError::BadRequest(format!(
                 "cannot bind token to object of type {version}, Kind={kind}: it must be a Pod, Secret or Node of v1"
             )));
         }
     };
-    let object = view.get(&Key::new(plural, namespace, &name));
-    let object = object.ok_or_else(|| not_found(plural, &name))?;
+    let object = view.of_resource(plural).find(namespace, &name);
+    let object = &object.ok_or_else(|| not_found(plural, &name))?.object();
     if !uid.is_empty() && *object.meta.uid != *uid {
         return Err(VerbError::conflict(
             &name_of(plural),
@@ -301,16 +295,16 @@ fn bind(view: &View, binding: &mut Binding, reference: &Reference) -> Result<(),
     }
     let bound = Some(named(object));
     match plural {
-        "pods" => {
+        Pod::RESOURCE => {
             let account = &binding.serviceaccount.name;
-            if account_of(&object.value()?) != account {
+            if account_of(&object.content::<Pod>()?.spec.unwrap_or_default()) != account {
                 return Err(VerbError::BadRequest(format!(
                     "cannot bind token for serviceaccount {account:?} to pod running with different serviceaccount name."
                 )));
             }
             binding.pod = bound;
             binding.node = object.meta.node.as_deref().map(|node| {
-                let known = view.get(&Key::new("nodes", "", node));
+                let known = view.get(&Key::of::<Node>("", node));
                 known.map_or_else(
                     || Named {
                         name: node.to_owned(),
@@ -320,7 +314,7 @@ fn bind(view: &View, binding: &mut Binding, reference: &Reference) -> Result<(),
                 )
             });
         }
-        "secrets" => binding.secret = bound,
+        Secret::RESOURCE => binding.secret = bound,
         _ => binding.node = bound,
     }
     Ok(())

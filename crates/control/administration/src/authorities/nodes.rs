@@ -8,17 +8,16 @@ use super::{Rotation, failed, present, put};
 use crate::certificates::kept_until;
 use crate::{Registrar, RegistrarError, is_of_join};
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::Node;
 use pontoon_identity::authority::generations::{Announcement, Stage};
 use pontoon_identity::{CertificateSummary, Target, pem};
 use pontoon_objects::VerbError;
 use pontoon_objects::access::nodes::addresses::hosts;
 use pontoon_objects::access::trust_bundle::TrustBundle;
-use pontoon_objects::json::{items, meta_text};
 use pontoon_state::records::{self, Record, Revocation, Wish};
-use pontoon_state::{Key, Replica, Transaction, View};
+use pontoon_state::{ObjectRef, Replica, Stored, Transaction, View};
 use pontoon_wire::pontoon::v1 as wire;
 use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use std::net::IpAddr;
 
 /// How far a node has followed. The record has the node's name.
@@ -80,9 +79,8 @@ impl Registrar {
         else {
             return Ok(false);
         };
-        let stored = view
-            .get(&Key::new("nodes", "", node))
-            .and_then(|it| it.value().ok());
+        let stored = view.read(&ObjectRef::<Node>::new("", node));
+        let stored = stored.map_err(VerbError::from)?;
         if !stored.is_some_and(|stored| is_entitled(view, &stored, &rotation)) {
             return Err(RegistrarError::Denied(format!(
                 "node {node} is revoked, or did not exist when the replacement of the authorities began: let it join again afterwards"
@@ -127,14 +125,14 @@ impl Registrar {
 /// The ready nodes that have yet to follow the newest announcement.
 pub(super) fn awaited<'a>(view: &'a View, rotation: &'a Rotation) -> impl Iterator<Item = &'a str> {
     let digest = announcement(view).unwrap_or_default().digest();
-    let late = view.list("nodes", None).filter(move |node| {
-        let followed = Crossing::of(view, &node.key.name, rotation).followed;
+    let late = view.of::<Node>().list(None).filter(move |node| {
+        let followed = Crossing::of(view, &node.key().name, rotation).followed;
         // One that was left behind cannot hear the last announcement.
         let is_out = followed.is_empty() && rotation.stage == Stage::Retiring;
-        let is_expected = |node: Value| is_ready(&node) && is_entitled(view, &node, rotation);
-        followed != digest && !is_out && node.value().is_ok_and(is_expected)
+        let is_expected = |node: Node| is_ready(&node) && is_entitled(view, &node, rotation);
+        followed != digest && !is_out && read(*node).is_some_and(is_expected)
     });
-    late.map(|node| &*node.key.name)
+    late.map(|node| &*node.key().name)
 }
 
 /// Fills in the lists of nodes.
@@ -149,13 +147,10 @@ pub(super) fn survey(view: &View, last: Option<&Rotation>, status: &mut wire::Au
     for (_, member) in present(view) {
         of_removed.retain(|address| hosts(&member).all(|host| host != *address));
     }
-    for node in view
-        .list("nodes", None)
-        .filter_map(|node| node.value().ok())
-    {
-        let name = meta_text(&node, "name");
-        let addresses = items(&node["status"]["addresses"]);
-        let mut addresses = addresses.filter_map(|it| it["address"].as_str()?.parse().ok());
+    for stored in view.of::<Node>().list(None) {
+        let (name, node) = (&*stored.key().name, read(stored).unwrap_or_default());
+        let addresses = node.status.iter().flat_map(|it| &it.addresses).flatten();
+        let mut addresses = addresses.filter_map(|it| it.address.parse().ok());
         if addresses.any(|it| of_removed.contains(&it)) && !is_revoked(view, name) {
             status.nodes_of_removed_servers.push(name.to_owned());
         }
@@ -173,14 +168,23 @@ pub(super) fn survey(view: &View, last: Option<&Rotation>, status: &mut wire::Au
     }
 }
 
-fn is_entitled(view: &View, node: &Value, rotation: &Rotation) -> bool {
-    existed(node, &rotation.began) && !is_revoked(view, meta_text(node, "name"))
+/// A node that cannot be read counts as down. It must not hold up the replacement.
+fn read(node: Stored<'_, Node>) -> Option<Node> {
+    let node = node.content();
+    if let Err(error) = &node {
+        tracing::warn!(%error, cause = %error.source, "a node counts as down");
+    }
+    node.ok()
 }
 
-fn existed(node: &Value, at: &str) -> bool {
-    let [made, at] =
-        [meta_text(node, "creationTimestamp"), at].map(|it| it.parse::<Timestamp>().ok());
-    made <= at
+fn is_entitled(view: &View, node: &Node, rotation: &Rotation) -> bool {
+    let name = node.metadata.name.as_deref().unwrap_or_default();
+    existed(node, &rotation.began) && !is_revoked(view, name)
+}
+
+fn existed(node: &Node, at: &str) -> bool {
+    let made = node.metadata.creation_timestamp.as_ref();
+    made.map(|time| time.0) <= at.parse::<Timestamp>().ok()
 }
 
 /// Whether an administrator has revoked it since it joined last. Its date of issue proves nothing
@@ -190,6 +194,7 @@ fn is_revoked(view: &View, node: &str) -> bool {
     found.is_some_and(|(revocation, _)| !is_of_join(&revocation))
 }
 
-fn is_ready(node: &Value) -> bool {
-    items(&node["status"]["conditions"]).any(|it| it["type"] == "Ready" && it["status"] == "True")
+fn is_ready(node: &Node) -> bool {
+    let mut conditions = node.status.iter().flat_map(|it| &it.conditions).flatten();
+    conditions.any(|it| it.type_ == "Ready" && it.status == "True")
 }
