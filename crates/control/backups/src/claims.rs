@@ -1,9 +1,10 @@
 //! Claims as backups see them. Pure.
 
+use crate::error::readable;
 use crate::records::{Outcome, Series, Source};
-use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
+use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
 use pontoon_api::kinds;
-use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
+use pontoon_api::volume::{self, local};
 use pontoon_objects::Target;
 use pontoon_state::{Key, Object, View};
 
@@ -31,7 +32,15 @@ pub(crate) fn subject(view: &View, object: &Object) -> Option<Subject> {
     if object.controller().is_some_and(|it| &*it.kind == "Pod") {
         return None;
     }
-    let claim: PersistentVolumeClaim = object.decode().ok()?;
+    let subject = |place| Subject {
+        path: object.key.path(),
+        uid: object.meta.uid.to_string(),
+        place,
+    };
+    let claim: PersistentVolumeClaim = match object.content() {
+        Ok(claim) => claim,
+        Err(error) => return Some(subject(Err(Outcome::Failed(error.to_string())))),
+    };
     let phase = claim.status.as_ref()?.phase.as_deref();
     if !matches!(phase, Some("Bound" | "Lost")) {
         return None;
@@ -45,11 +54,7 @@ pub(crate) fn subject(view: &View, object: &Object) -> Option<Subject> {
         }),
         _ => Err(Outcome::Failed("it has lost its volume".into())),
     };
-    Some(Subject {
-        path: object.key.path(),
-        uid: object.meta.uid.to_string(),
-        place,
-    })
+    Some(subject(place))
 }
 
 /// `None` unless it is a volume of the built-in provisioner.
@@ -75,7 +80,7 @@ pub(crate) fn volume_of(view: &View, claim: &PersistentVolumeClaim) -> Option<Pe
 }
 
 pub(crate) fn volume_named(view: &View, name: &str) -> Option<PersistentVolume> {
-    view.get(&Key::new(VOLUMES, "", name))?.decode().ok()
+    readable(view.of::<PersistentVolume>().find("", name)?.content())
 }
 
 /// The newest copy of the claim with this uid, for a volume like `volume`.
@@ -105,11 +110,11 @@ pub(crate) fn split(path: &str) -> (&str, &str) {
 
 pub(crate) fn key(path: &str) -> Key {
     let (namespace, name) = split(path);
-    Key::new(CLAIMS, namespace, name)
+    Key::of::<PersistentVolumeClaim>(namespace, name)
 }
 
 pub(crate) fn node_key(name: &str) -> Key {
-    Key::new("nodes", "", name)
+    Key::of::<Node>("", name)
 }
 
 /// The object of the core group under a key.

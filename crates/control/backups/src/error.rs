@@ -2,7 +2,7 @@
 
 use pontoon_objects::{Stop, VerbError};
 use pontoon_repository::StoreError;
-use pontoon_state::ReadError;
+use pontoon_state::{DecodeError, ReadError};
 use tonic::Status;
 
 /// A request or a step of the leader failed.
@@ -53,6 +53,14 @@ impl From<Error> for Status {
             other => Self::failed_precondition(other.to_string()),
         }
     }
+}
+
+/// Logs an object that cannot be read, where one object must not end the work for all.
+pub(crate) fn readable<T>(decoded: Result<T, DecodeError>) -> Option<T> {
+    if let Err(error) = &decoded {
+        tracing::error!(%error, cause = %error.source, "backups pass over an object");
+    }
+    decoded.ok()
 }
 
 /// Refuses a write with 409.

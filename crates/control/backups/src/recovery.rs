@@ -2,15 +2,17 @@
 //! cluster get its volumes back. Everything here blocks, and nothing writes to the target.
 
 use crate::catalog::{self, ARCHIVE, Catalog, OBJECTS};
+use crate::error::readable;
 use crate::limits::RECORDS_PER_WRITE;
 use crate::records::{self, ONLY, Purpose, Restore, Series, Setting, Stage};
-use crate::{Error, claims, restore, target};
+use crate::{Error, claims, target};
 use bytes::Bytes;
-use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::volume::CLAIMS;
+use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
+use pontoon_api::Resource as _;
+use pontoon_objects::summaries::PodSummary;
 use pontoon_repository::{Repository, Target};
 use pontoon_state::records::Record as _;
-use pontoon_state::{Object, Transaction, View, Write, encode};
+use pontoon_state::{Object, Stored, Transaction, View, Write, encode};
 use pontoon_wire::pontoon::v1 as wire;
 use serde_json::json;
 use std::io::Read as _;
@@ -95,7 +97,7 @@ impl Recovery {
             (setting.target, setting.passphrase) = (self.target.clone(), self.passphrase.clone());
             writes.push(Write::Put(Setting::key(ONLY), setting.encoded(ONLY)));
         }
-        for claim in view.list(CLAIMS, None) {
+        for claim in view.list(PersistentVolumeClaim::RESOURCE, None) {
             let path = claim.key.path();
             let restore = restore_of(view, claim);
             writes.extend(restore.map(|it| Write::Put(Restore::key(&path), it.encoded(&path))));
@@ -103,10 +105,11 @@ impl Recovery {
         let mut pods = Vec::new();
         if forgets_nodes {
             writes.extend(
-                view.list("nodes", None)
-                    .map(|it| Write::Delete(it.key.clone())),
+                view.of::<Node>()
+                    .list(None)
+                    .map(|it| Write::Delete(it.key().clone())),
             );
-            pods.extend(view.list("pods", None).filter_map(|pod| release(pod)));
+            pods.extend(view.of::<Pod>().list(None).filter_map(release));
         }
         let removals = target::removals(view);
         let batches = [&removals, &writes]
@@ -148,17 +151,17 @@ fn restore_of(view: &View, claim: &Object) -> Option<Restore> {
 }
 
 /// Takes a pod off its lost node. Its controller makes another, or else it is placed again.
-fn release(pod: &Object) -> Option<Write> {
-    pod.meta.node.as_ref()?;
-    if restore::has_ended(&pod.decode::<Pod>().ok()?) {
+fn release(pod: Stored<'_, Pod>) -> Option<Write> {
+    pod.meta().node.as_ref()?;
+    if readable(pod.summary::<PodSummary>())?.is_terminal() {
         return None;
     }
-    if pod.controller().is_some() || pod.meta.deleting {
-        return Some(Write::Delete(pod.key.clone()));
+    if pod.controller().is_some() || pod.meta().deleting {
+        return Some(Write::Delete(pod.key().clone()));
     }
-    let mut value = pod.value().ok()?;
+    let mut value = readable(pod.object().value())?;
     value["spec"].as_object_mut()?.remove("nodeName");
     value["metadata"].as_object_mut()?.remove("resourceVersion");
     value["status"] = json!({"phase": "Pending", "qosClass": value["status"]["qosClass"]});
-    Some(Write::Put(pod.key.clone(), encode(&value).ok()?))
+    Some(Write::Put(pod.key().clone(), encode(&value).ok()?))
 }

@@ -15,9 +15,11 @@ pub(crate) use pass::Pass;
 pub(crate) use request::{begin, cancel};
 pub(crate) use step::Step;
 
+use crate::error::readable;
 use crate::records::{Purpose, Restore, Source, Stage};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::volume;
+use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Object, View};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -47,8 +49,11 @@ impl Restore {
 
 fn users(view: &View, namespace: &str) -> Users {
     let mut users = Users::new();
-    for object in view.list("pods", Some(namespace)) {
-        let Some(pod) = object.decode::<Pod>().ok().filter(|pod| !has_ended(pod)) else {
+    let is_user = |it: Arc<PodSummary>| !it.claims.is_empty() && !it.is_terminal();
+    let pods = view.of::<Pod>().list(Some(namespace));
+    for stored in pods.filter(|pod| readable(pod.summary()).is_some_and(is_user)) {
+        let object = stored.object();
+        let Some(pod) = readable(object.content::<Pod>()) else {
             continue;
         };
         let pod = Arc::new(pod);
@@ -61,9 +66,4 @@ fn users(view: &View, namespace: &str) -> Users {
         }
     }
     users
-}
-
-pub(crate) fn has_ended(pod: &Pod) -> bool {
-    let phase = pod.status.as_ref().and_then(|it| it.phase.as_deref());
-    matches!(phase, Some("Succeeded" | "Failed"))
 }

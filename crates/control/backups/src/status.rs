@@ -3,8 +3,9 @@
 use crate::limits::LATE_SLACK_SECONDS;
 use crate::records::{self, ONLY, Outcome, Purpose, Restore, Series, Setting, Stage};
 use crate::{catalog, claims};
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use pontoon_api::Resource as _;
 use pontoon_api::kinds::duration::human;
-use pontoon_api::volume::CLAIMS;
 use pontoon_state::{Object, View};
 use pontoon_wire::pontoon::v1 as wire;
 
@@ -23,7 +24,7 @@ pub(crate) fn of(
 ) -> wire::BackupStatus {
     let setting = records::get::<Setting>(view, ONLY);
     let namespace = Some(asked.namespace.as_str()).filter(|it| !it.is_empty());
-    let claims = view.list(CLAIMS, namespace);
+    let claims = view.list(PersistentVolumeClaim::RESOURCE, namespace);
     let last = records::backups(view).pop();
     let newest = last.as_ref().map(|(id, _)| id.clone()).unwrap_or_default();
     wire::BackupStatus {

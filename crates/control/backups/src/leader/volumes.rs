@@ -8,7 +8,8 @@ use crate::error::stored;
 use crate::limits::{BACKUP_JOBS, CLAIM_ROUNDS, JOBS_PER_NODE, RECORDS_PER_WRITE, TICK};
 use crate::records::{self, Entry, Job, JobResult, ONLY, Outcome, Series, State, VolumeCopy};
 use crate::{Error, catalog};
-use pontoon_api::volume::CLAIMS;
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use pontoon_api::Resource as _;
 use pontoon_objects::Draft;
 use pontoon_repository::Repository;
 use pontoon_state::View;
@@ -30,7 +31,7 @@ impl Round {
     fn of(view: &View, backup: &str, jobs: &[(String, Job)]) -> Self {
         let mut round = Self::default();
         let busy: BTreeSet<&str> = jobs.iter().map(|(_, job)| job.claim.as_str()).collect();
-        for claim in view.list(CLAIMS, None) {
+        for claim in view.list(PersistentVolumeClaim::RESOURCE, None) {
             let Some(subject) = claims::subject(view, claim) else {
                 continue;
             };

@@ -1,33 +1,47 @@
 //! What a restore does with each object of a backup. Pure.
 
 use super::objects::{self, Destination};
-use super::{has_ended, users};
+use super::users;
+use crate::error::readable;
 use crate::limits::OWNER_DEPTH;
 use crate::records::{self, Purpose, Restore, Series, Stage};
 use crate::{Error, claims};
-use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod};
-use pontoon_api::volume::{self, CLAIMS, VOLUMES};
+use k8s_openapi::api::apps::v1::{ControllerRevision, ReplicaSet};
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::coordination::v1::Lease;
+use k8s_openapi::api::core::v1::{
+    ConfigMap, Endpoints, Event, Namespace, PersistentVolume, PersistentVolumeClaim, Pod, Service,
+    ServiceAccount,
+};
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use pontoon_api::Resource as _;
+use pontoon_api::volume;
+use pontoon_objects::summaries::PodSummary;
 use pontoon_objects::{Catalogue, Target};
 use pontoon_state::records::Record as _;
-use pontoon_state::{Key, Object, View};
+use pontoon_state::{DecodeError, Key, Object, Summary as _, View};
 use pontoon_wire::pontoon::v1 as wire;
 use serde_json::Value;
 use std::collections::{BTreeMap, HashMap};
 
 /// Kinds that their controller makes again.
 const MADE_AGAIN: [&str; 5] = [
-    "pods",
-    "replicasets.apps",
-    "jobs.batch",
-    "controllerrevisions.apps",
-    "endpointslices.discovery.k8s.io",
+    Pod::RESOURCE,
+    ReplicaSet::RESOURCE,
+    Job::RESOURCE,
+    ControllerRevision::RESOURCE,
+    EndpointSlice::RESOURCE,
 ];
 
 /// The kinds of `default/kubernetes`, by which pods find the servers.
-const OF_THE_API: [&str; 3] = ["services", "endpoints", "endpointslices.discovery.k8s.io"];
+const OF_THE_API: [&str; 3] = [
+    Service::RESOURCE,
+    Endpoints::RESOURCE,
+    EndpointSlice::RESOURCE,
+];
 
 /// Kinds that tell of a moment.
-const PASSING: [&str; 2] = ["events", "leases.coordination.k8s.io"];
+const PASSING: [&str; 2] = [Event::RESOURCE, Lease::RESOURCE];
 
 /// The part of a backup that a restore reads: a namespace with its objects and series, and volumes.
 pub(super) struct Contents {
@@ -61,7 +75,6 @@ pub(super) struct Item {
 
 impl Item {
     fn of(object: &Object, destination: &Destination<'_>, name: &str) -> Result<Self, Error> {
-        let unreadable = |error: pontoon_state::DecodeError| Error::Refused(error.to_string());
         let mut body = object.value().map_err(unreadable)?;
         let resource = &*object.key.resource;
         let notes = objects::renew(resource, &mut body, destination);
@@ -70,7 +83,7 @@ impl Item {
         let catalogue = Catalogue::of(destination.view);
         let kind =
             (catalogue.by_kind(version, kind)).or_else(|| catalogue.by_storage(resource, version));
-        let namespace = if resource == "namespaces" {
+        let namespace = if resource == Namespace::RESOURCE {
             ""
         } else {
             destination.to
@@ -125,12 +138,10 @@ impl Contents {
     }
 
     fn volume_of(&self, claim: &Object) -> Option<PersistentVolume> {
-        let claim: PersistentVolumeClaim = claim.decode().ok()?;
+        let claim: PersistentVolumeClaim = readable(claim.content())?;
         let name = claim.spec?.volume_name?;
-        self.objects
-            .get(&Key::new(VOLUMES, "", &name))?
-            .decode()
-            .ok()
+        let volume = self.objects.get(&Key::of::<PersistentVolume>("", &name))?;
+        readable(volume.content())
     }
 
     /// Gives the item of a claim its copy. False if the backup has none.
@@ -176,7 +187,7 @@ impl Contents {
         }
         if let Some(present) = destination
             .view
-            .get(&Key::new(CLAIMS, destination.to, name))
+            .get(&Key::of::<PersistentVolumeClaim>(destination.to, name))
         {
             replace(destination.view, present, &mut item)?;
         }
@@ -198,19 +209,19 @@ impl Contents {
             let is_left_out = |it: &&Object| self.is_left_out(it);
             let is_ephemeral = object.controller().is_some_and(|it| &*it.kind == "Pod");
             let (rank, name) = match &*object.key.resource {
-                "namespaces" => (0, destination.to),
+                Namespace::RESOURCE => (0, destination.to),
                 _ if *object.key.namespace != *destination.from || is_ephemeral => continue,
                 // Data is never left out for the sake of its owner.
-                CLAIMS if !object.meta.deleting => (2, &*object.key.name),
+                PersistentVolumeClaim::RESOURCE if !object.meta.deleting => (2, &*object.key.name),
                 _ if chain.iter().any(is_left_out) => continue,
-                "serviceaccounts" => (1, &*object.key.name),
+                ServiceAccount::RESOURCE => (1, &*object.key.name),
                 _ => (2 + chain.len(), &*object.key.name),
             };
             let mut item = Item::of(object, destination, name)?;
-            if &*object.key.resource == CLAIMS {
+            if object.key.is::<PersistentVolumeClaim>() {
                 self.add_data(object, destination, &mut item);
             }
-            if item.action == Action::Create && is_finished(object) {
+            if item.action == Action::Create && is_finished(object).map_err(unreadable)? {
                 (item.action, item.notes) = (Action::Skip, vec!["It had finished.".into()]);
             }
             ranked.push((rank, item));
@@ -227,19 +238,18 @@ impl Contents {
             name,
         } = &object.key;
         let selects = |service: &Object| {
-            service
-                .value()
-                .is_ok_and(|it| it["spec"]["selector"].is_object())
+            let spec = readable(service.content::<Service>()).and_then(|it| it.spec);
+            spec.is_some_and(|it| it.selector.is_some())
         };
         object.meta.deleting
             || resource.ends_with(".pontoon")
             || PASSING.contains(&&**resource)
             || (MADE_AGAIN.contains(&&**resource) && object.controller().is_some())
-            || (&**resource, &**name) == ("configmaps", "kube-root-ca.crt")
+            || (&**resource, &**name) == (ConfigMap::RESOURCE, "kube-root-ca.crt")
             || ((&**namespace, &**name) == ("default", "kubernetes")
                 && OF_THE_API.contains(&&**resource))
-            || (&**resource == "endpoints"
-                && (self.objects.get(&Key::new("services", namespace, name))).is_some_and(selects))
+            || (&**resource == Endpoints::RESOURCE
+                && (self.objects.get(&Key::of::<Service>(namespace, name))).is_some_and(selects))
     }
 
     /// A claim without a copy keeps the name of its volume, so that it gets no empty one.
@@ -271,7 +281,7 @@ impl Contents {
             return;
         }
         item.lacks_data = !is_ours;
-        item.rebinds = is_ours.then(|| Key::new(VOLUMES, "", &volume));
+        item.rebinds = is_ours.then(|| Key::of::<PersistentVolume>("", &volume));
         item.notes.push(match is_ours {
             true => {
                 format!("The backup has no copy. It gets volume {volume} back, as that is now.")
@@ -283,17 +293,19 @@ impl Contents {
     }
 }
 
-fn is_finished(object: &Object) -> bool {
-    match &*object.key.resource {
-        "pods" => object.decode::<Pod>().is_ok_and(|pod| has_ended(&pod)),
-        "jobs.batch" => object.value().is_ok_and(|job| {
-            let mut conditions = pontoon_objects::json::items(&job["status"]["conditions"]);
-            conditions.any(|it| {
-                it["status"] == "True" && (it["type"] == "Complete" || it["type"] == "Failed")
-            })
-        }),
+fn unreadable(error: DecodeError) -> Error {
+    Error::Refused(error.to_string())
+}
+
+fn is_finished(object: &Object) -> Result<bool, DecodeError> {
+    Ok(match &*object.key.resource {
+        Pod::RESOURCE => PodSummary::of(object)?.is_terminal(),
+        Job::RESOURCE => {
+            let status = object.content::<Job>()?.status.unwrap_or_default();
+            pontoon_api::batch::finished(&status).is_some()
+        }
         _ => false,
-    }
+    })
 }
 
 /// Makes the item one that gives a present claim another volume, and says what that costs.

@@ -1,7 +1,11 @@
 //! Turns an object of a backup into one that can be created again. Pure.
 
+use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::core::v1::{Namespace, PersistentVolumeClaim, Pod, Secret, Service};
+use k8s_openapi::api::networking::v1::Ingress;
+use k8s_openapi::api::rbac::v1::RoleBinding;
 use pontoon_api::claim::{self, address_claim, port_claim};
-use pontoon_api::volume;
+use pontoon_api::{Resource as _, volume};
 use pontoon_state::{Key, View};
 use serde_json::Value;
 use std::net::Ipv4Addr;
@@ -27,41 +31,41 @@ pub(super) fn renew(
     let mut notes = Vec::new();
     let given = ["uid", "resourceVersion", "generation", "creationTimestamp"];
     remove(object, "/metadata", &given);
-    let earlier = (resource == "services").then(|| object.clone());
+    let earlier = (resource == Service::RESOURCE).then(|| object.clone());
     remove(object, "", &["status"]);
     if let Some(earlier) = earlier {
         pontoon_objects::traffic::ports::recall(object, &earlier);
     }
     let is_renamed = destination.from != destination.to;
-    let member = if resource == "namespaces" {
+    let member = if resource == Namespace::RESOURCE {
         "name"
     } else {
         "namespace"
     };
     object["metadata"][member] = destination.to.into();
     match resource {
-        "namespaces" => remove(object, "/metadata/labels", &["kubernetes.io/metadata.name"]),
-        "pods" => remove(object, "/spec", &["nodeName", "ephemeralContainers"]),
-        "services" => notes = free_addresses(object, destination),
-        volume::CLAIMS => {
+        Namespace::RESOURCE => remove(object, "/metadata/labels", &["kubernetes.io/metadata.name"]),
+        Pod::RESOURCE => remove(object, "/spec", &["nodeName", "ephemeralContainers"]),
+        Service::RESOURCE => notes = free_addresses(object, destination),
+        PersistentVolumeClaim::RESOURCE => {
             let bound = "pv.kubernetes.io/bound-by-controller";
             let annotations = [BIND_COMPLETED, bound, volume::SELECTED_NODE];
             remove(object, "/metadata/annotations", &annotations);
         }
-        "jobs.batch" if object["spec"]["manualSelector"] != true => {
+        Job::RESOURCE if object["spec"]["manualSelector"] != true => {
             let labels = ["controller-uid", "batch.kubernetes.io/controller-uid"];
             remove(object, "/spec", &["selector"]);
             remove(object, "/metadata/labels", &labels);
             remove(object, "/spec/template/metadata/labels", &labels);
             notes.push("It begins again.".into());
         }
-        "secrets" if object["type"] == "kubernetes.io/service-account-token" => {
+        Secret::RESOURCE if object["type"] == "kubernetes.io/service-account-token" => {
             remove(object, "", &["data"]);
             let uid = "kubernetes.io/service-account.uid";
             remove(object, "/metadata/annotations", &[uid]);
             notes.push("It gets a new token.".into());
         }
-        "rolebindings.rbac.authorization.k8s.io" => {
+        RoleBinding::RESOURCE => {
             let subjects = object.get_mut("subjects").and_then(Value::as_array_mut);
             for subject in subjects.into_iter().flatten() {
                 if subject["namespace"] == destination.from {
@@ -69,7 +73,7 @@ pub(super) fn renew(
                 }
             }
         }
-        "ingresses.networking.k8s.io" | "httproutes.gateway.networking.k8s.io" if is_renamed => {
+        Ingress::RESOURCE | "httproutes.gateway.networking.k8s.io" if is_renamed => {
             notes.push("Its host names stay with the original, unless that shares them.".into());
         }
         _ => {}

@@ -5,11 +5,13 @@
 //! The first volume of a node goes where all of that node's volumes have room, or lack the least.
 
 use crate::claims;
+use crate::error::readable;
 use crate::limits::JOINS_SETTLE_SECONDS;
 use crate::records::{Purpose, Restore};
 use crate::schedule::has_passed;
-use k8s_openapi::api::core::v1::{Node, Pod, Taint};
-use pontoon_api::volume::{VOLUMES, local};
+use k8s_openapi::api::core::v1::{Node, PersistentVolume, Pod, Taint};
+use pontoon_api::Resource as _;
+use pontoon_api::volume::local;
 use pontoon_objects::volumes::left_on;
 use pontoon_scheduler::suitability::{NodeRules, Suitability};
 use pontoon_state::{Object, View};
@@ -47,8 +49,8 @@ impl Placement {
             homeless: HashMap::new(),
             is_settled: true,
         };
-        for object in view.list("nodes", None) {
-            let Ok(node) = object.decode::<Node>() else {
+        for object in view.list(Node::RESOURCE, None) {
+            let Some(node) = readable(object.content::<Node>()) else {
                 continue;
             };
             let joined = node
@@ -61,7 +63,10 @@ impl Placement {
                 placement.candidates.push(Candidate {
                     object: object.clone(),
                     taints: spec.taints.unwrap_or_default(),
-                    volumes: view.labelled(VOLUMES, None, local::NODE, name).count(),
+                    volumes: view
+                        .of::<PersistentVolume>()
+                        .labelled(None, local::NODE, name)
+                        .count(),
                     room: left_on(view, name),
                 });
             }
@@ -135,7 +140,9 @@ fn rules_of(pod: &Pod) -> NodeRules {
 }
 
 pub(super) fn suits(node: &Object, pod: &Pod) -> bool {
-    let spec = node.decode::<Node>().ok().and_then(|it| it.spec);
+    let Some(Node { spec, .. }) = readable(node.content()) else {
+        return false;
+    };
     let taints = spec.and_then(|it| it.taints).unwrap_or_default();
     rules_of(pod).judge(&node.key.name, &node.meta.labels, &taints) == Suitability::Suited
 }

@@ -8,8 +8,11 @@ use crate::error::conflict;
 use crate::limits::OBJECTS_PER_WRITE;
 use crate::records::{self, Backup, Restore, Series, Setting, Stage};
 use crate::{Error, catalog, claims, target};
+use k8s_openapi::api::core::v1::{
+    Namespace, PersistentVolume, PersistentVolumeClaim, ServiceAccount,
+};
+use pontoon_api::Resource as _;
 use pontoon_api::validation::format;
-use pontoon_api::volume::{CLAIMS, VOLUMES};
 use pontoon_identity::Identity;
 use pontoon_objects::json::{meta_text, namespace_key};
 use pontoon_objects::{Draft, Start, Stop};
@@ -129,7 +132,7 @@ fn check_node(view: &View, name: &str, namespace: &str, items: &[Item]) -> Resul
 fn wanted(asked: &wire::RestoreRequest) -> Key {
     match asked.claim.as_str() {
         "" => namespace_key(&asked.namespace),
-        claim => Key::new(CLAIMS, &asked.namespace, claim),
+        claim => Key::of::<PersistentVolumeClaim>(&asked.namespace, claim),
     }
 }
 
@@ -172,9 +175,9 @@ async fn find(
     blocking(move |progress| {
         let repository = catalog::open_objects(&setting)?;
         let wants = |it: &pontoon_archive::Object| match it.resource.as_str() {
-            "namespaces" => it.name == namespace,
+            Namespace::RESOURCE => it.name == namespace,
             Series::RESOURCE => claims::split(&it.name).0 == namespace,
-            VOLUMES => true,
+            PersistentVolume::RESOURCE => true,
             _ => it.namespace == namespace,
         };
         for (id, backup) in backups
@@ -191,7 +194,7 @@ async fn find(
                 return Ok((backup, contents));
             }
         }
-        let kind = if *key.resource == *CLAIMS {
+        let kind = if key.is::<PersistentVolumeClaim>() {
             "claim"
         } else {
             "namespace"
@@ -215,7 +218,10 @@ async fn write(
     // Admission looks these up, and finds them also while they are not stored.
     let brought = items.iter().filter_map(|item| {
         let key = item.target.as_ref()?.key();
-        let is_needed = matches!(&*key.resource, "namespaces" | "serviceaccounts");
+        let is_needed = matches!(
+            &*key.resource,
+            Namespace::RESOURCE | ServiceAccount::RESOURCE
+        );
         is_needed.then(|| (key, Arc::new(item.body.clone())))
     });
     let brought: std::collections::BTreeMap<_, _> = brought.collect();

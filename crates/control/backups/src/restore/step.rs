@@ -3,9 +3,9 @@
 use crate::claims;
 use crate::error::conflict;
 use crate::records::{self, Fill, Job, ONLY, Restore, Series, Stage, State};
-use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
 use pontoon_api::deletion::Options;
-use pontoon_api::volume::{self, VOLUMES, local};
+use pontoon_api::volume::{self, local};
 use pontoon_objects::{Draft, Stop};
 use pontoon_state::{Key, Object};
 use serde_json::{Value, json};
@@ -96,7 +96,7 @@ pub(super) fn volume_name(draft: &Draft<'_>) -> String {
 }
 
 fn volume_key(name: &str) -> Key {
-    Key::new(VOLUMES, "", name)
+    Key::of::<PersistentVolume>("", name)
 }
 
 /// Until it is confirmed, the volume names the claim without its uid and takes its data along. So
@@ -177,8 +177,8 @@ fn switch(
 ) -> Result<(), Stop> {
     let target = claims::target(&claims::key(path));
     let current = draft.current(&target)?;
-    let former = current.value["spec"]["volumeName"].as_str();
-    if let Some(former) = former.and_then(|name| draft.view.get(&volume_key(name)))
+    let spec = current.object.content::<PersistentVolumeClaim>()?.spec;
+    if let Some(former) = spec.and_then(|it| draft.view.get(&volume_key(&it.volume_name?)))
         && *former.key.name != restore.volume
         && is_abandoned(draft, former)
     {
