@@ -8,11 +8,11 @@ mod grant;
 use super::Inner;
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Volume};
-use pontoon_api::volume::{self, CLAIMS, VOLUMES};
+use pontoon_api::Resource;
+use pontoon_api::volume;
 use pontoon_csi::notes::{Note, PodVolume};
 use pontoon_objects::VerbError;
-use pontoon_state::{Key, View};
-use serde::de::DeserializeOwned;
+use pontoon_state::{ObjectRef, View};
 use serde_json::{Value, json};
 use tonic::Status;
 
@@ -45,9 +45,10 @@ impl Inner {
 impl Used {
     fn find(view: &View, node: &str, asked: &PodVolume) -> Result<Self, VerbError> {
         let foreign = || refused(format!("node {node:?} has no pod with this volume"));
-        let pod = view.get(&Key::new("pods", &asked.namespace, &asked.pod));
-        let pod =
-            pod.filter(|pod| *pod.meta.uid == *asked.uid && pod.meta.node.as_deref() == Some(node));
+        let pod = view.of::<Pod>().find(&asked.namespace, &asked.pod);
+        let pod = pod.filter(|pod| {
+            *pod.meta().uid == *asked.uid && pod.meta().node.as_deref() == Some(node)
+        });
         let pod: Pod = pod.ok_or_else(foreign)?.decode()?;
         let mut sources = pod
             .spec
@@ -64,13 +65,9 @@ impl Used {
                 bound: None,
             });
         };
-        let claim: PersistentVolumeClaim = read(view, &Key::new(CLAIMS, &asked.namespace, &name))?;
+        let claim: PersistentVolumeClaim = read(view, &ObjectRef::new(&asked.namespace, &name))?;
         let unbound = || refused(format!("persistentvolumeclaim {name:?} is not bound"));
-        let key = Key::new(
-            VOLUMES,
-            "",
-            volume::bound_volume(&claim).ok_or_else(unbound)?,
-        );
+        let key = ObjectRef::new("", volume::bound_volume(&claim).ok_or_else(unbound)?);
         let volume: PersistentVolume = read(view, &key)?;
         let named = volume
             .spec
@@ -87,11 +84,9 @@ impl Used {
     }
 }
 
-fn read<T: DeserializeOwned>(view: &View, key: &Key) -> Result<T, VerbError> {
-    let object = view
-        .get(key)
-        .ok_or_else(|| refused(format!("{key} not found")))?;
-    Ok(object.decode()?)
+fn read<K: Resource>(view: &View, key: &ObjectRef<K>) -> Result<K, VerbError> {
+    let found = view.read(key)?;
+    found.ok_or_else(|| refused(format!("{} not found", **key)))
 }
 
 fn refused(why: String) -> VerbError {

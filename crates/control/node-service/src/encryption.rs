@@ -4,15 +4,17 @@
 //! A key is kept in a record that only the node's own session writes. The record names the uid of
 //! the Node, so a key ends with its Node, also when another machine takes the name.
 
-use super::pod_routes::{self, NODES};
+use super::pod_routes;
 use super::topics::{Entries, Kind, Topic};
 use super::{Inner, core_target};
 use crate::limits::{ANNOUNCEMENT_BYTES, ROTATION_BYTES, STALE_KEYS};
+use crate::unreadable::readable;
 use bytes::Bytes;
-use pontoon_api::Revision;
-use pontoon_objects::Start;
-use pontoon_objects::VerbError;
+use k8s_openapi::api::core::v1::{Namespace, Node};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use pontoon_api::{Resource as _, Revision};
 use pontoon_objects::admission::encryption::is_on;
+use pontoon_objects::{Start, VerbError};
 use pontoon_policy::encryption::{self, Announcement, ENDPOINT, MARKER, Member, ROTATION};
 use pontoon_state::records::{MEMBERS, Record};
 use pontoon_state::{Change, Key, Object, Precondition, Transaction, View, Write};
@@ -37,7 +39,7 @@ pub(super) const KIND: Kind = Kind {
     name: encryption::TOPIC,
     open: |_| Box::new(Members),
     concerns: |change, view| match &*change.object().key.resource {
-        NODES | NodeKey::RESOURCE => is_on(view),
+        Node::RESOURCE | NodeKey::RESOURCE => is_on(view),
         _ => may_switch(change),
     },
 };
@@ -45,7 +47,8 @@ pub(super) const KIND: Kind = Kind {
 /// Whether a change can switch encryption on or off.
 pub(super) fn may_switch(change: &Change) -> bool {
     let key = &change.object().key;
-    &*key.resource == MEMBERS || (&*key.resource, &*key.name) == ("namespaces", "kube-system")
+    &*key.resource == MEMBERS
+        || (&*key.resource, &*key.name) == (Namespace::RESOURCE, "kube-system")
 }
 
 pub(super) struct Members;
@@ -63,7 +66,7 @@ impl Topic for Members {
         if !is_on(view) {
             return Entries::new();
         }
-        let told = view.derived(&[NODES, NodeKey::RESOURCE], Told::of);
+        let told = view.derived(&[Node::RESOURCE, NodeKey::RESOURCE], Told::of);
         told.entries.clone()
     }
 }
@@ -76,7 +79,7 @@ impl Told {
             sources: mut before,
         } = other.cloned().unwrap_or_default();
         let mut sources = HashMap::new();
-        for node in view.list(NODES, None) {
+        for node in view.list(Node::RESOURCE, None) {
             let name = node.key.name.to_string();
             let record = view.get(&NodeKey::key(&name));
             let source = (node.revision, record.map(|it| it.revision));
@@ -100,8 +103,13 @@ impl Told {
 }
 
 fn member(view: &View, node: &Arc<Object>) -> Option<Member> {
-    let (route, value) = (pod_routes::of(view, node)?, node.value().ok()?);
-    let annotation = |name: &str| value["metadata"]["annotations"][name].as_str();
+    #[derive(Deserialize)]
+    struct Partial {
+        metadata: ObjectMeta,
+    }
+    let route = pod_routes::of(view, node)?;
+    let Partial { metadata } = readable(node.content())?;
+    let annotation = |name: &str| Some(metadata.annotations.as_ref()?.get(name)?.as_str());
     let mut member = Member::new(route.address.parse().ok()?, route.pod_cidr.parse().ok()?);
     let record = NodeKey::find(view, &node.key.name).map(|(record, _)| record);
     let record = record.filter(|it| *it.uid == *node.meta.uid);
@@ -116,12 +124,12 @@ impl Inner {
     /// Takes a node's note with its key.
     pub(super) async fn take_key(&self, name: &str, note: &[u8]) -> Result<Bytes, VerbError> {
         let announced = read(note)?;
-        let target = core_target("nodes", "", name);
+        let target = core_target(Node::RESOURCE, "", name);
         let writer = self.host.writer();
         let written = writer.write(self.own_request(), Start::Newest, |draft| {
             let node = draft.current(&target)?;
             let record = NodeKey {
-                uid: (node.value["metadata"]["uid"].as_str().unwrap_or_default()).to_owned(),
+                uid: node.object.meta.uid.to_string(),
                 announced: announced.clone(),
             };
             Ok(record.put(draft.view, name, &mut draft.transaction)?)
@@ -150,7 +158,7 @@ impl NodeKey {
         }
         let mut stale = Vec::new();
         for (other, record) in Self::all(view).filter(|(other, _)| other != name) {
-            let node = Key::new(NODES, "", &other);
+            let node = Key::of::<Node>("", &other);
             if view.get(&node).is_none() {
                 stale.push((node, Self::key(&other)));
             } else if record.announced.key == self.announced.key {

@@ -1,7 +1,7 @@
 //! The topic `routes`: sites and certificates. A node that does not serve gets none, and so no keys.
 
-use super::pod_routes::NODES;
 use super::topics::{Entries, Kind, Topic};
+use k8s_openapi::api::core::v1::Node;
 use pontoon_objects::routing;
 use pontoon_routes::Compiled;
 use pontoon_routes::tenancy::{EXTERNAL_NAMES_ENFORCED, Permit};
@@ -23,7 +23,7 @@ pub(super) const EXTERNAL_NAMES: Kind = Kind {
 /// Whether a node becomes a gateway by its label, or ceases to be one.
 fn is_chosen_anew(change: &Change) -> bool {
     let is_chosen = |node: &Option<Arc<Object>>| node.as_deref().is_some_and(routing::is_chosen);
-    &*change.object().key.resource == NODES && is_chosen(&change.before) != is_chosen(&change.after)
+    change.object().key.is::<Node>() && is_chosen(&change.before) != is_chosen(&change.after)
 }
 
 struct Sites {
@@ -44,7 +44,7 @@ struct Encoded {
 impl Sites {
     fn new(node: &str) -> Self {
         Self {
-            node: Key::new(NODES, "", node),
+            node: Key::of::<Node>("", node),
             sent: None,
         }
     }

@@ -47,6 +47,7 @@ mod testimony;
 mod topics;
 mod trust;
 mod tunnels;
+mod unreadable;
 mod usage;
 mod volumes;
 

@@ -21,13 +21,14 @@ mod transfer;
 
 use super::NodeService;
 use crate::limits::MOVE_POLL;
-use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::Revision;
-use pontoon_api::volume::{self, CLAIMS, VOLUMES};
-use pontoon_objects::Start;
-use pontoon_objects::VerbError;
+use crate::unreadable::readable;
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod};
+use pontoon_api::volume;
+use pontoon_api::{Resource, Revision};
+use pontoon_objects::summaries::PodSummary;
+use pontoon_objects::{Start, VerbError};
 use pontoon_state::records::Record;
-use pontoon_state::{Key, Object, View, level};
+use pontoon_state::{Key, Stored, View, level};
 use pontoon_wire::pontoon::v1::{self as wire, StartMovesRequest, VolumeMove};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -85,11 +86,11 @@ impl Move {
     }
 
     fn claim_key(&self, part: &Part) -> Key {
-        Key::new(CLAIMS, &self.namespace, &part.claim)
+        Key::of::<PersistentVolumeClaim>(&self.namespace, &part.claim)
     }
 
     /// The pods that name one of its claims, with or without a node.
-    fn users<'a>(&self, view: &'a View) -> Vec<(&'a Arc<Object>, Pod)> {
+    fn users<'a>(&self, view: &'a View) -> Vec<(Stored<'a, Pod>, Pod)> {
         let is_ours = |name: &str| self.parts.iter().any(|part| part.claim == name);
         let pods = claimants(view, &self.namespace);
         pods.filter(|(_, pod)| claim_names(pod).iter().any(|name| is_ours(name)))
@@ -121,18 +122,23 @@ impl Move {
 }
 
 fn volume_key(name: &str) -> Key {
-    Key::new(VOLUMES, "", name)
+    Key::of::<PersistentVolume>("", name)
 }
 
-/// The pods of a namespace that may have claims.
+/// `None` also for an object that cannot be read.
+fn find<K: Resource>(view: &View, namespace: &str, name: &str) -> Option<K> {
+    readable(view.of::<K>().find(namespace, name)?.content())
+}
+
+/// The pods of a namespace that have claims.
 fn claimants<'a>(
     view: &'a View,
     namespace: &str,
-) -> impl Iterator<Item = (&'a Arc<Object>, Pod)> + use<'a> {
-    let may = |pod: &Object| str::from_utf8(&pod.json).is_ok_and(|it| it.contains("\"claimName\""));
-    let pods = view.list("pods", Some(namespace));
-    pods.filter(move |pod| may(pod))
-        .filter_map(|pod| Some((pod, pod.decode().ok()?)))
+) -> impl Iterator<Item = (Stored<'a, Pod>, Pod)> + use<'a> {
+    let has_claims = |it: Arc<PodSummary>| !it.claims.is_empty();
+    let pods = view.of::<Pod>().list(Some(namespace));
+    pods.filter(move |pod| readable(pod.summary()).is_some_and(has_claims))
+        .filter_map(|pod| Some((pod, readable(pod.content())?)))
 }
 
 /// The claims of a pod that outlive it.
@@ -170,9 +176,9 @@ impl NodeService {
         let view = inner.replica.view();
         let shown = moves.iter().map(|moving| {
             let users = moving.users(&view).into_iter();
-            let placed = users.filter(|(pod, _)| pod.meta.node.is_some());
+            let placed = users.filter(|(pod, _)| pod.meta().node.is_some());
             VolumeMove {
-                pods: placed.map(|(pod, _)| pod.key.name.to_string()).collect(),
+                pods: placed.map(|(pod, _)| pod.key().name.to_string()).collect(),
                 ..moving.shown(Revision(0))
             }
         });

@@ -1,24 +1,23 @@
 //! The topic of network policies: a [`Tracker`] over the view.
 
-use super::pod_routes::NODES;
 use super::topics::{Entries, Kind, Topic};
+use k8s_openapi::api::core::v1::{Namespace, Node, Pod};
+use k8s_openapi::api::networking::v1::NetworkPolicy;
+use pontoon_api::Resource as _;
 use pontoon_api::selector::LabelSelector;
 use pontoon_objects::summaries::PodSummary;
-use pontoon_policy::{Cluster, Endpoint, Labels, Name, Policy, RESOURCE, Touched, Tracker};
-use pontoon_state::{Change, ChangeSet, Key, Object, View};
+use pontoon_policy::{Cluster, Endpoint, Labels, Name, Policy, Touched, Tracker};
+use pontoon_state::{Change, ChangeSet, Key, Stored, View};
 use std::sync::Arc;
-
-const PODS: &str = "pods";
-const NAMESPACES: &str = "namespaces";
 
 pub(super) const KIND: Kind = Kind {
     name: pontoon_policy::TOPIC,
     open: |node| Box::new(Policies::new(node)),
     concerns: |change, view| match &*change.object().key.resource {
-        RESOURCE => true,
-        PODS => Stored(view).has_policies() && may_be_another_endpoint(change, view),
-        NODES => Stored(view).has_policies(),
-        NAMESPACES => is_relabelled(change),
+        NetworkPolicy::RESOURCE => true,
+        Pod::RESOURCE => Objects(view).has_policies() && may_be_another_endpoint(change, view),
+        Node::RESOURCE => Objects(view).has_policies(),
+        Namespace::RESOURCE => is_relabelled(change),
         _ => false,
     },
 };
@@ -37,7 +36,7 @@ impl Policies {
     }
 
     fn update(&mut self, view: &View, touched: &Touched) -> Option<Entries> {
-        let changes = self.tracker.update(&Stored(view), touched);
+        let changes = self.tracker.update(&Objects(view), touched);
         if changes.is_empty() {
             return None;
         }
@@ -63,11 +62,11 @@ impl Topic for Policies {
         for change in sets.iter().flat_map(|set| &set.changes) {
             let key = &change.object().key;
             match &*key.resource {
-                RESOURCE => touched.policies.insert(key.namespace.clone()),
+                NetworkPolicy::RESOURCE => touched.policies.insert(key.namespace.clone()),
                 _ if !self.tracker.is_active() => continue,
-                PODS => touched.endpoints.insert(name_of(change.object())),
-                NODES => touched.endpoints.insert(Name::Gateway(key.name.clone())),
-                NAMESPACES => touched.namespaces.insert(key.name.clone()),
+                Pod::RESOURCE => touched.endpoints.insert(name_of(key)),
+                Node::RESOURCE => touched.endpoints.insert(Name::Gateway(key.name.clone())),
+                Namespace::RESOURCE => touched.namespaces.insert(key.name.clone()),
                 _ => continue,
             };
         }
@@ -96,85 +95,85 @@ fn is_relabelled(change: &Change) -> bool {
     both.is_none_or(|(before, after)| before.meta.labels != after.meta.labels)
 }
 
-fn name_of(pod: &Arc<Object>) -> Name {
-    Name::Pod(pod.key.namespace.clone(), pod.key.name.clone())
+fn name_of(pod: &Key) -> Name {
+    Name::Pod(pod.namespace.clone(), pod.name.clone())
 }
 
-struct Stored<'a>(&'a View);
+fn names<'a>(pods: impl Iterator<Item = Stored<'a, Pod>>) -> Vec<Name> {
+    pods.map(|pod| name_of(pod.key())).collect()
+}
 
-impl Stored<'_> {
-    fn bound_pod(&self, name: &Name) -> Option<&Arc<Object>> {
+struct Objects<'a>(&'a View);
+
+impl Objects<'_> {
+    fn bound_pod(&self, name: &Name) -> Option<Stored<'_, Pod>> {
         let Name::Pod(namespace, name) = name else {
             return None;
         };
         self.0
-            .get(&Key::new(PODS, namespace, name))
-            .filter(|pod| pod.meta.node.is_some())
+            .of::<Pod>()
+            .find(namespace, name)
+            .filter(|pod| pod.meta().node.is_some())
     }
 }
 
-impl Cluster for Stored<'_> {
+impl Cluster for Objects<'_> {
     fn has_policies(&self) -> bool {
-        self.0.list(RESOURCE, None).next().is_some()
+        self.0.of::<NetworkPolicy>().list(None).next().is_some()
     }
 
     fn policies(&self, namespace: &str) -> Vec<Policy> {
         self.0
-            .list(RESOURCE, Some(namespace))
-            .filter_map(|policy| Policy::read(&policy.json))
+            .of::<NetworkPolicy>()
+            .list(Some(namespace))
+            .filter_map(|policy| Policy::read(&policy.object().json))
             .collect()
     }
 
     fn namespaces(&self) -> Vec<Arc<str>> {
         self.0
-            .list(NAMESPACES, None)
-            .map(|namespace| namespace.key.name.clone())
+            .of::<Namespace>()
+            .list(None)
+            .map(|namespace| namespace.key().name.clone())
             .collect()
     }
 
     fn namespace_labels(&self, namespace: &str) -> Option<&Labels> {
-        Some(
-            &self
-                .0
-                .get(&Key::new(NAMESPACES, "", namespace))?
-                .meta
-                .labels,
-        )
+        let namespace = self.0.of::<Namespace>().find("", namespace)?;
+        Some(&namespace.meta().labels)
     }
 
     fn pods(&self, namespace: &str, selector: &LabelSelector) -> Vec<Name> {
+        let pods = self.0.of::<Pod>();
         match selector.equality() {
-            Some((label, value)) => self
-                .0
-                .labelled(PODS, Some(namespace), label, value)
-                .map(name_of)
-                .collect(),
-            None => self.0.list(PODS, Some(namespace)).map(name_of).collect(),
+            Some((label, value)) => names(pods.labelled(Some(namespace), label, value)),
+            None => names(pods.list(Some(namespace))),
         }
     }
 
     fn pods_on(&self, node: &str) -> Vec<Name> {
-        self.0.on_node(node).map(name_of).collect()
+        names(self.0.of::<Pod>().on_node(node))
     }
 
     fn gateways(&self) -> Vec<Name> {
         self.0
-            .list(NODES, None)
-            .map(|node| Name::Gateway(node.key.name.clone()))
+            .of::<Node>()
+            .list(None)
+            .map(|node| Name::Gateway(node.key().name.clone()))
             .collect()
     }
 
     fn glance(&self, pod: &Name) -> Option<(&Labels, &str)> {
-        let meta = &self.bound_pod(pod)?.meta;
+        let meta = self.bound_pod(pod)?.meta();
         Some((&meta.labels, meta.node.as_deref()?))
     }
 
     fn endpoint(&self, name: &Name) -> Option<Endpoint> {
         match name {
             Name::Gateway(node) => {
-                Endpoint::gateway_of(&self.0.get(&Key::new(NODES, "", node))?.json)
+                Endpoint::gateway_of(&self.0.of::<Node>().find("", node)?.object().json)
             }
-            _ => Endpoint::of_pod(&self.bound_pod(name)?.json),
+            _ => Endpoint::of_pod(&self.bound_pod(name)?.object().json),
         }
     }
 }

@@ -1,8 +1,9 @@
 //! The topic of address pools: for each pool, its addresses and the nodes that may announce them.
 //! It does not say which nodes are alive. They find that out themselves.
 
-use super::pod_routes::NODES;
 use super::topics::{Entries, Kind, Topic};
+use k8s_openapi::api::core::v1::{ConfigMap, Node};
+use pontoon_api::Resource as _;
 use pontoon_api::pool::{self, Announcers};
 use pontoon_objects::pools;
 use pontoon_state::{ChangeSet, Object, View};
@@ -15,7 +16,7 @@ pub(super) const KIND: Kind = Kind {
         let key = &change.object().key;
         let [before, after] =
             [&change.before, &change.after].map(|node| node.as_ref().map(|node| &node.meta.labels));
-        pools::is_source(key) || (&*key.resource == NODES && before != after)
+        pools::is_source(key) || (key.is::<Node>() && before != after)
     },
 };
 
@@ -28,7 +29,9 @@ struct Told(Entries);
 
 impl Topic for Pools {
     fn present(&mut self, view: &View) -> Entries {
-        let told = view.derived(&["configmaps", NODES], |view, _| Told(entries(view)));
+        let told = view.derived(&[ConfigMap::RESOURCE, Node::RESOURCE], |view, _| {
+            Told(entries(view))
+        });
         self.any = !told.0.is_empty();
         told.0.clone()
     }
@@ -44,13 +47,13 @@ fn entries(view: &View) -> Entries {
     let is_gateway = |node: &Object| label(node, pool::GATEWAY) == Some("true");
     let entries = pools::of(view).into_iter().map(|(name, pool)| {
         let names = |fits: &dyn Fn(&Object) -> bool| -> Vec<String> {
-            view.list(NODES, None)
+            view.list(Node::RESOURCE, None)
                 .filter(|node| fits(node) && label(node, pool::EXCLUDED).is_none())
                 .filter(|node| pool.nodes.matches(|key| label(node, key)))
                 .map(|node| node.key.name.to_string())
                 .collect()
         };
-        let any_labelled = view.list(NODES, None).any(|node| is_gateway(node));
+        let any_labelled = view.list(Node::RESOURCE, None).any(|node| is_gateway(node));
         let told = Announcers {
             nodes: names(&|_| true),
             gateways: any_labelled.then(|| names(&is_gateway)),

@@ -4,10 +4,10 @@ use super::{NodeService, Tunnel};
 use bytes::Bytes;
 use futures::Stream;
 use jiff::SignedDuration;
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_objects::VerbError;
 use pontoon_state::Object;
 use pontoon_wire::node::v1 as wire;
-use serde_json::Value;
 use std::pin::Pin;
 use std::time::Duration;
 use wire::open_tunnel::Request;
@@ -61,7 +61,7 @@ impl NodeService {
     /// 400 when the container is not one of the pod's or has no log, 503 when its node is not
     /// connected.
     pub async fn logs(&self, pod: &Object, options: LogOptions) -> Result<LogStream, VerbError> {
-        let (node, value) = placed(pod)?;
+        let (node, typed) = placed(pod)?;
         for (name, number, least) in [
             ("tailLines", options.tail_lines, 0),
             ("limitBytes", options.limit_bytes, 1),
@@ -75,7 +75,7 @@ impl NodeService {
         }
         let request = wire::LogsTunnel {
             pod_uid: pod.meta.uid.to_string(),
-            container: container(&value, &options.container)?,
+            container: container(&typed, &options.container)?,
             follow: options.follow,
             previous: options.previous,
             tail_lines: options.tail_lines,
@@ -174,11 +174,11 @@ impl NodeService {
         options: ExecOptions,
         attach: bool,
     ) -> Result<Tunnel, VerbError> {
-        let (node, value) = placed(pod)?;
-        running(&value, pod)?;
+        let (node, typed) = placed(pod)?;
+        running(&typed, pod)?;
         let request = wire::ExecTunnel {
             pod_uid: pod.meta.uid.to_string(),
-            container: container(&value, &options.container)?,
+            container: container(&typed, &options.container)?,
             command: options.command,
             stdin: options.stdin,
             tty: options.tty,
@@ -192,9 +192,9 @@ impl NodeService {
     /// The error that [`NodeService::exec`] would give for the sake of the pod, its node, or a
     /// container if one is asked for. Nothing is run.
     pub async fn check_entry(&self, pod: &Object, asked: Option<&str>) -> Result<(), VerbError> {
-        let (node, value) = placed(pod)?;
-        running(&value, pod)?;
-        asked.map(|asked| container(&value, asked)).transpose()?;
+        let (node, typed) = placed(pod)?;
+        running(&typed, pod)?;
+        asked.map(|asked| container(&typed, asked)).transpose()?;
         let tunnel = self.forward_to_node(&node, pontoon_wire::AGENT_PORT).await;
         tunnel.map(drop)
     }
@@ -202,8 +202,8 @@ impl NodeService {
     /// The error that [`NodeService::forward`] would give for the sake of the pod, or of the streams
     /// of its node. Nothing is opened.
     pub fn check_forward(&self, pod: &Object) -> Result<(), VerbError> {
-        let (node, value) = placed(pod)?;
-        running(&value, pod)?;
+        let (node, typed) = placed(pod)?;
+        running(&typed, pod)?;
         self.inner
             .tunnels
             .permit(&node, self.holder, &*self.inner.host)
@@ -229,13 +229,13 @@ impl NodeService {
     /// # Errors
     /// As [`NodeService::logs`].
     pub async fn forward(&self, pod: &Object, port: u32) -> Result<Tunnel, VerbError> {
-        let (node, value) = placed(pod)?;
+        let (node, typed) = placed(pod)?;
         if !(1..=65_535).contains(&port) {
             return Err(VerbError::BadRequest(format!(
                 "port {port} is not between 1 and 65535"
             )));
         }
-        running(&value, pod)?;
+        running(&typed, pod)?;
         let request = wire::ForwardTunnel {
             pod_uid: pod.meta.uid.to_string(),
             port,
@@ -258,7 +258,7 @@ fn bytes_of(frame: wire::TunnelFrame) -> Option<Result<Bytes, VerbError>> {
 }
 
 /// The node of a pod, and the pod.
-fn placed(pod: &Object) -> Result<(String, Value), VerbError> {
+fn placed(pod: &Object) -> Result<(String, Box<Pod>), VerbError> {
     let node = pod.meta.node.as_deref();
     let node = node.ok_or_else(|| {
         VerbError::BadRequest(format!(
@@ -266,11 +266,11 @@ fn placed(pod: &Object) -> Result<(String, Value), VerbError> {
             pod.key.name
         ))
     })?;
-    Ok((node.to_owned(), pod.value()?))
+    Ok((node.to_owned(), Box::new(pod.content()?)))
 }
 
-fn running(value: &Value, pod: &Object) -> Result<(), VerbError> {
-    match value["status"]["phase"].as_str() {
+fn running(typed: &Pod, pod: &Object) -> Result<(), VerbError> {
+    match typed.status.as_ref().and_then(|it| it.phase.as_deref()) {
         Some(phase @ ("Succeeded" | "Failed")) => Err(VerbError::BadRequest(format!(
             "cannot exec into or connect to a container in a completed pod; current phase is {phase} ({})",
             pod.key.name
@@ -280,16 +280,11 @@ fn running(value: &Value, pod: &Object) -> Result<(), VerbError> {
 }
 
 /// The container meant: the one named, or the only one.
-fn container(pod: &Value, asked: &str) -> Result<String, VerbError> {
-    let names = |list: &str| -> Vec<String> {
-        let items = pod["spec"][list].as_array().into_iter().flatten();
-        items
-            .filter_map(|item| item["name"].as_str())
-            .map(str::to_owned)
-            .collect()
-    };
-    let (main, init) = (names("containers"), names("initContainers"));
-    let pod_name = pod["metadata"]["name"].as_str().unwrap_or("");
+fn container(pod: &Pod, asked: &str) -> Result<String, VerbError> {
+    let spec = || pod.spec.iter();
+    let main = spec().flat_map(|it| &it.containers);
+    let main: Vec<String> = main.map(|it| it.name.clone()).collect();
+    let pod_name = pod.metadata.name.as_deref().unwrap_or("");
     if asked.is_empty() {
         return match main.as_slice() {
             [only] => Ok(only.clone()),
@@ -299,11 +294,11 @@ fn container(pod: &Value, asked: &str) -> Result<String, VerbError> {
             ))),
         };
     }
-    if main
-        .iter()
-        .chain(&init)
-        .chain(&names("ephemeralContainers"))
-        .any(|name| name == asked)
+    let mut init = spec().flat_map(|it| &it.init_containers).flatten();
+    let mut ephemeral = spec().flat_map(|it| &it.ephemeral_containers).flatten();
+    if main.iter().any(|name| name == asked)
+        || init.any(|it| it.name == asked)
+        || ephemeral.any(|it| it.name == asked)
     {
         return Ok(asked.to_owned());
     }

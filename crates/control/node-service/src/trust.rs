@@ -1,8 +1,8 @@
 //! What is believed of a node. Nothing that it says may change the pods of other nodes or speak for them.
 
-use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::api::core::v1::{ObjectReference, Pod};
 use pontoon_objects::access::nodes::addresses::foreign_to_pods;
-use pontoon_state::{Key, View};
+use pontoon_state::View;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
@@ -15,13 +15,15 @@ pub(super) fn may_tell(view: &View, node: &str, about: &ObjectReference) -> bool
         "Node" => name == node && matches!(namespace, "" | "default"),
         // The last events of a pod may come after its removal.
         "Pod" => view
-            .get(&Key::new("pods", namespace, name))
+            .of::<Pod>()
+            .find(namespace, name)
             .map_or(!namespace.is_empty(), |pod| {
-                pod.meta.node.as_deref() == Some(node)
+                pod.meta().node.as_deref() == Some(node)
             }),
         "PersistentVolumeClaim" => view
+            .of::<Pod>()
             .on_node(node)
-            .any(|pod| *pod.key.namespace == *namespace),
+            .any(|pod| *pod.key().namespace == *namespace),
         _ => false,
     }
 }

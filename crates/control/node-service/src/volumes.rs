@@ -5,11 +5,12 @@ mod notes;
 pub(super) mod topic;
 
 use super::{Inner, core_target, down};
+use crate::unreadable::readable;
 use k8s_openapi::api::core::v1::PersistentVolume;
-use pontoon_api::volume::{self, VOLUMES, local};
-use pontoon_objects::Start;
-use pontoon_objects::VerbError;
+use pontoon_api::Resource as _;
+use pontoon_api::volume::{self, local};
 use pontoon_objects::volumes::{has_parameter, owner};
+use pontoon_objects::{Start, VerbError};
 use pontoon_state::{Key, Object, View};
 use pontoon_wire::node::v1::volume_order::Wish;
 use pontoon_wire::node::v1::{self as wire, VolumeOrder, VolumeReport};
@@ -31,7 +32,7 @@ pub(super) fn message(view: &View, node: &str, key: &Key) -> Option<wire::Down> 
 
 fn order(view: &View, node: &str, key: &Key) -> Option<(VolumeOrder, PersistentVolume)> {
     let object = view.get(key).filter(|volume| is_on(volume, node))?;
-    let volume: PersistentVolume = object.decode().ok()?;
+    let volume: PersistentVolume = readable(object.content())?;
     let has_data = object
         .meta
         .finalizers
@@ -66,7 +67,7 @@ impl Inner {
         let Some(done) = &report.order else {
             return Ok(());
         };
-        let target = core_target(VOLUMES, "", &done.name);
+        let target = core_target(PersistentVolume::RESOURCE, "", &done.name);
         let writer = self.host.writer();
         let written = writer.write(self.own_request(), Start::Newest, |draft| {
             let standing = order(draft.view, node, &target.key());

@@ -2,13 +2,12 @@
 
 use super::put;
 use crate::{Inner, core_target};
-use pontoon_api::kinds;
+use k8s_openapi::api::core::v1::Node;
 use pontoon_api::validation::format;
+use pontoon_api::{Resource as _, kinds};
 use pontoon_csi::notes::{Pairs, Registration};
-use pontoon_objects::Target;
-use pontoon_objects::VerbError;
 use pontoon_objects::access::nodes::labels;
-use pontoon_objects::{Draft, Start, Stop};
+use pontoon_objects::{Draft, Start, Stop, Target, VerbError};
 use pontoon_state::View;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -24,7 +23,7 @@ impl Inner {
         drivers: &[Registration],
         in_use: &BTreeSet<String>,
     ) -> Result<Pairs, VerbError> {
-        let target = core_target("nodes", "", name);
+        let target = core_target(Node::RESOURCE, "", name);
         let writer = self.host.writer();
         let written = writer.write(self.own_request(), Start::Newest, |draft| {
             let current = draft.current(&target)?;
@@ -57,7 +56,7 @@ impl Inner {
 }
 
 fn csi_node(name: &str) -> Target {
-    let kind = kinds::by_plural("storage.k8s.io", "v1", "csinodes");
+    let kind = kinds::by_kind("storage.k8s.io/v1", "CSINode");
     Target::new(kind.expect("CSINode is built in"), "", name)
 }
 

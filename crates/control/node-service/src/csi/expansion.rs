@@ -2,11 +2,12 @@
 
 use super::{Used, put};
 use crate::{Inner, core_target};
+use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use pontoon_api::Resource as _;
 use pontoon_api::quantity::Quantity;
-use pontoon_api::volume::{self, CLAIMS};
+use pontoon_api::volume;
 use pontoon_csi::notes::{Expansion, PodVolume};
-use pontoon_objects::Start;
-use pontoon_objects::VerbError;
+use pontoon_objects::{Start, VerbError};
 use serde_json::{Value, json};
 
 const FAILED: &str = "NodeResizeError";
@@ -25,7 +26,8 @@ impl Inner {
                 return Ok(());
             };
             let name = claim.metadata.name.unwrap_or_default();
-            let target = core_target(CLAIMS, &asked.namespace, &name).part("status");
+            let target = core_target(PersistentVolumeClaim::RESOURCE, &asked.namespace, &name)
+                .part("status");
             let current = draft.current(&target)?;
             let mut claim = current.value.clone();
             conclude(

@@ -6,19 +6,18 @@
 use super::{Used, read, refused};
 use crate::{Inner, core_target};
 use k8s_openapi::api::core::v1::{
-    CSIPersistentVolumeSource, PersistentVolumeSpec, Secret, SecretReference,
+    CSIPersistentVolumeSource, Node, PersistentVolumeSpec, Secret, SecretReference,
 };
 use k8s_openapi::api::storage::v1::{CSIDriver, CSIDriverSpec, VolumeAttachment};
 use pontoon_administration::accounts::OfPod;
+use pontoon_api::Resource as _;
 use pontoon_csi::notes::{Grant, Pairs, PodVolume, unique_name};
-use pontoon_objects::VerbError;
-use pontoon_objects::{Draft, Start, Stop};
-use pontoon_state::{Key, View};
+use pontoon_objects::{Draft, Start, Stop, VerbError};
+use pontoon_state::{Key, ObjectRef, View};
 use pontoon_wire::node::v1::AccountTokenRequest;
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 
-const ATTACHMENTS: &str = "volumeattachments.storage.k8s.io";
 /// The label that the controller gives to all attachments of one volume.
 const SAME_VOLUME: &str = "pontoon/volume";
 /// The prefix of the attributes that describe a pod. Drivers trust them.
@@ -136,12 +135,8 @@ impl Used {
 
     /// The driver's settings, if they allow this use. A driver need not have a CSIDriver.
     fn driver(&self, view: &View, name: &str) -> Result<CSIDriverSpec, VerbError> {
-        let found = view.get(&Key::new("csidrivers.storage.k8s.io", "", name));
-        let spec = found
-            .map(|it| it.decode::<CSIDriver>())
-            .transpose()?
-            .unwrap_or_default()
-            .spec;
+        let found = view.read(&ObjectRef::<CSIDriver>::new("", name))?;
+        let spec = found.unwrap_or_default().spec;
         let mode = if self.bound.is_some() {
             "Persistent"
         } else {
@@ -190,13 +185,14 @@ fn secret(view: &View, reference: Option<&SecretReference>) -> Result<Pairs, Ver
         return Ok(Pairs::new());
     };
     let [namespace, name] = [namespace, name].map(|text| text.as_deref().unwrap_or(""));
-    let key = Key::new("secrets", namespace, name);
-    let data = read::<Secret>(view, &key)?.data.unwrap_or_default();
+    let key = ObjectRef::<Secret>::new(namespace, name);
+    let data = read(view, &key)?.data.unwrap_or_default();
     data.into_iter()
         .map(|(member, bytes)| match String::from_utf8(bytes.0) {
             Ok(text) => Ok((member, text)),
             Err(_) => Err(refused(format!(
-                "{key}: CSI takes only text, and {member:?} is not UTF-8"
+                "{}: CSI takes only text, and {member:?} is not UTF-8",
+                *key
             ))),
         })
         .collect()
@@ -220,7 +216,7 @@ fn hold_attachment(
         Sha256::digest(format!("{handle}{driver}{node}"))
     );
     let attachment = view
-        .get(&Key::new(ATTACHMENTS, "", &name))
+        .get(&Key::of::<VolumeAttachment>("", &name))
         .filter(|it| !it.meta.deleting);
     let attachment = attachment.ok_or_else(|| waiting("see the event FailedAttachVolume"))?;
     let status = attachment
@@ -232,7 +228,7 @@ fn hold_attachment(
         let why = error.unwrap_or_else(|| format!("check that the attacher of {driver} runs"));
         return Err(waiting(&why).into());
     }
-    let target = core_target("nodes", "", node).part("status");
+    let target = core_target(Node::RESOURCE, "", node).part("status");
     let current = draft.current(&target)?;
     let mut in_use = current.value["status"]["volumesInUse"]
         .as_array()
@@ -248,7 +244,12 @@ fn hold_attachment(
         let label = attachment.meta.labels.get(SAME_VOLUME);
         // Two PersistentVolumes with one handle can be attached in the same moment.
         if !is_shared
-            && label.is_some_and(|it| view.labelled(ATTACHMENTS, None, SAME_VOLUME, it).count() > 1)
+            && label.is_some_and(|it| {
+                view.of::<VolumeAttachment>()
+                    .labelled(None, SAME_VOLUME, it)
+                    .count()
+                    > 1
+            })
         {
             return Err(waiting("another node has it").into());
         }

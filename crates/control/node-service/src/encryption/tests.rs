@@ -22,7 +22,7 @@ async fn join(solo: &Solo, name: &str, uid: &str) {
         "spec": {"podCIDR": "10.244.1.0/24"},
         "status": {"addresses": [{"type": "InternalIP", "address": "10.0.0.1"}]},
     });
-    put(solo, NODES, node).await;
+    put(solo, Node::RESOURCE, node).await;
 }
 
 async fn announce(solo: &Solo, name: &str, key: u8) -> Result<(), String> {
@@ -64,7 +64,7 @@ async fn a_key_belongs_to_one_node_and_ends_with_it() {
     join(&solo, "a", "another machine").await;
     assert_eq!(keys(&solo), [None, None]);
     let gone = Transaction {
-        writes: vec![Write::Delete(Key::new(NODES, "", "a"))],
+        writes: vec![Write::Delete(Key::new(Node::RESOURCE, "", "a"))],
         ..Transaction::default()
     };
     solo.propose(gone).await.unwrap();

@@ -1,19 +1,21 @@
 //! Which claims move together, and to which node. It is pure.
 
-use super::{Move, Part, Stage, claim_names, claimants, volume_key};
+use super::{Move, Part, Stage, claim_names, claimants, find};
+use crate::unreadable::readable;
+use k8s_openapi::api::batch::v1::CronJob;
 use k8s_openapi::api::core::v1::{
-    NodeSelectorRequirement, NodeSelectorTerm, PersistentVolume, PersistentVolumeClaim, Pod,
+    Node, NodeSelectorRequirement, NodeSelectorTerm, PersistentVolume, PersistentVolumeClaim, Pod,
 };
 use k8s_openapi::api::storage::v1::StorageClass;
-use pontoon_api::volume::{self, CLAIMS, CLASSES, VOLUMES, local};
+use pontoon_api::Resource;
+use pontoon_api::volume::{self, local};
 use pontoon_objects::Catalogue;
-use pontoon_objects::json::items;
+use pontoon_objects::summaries::PodSummary;
 use pontoon_objects::volumes::{has_parameter, left_on};
 use pontoon_scheduler::volumes::{Need, Needs, Offer, Reach};
 use pontoon_scheduler::{Cluster, Decision, Queue, schedule};
-use pontoon_state::{Key, Object, View};
+use pontoon_state::{Key, Object, Stored, View};
 use pontoon_wire::pontoon::v1::StartMovesRequest;
-use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 
 type Names = BTreeSet<String>;
@@ -69,8 +71,10 @@ fn groups(view: &View, order: &StartMovesRequest, running: &[Move]) -> Vec<Move>
         .flat_map(|it| it.parts.iter().map(|part| &*part.source))
         .collect();
     let mut namespaces: BTreeMap<String, BTreeMap<String, Part>> = BTreeMap::new();
-    let volumes = view.labelled(VOLUMES, None, local::NODE, &order.node);
-    let volumes = volumes.filter(|volume| !moving.contains(&*volume.key.name));
+    let volumes = view
+        .of::<PersistentVolume>()
+        .labelled(None, local::NODE, &order.node);
+    let volumes = volumes.filter(|volume| !moving.contains(&*volume.key().name));
     for (namespace, part) in volumes.filter_map(|volume| part(view, volume)) {
         let parts = namespaces.entry(namespace).or_default();
         parts.insert(part.claim.clone(), part);
@@ -95,18 +99,18 @@ fn groups(view: &View, order: &StartMovesRequest, running: &[Move]) -> Vec<Move>
 }
 
 /// The claim of a volume, if that is bound and outlives its pods.
-fn part(view: &View, object: &Object) -> Option<(String, Part)> {
-    let volume: PersistentVolume = object.decode().ok().filter(local::is_local)?;
+fn part(view: &View, object: Stored<'_, PersistentVolume>) -> Option<(String, Part)> {
+    let volume = readable(object.content()).filter(local::is_local)?;
     let named = volume.spec.as_ref()?.claim_ref.clone()?;
     let (namespace, name, uid) = (named.namespace?, named.name?, named.uid?);
-    let claim = view.get(&Key::new(CLAIMS, &namespace, &name))?;
+    let claim = view.of::<PersistentVolumeClaim>().find(&namespace, &name)?;
     let is_ephemeral = claim.controller().is_some_and(|it| &*it.kind == "Pod");
-    let is_bound = volume::bound_volume(&claim.decode().ok()?) == Some(&*object.key.name);
-    let stays = !claim.meta.deleting && !object.meta.deleting && *claim.meta.uid == *uid;
+    let is_bound = volume::bound_volume(&readable(claim.content())?) == Some(&*object.key().name);
+    let stays = !claim.meta().deleting && !object.meta().deleting && *claim.meta().uid == *uid;
     let part = Part {
         claim: name,
         claim_uid: uid,
-        source: object.key.name.to_string(),
+        source: object.key().name.to_string(),
         capacity_bytes: volume::capacity(&volume).units().unsigned_abs(),
         copy: String::new(),
     };
@@ -117,11 +121,12 @@ fn part(view: &View, object: &Object) -> Option<(String, Part)> {
 /// stay together too, because their workload is not known.
 fn together(view: &View, namespace: &str, mut claims: Names) -> Vec<Names> {
     let of_pods = claimants(view, namespace).map(|(_, pod)| claim_names(&pod));
-    let jobs = view.list("cronjobs.batch", Some(namespace));
-    let of_jobs = jobs.filter_map(|job| job.value().ok()).map(|job| {
-        let volumes = items(&job["spec"]["jobTemplate"]["spec"]["template"]["spec"]["volumes"]);
-        let names = volumes.filter_map(|it| it["persistentVolumeClaim"]["claimName"].as_str());
-        names.map(str::to_owned).collect()
+    let jobs = view.of::<CronJob>().list(Some(namespace));
+    let of_jobs = jobs.filter_map(|job| {
+        let job = readable(job.content())?.spec.job_template.spec?;
+        let volumes = job.template.spec?.volumes?.into_iter();
+        let claims = volumes.filter_map(|it| it.persistent_volume_claim);
+        Some(claims.map(|it| it.claim_name).collect())
     });
     let mut groups: Vec<Names> = Vec::new();
     for named in of_pods.chain(of_jobs) {
@@ -141,30 +146,30 @@ fn is_wanted(view: &View, order: &StartMovesRequest, moving: &Move) -> Result<bo
     let users = moving.users(view);
     let placed = users.iter().map(|(pod, _)| *pod);
     let (named, others): (Vec<_>, Vec<_>) = placed
-        .filter(|pod| pod.meta.node.is_some())
-        .partition(|pod| order.pods.iter().any(|uid| **uid == *pod.meta.uid));
+        .filter(|pod| pod.meta().node.is_some())
+        .partition(|pod| order.pods.iter().any(|uid| **uid == *pod.meta().uid));
     match (named.first(), others.first()) {
         (None, Some(_)) if !order.unused => Ok(false),
         (_, Some(other)) => Err(format!(
             "pod {} uses it and is not to be evicted",
-            other.key.name
+            other.key().name
         )),
         (None, None) => Ok(order.unused),
-        (Some(_), None) => match named.iter().find(|pod| is_pinned(view, pod)) {
+        (Some(_), None) => match named.iter().find(|pod| is_pinned(view, **pod)) {
             Some(pod) => Err(format!(
                 "the template of pod {} has a nodeName",
-                pod.key.name
+                pod.key().name
             )),
             None => Ok(true),
         },
     }
 }
 
-fn is_pinned(view: &View, pod: &Object) -> bool {
+fn is_pinned(view: &View, pod: Stored<'_, Pod>) -> bool {
     let owner = pod.controller().and_then(|owner| {
         let kind = Catalogue::of(view).by_kind(&owner.api_version, &owner.kind)?;
-        let key = Key::new(&kind.storage(), &pod.key.namespace, &owner.name);
-        view.get(&key)?.value().ok()
+        let key = Key::new(&kind.storage(), &pod.key().namespace, &owner.name);
+        readable(view.stored(&key)?.object().value())
     });
     owner.is_some_and(|owner| owner["spec"]["template"]["spec"]["nodeName"].is_string())
 }
@@ -201,7 +206,7 @@ fn is_node(node: &str) -> Need {
 }
 
 fn nodes_that(view: &View, fits: impl Fn(&Object) -> bool, refusal: &str) -> Need {
-    let nodes = view.list("nodes", None).filter(|node| fits(node));
+    let nodes = view.list(Node::RESOURCE, None).filter(|node| fits(node));
     let terms: Vec<_> = nodes.map(|node| only(&node.key.name)).collect();
     need(&terms, refusal)
 }
@@ -230,8 +235,8 @@ fn needs(view: &View, order: &StartMovesRequest, moving: &Move, earlier: &[Move]
         nodes_that(view, has_room, "node(s) did not have enough free storage"),
     ];
     for part in &moving.parts {
-        let class = get::<PersistentVolume>(view, &volume_key(&part.source))
-            .and_then(|it| get(view, &Key::new(CLASSES, "", volume::class_of_volume(&it))));
+        let class = find::<PersistentVolume>(view, "", &part.source)
+            .and_then(|it| find(view, "", volume::class_of_volume(&it)));
         let Some(allowed) = class.and_then(|it: StorageClass| it.allowed_topologies) else {
             continue;
         };
@@ -252,14 +257,10 @@ fn needs(view: &View, order: &StartMovesRequest, moving: &Move, earlier: &[Move]
 fn reserved(view: &View, moving: &Move) -> i64 {
     let sources = moving.parts.iter();
     sources
-        .filter_map(|part| get::<PersistentVolume>(view, &volume_key(&part.source)))
+        .filter_map(|part| find::<PersistentVolume>(view, "", &part.source))
         .filter(|source| has_parameter(source, local::ENFORCE_SIZE))
         .map(|source| volume::capacity(&source).units())
         .fold(0, i64::saturating_add)
-}
-
-fn get<T: DeserializeOwned>(view: &View, key: &Key) -> Option<T> {
-    view.get(key)?.decode().ok()
 }
 
 /// What the volumes of a pod that do not move ask of its node.
@@ -267,8 +268,8 @@ fn other_needs(view: &View, moving: &Move, pod: &Pod) -> Vec<Need> {
     let others = claim_names(pod).into_iter();
     let others = others.filter(|name| moving.parts.iter().all(|part| part.claim != *name));
     let needs = others.filter_map(|name| {
-        let claim: PersistentVolumeClaim = get(view, &Key::new(CLAIMS, &moving.namespace, &name))?;
-        let volume: PersistentVolume = get(view, &volume_key(&claim.spec?.volume_name?))?;
+        let claim: PersistentVolumeClaim = find(view, &moving.namespace, &name)?;
+        let volume: PersistentVolume = find(view, "", &claim.spec?.volume_name?)?;
         let terms = volume.spec?.node_affinity?.required?.node_selector_terms;
         Some(need(&terms, &format!("node(s) do not reach claim {name}")))
     });
@@ -276,29 +277,28 @@ fn other_needs(view: &View, moving: &Move, pod: &Pod) -> Vec<Need> {
 }
 
 fn cluster(view: &View) -> Cluster {
-    fn all<T: DeserializeOwned>(view: &View, resource: &str, mut take: impl FnMut(&T)) {
-        let all = view.list(resource, None).filter_map(|it| it.decode().ok());
-        all.for_each(|it| take(&it));
+    fn all<K: Resource>(view: &View) -> impl Iterator<Item = K> {
+        let all = view.of::<K>().list(None);
+        all.filter_map(|it| readable(it.content()))
     }
     let mut cluster = Cluster::new(0);
-    all(view, "namespaces", |it| _ = cluster.set_namespace(it));
-    all(view, "runtimeclasses.node.k8s.io", |it| {
-        _ = cluster.set_runtime_class(it);
-    });
-    all(view, "nodes", |it| _ = cluster.set_node(it));
-    all(view, "services", |it| _ = cluster.set_service(it));
-    all(view, "pods", |it| _ = cluster.set_pod(it));
+    all(view).for_each(|it| _ = cluster.set_namespace(&it));
+    all(view).for_each(|it| _ = cluster.set_runtime_class(&it));
+    all(view).for_each(|it| _ = cluster.set_node(&it));
+    all(view).for_each(|it| _ = cluster.set_service(&it));
+    all(view).for_each(|it| _ = cluster.set_pod(&it));
     cluster
 }
 
 /// The pods that will want the destination, as the scheduler will see them. Without any, a pod that
 /// asks for nothing finds a node that is open.
 fn successors(view: &View, moving: &Move) -> Vec<Pod> {
-    let mut pods: Vec<Pod> = moving.users(view).into_iter().map(|it| it.1).collect();
-    pods.retain(|pod| {
-        let phase = pod.status.as_ref().and_then(|it| it.phase.as_deref());
-        !matches!(phase, Some("Succeeded" | "Failed")) && pod.metadata.deletion_timestamp.is_none()
+    let mut users = moving.users(view);
+    users.retain(|(pod, _)| {
+        let has_ended = pod.summary::<PodSummary>().is_ok_and(|it| it.is_terminal());
+        !has_ended && !pod.meta().deleting
     });
+    let mut pods: Vec<Pod> = users.into_iter().map(|(_, pod)| pod).collect();
     if pods.is_empty() {
         let mut pod = Pod::default();
         pod.metadata.namespace = Some(moving.namespace.clone());

@@ -3,7 +3,7 @@
 
 use super::steps::{self, Verified};
 use super::transfer::{Counters, Transfer};
-use super::{Move, Stage, volume_key};
+use super::{Move, Stage, find};
 use crate::Inner;
 use crate::limits::{
     MOVE_ATTEMPTS, MOVE_PASSES, MOVE_POLL, MOVE_REST_BYTES, MOVE_RETRY, MOVE_STALL,
@@ -12,6 +12,7 @@ use crate::limits::{
 use futures::future::try_join_all;
 use pontoon_api::volume::local;
 use pontoon_api::{Revision, Term};
+use pontoon_objects::volumes::has_parameter;
 use pontoon_objects::{Draft, Origin, Request, Start, Stop, User};
 use pontoon_state::records::Record as _;
 use pontoon_wire::node::v1::move_order::Order;
@@ -207,9 +208,7 @@ impl Driver {
 
     fn enforces_size(&self, volume: &str) -> bool {
         let view = self.inner.replica.view();
-        let volume = view.get(&volume_key(volume)).and_then(|it| it.value().ok());
-        volume
-            .is_none_or(|it| it["spec"]["csi"]["volumeAttributes"][local::ENFORCE_SIZE] != "false")
+        find(&view, "", volume).is_none_or(|it| has_parameter(&it, local::ENFORCE_SIZE))
     }
 
     /// Stops the pods, and gives a revision at which they are stopped. If that is refused, it waits

@@ -1,17 +1,19 @@
 //! The transactions of a move. Each is a pure function of a view, and can be repeated.
 
-use super::{Move, Part, Stage, choice, volume_key};
+use super::{Move, Part, Stage, choice, find, volume_key};
 use crate::core_target;
+use crate::unreadable::readable;
+use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim, Pod};
+use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
-use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
-use pontoon_objects::VerbError;
+use pontoon_api::volume::{self, local};
 use pontoon_objects::disruption::{self, Budget};
 use pontoon_objects::json::{items, set_condition, timestamp};
-use pontoon_objects::volumes::{KEEP_DELETED, KEPT};
+use pontoon_objects::volumes::{KEEP_DELETED, KEPT, has_parameter};
 use pontoon_objects::write::Current;
-use pontoon_objects::{Draft, Operation, Stop};
+use pontoon_objects::{Draft, Operation, Stop, VerbError};
 use pontoon_state::records::Record as _;
-use pontoon_state::{Key, Object, Precondition, View, Write};
+use pontoon_state::{Key, Object, Precondition, Stored, View, Write};
 use pontoon_wire::pontoon::v1::StartMovesRequest;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -34,15 +36,13 @@ pub(super) fn refusal(why: impl Into<String>) -> Stop {
 }
 
 pub(super) fn is_cordoned(view: &View, node: &str) -> bool {
-    let node = view.get(&Key::new("nodes", "", node));
-    node.and_then(|node| node.value().ok())
-        .is_some_and(|node| node["spec"]["unschedulable"] == true)
+    find::<Node>(view, "", node).and_then(|node| node.spec?.unschedulable) == Some(true)
 }
 
 /// Why a move that is not over must be abandoned.
 pub(super) fn obstacle(view: &View, moving: &Move) -> Option<String> {
     for node in [&moving.from, &moving.to] {
-        if view.get(&Key::new("nodes", "", node)).is_none() {
+        if view.of::<Node>().find("", node).is_none() {
             return Some(format!("node {node} was deleted"));
         }
     }
@@ -51,13 +51,16 @@ pub(super) fn obstacle(view: &View, moving: &Move) -> Option<String> {
     }
     moving.parts.iter().find_map(|part| {
         let claim = claim_of(view, moving, part).filter(|claim| !claim.meta.deleting);
+        let claim = claim.and_then(|it| readable(it.content::<PersistentVolumeClaim>()));
         let source = view.get(&volume_key(&part.source));
-        let (Some(claim), Some(source)) = (claim.and_then(|it| it.value().ok()), source) else {
+        let (Some(claim), Some(source)) = (claim, source) else {
             return Some(format!("claim {} or its volume was deleted", part.claim));
         };
         // Without the condition, a pod could have broken the seal.
-        let stops = condition(&claim, MOVING).is_some_and(|it| it["reason"] == "Stopped");
-        let is_intact = claim["spec"]["volumeName"] == part.source
+        let mut conditions = claim.status.iter().flat_map(|it| &it.conditions).flatten();
+        let shown = conditions.find(|it| it.type_ == MOVING);
+        let stops = shown.is_some_and(|it| it.reason.as_deref() == Some("Stopped"));
+        let is_intact = claim.spec.and_then(|it| it.volume_name).as_ref() == Some(&part.source)
             && !source.meta.deleting
             && stops == (moving.stage == Stage::Stopped);
         (!is_intact).then(|| format!("claim {} or its volume was changed", part.claim))
@@ -143,7 +146,11 @@ fn show(
                 *node = json!(moving.to);
             }
         }
-        let target = core_target(CLAIMS, &moving.namespace, &part.claim);
+        let target = core_target(
+            PersistentVolumeClaim::RESOURCE,
+            &moving.namespace,
+            &part.claim,
+        );
         draft.amend(&target, &current, claim)?;
     }
     Ok(())
@@ -178,13 +185,13 @@ pub(super) fn attempt(draft: &mut Draft<'_>, name: &str) -> Result<Move, Stop> {
     let mut moving = sound(draft, name)?;
     drop_copies(draft, &moving);
     for part in &mut moving.parts {
-        let source = draft.current(&core_target(VOLUMES, "", &part.source))?;
+        let source = draft.current(&core_target(PersistentVolume::RESOURCE, "", &part.source))?;
         let id = draft.request.entropy().uuid();
         part.copy = format!("{}{id}", pontoon_wire::MOVED_VOLUME_PREFIX);
         let capacity = volume::capacity(&source.object.decode()?);
         part.capacity_bytes = capacity.units().unsigned_abs();
         let copy = copy_of(&source.value, &part.copy, &moving.to);
-        draft.create(&core_target(VOLUMES, "", ""), copy)?;
+        draft.create(&core_target(PersistentVolume::RESOURCE, "", ""), copy)?;
     }
     (moving.problem, moving.done_bytes) = (String::new(), 0);
     save(draft, &moving)?;
@@ -256,7 +263,8 @@ pub(super) fn stop(draft: &mut Draft<'_>, name: &str) -> Result<(), Stop> {
 /// The pods of a move that are on a node and not on their way out.
 pub(super) fn holders<'a>(view: &'a View, moving: &Move) -> Vec<&'a Arc<Object>> {
     let pods = moving.users(view).into_iter().map(|(pod, _)| pod);
-    pods.filter(|pod| pod.meta.node.is_some() && !pod.meta.deleting)
+    pods.filter(|pod| pod.meta().node.is_some() && !pod.meta().deleting)
+        .map(Stored::as_object)
         .collect()
 }
 
@@ -269,7 +277,7 @@ fn heed_budgets(draft: &mut Draft<'_>, moving: &Move) -> Result<(), Stop> {
             "apiVersion": "policy/v1", "kind": "Eviction",
             "metadata": {"namespace": namespace, "name": name},
         });
-        let target = core_target("pods", namespace, name).part("eviction");
+        let target = core_target(Pod::RESOURCE, namespace, name).part("eviction");
         draft.admit(Operation::Create, &target, &mut eviction)?;
         disruption::guard(draft, &Current::of(pod)?).map_err(|error| match error {
             VerbError::Status { causes, .. } if !causes.is_empty() => {
@@ -306,7 +314,7 @@ fn evict(draft: &mut Draft<'_>, moving: &Move) -> Result<(), Stop> {
         propagation: None,
     };
     for pod in holders(draft.view, moving) {
-        let target = core_target("pods", &pod.key.namespace, &pod.key.name);
+        let target = core_target(Pod::RESOURCE, &pod.key.namespace, &pod.key.name);
         draft.delete(&target, &Current::of(pod)?, options, Some(&condition))?;
     }
     Ok(())
@@ -324,8 +332,8 @@ pub(super) fn hand_over(
         return Err(refusal("the copies are not those of the last attempt"));
     }
     for (part, verified) in moving.parts.iter().zip(copies) {
-        let source = draft.current(&core_target(VOLUMES, "", &part.source))?;
-        let target = core_target(VOLUMES, "", &part.copy);
+        let source = draft.current(&core_target(PersistentVolume::RESOURCE, "", &part.source))?;
+        let target = core_target(PersistentVolume::RESOURCE, "", &part.copy);
         let current = draft.current(&target)?;
         if current.object.meta.deleting {
             return Err(refusal(format!("volume {} was deleted", part.copy)));
@@ -350,13 +358,15 @@ pub(super) fn hand_over(
 
 /// The source goes the way of a deleted claim's data.
 fn release(draft: &mut Draft<'_>, part: &Part, source: &Current<'_>) -> Result<(), Stop> {
-    let target = core_target(VOLUMES, "", &part.source);
-    let mut volume = source.value.clone();
-    let goes = volume["spec"]["persistentVolumeReclaimPolicy"] == "Delete";
-    if goes && volume["spec"]["csi"]["volumeAttributes"][KEEP_DELETED] == "false" {
+    let target = core_target(PersistentVolume::RESOURCE, "", &part.source);
+    let known: PersistentVolume = source.object.content()?;
+    let spec = known.spec.as_ref();
+    let goes = spec.and_then(|it| it.persistent_volume_reclaim_policy.as_deref()) == Some("Delete");
+    if goes && !has_parameter(&known, KEEP_DELETED) {
         draft.delete(&target, source, Options::default(), None)?;
         return Ok(());
     }
+    let mut volume = source.value.clone();
     volume["status"] = json!({
         "phase": "Released",
         "lastPhaseTransitionTime": timestamp(draft.request.now),

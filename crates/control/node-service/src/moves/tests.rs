@@ -4,10 +4,12 @@ use super::steps::{self, Verified};
 use super::*;
 use futures::FutureExt as _;
 use pontoon_api::kinds;
+use pontoon_api::volume::{CLAIMS, VOLUMES};
 use pontoon_objects::{Draft, Origin, Request, Stop, User};
 use pontoon_state::{Replica as _, Solo, Transaction};
 use pontoon_world::World;
 use serde_json::{Value, json};
+use std::sync::Arc;
 
 /// The cordoned node `a`, the nodes `b` and `c`, and what a test adds.
 struct Stage(Arc<Solo>);

@@ -7,20 +7,30 @@
 use super::is_on;
 use crate::limits::NODE_VOLUMES_FOR_ADOPTION;
 use crate::{Inner, core_target};
-use k8s_openapi::api::core::v1::PersistentVolumeClaim;
+use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim};
+use pontoon_api::Resource as _;
 use pontoon_api::quantity::Quantity;
-use pontoon_api::volume::{self, CLAIMS, VOLUMES, local};
+use pontoon_api::volume::{self, local};
 use pontoon_csi::local::{Adoption, FOUND_PREFIX, Names};
-use pontoon_objects::Start;
-use pontoon_objects::VerbError;
 use pontoon_objects::json::meta_text;
-use pontoon_state::{Key, View};
+use pontoon_objects::{Start, VerbError};
+use pontoon_state::{DecodeError, Key, Object, Summary, View};
 use serde_json::{Value, json};
 
 /// The uid in the `claimRef` of such a volume.
 const NO_UID: &str = "forgotten";
 /// The length of a uid as text.
 const UID_BYTES: usize = 36;
+
+/// The `volumeName` of a claim.
+struct NamedVolume(Option<String>);
+
+impl Summary for NamedVolume {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        let claim: PersistentVolumeClaim = object.content()?;
+        Ok(Self(claim.spec.and_then(|it| it.volume_name)))
+    }
+}
 
 impl Inner {
     pub(super) async fn adopt(
@@ -29,7 +39,7 @@ impl Inner {
         name: &str,
         volume: Value,
     ) -> Result<Adoption, VerbError> {
-        let target = core_target(VOLUMES, "", name);
+        let target = core_target(PersistentVolume::RESOURCE, "", name);
         let writer = self.host.writer();
         let written = writer.write(self.own_request(), Start::Newest, |draft| {
             Ok(match judge(draft.view, node, name)? {
@@ -59,12 +69,17 @@ impl Inner {
 }
 
 fn judge(view: &View, node: &str, name: &str) -> Result<Adoption, VerbError> {
-    match view.get(&Key::new(VOLUMES, "", name)) {
+    match view.get(&Key::of::<PersistentVolume>("", name)) {
         Some(volume) if is_on(volume, node) => return Ok(Adoption::Known),
         Some(_) => return Ok(Adoption::Rename),
         None => {}
     }
-    if view.labelled(VOLUMES, None, local::NODE, node).count() >= NODE_VOLUMES_FOR_ADOPTION {
+    if view
+        .of::<PersistentVolume>()
+        .labelled(None, local::NODE, node)
+        .count()
+        >= NODE_VOLUMES_FOR_ADOPTION
+    {
         return Err(VerbError::BadRequest(format!(
             "node {node} has {NODE_VOLUMES_FOR_ADOPTION} volumes; delete some, so that forgotten ones can appear"
         )));
@@ -73,13 +88,12 @@ fn judge(view: &View, node: &str, name: &str) -> Result<Adoption, VerbError> {
     if uid.is_none() && !name.starts_with(FOUND_PREFIX) {
         return Ok(Adoption::Rename);
     }
-    let naming = format!("\"volumeName\":\"{name}\"");
-    for claim in view.list(CLAIMS, None) {
-        if std::str::from_utf8(&claim.json).is_ok_and(|json| json.contains(&naming)) {
+    for claim in view.of::<PersistentVolumeClaim>().list(None) {
+        if claim.summary::<NamedVolume>()?.0.as_deref() == Some(name) {
             return Ok(Adoption::Rename);
         }
-        if uid == Some(&*claim.meta.uid) {
-            let claim: PersistentVolumeClaim = claim.decode()?;
+        if uid == Some(&*claim.meta().uid) {
+            let claim = claim.content()?;
             let is_open = claim.spec.is_none_or(|spec| spec.volume_name.is_none());
             match volume::annotation(&claim.metadata, volume::SELECTED_NODE) {
                 // The order that makes it is about to come, and finds it made.
@@ -167,14 +181,19 @@ mod tests {
         if let Some(node) = selected {
             claim["metadata"]["annotations"] = json!({volume::SELECTED_NODE: node});
         }
-        Some((CLAIMS, claim))
+        Some((PersistentVolumeClaim::RESOURCE, claim))
     }
 
     #[tokio::test]
     async fn a_found_volume_takes_no_name_that_is_or_could_be_that_of_another() {
         use Adoption::{Adopted, Known, Rename};
         let name = &format!("pvc-{UID}");
-        let on = |node| Some((VOLUMES, volume(node, name, &Names::default(), "/", true)));
+        let on = |node| {
+            Some((
+                PersistentVolume::RESOURCE,
+                volume(node, name, &Names::default(), "/", true),
+            ))
+        };
         for (name, stored, expected) in [
             (&**name, None, Adopted),
             (name, on("a"), Known),

@@ -2,17 +2,18 @@
 //! labelled with it, and the conditions of the claims that have these volumes.
 
 use super::is_on;
+use crate::unreadable::readable;
 use crate::{Inner, core_target};
 use bytes::Bytes;
-use k8s_openapi::api::core::v1::PersistentVolume;
+use k8s_openapi::api::core::v1::{Node, PersistentVolume, PersistentVolumeClaim};
+use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_api::quantity::Quantity;
-use pontoon_api::volume::{CLAIMS, VOLUMES, local};
+use pontoon_api::volume::local;
 use pontoon_csi::local::{DAMAGED, Faults, Note, UNRESERVED};
-use pontoon_objects::Start;
-use pontoon_objects::VerbError;
 use pontoon_objects::json::items;
 use pontoon_objects::volumes::{SPACE, kept_since, owner};
+use pontoon_objects::{Start, VerbError};
 use pontoon_state::{Key, View};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -45,7 +46,7 @@ impl Inner {
 
     async fn write_space(&self, node: &str, space: Option<u64>) -> Result<(), VerbError> {
         let space = space.map(|bytes| Quantity::from_bytes(bytes.try_into().unwrap_or(i64::MAX)));
-        let target = core_target("nodes", "", node).part("status");
+        let target = core_target(Node::RESOURCE, "", node).part("status");
         let writer = self.host.writer();
         let written = writer.write(self.own_request(), Start::Newest, |draft| {
             let current = draft.current(&target)?;
@@ -65,13 +66,15 @@ impl Inner {
     /// The write before this one has brought the server's view up to date.
     async fn write_faults(&self, node: &str, faults: &Faults) -> Result<(), VerbError> {
         let (view, now, none) = (self.replica.view(), self.timestamp(), BTreeMap::new());
-        let volumes = view.labelled(VOLUMES, None, local::NODE, node);
-        let volumes: Vec<Key> = volumes.map(|volume| volume.key.clone()).collect();
+        let volumes = view
+            .of::<PersistentVolume>()
+            .labelled(None, local::NODE, node);
+        let volumes: Vec<Key> = volumes.map(|volume| volume.key().clone()).collect();
         for volume in volumes {
             let faults = faults.get(&*volume.name).unwrap_or(&none);
             let changed = |view: &View| {
                 let claim = owner(view, &own_volume(view, node, &volume)?)?;
-                let mut object = view.get(&claim)?.value().ok()?;
+                let mut object = readable(view.get(&claim)?.value())?;
                 set_faults(&mut object, faults, &now).then_some((claim, object))
             };
             if changed(&view).is_none() {
@@ -80,7 +83,12 @@ impl Inner {
             let writer = self.host.writer();
             let written = writer.write(self.own_request(), Start::Newest, |draft| {
                 if let Some((claim, object)) = changed(draft.view) {
-                    let target = core_target(CLAIMS, &claim.namespace, &claim.name).part("status");
+                    let target = core_target(
+                        PersistentVolumeClaim::RESOURCE,
+                        &claim.namespace,
+                        &claim.name,
+                    )
+                    .part("status");
                     let current = draft.current(&target)?;
                     draft.amend(&target, &current, object)?;
                 }
@@ -93,7 +101,7 @@ impl Inner {
 
     /// Deletes a volume of this node that is only kept. Tells whether its deletion is ordered.
     async fn give_up(&self, node: &str, name: &str, why: &str) -> Result<bool, VerbError> {
-        let target = core_target(VOLUMES, "", name);
+        let target = core_target(PersistentVolume::RESOURCE, "", name);
         let writer = self.host.writer();
         let written = writer.write(self.own_request(), Start::Newest, |draft| {
             let volume = own_volume(draft.view, node, &target.key());
@@ -138,7 +146,7 @@ impl Inner {
 
 fn own_volume(view: &View, node: &str, key: &Key) -> Option<PersistentVolume> {
     let object = view.get(key).filter(|volume| is_on(volume, node))?;
-    object.decode().ok().filter(local::is_local)
+    readable(object.content()).filter(local::is_local)
 }
 
 /// Gives a claim the conditions that its node has reported. Tells whether that is a change.

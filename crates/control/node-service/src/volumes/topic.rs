@@ -2,9 +2,10 @@
 
 use super::is_on;
 use crate::topics::{Entries, Kind, Topic};
+use crate::unreadable::readable;
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::PersistentVolume;
-use pontoon_api::volume::{self, VOLUMES, local};
+use pontoon_api::volume::{self, local};
 use pontoon_csi::local::Entry;
 use pontoon_objects::volumes::kept_since;
 use pontoon_state::{ChangeSet, Key, View};
@@ -13,7 +14,7 @@ use std::sync::Arc;
 pub const KIND: Kind = Kind {
     name: pontoon_csi::local::TOPIC,
     open: |node| Box::new(Volumes::new(node)),
-    concerns: |change, _| &*change.object().key.resource == VOLUMES,
+    concerns: |change, _| change.object().key.is::<PersistentVolume>(),
 };
 
 struct Volumes {
@@ -39,8 +40,11 @@ impl Volumes {
 
 impl Topic for Volumes {
     fn present(&mut self, view: &View) -> Entries {
-        for volume in view.labelled(VOLUMES, None, local::NODE, &self.node) {
-            self.read(view, &volume.key);
+        for volume in view
+            .of::<PersistentVolume>()
+            .labelled(None, local::NODE, &self.node)
+        {
+            self.read(view, volume.key());
         }
         self.entries.clone()
     }
@@ -60,7 +64,7 @@ impl Topic for Volumes {
 
 fn entry(view: &View, node: &str, key: &Key) -> Option<Bytes> {
     let object = view.get(key).filter(|it| is_on(it, node))?;
-    let volume: PersistentVolume = object.decode().ok().filter(local::is_local)?;
+    let volume: PersistentVolume = readable(object.content()).filter(local::is_local)?;
     let mut entry = Entry::default();
     entry.is_made = local::confirmed(&volume).is_some();
     entry.kept_since = kept_since(view, &volume).map(|since| since.as_second());
