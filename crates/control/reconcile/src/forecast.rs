@@ -17,6 +17,7 @@ use crate::queue::Work;
 use crate::{placing, transaction};
 use bytes::Bytes;
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 use pontoon_api::Term;
 use pontoon_controllers::node_health::Survey;
 use pontoon_controllers::scheduling::{Placement, Scheduling};
@@ -32,9 +33,6 @@ pub use pontoon_api::forecast::{Fate, Forecast, PodForecast};
 
 /// The term of everything in a forecast: it goes through no log.
 const TERM: Term = Term(1);
-
-/// The resource whose fate is foretold.
-const PODS: &str = "pods";
 
 /// What a forecast is made from.
 pub struct Foresight<'a> {
@@ -281,12 +279,12 @@ impl<'a> Trial<'a> {
             }
             woken.into_iter().for_each(|work| self.wake(work));
             let key = &change.object().key;
-            if &*key.resource == pontoon_api::volume::VOLUMES
+            if key.is::<PersistentVolume>()
                 && let Some(volume) = &change.after
             {
                 self.play_provisioner(volume);
             }
-            if &*key.resource == PODS {
+            if key.is::<Pod>() {
                 self.touched.insert(key.clone());
                 if let Some(pod) = &change.after {
                     self.play_node(pod);

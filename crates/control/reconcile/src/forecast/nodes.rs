@@ -1,15 +1,16 @@
 //! The part of the nodes in a forecast: a bound pod turns ready at once, a deleted one ends at once.
 
-use super::{PODS, Trial};
+use super::Trial;
 use crate::limits::START_TIME;
 use crate::transaction::{seconds, set_condition};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{ContainerStatus, PodStatus};
+use k8s_openapi::api::core::v1::{ContainerStatus, Pod, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_api::Part;
 use pontoon_api::volume::{self, local};
 use pontoon_controllers::Intent;
-use pontoon_state::{Object, View};
+use pontoon_objects::summaries::{Phase, PodSummary};
+use pontoon_state::{DecodeError, Object, Stored, View};
 use pontoon_world::World;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -19,18 +20,20 @@ use std::time::Duration;
 impl Trial<'_> {
     /// Ends the pods that are being deleted today: their places are free by the time it matters.
     pub(super) fn end_deleted_pods(&mut self) {
-        let deleted = |pod: &&Arc<Object>| pod.meta.deleting;
         let view = self.view.clone();
-        for pod in view.list(PODS, None).filter(deleted) {
-            self.play_node(pod);
+        for pod in view.of::<Pod>().list(None).filter(|it| it.meta().deleting) {
+            self.play_node(&pod.object());
         }
     }
 
     /// Has the pods that are starting today turn ready, as those that the forecast makes: nobody would wait for them otherwise.
     pub(super) fn ready_starting_pods(&mut self) {
-        let pods = self.view.list(PODS, None);
-        let starting = pods.filter(|pod| is_starting(pod, self.given.now));
-        let intents: Vec<Intent> = starting.filter_map(|pod| ready(pod, &self.world)).collect();
+        let (view, mut intents) = (self.view.clone(), Vec::new());
+        for pod in view.of::<Pod>().list(None) {
+            if self.or_warn(is_starting(pod, self.given.now)) == Some(true) {
+                intents.extend(self.or_warn(ready(&pod.object(), &self.world)));
+            }
+        }
         if !intents.is_empty() {
             self.carry_out(intents);
         }
@@ -38,8 +41,9 @@ impl Trial<'_> {
 
     /// Confirms the size of a local volume, as its node would.
     pub(super) fn play_provisioner(&mut self, base: &Arc<Object>) {
-        if let (Ok(typed), Ok(mut object)) = (base.decode(), base.value())
+        if let Some(typed) = self.or_warn(base.content())
             && local::is_behind(&typed)
+            && let Some(mut object) = self.or_warn(base.value())
         {
             let bytes = volume::capacity(&typed).units();
             object["metadata"]["annotations"][local::BYTES] = bytes.to_string().into();
@@ -53,29 +57,32 @@ impl Trial<'_> {
 
     /// Does what the pod's node would do about the pod as it is.
     pub(super) fn play_node(&mut self, pod: &Arc<Object>) {
-        let Some(intent) = step(self.given.view, pod, &self.world) else {
-            return;
-        };
-        self.carry_out(vec![intent]);
+        if let Some(Some(intent)) = self.or_warn(step(self.given.view, pod, &self.world)) {
+            self.carry_out(vec![intent]);
+        }
+    }
+
+    /// An object that cannot be read is left as it is, and the forecast says so.
+    fn or_warn<T>(&mut self, read: Result<T, DecodeError>) -> Option<T> {
+        if let Err(error) = &read {
+            self.warnings.insert(error.to_string());
+        }
+        read.ok()
     }
 }
 
-fn step(today: &View, pod: &Arc<Object>, world: &World) -> Option<Intent> {
+fn step(today: &View, pod: &Arc<Object>, world: &World) -> Result<Option<Intent>, DecodeError> {
     if pod.meta.deleting {
-        return pod
-            .meta
-            .finalizers
-            .is_empty()
-            .then(|| Intent::Remove(pod.clone()));
+        let is_free = pod.meta.finalizers.is_empty();
+        return Ok(is_free.then(|| Intent::Remove(pod.clone())));
     }
-    let runs_today = today
-        .get(&pod.key)
-        .is_some_and(|known| known.meta.uid == pod.meta.uid && known.meta.node.is_some());
+    let known = today.stored(&pod.key).map(Stored::meta);
+    let runs_today = known.is_some_and(|it| it.uid == pod.meta.uid && it.node.is_some());
     if pod.meta.node.is_none() || runs_today {
-        return None;
+        return Ok(None);
     }
-    let is_running = pod.value().ok()?["status"]["phase"] == "Running";
-    (!is_running).then(|| ready(pod, world)).flatten()
+    let is_running = today.summary::<PodSummary>(pod)?.phase == Phase::Running;
+    (!is_running).then(|| ready(pod, world)).transpose()
 }
 
 /// What is read of a pod to tell whether it is starting.
@@ -87,25 +94,21 @@ struct Standing {
 }
 
 /// Whether a node has only begun with a pod: nothing of it has ended or failed so far.
-fn is_starting(pod: &Object, now: Timestamp) -> bool {
-    if pod.meta.node.is_none() || pod.meta.deleting {
-        return false;
+fn is_starting(pod: Stored<'_, Pod>, now: Timestamp) -> Result<bool, DecodeError> {
+    if pod.meta().node.is_none() || pod.meta().deleting {
+        return Ok(false);
     }
-    let Ok(Standing { metadata, status }) = pod.decode() else {
-        return false;
-    };
+    let summary = pod.summary::<PodSummary>()?;
+    if summary.is_ready || summary.is_terminal() {
+        return Ok(false);
+    }
+    let Standing { metadata, status } = pod.object().content()?;
     let is_young = metadata
         .creation_timestamp
         .and_then(|made| Duration::try_from(now.duration_since(made.0)).ok())
         .is_none_or(|age| age < START_TIME);
-    let is_ready = status
-        .conditions
-        .iter()
-        .flatten()
-        .any(|condition| condition.type_ == "Ready" && condition.status == "True");
-    let has_ended = matches!(status.phase.as_deref(), Some("Succeeded" | "Failed"));
     let mut containers = status.container_statuses.iter().flatten();
-    is_young && !is_ready && !has_ended && !containers.any(has_failed)
+    Ok(is_young && !containers.any(has_failed))
 }
 
 fn has_failed(container: &ContainerStatus) -> bool {
@@ -121,8 +124,8 @@ fn has_failed(container: &ContainerStatus) -> bool {
         )
 }
 
-fn ready(pod: &Arc<Object>, world: &World) -> Option<Intent> {
-    let mut object = pod.value().ok()?;
+fn ready(pod: &Arc<Object>, world: &World) -> Result<Intent, DecodeError> {
+    let mut object = pod.value()?;
     object["status"]["phase"] = json!("Running");
     for condition in ["Initialized", "ContainersReady", "Ready"] {
         let condition: Value = json!({
@@ -130,7 +133,7 @@ fn ready(pod: &Arc<Object>, world: &World) -> Option<Intent> {
         });
         set_condition(&mut object, condition);
     }
-    Some(Intent::Update {
+    Ok(Intent::Update {
         base: pod.clone(),
         object,
         part: Part::Status,

@@ -1,9 +1,9 @@
 //! What a forecast came to: the difference between the pods of today and those at its end.
 
 use super::Trial;
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::forecast::{Fate, Forecast, PodForecast};
-use pontoon_state::{Key, Object, View};
-use std::sync::Arc;
+use pontoon_state::{Key, Stored, View};
 
 /// Owners of owners looked through for a name: a Deployment's ReplicaSet's pod needs two.
 const OWNERS: usize = 8;
@@ -22,32 +22,31 @@ pub(super) fn tell(trial: &Trial<'_>) -> Forecast {
 
 /// A pod that makes way for another of its name has two.
 fn fates(trial: &Trial<'_>, key: &Key) -> Vec<PodForecast> {
-    let before = trial.given.view.get(key);
-    let after = trial.view.get(key);
+    let before = trial.given.view.of::<Pod>().get(key);
+    let after = trial.view.of::<Pod>().get(key);
     let told = |name: String, fate| PodForecast {
         namespace: key.namespace.to_string(),
         name,
         fate,
     };
-    let same =
-        matches!((before, after), (Some(before), Some(after)) if before.meta.uid == after.meta.uid);
+    let same = matches!((before, after), (Some(before), Some(after)) if before.meta().uid == after.meta().uid);
     if same {
-        let node = |pod: Option<&Arc<Object>>| pod.and_then(|pod| pod.meta.node.clone());
+        let node = |pod: Option<Stored<'_, Pod>>| pod.and_then(|pod| pod.meta().node.clone());
         return match (node(before), node(after)) {
             (None, Some(node)) => vec![told(key.name.to_string(), Fate::Placed(node.to_string()))],
             _ => Vec::new(),
         };
     }
-    let removed = before.filter(|pod| !pod.meta.deleting).map(|pod| {
-        let node = pod.meta.node.as_ref().map(ToString::to_string);
+    let removed = before.filter(|pod| !pod.meta().deleting).map(|pod| {
+        let node = pod.meta().node.as_ref().map(ToString::to_string);
         told(key.name.to_string(), Fate::Removed(node))
     });
     let made = after.map(|pod| told(shown(&trial.view, pod), Fate::Made(place(trial, pod))));
     removed.into_iter().chain(made).collect()
 }
 
-fn place(trial: &Trial<'_>, pod: &Object) -> Result<String, String> {
-    match (&pod.meta.node, trial.reasons.get(&pod.key)) {
+fn place(trial: &Trial<'_>, pod: Stored<'_, Pod>) -> Result<String, String> {
+    match (&pod.meta().node, trial.reasons.get(pod.key())) {
         (Some(node), _) => Ok(node.to_string()),
         (None, Some(reason)) => Err(reason.clone()),
         (None, None) if trial.complete => {
@@ -58,14 +57,14 @@ fn place(trial: &Trial<'_>, pod: &Object) -> Result<String, String> {
 }
 
 /// The name that people know a pod by before it is there.
-fn shown(view: &View, pod: &Arc<Object>) -> String {
+fn shown(view: &View, pod: Stored<'_, Pod>) -> String {
     let generated = pod
-        .value()
-        .is_ok_and(|pod| pod["metadata"]["generateName"].is_string());
+        .content()
+        .is_ok_and(|pod| pod.metadata.generate_name.is_some());
     if !generated {
-        return pod.key.name.to_string();
+        return pod.key().name.to_string();
     }
-    let mut outermost = pod.clone();
+    let mut outermost = pod.object();
     for _ in 0..OWNERS {
         let Some(owner) = outermost.controller().cloned() else {
             break;
@@ -73,7 +72,7 @@ fn shown(view: &View, pod: &Arc<Object>) -> String {
         let resource = pontoon_api::kinds::by_kind(&owner.api_version, &owner.kind)
             .map(|kind| kind.descriptor().resource());
         let found = resource
-            .and_then(|resource| view.get(&Key::new(&resource, &pod.key.namespace, &owner.name)));
+            .and_then(|resource| view.get(&Key::new(&resource, &pod.key().namespace, &owner.name)));
         let Some(found) = found.filter(|found| found.meta.uid == owner.uid) else {
             break;
         };
