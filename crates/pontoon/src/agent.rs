@@ -410,6 +410,8 @@ async fn hollow(
     let clock = world.clone();
     let runtime = HollowRuntime::new(Arc::new(move || clock.now()));
     static TABLES: LazyLock<SharedTables> = LazyLock::new(SharedTables::default);
+    static HUGE_PAGES: std::sync::Once = std::sync::Once::new();
+    HUGE_PAGES.call_once(|| drop(tokio::spawn(crate::huge_pages::use_when_large())));
     let mut options = pontoon_agent::Options::default();
     options.hollow_tables = Some(TABLES.clone());
     let config = pontoon_agent::Config {

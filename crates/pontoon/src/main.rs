@@ -17,6 +17,7 @@ mod fence;
 mod gateway;
 #[cfg(test)]
 mod golden;
+mod huge_pages;
 mod joining;
 mod limits;
 mod local_backups;
@@ -60,7 +61,7 @@ fn main() -> ExitCode {
     match arguments.first().and_then(|first| first.to_str()) {
         Some(SHIM) => {
             // A pod's programs are not ours to judge.
-            wiring::huge_pages(true);
+            huge_pages::allow(true);
             pontoon_process::shim_main(arguments.split_off(1))
         }
         Some(CONTAINER_LOG) => pontoon_containerd::log_main(arguments.split_off(1)),

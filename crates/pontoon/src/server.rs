@@ -47,6 +47,7 @@ pub(crate) fn run(config: Config) -> anyhow::Result<()> {
         peers: wiring::bind(config.peer_listen, "--peer-listen")?,
     };
     let runtime = wiring::runtime()?;
+    runtime.spawn(crate::huge_pages::use_when_large());
     let process = runtime.block_on(async { Process::start(&config) })?;
     let ended = runtime.block_on(Box::pin(serve(config, &process, &data_dir, listeners)));
     drop(process);

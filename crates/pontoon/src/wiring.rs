@@ -54,17 +54,9 @@ use tonic::transport::Channel;
 /// This program's version.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
-/// Whether this process, and those it starts, get huge pages of memory unasked. Ours touch little
-/// of each: an idle server held a third more with them (docs/benchmarks.md).
-pub(crate) fn huge_pages(given: bool) {
-    if let Err(error) = nix::sys::prctl::set_thp_disable(!given) {
-        tracing::debug!(%error, "huge pages stay as they are");
-    }
-}
-
 /// Starts the threads that everything runs on.
 pub(crate) fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
-    huge_pages(false);
+    crate::huge_pages::allow(false);
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         // A limit, not a size: pages are taken as they are touched.

@@ -192,6 +192,18 @@ impl Slice {
         &self.endpoints
     }
 
+    /// Whether a node that has this slice in place of `next` sends traffic only where `next` does.
+    #[must_use]
+    pub fn is_kept_by(&self, next: &Self) -> bool {
+        let is_kept =
+            |it: &Endpoint| self.ports == next.ports && next.endpoints.binary_search(it).is_ok();
+        let mut used = self
+            .endpoints
+            .iter()
+            .filter(|it| it.conditions.ready || it.conditions.serving);
+        used.all(is_kept)
+    }
+
     /// The endpoints that `other` does not have.
     pub(crate) fn without<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a Endpoint> {
         let own = self.endpoints.iter();

@@ -28,6 +28,10 @@ pub struct Trust {
     algorithms: WebPkiSupportedAlgorithms,
 }
 
+// The algorithms are constants, so a panic leaves nothing half written.
+impl std::panic::UnwindSafe for Trust {}
+impl std::panic::RefUnwindSafe for Trust {}
+
 /// A text that should hold certificates has none that can be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("it has no certificate in PEM")]

@@ -19,6 +19,7 @@ mod nodes;
 mod objects;
 mod pods;
 mod recovery;
+mod session;
 
 use crate::server::ApiServer;
 use axum::body::Body;
@@ -80,6 +81,7 @@ pub(crate) struct Services {
     /// Beside the router: nearly all calls are its, and the router costs a call several allocations.
     objects: ObjectsServer<objects::ObjectsFront>,
     others: Routes,
+    nodes: pontoon_node_service::NodeService,
 }
 
 /// Of paths of the calls of `Objects`.
@@ -91,10 +93,14 @@ impl Services {
             objects: ObjectsServer::new(objects::ObjectsFront::new(server.clone()))
                 .max_decoding_message_size(MAX_MESSAGE_BYTES),
             others: routes(server),
+            nodes: server.nodes.clone(),
         }
     }
 
     pub(crate) async fn answer(&self, request: Request<Body>) -> Response<Body> {
+        if request.uri().path() == session::PATH {
+            return session::answer(&self.nodes, request).await;
+        }
         let answered = if request.uri().path().starts_with(OBJECTS) {
             self.objects.clone().call(request).await
         } else {

@@ -235,8 +235,9 @@ async fn converse(
     address: SocketAddr,
     watcher: Watcher,
 ) {
-    let Some((stream, identity, shown)) = handshake(&service.server, tls, stream, address).await
-    else {
+    // Boxed, so that the connection does not keep the room for it.
+    let handshake = Box::pin(handshake(&service.server, tls, stream, address));
+    let Some((stream, identity, shown)) = handshake.await else {
         return;
     };
     if let Some((visitor, identity)) = service.visitor.as_ref().zip(identity.as_ref()) {
@@ -257,7 +258,7 @@ async fn handshake(
     stream: TcpStream,
     address: SocketAddr,
 ) -> Option<(
-    Connection<Guarded<TlsStream<TcpStream>>>,
+    Box<Connection<Guarded<TlsStream<TcpStream>>>>,
     Option<Identity>,
     Option<CertificateSummary>,
 )> {
@@ -298,7 +299,7 @@ async fn handshake(
     let stream = server
         .sessions
         .open(stream, summary.clone(), &address.to_string());
-    Some((stream, identity, summary))
+    Some((Box::new(stream), identity, summary))
 }
 
 /// Counts a handshake that came to nothing, and says why in the log, unless much of that is said

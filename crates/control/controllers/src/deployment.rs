@@ -22,11 +22,12 @@ use crate::summaries::{RolloutAnnotations, may};
 use history::Revisions;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec, ReplicaSet};
 use pontoon_api::Part;
+use pontoon_api::Resource as _;
 use pontoon_api::rollout::STANDING;
 use pontoon_state::{Change, Key, Object, View};
 use std::sync::Arc;
 
-pub(crate) const RESOURCE: &str = "deployments.apps";
+pub(crate) const RESOURCE: &str = Deployment::RESOURCE;
 pub(crate) const KIND: OwnerKind = OwnerKind {
     api_version: "apps/v1",
     kind: "Deployment",

@@ -64,7 +64,7 @@ impl Controller for DisruptionController {
         };
         let budget: PodDisruptionBudget = base.content()?;
         let before = budget.status.unwrap_or_default();
-        let balance = Budget::read(base).balance(view);
+        let balance = Budget::read(base).count(view);
         let (allows, reason, message) = match &balance {
             Ok(balance) if balance.allowed() > 0 => ("True", "SufficientPods", String::new()),
             Ok(_) => ("False", "InsufficientPods", String::new()),

@@ -12,6 +12,7 @@ mod slices;
 
 use crate::node_health::suspicion;
 use k8s_openapi::api::core::v1::{Pod, Service};
+use pontoon_api::Resource as _;
 use pontoon_api::selector::LabelSelector;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Object, View};
@@ -23,15 +24,14 @@ pub use legacy::EndpointsController;
 pub use mirror::MirrorController;
 pub use slices::EndpointSliceController;
 
-pub(crate) const SERVICES: &str = "services";
-const PODS: &str = "pods";
+pub(crate) const SERVICES: &str = Service::RESOURCE;
 
 /// Wakes the services that a changed service or pod concerns.
 fn wake_services(change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
     let object = change.object();
     match &*object.key.resource {
         SERVICES => wake(object.key.clone()),
-        PODS if matters(change, view) => {
+        Pod::RESOURCE if matters(change, view) => {
             let selectors = Selectors::of(view);
             let relabelled = change.before.iter();
             let relabelled = relabelled.filter(|it| it.meta.labels != object.meta.labels);

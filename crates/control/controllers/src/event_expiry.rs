@@ -6,15 +6,14 @@
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::PLAN_BYTES;
 use jiff::Timestamp;
+use k8s_openapi::api::core::v1::{Event, Namespace};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, Time};
+use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_objects::notes;
 use pontoon_state::{Change, Key, Object, View};
 use serde::Deserialize;
 use std::time::Duration;
-
-const NAMESPACES: &str = "namespaces";
-const EVENTS: &str = "events";
 
 /// How long an event is kept.
 pub const KEPT: Duration = Duration::from_secs(3_600);
@@ -58,13 +57,13 @@ impl Controller for EventExpiry {
 
     fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
-        if &*key.resource == NAMESPACES && change.before.is_none() {
+        if key.is::<Namespace>() && change.before.is_none() {
             wake(key.clone());
         }
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(NAMESPACES, None)
+        view.list(Namespace::RESOURCE, None)
             .map(|object| object.key.clone())
             .collect()
     }
@@ -78,7 +77,7 @@ impl Controller for EventExpiry {
             return Ok(plan);
         }
         let (mut next, mut bytes) = (KEPT, 0);
-        for event in view.list(EVENTS, Some(&key.name)) {
+        for event in view.list(Event::RESOURCE, Some(&key.name)) {
             let left = left(event, context.now)?;
             if !left.is_zero() {
                 next = next.min(left);

@@ -4,12 +4,11 @@
 
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use k8s_openapi::api::core::v1::Pod;
+use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, View};
 use std::time::Duration;
-
-const PODS: &str = "pods";
 
 /// How often it is looked.
 const PERIOD: Duration = Duration::from_secs(60);
@@ -37,13 +36,13 @@ impl Controller for FinishedPods {
     fn wakes(&self, _change: &Change, _view: &View, _wake: &mut dyn FnMut(Key)) {}
 
     fn keys(&self, _view: &View) -> Vec<Key> {
-        vec![Key::new(PODS, "", "")]
+        vec![Key::of::<Pod>("", "")]
     }
 
     fn plan(&self, view: &View, _key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
         plan.look_again(PERIOD);
-        if view.count(PODS, None) <= self.kept {
+        if view.count(Pod::RESOURCE, None) <= self.kept {
             return Ok(plan);
         }
         let mut ended = Vec::new();

@@ -24,9 +24,10 @@ use crate::limits::PLAN_BYTES;
 use crate::pod;
 use crate::summaries::may;
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Node, NodeCondition};
+use k8s_openapi::api::core::v1::{Node, NodeCondition, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::Part;
+use pontoon_api::Resource as _;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
 use std::sync::Arc;
@@ -39,7 +40,7 @@ pub use survey::Survey;
 pub use timing::Timing;
 pub use witnesses::{Reach, SuspicionController};
 
-const RESOURCE: &str = "nodes";
+const RESOURCE: &str = Node::RESOURCE;
 const UNREACHABLE: &str = "node.kubernetes.io/unreachable";
 
 /// Silence after which a node is Unknown: kube-controller-manager's `--node-monitor-grace-period`
@@ -70,7 +71,7 @@ impl Controller for NodeHealthController {
             RESOURCE => wake(object.key.clone()),
             // A pod that comes to a tainted node has its own time to leave, and new tolerations may
             // change it.
-            "pods" => {
+            Pod::RESOURCE => {
                 let is_as_before = |before: &Arc<Object>| {
                     before.meta.node == object.meta.node
                         && before.meta.generation == object.meta.generation
@@ -100,7 +101,7 @@ impl Controller for NodeHealthController {
         let Some(object) = view.get(key) else {
             return Ok(plan);
         };
-        let node: Node = object.decode()?;
+        let node: Node = object.content()?;
         let status = ready(&node).map(|ready| ready.status.as_str());
         let silence = silence(&key.name, context);
         let grace = context.liveness.timing().grace;

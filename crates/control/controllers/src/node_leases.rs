@@ -7,10 +7,12 @@
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::limits::{LEASE_PERIOD, LEASES_PER_PERIOD, LEASES_PER_PLAN};
 use jiff::Timestamp;
-use k8s_openapi::api::coordination::v1::LeaseSpec;
+use k8s_openapi::api::coordination::v1::{Lease, LeaseSpec};
+use k8s_openapi::api::core::v1::{Namespace, Node};
 use pontoon_api::Part;
+use pontoon_api::Resource as _;
 use pontoon_objects::json::namespace_key;
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -20,9 +22,6 @@ pub const NAMESPACE: &str = "kube-node-lease";
 /// The annotation with the last `renewTime` that the cluster wrote. Such a renewal is no sign of life.
 pub const RENEWED: &str = "pontoon/renewed";
 
-const LEASES: &str = "leases.coordination.k8s.io";
-const NODES: &str = "nodes";
-
 /// A kubelet renews its Lease after a quarter of its duration.
 const RENEWALS: i64 = 4;
 
@@ -31,9 +30,15 @@ const RENEWALS: i64 = 4;
 pub(crate) struct NodeLeases;
 
 #[derive(Deserialize)]
-struct Lease {
+struct Term {
     #[serde(default)]
     spec: LeaseSpec,
+}
+
+impl Summary for Term {
+    fn of(object: &Object) -> Result<Self, DecodeError> {
+        object.decode()
+    }
 }
 
 impl Controller for NodeLeases {
@@ -43,7 +48,7 @@ impl Controller for NodeLeases {
 
     fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
-        if &*key.resource == "namespaces" && &*key.name == NAMESPACE {
+        if key.is::<Namespace>() && &*key.name == NAMESPACE {
             wake(key.clone());
         }
     }
@@ -59,15 +64,18 @@ impl Controller for NodeLeases {
         }
         plan.look_again(LEASE_PERIOD);
         let (mut due, mut nodes) = (Vec::new(), 0_u64);
-        for node in view.list(NODES, None).filter(|it| !it.meta.deleting) {
+        for node in view
+            .list(Node::RESOURCE, None)
+            .filter(|it| !it.meta.deleting)
+        {
             let Some(heard) = context.liveness.last_in_session(&node.key.name) else {
                 continue;
             };
             nodes += 1;
-            let lease = view.get(&Key::new(LEASES, NAMESPACE, &node.key.name));
+            let lease = view.get(&Key::of::<Lease>(NAMESPACE, &node.key.name));
             let end = match lease {
                 Some(lease) if lease.meta.deleting => None,
-                Some(lease) => end_if_due(lease, heard)?,
+                Some(lease) => end_if_due(&view.summary::<Term>(lease)?.spec, heard),
                 // A missing Lease misleads nobody, so it comes last.
                 None => Some(i64::MAX),
             };
@@ -95,16 +103,18 @@ impl Controller for NodeLeases {
 }
 
 /// When a Lease runs out, in Unix seconds, if it is time to renew it.
-fn end_if_due(lease: &Object, heard: Timestamp) -> Result<Option<i64>, PlanError> {
-    let spec = lease.decode::<Lease>()?.spec;
-    let renewed = spec.renew_time.map_or(0, |time| time.0.as_second());
+fn end_if_due(spec: &LeaseSpec, heard: Timestamp) -> Option<i64> {
+    let renewed = spec
+        .renew_time
+        .as_ref()
+        .map_or(0, |time| time.0.as_second());
     let seconds = i64::from(spec.lease_duration_seconds.unwrap_or(0));
     // Signs of life and plans have different periods. Without slack, a renewal would often wait for
     // one more plan.
     let slack = LEASE_PERIOD.as_secs().cast_signed() / 2;
     // The clock of another leader may have been ahead.
     let age = (heard.as_second() - renewed).abs();
-    Ok((age >= (seconds / RENEWALS - slack).max(slack)).then_some(renewed + seconds))
+    (age >= (seconds / RENEWALS - slack).max(slack)).then_some(renewed + seconds)
 }
 
 fn renewed(mut lease: Value, node: &Object, heard: Timestamp, seconds: i64) -> Value {

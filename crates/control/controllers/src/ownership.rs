@@ -5,6 +5,7 @@
 
 use crate::controller::{Intent, PlanError};
 use crate::limits::PLAN_BYTES;
+use k8s_openapi::api::core::v1::ResourceQuota;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{
     LabelSelector as TypedSelector, OwnerReference,
 };
@@ -65,8 +66,7 @@ impl OwnerKind {
             |object: &Option<Arc<Object>>| Some(object.as_ref()?.value().ok()?["spec"].take());
         if *key.resource == *self.resource {
             wake(key.clone());
-        } else if &*key.resource == "resourcequotas" && spec(&change.before) != spec(&change.after)
-        {
+        } else if key.is::<ResourceQuota>() && spec(&change.before) != spec(&change.after) {
             neighbours().for_each(|owner| wake(owner.key.clone()));
         } else if dependents.contains(&&*key.resource) {
             let versions = change.before.iter().chain(&change.after);

@@ -9,13 +9,11 @@ use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::node_health::NodeHealth;
 use crate::pod;
 use crate::summaries::may;
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Node, Pod};
+use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_state::{Change, Key, Meta, View};
 use std::time::Duration;
-
-const NODES: &str = "nodes";
-const PODS: &str = "pods";
 
 /// How long a node must have been gone: `quarantineTime` of Kubernetes' pod garbage collector.
 pub const QUARANTINE: Duration = Duration::from_secs(40);
@@ -38,14 +36,17 @@ impl Controller for PodCleanup {
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let object = change.object();
         match &*object.key.resource {
-            PODS if change
-                .after
-                .as_ref()
-                .is_some_and(|pod| is_left(view, &pod.meta)) =>
+            Pod::RESOURCE
+                if change
+                    .after
+                    .as_ref()
+                    .is_some_and(|pod| is_left(view, &pod.meta)) =>
             {
                 wake(object.key.clone());
             }
-            NODES if change.after.is_none() || may(view, object, NodeHealth::is_out_of_service) => {
+            Node::RESOURCE
+                if change.after.is_none() || may(view, object, NodeHealth::is_out_of_service) =>
+            {
                 view.of::<Pod>()
                     .on_node(&object.key.name)
                     .filter(|pod| is_left(view, pod.meta()))
@@ -69,7 +70,7 @@ impl Controller for PodCleanup {
             return Ok(plan);
         };
         let node = object.meta.node.as_deref().unwrap_or_default();
-        if let Some(found) = view.get(&Key::new(NODES, "", node)) {
+        if let Some(found) = view.get(&Key::of::<Node>("", node)) {
             if object.meta.deleting && view.summary::<NodeHealth>(found)?.is_out_of_service() {
                 plan.writes.push(Intent::Delete {
                     base: object.clone(),
@@ -107,7 +108,7 @@ fn is_left(view: &View, pod: &Meta) -> bool {
     let Some(node) = &pod.node else {
         return false;
     };
-    match view.find(NODES, "", node) {
+    match view.find(Node::RESOURCE, "", node) {
         None => true,
         Some(node) => pod.deleting && may(view, node, NodeHealth::is_out_of_service),
     }

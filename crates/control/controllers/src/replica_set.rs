@@ -16,9 +16,14 @@ use crate::ownership::{OwnerKind, claim_among, selector};
 use crate::pod::{self, Availability, Summarized};
 use crate::workload::{self, PODS};
 use jiff::Timestamp;
+use k8s_openapi::api::admissionregistration::v1::{
+    MutatingWebhookConfiguration, ValidatingWebhookConfiguration,
+};
 use k8s_openapi::api::apps::v1::{ReplicaSet, ReplicaSetCondition, ReplicaSetStatus};
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Pod, ServiceAccount};
+use k8s_openapi::api::node::v1::RuntimeClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use pontoon_api::Resource as _;
 use pontoon_api::{Part, admission};
 use pontoon_objects::quota::QUOTAS;
 use pontoon_objects::summaries::PodSummary;
@@ -30,7 +35,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-pub(crate) const RESOURCE: &str = "replicasets.apps";
+pub(crate) const RESOURCE: &str = ReplicaSet::RESOURCE;
 pub(crate) const KIND: OwnerKind = OwnerKind {
     api_version: "apps/v1",
     kind: "ReplicaSet",
@@ -39,13 +44,11 @@ pub(crate) const KIND: OwnerKind = OwnerKind {
 const LEGACY: OwnerKind = OwnerKind {
     api_version: "v1",
     kind: "ReplicationController",
-    resource: "replicationcontrollers",
+    resource: k8s_openapi::api::core::v1::ReplicationController::RESOURCE,
 };
-const RUNTIME_CLASSES: &str = "runtimeclasses.node.k8s.io";
-const SERVICE_ACCOUNTS: &str = "serviceaccounts";
 const WEBHOOKS: [&str; 2] = [
-    "mutatingwebhookconfigurations.admissionregistration.k8s.io",
-    "validatingwebhookconfigurations.admissionregistration.k8s.io",
+    MutatingWebhookConfiguration::RESOURCE,
+    ValidatingWebhookConfiguration::RESOURCE,
 ];
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
 pub(crate) const REPLICA_FAILURE: &str = "ReplicaFailure";
@@ -207,12 +210,12 @@ fn read(object: &Object) -> Result<(OwnerKind, ReplicaSet), PlanError> {
 /// after the set, so their absence is no failure of the plan. Admission judges everything else.
 fn refusal(view: &View, pod: &Value) -> Option<String> {
     let class = |name: &str| {
-        let class = view.get(&Key::new(RUNTIME_CLASSES, "", name))?;
+        let class = view.get(&Key::of::<RuntimeClass>("", name))?;
         class.value().ok()
     };
     let namespace = pod["metadata"]["namespace"].as_str().unwrap_or_default();
     let account = |name: &str| {
-        let account = view.get(&Key::new(SERVICE_ACCOUNTS, namespace, name))?;
+        let account = view.get(&Key::of::<ServiceAccount>(namespace, name))?;
         account.value().ok()
     };
     let mut tried = json!({"spec": {

@@ -9,6 +9,7 @@ use crate::limits::PODS_PER_ROUND;
 use crate::volumes::placing::Claimants;
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Service};
 use k8s_openapi::api::node::v1::RuntimeClass;
+use pontoon_api::Resource as _;
 use pontoon_api::{NodeName, PodUid};
 use pontoon_objects::summaries::PodSummary;
 use pontoon_scheduler::{Cluster, Decision, Explanation, Queue, Wake};
@@ -49,10 +50,10 @@ impl Scheduling {
             last: None,
         };
         for resource in [
-            "namespaces",
-            "runtimeclasses.node.k8s.io",
-            "nodes",
-            "services",
+            Namespace::RESOURCE,
+            RuntimeClass::RESOURCE,
+            Node::RESOURCE,
+            Service::RESOURCE,
         ] {
             for object in view.list(resource, None) {
                 scheduling.set(object);
@@ -164,15 +165,17 @@ impl Scheduling {
 
     fn set(&mut self, object: &Object) {
         let wake = match &*object.key.resource {
-            "nodes" => read::<Node>(object).map(|node| self.cluster.set_node(&node)),
-            "services" => read::<Service>(object).map(|service| self.cluster.set_service(&service)),
-            "namespaces" => {
+            Node::RESOURCE => read::<Node>(object).map(|node| self.cluster.set_node(&node)),
+            Service::RESOURCE => {
+                read::<Service>(object).map(|service| self.cluster.set_service(&service))
+            }
+            Namespace::RESOURCE => {
                 read::<Namespace>(object).map(|namespace| self.cluster.set_namespace(&namespace))
             }
-            "runtimeclasses.node.k8s.io" => {
+            RuntimeClass::RESOURCE => {
                 read::<RuntimeClass>(object).map(|class| self.cluster.set_runtime_class(&class))
             }
-            "pods" => {
+            Pod::RESOURCE => {
                 if let Some(pod) = read(object) {
                     self.set_pod(&object.key, &pod);
                 }
@@ -186,13 +189,13 @@ impl Scheduling {
     fn remove(&mut self, object: &Object) {
         let path = object.key.path();
         let wake = match &*object.key.resource {
-            "nodes" => self.cluster.remove_node(&object.key.name),
-            "services" => self
+            Node::RESOURCE => self.cluster.remove_node(&object.key.name),
+            Service::RESOURCE => self
                 .cluster
                 .remove_service(&object.key.namespace, &object.key.name),
-            "namespaces" => self.cluster.remove_namespace(&object.key.name),
-            "runtimeclasses.node.k8s.io" => self.cluster.remove_runtime_class(&object.key.name),
-            "pods" => {
+            Namespace::RESOURCE => self.cluster.remove_namespace(&object.key.name),
+            RuntimeClass::RESOURCE => self.cluster.remove_runtime_class(&object.key.name),
+            Pod::RESOURCE => {
                 self.queue.remove(&path);
                 self.forget_priority(&path);
                 self.cluster.remove_pod(&path)
@@ -274,7 +277,7 @@ impl Scheduling {
 /// The key of a pod from its path, `namespace/name`.
 fn key(path: &str) -> Key {
     let (namespace, name) = path.split_once('/').unwrap_or(("", path));
-    Key::new("pods", namespace, name)
+    Key::of::<Pod>(namespace, name)
 }
 
 fn read<T: serde::de::DeserializeOwned>(object: &Object) -> Option<T> {

@@ -38,7 +38,13 @@ impl Controller for SuccessorController {
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let object = change.object();
-        if object.key.is::<Pod>() {
+        let exist = || {
+            view.of::<Pod>()
+                .labelled(None, SUCCESSOR, "true")
+                .next()
+                .is_some()
+        };
+        if object.key.is::<Pod>() && (is_successor(object) || exist()) {
             let owned = view.of::<Pod>().owned_by(&object.meta.uid);
             std::iter::once(object.clone())
                 .chain(owned.map(Stored::object))

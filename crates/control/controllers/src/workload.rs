@@ -5,15 +5,16 @@ use crate::limits::{BURST_REPLICAS, PLAN_BYTES, SHORTEST_POD_LIFE_SECONDS};
 use crate::ownership::OwnerOf;
 use crate::pod::{self, Availability};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{Pod, PodTemplateSpec};
+use k8s_openapi::api::core::v1::{Namespace, Pod, PodTemplateSpec};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use pontoon_api::Part;
+use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_state::{Key, Object, View};
 use serde::Serialize;
 use std::sync::Arc;
 
-pub(crate) const PODS: &str = "pods";
+pub(crate) const PODS: &str = Pod::RESOURCE;
 
 /// A pod of a workload.
 pub(crate) struct Member {
@@ -120,7 +121,7 @@ pub(crate) fn refused(
 
 /// How many pods one plan may create: 1, 2, 4, ... as plans succeed.
 pub(crate) fn allowance(view: &View, owner: &Object, context: &Context<'_>) -> usize {
-    let namespace = view.get(&Key::new("namespaces", "", &owner.key.namespace));
+    let namespace = view.get(&Key::of::<Namespace>("", &owner.key.namespace));
     if owner.meta.deleting || namespace.is_some_and(|namespace| namespace.meta.deleting) {
         return 0;
     }

@@ -2,6 +2,7 @@
 
 use super::Inner;
 use bytes::Bytes;
+use k8s_openapi::api::core::v1::Node;
 use pontoon_state::Key;
 use serde_json::{Value, json};
 use tonic::Status;
@@ -51,7 +52,7 @@ impl Inner {
         let node = self
             .replica
             .view()
-            .get(&Key::new("nodes", "", node))?
+            .get(&Key::of::<Node>("", node))?
             .value()
             .ok()?;
         let mut conditions = node["status"]["conditions"].as_array()?.iter();

@@ -2,7 +2,8 @@
 //!
 //! - A change of a pod, of what a pod refers to, or of a volume goes to the inbox of its node at once.
 //! - What all nodes share goes out in rounds. The first change after a quiet time starts one at once.
-//!   Then the task pauses, longer with more sessions, so rounds grow under load.
+//!   Then the task pauses, longer with more sessions, so rounds grow under load. A flood of added
+//!   endpoints waits longer still.
 //!
 //! An inbox names objects and holds no versions. So a slow session gets larger batches, and nobody
 //! waits for it.
@@ -24,7 +25,9 @@ use super::services::{SERVICES, SLICES};
 use super::topics;
 use crate::limits::{ROUND_PAUSE, ROUND_PAUSE_PER_SESSION, SESSIONS_WOKEN};
 use hub::{Hub, Mark};
+use k8s_openapi::api::core::v1::{Event, Pod};
 use parking_lot::Mutex;
+use pontoon_api::Resource as _;
 use pontoon_api::Revision;
 use pontoon_api::volume::{VOLUMES, local};
 use pontoon_objects::summaries::PodSummary;
@@ -33,6 +36,7 @@ use pontoon_state::{Change, ChangeSet, Object, Replica, View, Watch};
 use round::Pending;
 use std::collections::VecDeque;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -49,6 +53,7 @@ struct Started {
     hub: Arc<Mutex<Hub>>,
     /// The last round has all shared changes up to this revision. It is closed when the task ends.
     through: watch::Receiver<Revision>,
+    awaited: Arc<Notify>,
 }
 
 impl Dispatcher {
@@ -90,7 +95,9 @@ impl Dispatcher {
         let view = self.replica.view();
         let (sender, through) = watch::channel(Revision::default());
         let hub = Arc::new(Mutex::new(Hub::new(view.clone())));
+        let awaited = Arc::new(Notify::new());
         let task = Task {
+            awaited: awaited.clone(),
             replica: self.replica.clone(),
             hub: hub.clone(),
             through: sender,
@@ -98,18 +105,30 @@ impl Dispatcher {
             ahead: VecDeque::new(),
             pending: Pending::everything(&view),
             held: Vec::new(),
-            next_round: Instant::now(),
+            last_round: Instant::now(),
+            pause: Duration::ZERO,
             view,
         };
         tokio::spawn(task.run(self.stopping.clone()));
-        Started { hub, through }
+        Started {
+            hub,
+            through,
+            awaited,
+        }
     }
 }
 
 impl Started {
     async fn reached(&self, revision: Revision) -> Option<Revision> {
         let mut through = self.through.clone();
-        let reached = through.wait_for(|through| *through >= revision).await;
+        let reached = through
+            .wait_for(|through| {
+                if *through < revision {
+                    self.awaited.notify_one();
+                }
+                *through >= revision
+            })
+            .await;
         reached.ok().map(|through| *through)
     }
 }
@@ -118,6 +137,8 @@ struct Task {
     replica: Arc<dyn Replica>,
     hub: Arc<Mutex<Hub>>,
     through: watch::Sender<Revision>,
+    /// Somebody waits for the next round.
+    awaited: Arc<Notify>,
     /// Every change up to this view is routed.
     view: Arc<View>,
     watch: Option<Watch>,
@@ -126,7 +147,8 @@ struct Task {
     pending: Pending,
     /// Pods that wait for the next round, because their namespace has a new service.
     held: Vec<Mark>,
-    next_round: Instant,
+    last_round: Instant,
+    pause: Duration,
 }
 
 /// Sessions must not outlive the task, even if it panics.
@@ -140,20 +162,21 @@ impl Task {
     async fn run(mut self, stopping: CancellationToken) {
         self.watch = self.replica.watch(self.view.revision()).ok();
         loop {
-            if self.pending.is_due && self.next_round <= Instant::now() {
+            if self.pending.is_due() && self.next_round() <= Instant::now() {
                 self.begin_round().await;
             }
-            if !self.pending.is_due {
+            if !self.pending.is_due() {
                 self.through.send_replace(self.view.revision());
             }
             tokio::select! {
                 biased;
                 () = stopping.cancelled() => return,
+                () = self.awaited.notified(), if self.pending.is_due() => self.pending.is_urgent = true,
                 view = self.replica.reached(self.view.revision().next()) => match view {
                     Some(view) => self.route(view),
                     None => return,
                 },
-                () = tokio::time::sleep_until(self.next_round), if self.pending.is_due => {}
+                () = tokio::time::sleep_until(self.next_round()), if self.pending.is_due() => {}
             }
             // Under load there is always a newer view.
             tokio::task::yield_now().await;
@@ -198,7 +221,7 @@ impl Task {
         let followed: Vec<_> = followed.filter(|(_, all)| !all.is_empty()).collect();
         let mut hub = self.hub.lock();
         for (topic, changes) in followed {
-            self.pending.is_due |= hub.append(topic, view.revision(), changes);
+            self.pending.is_urgent |= hub.append(topic, view.revision(), changes);
         }
         marks.into_iter().for_each(|mark| hub.deliver(mark, true));
         hub.view = view.clone();
@@ -210,18 +233,18 @@ impl Task {
         let object = change.object();
         let versions = || change.before.iter().chain(&change.after);
         match &*object.key.resource {
-            "pods" if is_news_to_node(change, view) => {
+            Pod::RESOURCE if is_news_to_node(change, view) => {
                 let had_node = change.before.iter().any(|pod| pod.meta.node.is_some());
                 let waits = !had_node && self.pending.has_new_service(&object.key.namespace);
                 let nodes = versions().filter_map(|pod| pod.meta.node.clone());
                 let mark = |node| Mark::Pod(node, object.key.clone(), trace.clone());
                 if waits { &mut self.held } else { marks }.extend(nodes.map(mark));
             }
-            "pods" | "events" => {}
-            SERVICES | SLICES => self.pending.add_service(change),
+            Pod::RESOURCE | Event::RESOURCE => {}
+            SERVICES | SLICES => self.pending.add_service(change, view),
             NODES => self.pending.add_node(change, view),
-            MEMBERS => self.pending.is_due = true,
-            _ if super::encryption::may_switch(change) => self.pending.is_due = true,
+            MEMBERS => self.pending.is_urgent = true,
+            _ if super::encryption::may_switch(change) => self.pending.is_urgent = true,
             resource => {
                 let versions = versions().filter(|_| resource == VOLUMES);
                 let nodes = versions.filter_map(|it| it.meta.labels.get(local::NODE));
@@ -251,7 +274,12 @@ impl Task {
                 tokio::task::yield_now().await;
             }
         }
-        self.next_round = Instant::now() + ROUND_PAUSE.min(ROUND_PAUSE_PER_SESSION * sessions);
+        self.last_round = Instant::now();
+        self.pause = ROUND_PAUSE.min(ROUND_PAUSE_PER_SESSION * sessions);
+    }
+
+    fn next_round(&self) -> Instant {
+        self.last_round + self.pause * self.pending.pauses()
     }
 }
 

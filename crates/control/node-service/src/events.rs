@@ -4,7 +4,8 @@ use super::trust::may_tell;
 use super::{Inner, core_target};
 use crate::limits::EVENTS_PER_TRANSACTION;
 use bytes::Bytes;
-use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::api::core::v1::{Event, ObjectReference};
+use pontoon_api::Resource as _;
 use pontoon_api::recorder::{Occurrence, Telling};
 use pontoon_objects::Target;
 use pontoon_objects::VerbError;
@@ -113,7 +114,7 @@ impl Inner {
             }
         }
         event["source"] = json!({"component": text(&event["source"]["component"]), "host": node});
-        let target = core_target("events", &namespace, &name);
+        let target = core_target(Event::RESOURCE, &namespace, &name);
         fit_type(&target, &mut event)?;
         Ok(Some(Ready {
             target,

@@ -3,6 +3,7 @@
 //! A node that had one gets it again if nobody else has it: its data plane and pods live in it, also when its object was deleted
 //! in between. Everybody else gets the next free one, in order.
 
+use k8s_openapi::api::core::v1::Node;
 use pontoon_api::claim;
 use pontoon_objects::VerbError;
 use pontoon_objects::json::encoded;
@@ -83,7 +84,7 @@ impl PodRanges {
                 None => Precondition::Absent(key.clone()),
                 Some(held) => {
                     let owner = held.value()?["node"].as_str().unwrap_or("").to_owned();
-                    let alive = owner != node && view.get(&Key::new("nodes", "", &owner)).is_some();
+                    let alive = owner != node && view.get(&Key::of::<Node>("", &owner)).is_some();
                     if alive {
                         continue;
                     }

@@ -133,3 +133,9 @@ pub const FACTS_BYTES: usize = 512 * 1024;
 
 /// Sessions that a round wakes before other tasks get a turn: about two milliseconds of work.
 pub(crate) const SESSIONS_WOKEN: usize = 32;
+
+/// Services that gain endpoints within one pause, from which on it is a flood.
+pub(crate) const FLOOD_SERVICES: usize = 10;
+
+/// The pauses between two rounds that only add endpoints in a flood: 8 s in the largest clusters.
+pub(crate) const FLOOD_PAUSES: u32 = 4;

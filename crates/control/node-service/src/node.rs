@@ -3,6 +3,8 @@
 use super::claims::{Source, first_form};
 use super::resources::with_extended;
 use super::{Inner, core_target};
+use k8s_openapi::api::core::v1::Node;
+use pontoon_api::Resource as _;
 use pontoon_api::{Part, admission};
 use pontoon_objects::Target;
 use pontoon_objects::VerbError;
@@ -34,7 +36,7 @@ impl Inner {
         source: Option<Source>,
         sent: &Value,
     ) -> Result<String, VerbError> {
-        let target = core_target("nodes", "", name);
+        let target = core_target(Node::RESOURCE, "", name);
         let writer = self.host.writer();
         let written = writer.write(self.own_request(), Start::Newest, |draft| {
             if draft.view.get(&target.key()).is_none() {
@@ -89,7 +91,7 @@ impl Inner {
         let sent: Vec<Value> = serde_json::from_slice(conditions).map_err(|error| {
             VerbError::BadRequest(format!("conditions cannot be read: {error}"))
         })?;
-        let target = core_target("nodes", "", name).part("status");
+        let target = core_target(Node::RESOURCE, "", name).part("status");
         let writer = self.host.writer();
         let written = writer.write(self.own_request(), Start::Newest, |draft| {
             let current = draft.current(&target)?;
@@ -104,7 +106,7 @@ impl Inner {
     /// which no agent says.
     pub(super) fn is_doubted(&self, name: &str) -> bool {
         let view = self.replica.view();
-        let stored = view.get(&Key::new("nodes", "", name));
+        let stored = view.get(&Key::of::<Node>("", name));
         let summary = stored.map(|node| view.summary::<NodeSummary>(node));
         summary.is_some_and(|summary| summary.is_ok_and(|it| it.is_unknown))
     }
@@ -191,7 +193,7 @@ fn merge_node_conditions(node: &mut Value, sent: &[Value]) {
             condition["lastTransitionTime"] = since.clone();
         }
     }
-    merge_conditions(stored, &sent);
+    merge_conditions(stored, sent.iter().cloned());
     if let Some(list) = stored.as_array_mut()
         && sent.last().is_some_and(|last| last["type"] == "Ready")
     {
@@ -200,7 +202,7 @@ fn merge_node_conditions(node: &mut Value, sent: &[Value]) {
 }
 
 /// Conditions by type: what is sent replaces, the rest stays.
-pub(super) fn merge_conditions(stored: &mut Value, sent: &[Value]) {
+pub(super) fn merge_conditions(stored: &mut Value, sent: impl Iterator<Item = Value>) {
     if !stored.is_array() {
         *stored = json!([]);
     }
@@ -212,8 +214,8 @@ pub(super) fn merge_conditions(stored: &mut Value, sent: &[Value]) {
             .iter_mut()
             .find(|found| found["type"] == condition["type"])
         {
-            Some(found) => *found = condition.clone(),
-            None => list.push(condition.clone()),
+            Some(found) => *found = condition,
+            None => list.push(condition),
         }
     }
 }

@@ -19,16 +19,16 @@ const PASSING: [&str; 3] = [
 ];
 
 /// Takes a node's conditions. Its report also has those of others, which may be outdated.
-pub(super) fn merge(stored: &mut Value, sent: &[Value]) {
+pub(super) fn merge(stored: &mut Value, sent: Vec<Value>) {
     let is_in =
         |list: &[&str], condition: &Value| list.iter().any(|name| condition["type"] == *name);
     if let Some(stored) = stored.as_array_mut() {
         stored.retain(|condition| !is_in(&PASSING, condition));
     }
-    let own = sent.iter().filter(|one| {
+    let own = sent.into_iter().filter(|one| {
         is_in(&LASTING, one)
             || is_in(&PASSING, one)
             || one["type"] == "DisruptionTarget" && one["reason"] == "TerminationByKubelet"
     });
-    merge_conditions(stored, &own.cloned().collect::<Vec<_>>());
+    merge_conditions(stored, own);
 }

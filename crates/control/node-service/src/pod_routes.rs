@@ -2,12 +2,14 @@
 
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
+use k8s_openapi::api::core::v1::Node;
+use pontoon_api::Resource as _;
 use pontoon_objects::summaries::NodeSummary;
 use pontoon_state::{Object, View};
 use pontoon_wire::node::v1 as wire;
 use std::sync::Arc;
 
-pub(super) const NODES: &str = "nodes";
+pub(super) const NODES: &str = Node::RESOURCE;
 
 /// By the name of the node.
 pub(super) type Routes = OrdMap<Arc<str>, wire::NodeRoute>;

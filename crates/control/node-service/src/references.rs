@@ -1,5 +1,8 @@
 //! What a pod refers to: the objects its node needs beside it.
 
+use k8s_openapi::api::core::v1::{ConfigMap, Secret, ServiceAccount};
+use k8s_openapi::api::node::v1::RuntimeClass;
+use pontoon_api::Resource as _;
 use pontoon_api::volume::{CLAIMS, VOLUMES};
 use pontoon_state::{DecodeError, Key, Object, View};
 use serde::Deserialize;
@@ -91,8 +94,11 @@ pub(super) fn of(pod: &Object) -> Result<BTreeSet<Key>, DecodeError> {
         );
     }
     while let Some(source) = sources.pop() {
-        add("configmaps", source.config_map.and_then(|it| it.name));
-        add("secrets", source.secret.and_then(|it| it.name));
+        add(
+            ConfigMap::RESOURCE,
+            source.config_map.and_then(|it| it.name),
+        );
+        add(Secret::RESOURCE, source.secret.and_then(|it| it.name));
         add(
             CLAIMS,
             source.persistent_volume_claim.and_then(|it| it.name),
@@ -111,11 +117,11 @@ pub(super) fn of(pod: &Object) -> Result<BTreeSet<Key>, DecodeError> {
         );
     }
     for secret in spec.image_pull_secrets.into_iter().flatten() {
-        add("secrets", secret.name);
+        add(Secret::RESOURCE, secret.name);
     }
-    add("serviceaccounts", spec.service_account_name);
+    add(ServiceAccount::RESOURCE, spec.service_account_name);
     let class = spec.runtime_class_name;
-    keys.extend(class.map(|class| Key::new("runtimeclasses.node.k8s.io", "", &class)));
+    keys.extend(class.map(|class| Key::of::<RuntimeClass>("", &class)));
     Ok(keys)
 }
 

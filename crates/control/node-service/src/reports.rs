@@ -5,7 +5,8 @@ use super::trust::{keep_stored, restrict_addresses};
 use super::{Inner, core_target};
 use crate::limits::{REPORTS_PER_TRANSACTION, WRITING_SESSIONS};
 use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::Part;
+use pontoon_api::Resource as _;
+use pontoon_api::kinds;
 use pontoon_objects::Target;
 use pontoon_objects::VerbError;
 use pontoon_objects::write::{Current, StoredStatus};
@@ -139,7 +140,7 @@ fn write(
         draft.remove(pod);
         return Ok(());
     }
-    let target = core_target("pods", &report.namespace, &report.name).part("status");
+    let target = core_target(Pod::RESOURCE, &report.namespace, &report.name).part("status");
     let stored = StoredStatus::of(pod)?;
     let status = reported(&target, stored.status(), report, (draft.view, node))?;
     if !is_done {
@@ -182,16 +183,11 @@ fn reported(
     let mut conditions = stored["conditions"].clone();
     pod_conditions::merge(
         &mut conditions,
-        status["conditions"].as_array().map_or(&[], Vec::as_slice),
+        status["conditions"]
+            .as_array_mut()
+            .map(std::mem::take)
+            .unwrap_or_default(),
     );
     status["conditions"] = conditions;
-    // The rest is most of a pod. Without it, a node is not held to the restart policy: it says what runs.
-    let [new, old] = [status, stored.clone()].map(|status| {
-        let metadata = json!({"namespace": report.namespace, "name": report.name});
-        let mut pod = json!({"metadata": metadata, "spec": {"nodeName": node}});
-        pod["status"] = status;
-        pod
-    });
-    let admitted = target.kind.update(new, &old, Part::Status);
-    Ok(admitted.map_err(|refusal| target.refused(refusal))?.object["status"].take())
+    kinds::reported_pod_status(status, stored, node).map_err(|refusal| target.refused(refusal))
 }

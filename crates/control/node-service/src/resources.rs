@@ -3,6 +3,8 @@
 use super::node::checked;
 use super::{Inner, core_target};
 use bytes::Bytes;
+use k8s_openapi::api::core::v1::Node;
+use pontoon_api::Resource as _;
 use pontoon_objects::Start;
 use pontoon_objects::VerbError;
 use serde_json::{Map, Value};
@@ -15,7 +17,7 @@ impl Inner {
     pub(super) async fn count_devices(&self, name: &str, note: &[u8]) -> Result<Bytes, VerbError> {
         let counts: BTreeMap<String, [u32; 2]> = serde_json::from_slice(note)
             .map_err(|error| VerbError::BadRequest(format!("devices cannot be read: {error}")))?;
-        let target = core_target("nodes", "", name).part("status");
+        let target = core_target(Node::RESOURCE, "", name).part("status");
         let writer = self.host.writer();
         let written = writer.write(self.own_request(), Start::Newest, |draft| {
             let current = draft.current(&target)?;

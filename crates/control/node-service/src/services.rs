@@ -5,6 +5,7 @@ use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use parking_lot::Mutex;
+use pontoon_api::Resource as _;
 use pontoon_api::Revision;
 use pontoon_services::{Difference, Digests, Name, Service, Slice, Spec, Table};
 use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
@@ -12,8 +13,8 @@ use pontoon_wire::node::v1::{self as wire, down::Message};
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
-pub(super) const SERVICES: &str = "services";
-pub(super) const SLICES: &str = "endpointslices.discovery.k8s.io";
+pub(super) const SERVICES: &str = k8s_openapi::api::core::v1::Service::RESOURCE;
+pub(super) const SLICES: &str = EndpointSlice::RESOURCE;
 const SERVICE_LABEL: &str = "kubernetes.io/service-name";
 
 /// The differences to one table that are kept. Nearly all sessions come from the table before it.
@@ -64,6 +65,21 @@ pub(super) fn concerned_by(change: &Change) -> impl Iterator<Item = Name> {
         };
         Some(Name::new(&object.key.namespace, name))
     })
+}
+
+/// Whether a change is of a slice, and takes no traffic from any endpoint.
+pub(super) fn only_adds(change: &Change, view: &View) -> bool {
+    let read = |slice: &Option<Arc<Object>>| match slice {
+        Some(slice) => view.summary::<StoredSlice>(slice).map(|it| it.0.clone()),
+        None => Ok(Arc::default()),
+    };
+    let object = change.object();
+    object.key.is::<EndpointSlice>()
+        && change
+            .before
+            .iter()
+            .all(|it| it.meta.labels == object.meta.labels)
+        && matches!([&change.before, &change.after].map(read), [Ok(was), Ok(is)] if was.is_kept_by(&is))
 }
 
 impl Published {

@@ -101,7 +101,7 @@ impl Nodes for NodeService {
         }
         let encryption = Standing::of(&self.inner.replica.view(), &hello.topics);
         encryption.correct(sent.pointer_mut("/status/conditions"));
-        let pod_cidr = self.inner.register(&node, source, &sent).await?;
+        let pod_cidr = Box::pin(self.inner.register(&node, source, &sent)).await?;
         let (sender, receiver) = mpsc::channel(SESSION_MESSAGES);
         let welcome = self.inner.welcome(pod_cidr);
         sender
@@ -257,11 +257,12 @@ impl Inner {
                 if !heartbeat.conditions.is_empty() {
                     said.conditions = said.encryption.corrected(heartbeat.conditions);
                 }
-                self.conditions(node, &said.conditions).await?;
+                // Rare steps are boxed: every session holds this future.
+                Box::pin(self.conditions(node, &said.conditions)).await?;
             }
             Some(Up::Statuses(batch)) => backlog.add(batch.reports, Vec::new()).await,
             Some(Up::Events(batch)) => backlog.add(Vec::new(), batch.events).await,
-            Some(Up::Volume(report)) => self.write_volume(node, &report).await?,
+            Some(Up::Volume(report)) => Box::pin(self.write_volume(node, &report)).await?,
             Some(Up::Usage(json)) => self.take_usage(node, json),
             Some(Up::Settled(settled)) => {
                 if let Some(progress) = &mut said.settled {

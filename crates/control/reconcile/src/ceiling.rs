@@ -9,12 +9,12 @@
 //! Soft state of the leader, made from the store when its leadership begins.
 
 use crate::limits::{EVENTS_BYTES, EVENTS_REMOVED};
+use k8s_openapi::api::core::v1::Event;
+use pontoon_api::Resource as _;
 use pontoon_api::{Revision, Term};
 use pontoon_objects::notes;
 use pontoon_state::{Change, Key, Object, Transaction, View};
 use std::collections::BTreeMap;
-
-const EVENTS: &str = "events";
 
 /// Share of the ceiling, in percent, that is left after events were removed: so that not each new
 /// one removes another.
@@ -38,7 +38,7 @@ impl Ceiling {
             bytes: 0,
             removes: false,
         };
-        for event in view.list(EVENTS, None) {
+        for event in view.list(Event::RESOURCE, None) {
             ceiling.add(view, event);
         }
         ceiling
@@ -46,7 +46,7 @@ impl Ceiling {
 
     /// Takes in a change.
     pub(crate) fn observe(&mut self, view: &View, change: &Change) {
-        if &*change.object().key.resource != EVENTS {
+        if !change.object().key.is::<Event>() {
             return;
         }
         if let Some(before) = &change.before {
@@ -109,8 +109,8 @@ mod tests {
         let (solo, mut all) = (Solo::new(), Transaction::default());
         for (resource, name) in [
             ("ingresses.networking.k8s.io", "web"),
-            (EVENTS, "web.routing"),
-            (EVENTS, "gone.routing"),
+            (Event::RESOURCE, "web.routing"),
+            (Event::RESOURCE, "gone.routing"),
         ] {
             let metadata = json!({"namespace": "shop", "name": name, "uid": name});
             let object = json!({"metadata": metadata, "involvedObject": {"name": "web"}});

@@ -14,6 +14,7 @@ use crate::pacing::Pacing;
 use crate::placing::{Batch, Joined, Placed, SCHEDULER, Untold};
 use crate::queue::{Next, Queue, Turn, Work};
 use futures::future::BoxFuture;
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::{Revision, Term};
 use pontoon_controllers::node_health::Survey;
 use pontoon_controllers::scheduling::{Placement, Scheduling};
@@ -150,9 +151,6 @@ type Proposed = (Purpose, Result<Outcome, ProposeError>);
 
 /// Stands for the scheduler where controllers stand by their place in the catalog.
 const SCHEDULING: usize = usize::MAX;
-
-/// The resource that the scheduler places.
-const PODS: &str = "pods";
 
 /// The loop's state during one leadership.
 struct Leading<'a> {
@@ -307,8 +305,7 @@ impl<'a> Leading<'a> {
                 self.scheduling.observe_in(&view, change);
                 self.heartbeats.observe(change);
                 self.ceiling.observe(&view, change);
-                let waits =
-                    |pod: &Arc<Object>| &*pod.key.resource == PODS && pod.meta.node.is_none();
+                let waits = |pod: &Arc<Object>| pod.key.is::<Pod>() && pod.meta.node.is_none();
                 if change.after.as_ref().is_some_and(waits) {
                     let work = (SCHEDULING, change.object().key.clone());
                     remember(&mut self.traces, &work, &set.trace);

@@ -4,6 +4,7 @@
 use crate::limits::{EVENT_SERIES, EVENTS_PAUSE, EVENTS_PER_PROPOSAL, EVENTS_WAITING};
 use crate::metrics;
 use crate::transaction::{seconds, target};
+use k8s_openapi::api::core::v1::Event;
 use lru::LruCache;
 use pontoon_api::recorder::{Budget, Occurrence, Recorder, Telling};
 use pontoon_controllers::EventNote;
@@ -190,5 +191,5 @@ fn new_event(component: &str, note: &EventNote, world: &World) -> (Key, Value) {
         "lastTimestamp": now,
         "count": 0,
     });
-    (Key::new("events", namespace, &name), event)
+    (Key::of::<Event>(namespace, &name), event)
 }

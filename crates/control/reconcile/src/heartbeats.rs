@@ -8,6 +8,7 @@
 //! Soft state of one leadership. At its start every node gets its whole grace again.
 
 use jiff::{SignedDuration, Timestamp};
+use pontoon_api::Resource as _;
 use pontoon_controllers::Liveness;
 use pontoon_controllers::node_health::{Reach, Timing};
 use pontoon_controllers::node_leases;
@@ -19,8 +20,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-const NODES: &str = "nodes";
-const LEASES: &str = "leases.coordination.k8s.io";
+const NODES: &str = k8s_openapi::api::core::v1::Node::RESOURCE;
+const LEASES: &str = k8s_openapi::api::coordination::v1::Lease::RESOURCE;
 
 /// When nodes were last heard of, in a session or through the API.
 pub(crate) struct Heartbeats {

@@ -5,6 +5,10 @@
 //! news never waits: a pod that is deleted, ends, or stops being ready.
 
 use crate::limits::{PACING_FLOOR, PACING_LONGEST, PACING_PER_CHANGE, PACING_WINDOW};
+use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
+use k8s_openapi::api::core::v1::{Endpoints, Pod};
+use k8s_openapi::api::discovery::v1::EndpointSlice;
+use pontoon_api::Resource as _;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, View};
 use std::time::Duration;
@@ -41,19 +45,19 @@ fn is_progress(change: &Change, view: &View) -> bool {
         return false;
     };
     let Some(before) = &change.before else {
-        return &*after.key.resource == "pods" && after.controller().is_some();
+        return after.key.is::<Pod>() && after.controller().is_some();
     };
     let (was, is) = (&before.meta, &after.meta);
     let is_same_object = was.uid == is.uid && was.labels == is.labels && was.owners == is.owners;
     is_same_object
         && match &*after.key.resource {
-            "pods" if was.node.is_none() => is.node.is_some(),
-            "pods" => {
+            Pod::RESOURCE if was.node.is_none() => is.node.is_some(),
+            Pod::RESOURCE => {
                 let [was, is] = [before, after].map(|it| view.summary::<PodSummary>(it));
                 was.is_ok_and(|it| !it.is_ready) && is.is_ok_and(|it| !it.is_terminal())
             }
-            "replicasets.apps" | "deployments.apps" => was.generation == is.generation,
-            "endpoints" | "endpointslices.discovery.k8s.io" => true,
+            ReplicaSet::RESOURCE | Deployment::RESOURCE => was.generation == is.generation,
+            Endpoints::RESOURCE | EndpointSlice::RESOURCE => true,
             _ => false,
         }
 }

@@ -68,6 +68,8 @@ mod registry_tests;
 #[cfg(test)]
 mod tests;
 
+pub use pod::reported::reported_pod_status;
+
 static ALL: &[&dyn Kind] = &[
     &Typed::<config_map::ConfigMaps>::new(),
     &Typed::<endpoints::EndpointsKind>::new(),

@@ -212,6 +212,10 @@ impl Object {
     #[must_use]
     pub fn field(&self, name: &str) -> Option<&Field> {
         let fields = self.fields();
+        // Names mostly differ in length, which is quicker to compare than their order.
+        if fields.len() <= 64 {
+            return fields.iter().find(|field| field.name == name);
+        }
         let at = fields.binary_search_by(|field| (*field.name).cmp(name));
         fields.get(at.ok()?)
     }

@@ -26,6 +26,10 @@ pub(crate) struct Packed {
     pub(crate) lent: OnceLock<Arc<Object>>,
 }
 
+// Summaries never change, so a panic leaves none half written.
+impl std::panic::UnwindSafe for Packed {}
+impl std::panic::RefUnwindSafe for Packed {}
+
 impl Packed {
     /// `compressed` is what [`compression::compress`] makes of the object's JSON.
     pub(crate) fn new(

@@ -189,7 +189,7 @@ impl Rollout<'_> {
     pub(super) fn active_pods(&self, set: &Set) -> Result<Vec<(Arc<Object>, Pod)>, PlanError> {
         let mut active = Vec::new();
         for object in self.view.owned_by(&set.object.meta.uid) {
-            if &*object.key.resource == "pods" {
+            if object.key.is::<Pod>() {
                 let pod = pod::outline(object)?;
                 if pod::is_active(&pod) {
                     active.push((object.clone(), pod));
@@ -302,7 +302,7 @@ impl Rollout<'_> {
             for object in self
                 .view
                 .owned_by(&set.object.meta.uid)
-                .filter(|object| &*object.key.resource == "pods")
+                .filter(|object| object.key.is::<Pod>())
             {
                 if !pod::is_terminal(&pod::outline(object)?) {
                     return Ok(true);

@@ -3,14 +3,14 @@
 use super::members::{Member, MemberPort, members};
 use super::{selector, wake_services, wake_services_of_node};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
-use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::core::v1::{Endpoints, Node, Service};
 use pontoon_api::Part;
+use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_state::{Change, Key, View};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-const RESOURCE: &str = "endpoints";
 const MANAGED_BY: &str = "endpoints.kubernetes.io/managed-by";
 const MANAGER: &str = "endpoint-controller";
 const OVER_CAPACITY: &str = "endpoints.kubernetes.io/over-capacity";
@@ -29,9 +29,9 @@ impl Controller for EndpointsController {
 
     fn wakes(&self, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
         let key = &change.object().key;
-        if &*key.resource == RESOURCE {
+        if key.is::<Endpoints>() {
             wake(Key::new(super::SERVICES, &key.namespace, &key.name));
-        } else if &*key.resource == "nodes" {
+        } else if key.is::<Node>() {
             wake_services_of_node(change, view, wake);
         } else {
             wake_services(change, view, wake);
@@ -44,7 +44,7 @@ impl Controller for EndpointsController {
             .map(|object| object.key.clone());
         // Endpoints whose service went while nobody looked.
         let left = view
-            .labelled(RESOURCE, None, MANAGED_BY, MANAGER)
+            .labelled(Endpoints::RESOURCE, None, MANAGED_BY, MANAGER)
             .map(|object| Key::new(super::SERVICES, &object.key.namespace, &object.key.name));
         let mut keys: Vec<Key> = services.chain(left).collect();
         keys.sort();
@@ -54,7 +54,7 @@ impl Controller for EndpointsController {
 
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
-        let existing = view.get(&Key::new(RESOURCE, &key.namespace, &key.name));
+        let existing = view.get(&Key::of::<Endpoints>(&key.namespace, &key.name));
         let ours = existing.filter(|object| {
             object
                 .meta

@@ -10,13 +10,13 @@ use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::ownership::OwnerOf;
 use k8s_openapi::api::core::v1::{EndpointAddress, EndpointSubset, Endpoints, Service};
 use pontoon_api::Part;
+use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::{Value, json};
 use std::net::IpAddr;
 use std::sync::Arc;
 
-const ENDPOINTS: &str = "endpoints";
 const MANAGER: &str = "endpointslicemirroring-controller.k8s.io";
 const SKIP: &str = "endpointslice.kubernetes.io/skip-mirror";
 const LEADER: &str = "control-plane.alpha.kubernetes.io/leader";
@@ -36,15 +36,16 @@ impl Controller for MirrorController {
     fn wakes(&self, change: &Change, _view: &View, wake: &mut dyn FnMut(Key)) {
         let object = change.object();
         match &*object.key.resource {
-            SERVICES | ENDPOINTS => {
-                wake(Key::new(ENDPOINTS, &object.key.namespace, &object.key.name))
-            }
+            SERVICES | Endpoints::RESOURCE => wake(Key::of::<Endpoints>(
+                &object.key.namespace,
+                &object.key.name,
+            )),
             // A slice whose labels were changed is missed by the Endpoints that it was of.
             RESOURCE => {
                 let versions = change.before.iter().chain(&change.after);
                 for slice in versions.filter(|slice| is_ours(slice)) {
                     if let Some(service) = slice.meta.labels.get(SERVICE_NAME) {
-                        wake(Key::new(ENDPOINTS, &slice.key.namespace, service));
+                        wake(Key::of::<Endpoints>(&slice.key.namespace, service));
                     }
                 }
             }
@@ -53,7 +54,7 @@ impl Controller for MirrorController {
     }
 
     fn keys(&self, view: &View) -> Vec<Key> {
-        view.list(ENDPOINTS, None)
+        view.list(Endpoints::RESOURCE, None)
             .map(|object| object.key.clone())
             .collect()
     }
@@ -77,7 +78,7 @@ impl Controller for MirrorController {
             let base = left.swap_remove(at);
             let before = base.value()?;
             let mut after = before.clone();
-            for member in ["endpoints", "ports"] {
+            for member in [Endpoints::RESOURCE, "ports"] {
                 after[member] = wanted[member].clone();
             }
             for member in ["labels", "ownerReferences"] {

@@ -4,9 +4,10 @@ use super::members::{Member, MemberPort, members};
 use super::{selector, wake_services, wake_services_of_node};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::ownership::OwnerOf;
-use k8s_openapi::api::core::v1::Service;
-use k8s_openapi::api::discovery::v1::EndpointPort;
+use k8s_openapi::api::core::v1::{Node, Service};
+use k8s_openapi::api::discovery::v1::{EndpointPort, EndpointSlice};
 use pontoon_api::Part;
+use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_state::{Change, Key, Object, View};
 use serde::Deserialize;
@@ -14,7 +15,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-pub(super) const RESOURCE: &str = "endpointslices.discovery.k8s.io";
+pub(super) const RESOURCE: &str = EndpointSlice::RESOURCE;
 pub(super) const SERVICE_NAME: &str = "kubernetes.io/service-name";
 pub(super) const MANAGED_BY: &str = "endpointslice.kubernetes.io/managed-by";
 const MANAGER: &str = "endpointslice-controller.k8s.io";
@@ -41,7 +42,7 @@ impl Controller for EndpointSliceController {
                     }
                 }
             }
-            "nodes" => wake_services_of_node(change, view, wake),
+            Node::RESOURCE => wake_services_of_node(change, view, wake),
             _ => wake_services(change, view, wake),
         }
     }

@@ -12,7 +12,8 @@ use crate::node_health::suspicion::{self, left};
 use crate::ownership::OwnerKind;
 use crate::pod::Summarized;
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentStrategy};
-use k8s_openapi::api::core::v1::{Pod, PodSpec};
+use k8s_openapi::api::core::v1::{Node, Pod, PodSpec};
+use pontoon_api::Resource as _;
 use pontoon_state::{Change, Key, Object, View};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -108,7 +109,7 @@ impl Spares {
 pub(super) fn wakes(kind: OwnerKind, change: &Change, view: &View, wake: &mut dyn FnMut(Key)) {
     let object = change.object();
     match (&*object.key.resource, &change.before, &change.after) {
-        ("nodes", ..) if suspicion::turns(change, view) => {
+        (Node::RESOURCE, ..) if suspicion::turns(change, view) => {
             let pods = view.of::<Pod>().on_node(&object.key.name);
             pods.filter_map(|pod| kind.controller_of(&pod.object()))
                 .for_each(wake);

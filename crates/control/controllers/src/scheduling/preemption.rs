@@ -7,8 +7,9 @@ use super::{Scheduling, key};
 use crate::controller::{EventNote, EventType, Intent, Plan};
 use crate::limits::{PREEMPTION_NODES, PREEMPTIONS_PER_ROUND};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::Pod;
+use k8s_openapi::api::core::v1::{Node, Pod};
 use pontoon_api::Part;
+use pontoon_api::Resource as _;
 use pontoon_objects::disruption::Budget;
 use pontoon_scheduler::{Decision, PendingPod, Wake, is_pending, schedule};
 use pontoon_state::{Key, Object, View};
@@ -63,7 +64,7 @@ impl Scheduling {
             };
             searches += 1;
             let rooms = view
-                .list("nodes", None)
+                .list(Node::RESOURCE, None)
                 .filter_map(|node| self.room(view, &pending, &node.key.name, &mut allowed));
             let Some(mut room) = rooms.take(PREEMPTION_NODES).min_by_key(|room| room.cost) else {
                 hopeless.push(pending);
@@ -183,7 +184,7 @@ impl Scheduling {
         for budget in lower.iter().flat_map(|other| Budget::of(view, other)) {
             allowed
                 .entry(budget.key.clone())
-                .or_insert_with(|| budget.balance(view).map_or(0, |balance| balance.allowed()));
+                .or_insert_with(|| budget.count(view).map_or(0, |balance| balance.allowed()));
         }
         // Pods whose budget has no room are spared first.
         let mut left = allowed.clone();

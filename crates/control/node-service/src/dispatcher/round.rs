@@ -1,5 +1,6 @@
 //! What all nodes share, at one revision.
 
+use crate::limits::{FLOOD_PAUSES, FLOOD_SERVICES};
 use crate::pod_routes::{self, NODES, Routes};
 use crate::services::{self, Published, SERVICES};
 use pontoon_services::Name;
@@ -20,7 +21,8 @@ pub(crate) struct Round {
 /// What has changed since the last round.
 #[derive(Default)]
 pub(super) struct Pending {
-    pub(super) is_due: bool,
+    /// Whether it is more than added endpoints.
+    pub(super) is_urgent: bool,
     services: BTreeSet<Name>,
     with_new_service: BTreeSet<Arc<str>>,
     nodes: BTreeSet<Key>,
@@ -31,7 +33,7 @@ impl Pending {
         let keys = |resource| view.list(resource, None).map(|object| &object.key);
         let name = |key: &Key| Name::new(&key.namespace, &key.name);
         Self {
-            is_due: true,
+            is_urgent: true,
             services: keys(SERVICES).map(name).collect(),
             with_new_service: BTreeSet::new(),
             nodes: keys(NODES).cloned().collect(),
@@ -39,13 +41,26 @@ impl Pending {
     }
 
     /// Takes a change of a service or of a slice.
-    pub(super) fn add_service(&mut self, change: &Change) {
+    pub(super) fn add_service(&mut self, change: &Change, view: &View) {
         let key = &change.object().key;
         if change.before.is_none() && &*key.resource == SERVICES {
             self.with_new_service.insert(key.namespace.clone());
         }
         self.services.extend(services::concerned_by(change));
-        self.is_due |= !self.services.is_empty();
+        self.is_urgent = self.is_urgent || (self.is_due() && !services::only_adds(change, view));
+    }
+
+    pub(super) fn is_due(&self) -> bool {
+        self.is_urgent || !self.services.is_empty()
+    }
+
+    /// How many usual pauses it may wait after the last round.
+    pub(super) fn pauses(&self) -> u32 {
+        if self.is_urgent || self.services.len() < FLOOD_SERVICES {
+            1
+        } else {
+            FLOOD_PAUSES
+        }
     }
 
     pub(super) fn has_new_service(&self, namespace: &str) -> bool {
@@ -57,7 +72,7 @@ impl Pending {
             [&change.before, &change.after].map(|node| pod_routes::of(view, node.as_ref()?));
         if before != after {
             self.nodes.insert(change.object().key.clone());
-            self.is_due = true;
+            self.is_urgent = true;
         }
     }
 

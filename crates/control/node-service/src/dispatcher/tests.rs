@@ -3,7 +3,7 @@
 use super::*;
 use crate::encryption::Standing;
 use crate::feed::{Capabilities, NodeFeed};
-use crate::limits::TOPIC_LOG_BYTES;
+use crate::limits::{FLOOD_PAUSES, FLOOD_SERVICES, TOPIC_LOG_BYTES};
 use crate::topics::Topics;
 use futures::FutureExt as _;
 use pontoon_objects::json::encoded;
@@ -236,4 +236,43 @@ async fn sessions_end_with_the_dispatcher() {
     cluster.dispatcher.stopping.cancel();
     node.feed.subscription.woken().await;
     assert!(node.feed.subscription.news().is_none());
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_flood_of_added_endpoints_that_nobody_awaits_waits_longer() {
+    let cluster = Cluster::new();
+    let node = cluster.node("a").await;
+    let put = |services: usize, count: u8| {
+        for name in (0..services).map(|it| it.to_string()) {
+            let endpoints: Value = (0..count)
+                .map(|it| json!({"addresses": [format!("10.0.0.{it}")]}))
+                .collect();
+            let metadata = json!({"labels": {"kubernetes.io/service-name": name}});
+            cluster.put(
+                SLICES,
+                &name,
+                json!({"metadata": metadata, "addressType": "IPv4", "endpoints": endpoints}),
+            );
+        }
+    };
+    let (usual, longer) = (
+        ROUND_PAUSE_PER_SESSION,
+        ROUND_PAUSE_PER_SESSION * FLOOD_PAUSES,
+    );
+    cluster.service("0");
+    node.feed.subscription.woken().await;
+    for (services, count, pause) in [
+        (1, 1, usual),
+        (FLOOD_SERVICES, 3, longer),
+        (FLOOD_SERVICES, 2, usual),
+    ] {
+        let began = Instant::now();
+        put(services, count);
+        node.feed.subscription.woken().await;
+        assert_eq!(began.elapsed(), pause, "{services} services of {count}");
+    }
+    let began = Instant::now();
+    put(FLOOD_SERVICES, 4);
+    cluster.settle().await;
+    assert_eq!(began.elapsed(), usual);
 }

@@ -8,6 +8,7 @@ use super::cluster_defaults;
 use super::pod_security::containers;
 use crate::json::{config_sources, items};
 use crate::rbac::{self, Access};
+use crate::summaries::PodSummary;
 use crate::{Catalogue, Operation, Origin, Review, Stop, Target};
 use k8s_openapi::api::apps::v1::{
     ControllerRevision, DaemonSet, Deployment, ReplicaSet, StatefulSet,
@@ -15,7 +16,7 @@ use k8s_openapi::api::apps::v1::{
 use k8s_openapi::api::autoscaling::v2::HorizontalPodAutoscaler;
 use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::core::v1::{
-    ConfigMap, Event, Namespace, Pod, PodTemplate, ReplicationController, Secret,
+    ConfigMap, Namespace, Pod, PodTemplate, ReplicationController, Secret,
 };
 use pontoon_api::{Resource as _, rollout};
 use pontoon_state::{DecodeError, Key, Object, Stored, Summary};
@@ -50,9 +51,6 @@ struct HostSources(Option<Vec<Key>>);
 
 impl Summary for HostSources {
     fn of(object: &Object) -> Result<Self, DecodeError> {
-        if !has_string(object, IMAGE) {
-            return Ok(Self(None));
-        }
         let (key, value) = (&object.key, object.value()?);
         let pod = pod_of(&key.resource, &value).filter(|pod| host_container(pod).is_some());
         Ok(Self(pod.map(|pod| {
@@ -217,21 +215,14 @@ fn uses(holder: Stored<'_>, source: &Key) -> Result<bool, DecodeError> {
     if !holder.key().is::<Pod>() {
         return Ok(has(&*holder.summary()?));
     }
-    let pod = holder.object();
-    Ok(has_string(&pod, &source.name) && has(&HostSources::of(&pod)?))
+    Ok(runs_host(holder)? && has(&HostSources::of(&holder.object())?))
 }
 
 fn runs_host(holder: Stored<'_>) -> Result<bool, DecodeError> {
     Ok(match &*holder.key().resource {
-        // A packed object has room for one summary, which is not this one.
-        Pod::RESOURCE | Event::RESOURCE => HostSources::of(&holder.object())?.0.is_some(),
+        Pod::RESOURCE => holder.summary::<PodSummary>()?.has_host_image,
         _ => holder.summary::<HostSources>()?.0.is_some(),
     })
-}
-
-/// Spares decoding every pod of a namespace for each write of a ConfigMap.
-fn has_string(object: &Object, text: &str) -> bool {
-    memchr::memmem::find(&object.json, format!("\"{text}\"").as_bytes()).is_some()
 }
 
 pub(super) fn pod_of<'a>(resource: &str, object: &'a Value) -> Option<&'a Value> {

@@ -2,6 +2,7 @@
 
 use super::set::Set;
 use pontoon_api::schema::{Identity, List, Schema};
+use serde::Serializer as _;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
@@ -48,6 +49,15 @@ pub(super) fn member_step(name: &str) -> String {
 pub(super) fn item_step(list: &List, item: &Value) -> String {
     if list.identity == Identity::Set {
         return format!("v:{item}");
+    }
+    // Most lists have one key, and need no map to sort them.
+    let mut keys = list.keys_of(item);
+    if let (Some((key, value)), None) = (keys.next(), keys.next()) {
+        let mut step = Vec::with_capacity(48);
+        step.extend_from_slice(b"k:");
+        let written = serde_json::Serializer::new(&mut step).collect_map([(key, value)]);
+        written.expect("a JSON value always encodes");
+        return String::from_utf8(step).expect("JSON is UTF-8");
     }
     let keys: Value = list
         .keys_of(item)

@@ -69,6 +69,8 @@ pub struct PodSummary {
     pub has_ephemeral_volume: bool,
     /// Whether a container takes a port of its node.
     pub has_host_port: bool,
+    /// Whether a container has `image: host`, in the spec or still in its status.
+    pub has_host_image: bool,
 }
 
 impl PodSummary {
@@ -107,6 +109,7 @@ struct Spec<'a> {
     #[serde(borrow)]
     containers: Option<Vec<Container<'a>>>,
     init_containers: Option<Vec<Container<'a>>>,
+    ephemeral_containers: Option<Vec<Container<'a>>>,
     readiness_gates: Option<Vec<Gate>>,
     volumes: Option<Vec<Volume>>,
 }
@@ -130,6 +133,7 @@ struct ClaimSource {
 struct Container<'a> {
     #[serde(borrow)]
     name: Option<&'a RawValue>,
+    image: Option<Box<str>>,
     restart_policy: Option<String>,
     ports: Option<Vec<Port>>,
     resources: Option<Resources<'a>>,
@@ -140,6 +144,7 @@ struct Container<'a> {
 struct ContainerStatus<'a> {
     #[serde(borrow)]
     name: Option<&'a RawValue>,
+    image: Option<Box<str>>,
     resources: Option<Resources<'a>>,
     allocated_resources: Option<&'a RawValue>,
 }
@@ -216,7 +221,7 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
         status.hash(&mut assignment);
     }
     let (ready, is_resizing) = (condition("Ready"), is_resizing(&spec, &status));
-    let has_host_port = has_host_port(&spec);
+    let (has_host_port, has_host_image) = (has_host_port(&spec), has_host_image(&spec, &status));
     let volumes = spec.volumes.unwrap_or_default();
     let has_ephemeral_volume = volumes.iter().any(|it| it.ephemeral.is_some());
     let claims = volumes.into_iter().filter_map(|it| match it.ephemeral {
@@ -247,6 +252,7 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
         claims: claims.collect(),
         has_ephemeral_volume,
         has_host_port,
+        has_host_image,
         address: status.pod_ip.filter(|address| !address.is_empty()),
     })
 }
@@ -260,6 +266,21 @@ fn template(spec: Option<&RawValue>, node: Option<&RawValue>) -> u64 {
     });
     around.hash(&mut hash);
     hash.finish()
+}
+
+fn has_host_image(spec: &Spec<'_>, status: &Status<'_>) -> bool {
+    let asked = [
+        &spec.init_containers,
+        &spec.containers,
+        &spec.ephemeral_containers,
+    ];
+    let asked = asked.into_iter().flatten().flatten().map(|it| &it.image);
+    let running = [&status.init_container_statuses, &status.container_statuses];
+    let running = running.into_iter().flatten().flatten().map(|it| &it.image);
+    asked
+        .chain(running)
+        .flatten()
+        .any(|image| &**image == "host")
 }
 
 fn has_host_port(spec: &Spec<'_>) -> bool {

@@ -2,17 +2,23 @@
 
 use super::{Draft, Stop};
 use crate::admission::is_configured_for;
-use crate::json::{encoded, meta_mut, meta_text};
+use crate::json::{meta_mut, meta_text};
 use crate::limits::GENERATE_ATTEMPTS;
 use crate::{Operation, Review, Target};
+use pontoon_state::encoding::{Encoded, Members, encode_members};
 use pontoon_state::{Key, Precondition, Write};
 use serde_json::Value;
+use serde_json::value::{RawValue, to_raw_value};
 
 /// The last body that asked for a generated name, and what became of it.
 pub(super) struct Template {
     body: Value,
     stored: Value,
+    /// The members of `stored` and of its metadata, encoded for the first copy.
+    texts: Option<[Texts; 2]>,
 }
+
+type Texts = Vec<(String, Box<RawValue>)>;
 
 impl Draft<'_> {
     /// As [`Draft::create`]. A pod that equals the one before it gets only another name and uid, unless
@@ -22,7 +28,7 @@ impl Draft<'_> {
     /// As [`Draft::create`].
     pub fn create_replica(&mut self, target: &Target, body: &Value) -> Result<Key, Stop> {
         if let Some(mut template) = self.template.take().filter(|it| it.body == *body) {
-            let key = self.copy(target.clone(), &mut template.stored)?;
+            let key = self.copy(target.clone(), &mut template)?;
             self.template = Some(template);
             return Ok(key);
         }
@@ -36,11 +42,13 @@ impl Draft<'_> {
         self.template = is_copyable.then(|| Template {
             body: body.clone(),
             stored: drafted.object,
+            texts: None,
         });
         Ok(drafted.key)
     }
 
-    fn copy(&mut self, mut target: Target, pod: &mut Value) -> Result<Key, Stop> {
+    fn copy(&mut self, mut target: Target, template: &mut Template) -> Result<Key, Stop> {
+        let pod = &mut template.stored;
         for _ in 0..GENERATE_ATTEMPTS {
             meta_mut(pod)?.remove("name");
             self.name(&mut target, pod)?;
@@ -51,7 +59,30 @@ impl Draft<'_> {
         self.charges.add(self.view, &target, None, pod)?;
         let key = target.key();
         (self.transaction.preconditions).push(Precondition::Absent(key.clone()));
-        (self.transaction.writes).push(Write::Put(key.clone(), encoded(pod)?));
+        (self.transaction.writes).push(Write::Put(key.clone(), template.encoded()));
         Ok(key)
+    }
+}
+
+impl Template {
+    /// It has the length of the first pod, which was not too large.
+    fn encoded(&mut self) -> Encoded {
+        let text = |value: &Value| to_raw_value(value).expect("a JSON value always encodes");
+        let texts = |object: &Value| {
+            let members = object.as_object().into_iter().flatten();
+            members
+                .map(|(name, value)| (name.clone(), text(value)))
+                .collect()
+        };
+        let metadata = &self.stored["metadata"];
+        let own = ["name", "uid"].map(|name| (name, text(&metadata[name])));
+        let shared = self
+            .texts
+            .get_or_insert_with(|| [&self.stored, metadata].map(texts));
+        let [object, mut metadata]: [Members<'_>; 2] = shared
+            .each_ref()
+            .map(|all| all.iter().map(|(name, text)| (&**name, &**text)).collect());
+        metadata.extend(own.iter().map(|(name, text)| (*name, &**text)));
+        encode_members(&object, &metadata).expect("it has a name")
     }
 }

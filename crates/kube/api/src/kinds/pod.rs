@@ -17,6 +17,7 @@ mod ephemeral;
 pub(super) mod placement;
 mod probes;
 mod projected;
+pub(super) mod reported;
 mod resize;
 pub(super) mod resources;
 mod security;

@@ -162,7 +162,7 @@ impl<D: Definition> Typed<D> {
 
     /// Leaves out mistakes that the stored object has too. It was valid when it was written, so a
     /// later rule must not keep its author from changing something else.
-    fn forgive(errors: &mut Errors, old: impl FnOnce() -> Errors) {
+    pub(super) fn forgive(errors: &mut Errors, old: impl FnOnce() -> Errors) {
         if !errors.is_empty() {
             let known = old();
             let known: HashSet<_> = known.iter().map(|it| (&it.field, &it.message)).collect();

@@ -35,7 +35,7 @@ pub(in crate::kinds) fn pod(pod: &mut Pod) {
 }
 
 /// `podIP` and `podIPs` say the same twice: whoever writes only the older field means both.
-fn addresses(status: &mut PodStatus) {
+pub(super) fn addresses(status: &mut PodStatus) {
     let one = status.pod_ip.as_deref().unwrap_or("");
     let all = status.pod_ips.as_deref().unwrap_or_default();
     let first = all.first().map_or("", |first| first.ip.as_str());

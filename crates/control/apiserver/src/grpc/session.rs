@@ -1,0 +1,125 @@
+//! The call `Nodes/Session`, with an answer that keeps no buffer between its messages.
+//!
+//! The generated server keeps one for each stream, as large as the largest message that it has sent.
+//! With thousands of sessions, those are a third of a server's memory.
+
+use axum::body::Body;
+use bytes::{BufMut as _, Bytes};
+use http::header::CONTENT_TYPE;
+use http::{HeaderMap, Request, Response};
+use http_body_util::StreamBody;
+use hyper::body::Frame;
+use pontoon_node_service::NodeService;
+use pontoon_wire::MAX_MESSAGE_BYTES;
+use pontoon_wire::codec::Codec;
+use pontoon_wire::node::v1::{Down, Up, nodes_server::Nodes};
+use prost::Message as _;
+use tokio::sync::mpsc::Receiver;
+use tonic::codec::Codec as _;
+use tonic::metadata::GRPC_CONTENT_TYPE;
+use tonic::{Status, Streaming};
+
+pub(super) const PATH: &str = "/node.v1.Nodes/Session";
+
+/// Waiting messages are sent together until they have this size, which is that of an HTTP/2 frame.
+const BATCH_BYTES: usize = 16 << 10;
+
+/// Before each message, gRPC has a byte for its compression and four for its length.
+const PREFIX_BYTES: usize = 5;
+
+pub(super) async fn answer(nodes: &NodeService, request: Request<Body>) -> Response<Body> {
+    let decoder = Codec::<Down, Up>::default().decoder();
+    let request =
+        request.map(|body| Streaming::new_request(decoder, body, None, Some(MAX_MESSAGE_BYTES)));
+    match Nodes::session(nodes, tonic::Request::from_http(request)).await {
+        Ok(session) => {
+            let mut response = Response::new(body(session.into_inner().into_inner()));
+            response
+                .headers_mut()
+                .insert(CONTENT_TYPE, GRPC_CONTENT_TYPE);
+            response
+        }
+        Err(status) => status.into_http(),
+    }
+}
+
+fn body(mut messages: Receiver<Result<Down, Status>>) -> Body {
+    Body::new(StreamBody::new(async_stream::stream! {
+        let mut end = None;
+        while end.is_none() && let Some(first) = messages.recv().await {
+            let bytes;
+            (bytes, end) = batch(first, &mut messages);
+            if !bytes.is_empty() {
+                yield Ok(Frame::data(bytes));
+            }
+        }
+        let mut trailers = HeaderMap::new();
+        let added = end.unwrap_or_else(|| Status::ok("")).add_header(&mut trailers);
+        yield added.map(|()| Frame::trailers(trailers));
+    }))
+}
+
+/// The messages that wait, and the status that ends the stream if it is among them.
+fn batch(
+    first: Result<Down, Status>,
+    rest: &mut Receiver<Result<Down, Status>>,
+) -> (Bytes, Option<Status>) {
+    let mut bytes = Vec::new();
+    for next in std::iter::once(first).chain(std::iter::from_fn(|| rest.try_recv().ok())) {
+        if let Err(status) = next.and_then(|message| append(&message, &mut bytes)) {
+            return (bytes.into(), Some(status));
+        }
+        if bytes.len() >= BATCH_BYTES {
+            break;
+        }
+    }
+    (bytes.into(), None)
+}
+
+fn append(message: &Down, bytes: &mut Vec<u8>) -> Result<(), Status> {
+    let length = message.encoded_len();
+    let prefix =
+        u32::try_from(length).map_err(|_| Status::out_of_range("a message is too large"))?;
+    bytes.reserve(PREFIX_BYTES + length);
+    bytes.put_u8(0);
+    bytes.put_u32(prefix);
+    message.encode_raw(bytes);
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use pontoon_wire::node::v1::{Assign, down};
+
+    #[tokio::test]
+    async fn a_client_reads_every_message_and_then_the_status() {
+        let messages = [0, 10, 3 * BATCH_BYTES, 10].map(|size| Down {
+            message: Some(down::Message::Assign(Assign {
+                pod: vec![b'x'; size].into(),
+                ..Assign::default()
+            })),
+        });
+        for end in [None, Some("a newer session began")] {
+            let (sender, receiver) = tokio::sync::mpsc::channel(8);
+            let all = messages
+                .iter()
+                .cloned()
+                .map(Ok)
+                .chain(end.map(Status::aborted).map(Err));
+            all.for_each(move |it| sender.try_send(it).unwrap());
+            let decoder = Codec::<Up, Down>::default().decoder();
+            let mut client =
+                Streaming::new_response(decoder, body(receiver), http::StatusCode::OK, None, None);
+            for message in &messages {
+                assert_eq!(client.message().await.unwrap().as_ref(), Some(message));
+            }
+            let last = client.message().await;
+            assert_eq!(
+                last.as_ref().map_err(Status::message),
+                end.map_or(Ok(&None), Err)
+            );
+        }
+    }
+}
