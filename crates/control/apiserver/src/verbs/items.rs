@@ -1,10 +1,10 @@
 //! The objects of a list, or those with which a watch begins.
 //!
-//! A view holds idle pods and events packed. Of a long list of these, only the first are unpacked at
+//! A view holds idle pods packed. Of a long list of these, only the first are unpacked at
 //! once. The others are keys into the view until the client takes them.
 
 use crate::request::Target;
-use k8s_openapi::api::core::v1::{Event, Pod};
+use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Resource as _;
 use pontoon_state::{Key, Object, View};
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub(super) struct Deferred {
 /// How many objects of a resource a list holds. Those that are never packed cost only a pointer.
 pub(super) fn most_held(resource: &str) -> usize {
     match resource {
-        Pod::RESOURCE | Event::RESOURCE => UNPACKED_OBJECTS,
+        Pod::RESOURCE => UNPACKED_OBJECTS,
         _ => usize::MAX,
     }
 }

@@ -7,8 +7,8 @@ use k8s_openapi::api::autoscaling::v2::{
     CrossVersionObjectReference as Reference, HorizontalPodAutoscaler,
 };
 use k8s_openapi::api::core::v1::Pod;
+use pontoon_api::Part;
 use pontoon_api::selector::LabelSelector;
-use pontoon_api::{Part, Resource as _};
 use pontoon_objects::{Catalogue, scale};
 use pontoon_state::{Key, Object, View};
 use serde_json::{Value, json};
