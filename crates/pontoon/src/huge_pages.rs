@@ -1,5 +1,5 @@
 //! Transparent huge pages. A small process touches little of each, and an idle server holds a third
-//! more with them. A large one spends a fifth of its time on page tables without them.
+//! more with them. A large one has fewer page faults and TLB misses with them.
 
 use nix::libc;
 use std::ops::Range;

@@ -1,7 +1,7 @@
 //! The call `Nodes/Session`, with an answer that keeps no buffer between its messages.
 //!
 //! The generated server keeps one for each stream, as large as the largest message that it has sent.
-//! With thousands of sessions, those are a third of a server's memory.
+//! With thousands of sessions, those take hundreds of megabytes.
 
 use axum::body::Body;
 use bytes::{BufMut as _, Bytes};
