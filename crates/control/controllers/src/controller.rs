@@ -37,6 +37,17 @@ pub trait Controller: Send + Sync + 'static {
         0
     }
 
+    /// Whether nothing is left to do once the plan is committed. Then its writes do not wake its key.
+    fn is_final(&self, _plan: &Plan) -> bool {
+        false
+    }
+
+    /// Whether a plan would only tell of pods that are still starting. In a flood the loop then waits
+    /// for them, unless there is other news. It must cost less than a plan.
+    fn awaits_pods(&self, _view: &View, _key: &Key) -> bool {
+        false
+    }
+
     /// What to do when admission has refused the plan for `key`, such as a condition that says so.
     /// The key is planned again with back-off. The message may hold a generated name, so it can
     /// differ each time.

@@ -64,6 +64,13 @@ impl Controller for DeploymentController {
         KIND.keys(view)
     }
 
+    fn awaits_pods(&self, view: &View, key: &Key) -> bool {
+        view.get(key).is_some_and(|object| {
+            let mut sets = view.owned_by(&object.meta.uid);
+            sets.next().is_some_and(|it| replica_set::is_starting(it)) && sets.next().is_none()
+        })
+    }
+
     fn plan(&self, view: &View, key: &Key, context: &Context<'_>) -> Result<Plan, PlanError> {
         let Some(object) = view.get(key) else {
             return Ok(Plan::default());

@@ -82,6 +82,18 @@ fn matters(change: &Change, view: &View) -> bool {
     was != is || (is.is_some() && before != after)
 }
 
+/// Whether a service has no pod yet, or one that is pending.
+fn awaits_pods(view: &View, key: &Key) -> bool {
+    let service = view.get(key).and_then(|it| selectors::selector_of(it));
+    service.is_some_and(|((_, label, value), _)| {
+        let pods = view
+            .of::<Pod>()
+            .labelled(Some(&key.namespace), &label, &value);
+        let mut pods = pods.peekable();
+        pods.peek().is_none() || pods.any(crate::pod::is_pending)
+    })
+}
+
 /// The selector of a service that has one and is answered by pods.
 fn selector(service: &Service) -> Option<LabelSelector> {
     let spec = service.spec.as_ref()?;

@@ -4,7 +4,7 @@ use crate::node_health::suspicion::Suspicion;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::{ContainerStatus, Node, Pod, PodCondition, PodSpec, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
-use pontoon_objects::summaries::PodSummary;
+use pontoon_objects::summaries::{Phase, PodSummary};
 use pontoon_state::{DecodeError, Object, Stored, View};
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -72,7 +72,7 @@ struct OutlineMeta {
 /// A pod with only its status, node, times and annotations. It skips the spec and the managed
 /// fields, which are most of a pod, so a plan can read thousands.
 pub(crate) fn outline(object: &Object) -> Result<Pod, DecodeError> {
-    let Outline { metadata, status } = object.decode()?;
+    let Outline { metadata, status } = object.select()?;
     Ok(Pod {
         metadata: ObjectMeta {
             annotations: metadata.annotations,
@@ -163,6 +163,12 @@ pub(crate) fn phase(pod: &Pod) -> &str {
         .as_ref()
         .and_then(|status| status.phase.as_deref())
         .unwrap_or("Pending")
+}
+
+/// Whether nothing of a pod runs yet, and it is meant to.
+pub(crate) fn is_pending(pod: Stored<'_, Pod>) -> bool {
+    let summary = pod.summary::<PodSummary>();
+    !pod.meta().deleting && summary.is_ok_and(|it| it.phase == Phase::Pending)
 }
 
 /// Whether the pod has ended for good.

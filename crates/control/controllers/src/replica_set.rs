@@ -28,6 +28,7 @@ use pontoon_api::{Part, admission};
 use pontoon_objects::quota::QUOTAS;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_state::{Change, Key, Object, View};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use spares::Spares;
 use std::cmp::Reverse;
@@ -80,6 +81,24 @@ impl Controller for ReplicaSetController {
         plan(view, key, context, None)
     }
 
+    fn is_final(&self, plan: &Plan) -> bool {
+        matches!(
+            plan.writes[..],
+            [Intent::Update {
+                part: Part::Status,
+                ..
+            }]
+        )
+    }
+
+    fn awaits_pods(&self, view: &View, key: &Key) -> bool {
+        view.get(key).is_some_and(|set| {
+            let pods = || view.of::<Pod>().owned_by(&set.meta.uid);
+            let is_whole = |it: Counts| it.spec.replicas == pods().count();
+            pods().any(pod::is_pending) && set.select().is_ok_and(is_whole)
+        })
+    }
+
     fn head_start(&self, view: &View, key: &Key) -> u32 {
         head_start(view, key)
     }
@@ -114,6 +133,24 @@ impl Controller for ReplicationController {
     fn refused(&self, view: &View, key: &Key, context: &Context<'_>, message: &str) -> Plan {
         plan(view, key, context, Some(message)).unwrap_or_default()
     }
+}
+
+/// What a ReplicaSet asks for and has.
+#[derive(Deserialize)]
+struct Counts {
+    spec: Replicas,
+    status: Option<Replicas>,
+}
+
+#[derive(Deserialize)]
+struct Replicas {
+    replicas: usize,
+}
+
+/// Whether a ReplicaSet asks for pods, and its status tells of none.
+pub(crate) fn is_starting(set: &Object) -> bool {
+    let is_new = |it: Counts| it.spec.replicas > 0 && it.status.is_none_or(|it| it.replicas == 0);
+    set.select().is_ok_and(is_new)
 }
 
 /// The plan for a set. After admission has `refused` one, it only writes the status.

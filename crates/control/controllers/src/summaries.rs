@@ -173,7 +173,7 @@ impl Summary for RolloutAnnotations {
         struct Workload {
             metadata: Metadata,
         }
-        let metadata = object.decode::<Workload>()?.metadata;
+        let metadata = object.select::<Workload>()?.metadata;
         let exist = metadata
             .annotations()
             .any(|name| name.starts_with(rollout::PREFIX));

@@ -204,6 +204,15 @@ impl NodeService {
         self.inner.liveness.clone()
     }
 
+    /// How long the acknowledgement of a status may wait for another message to its node. It grows with
+    /// the number of sessions, as the pause between rounds does.
+    #[must_use]
+    pub fn ack_delay(&self) -> std::time::Duration {
+        let sessions = u32::try_from(self.inner.sessions.lock().len()).unwrap_or(u32::MAX);
+        let many = sessions.saturating_sub(limits::SESSIONS_ACKED_AT_ONCE);
+        limits::ACK_DELAY.min(limits::ROUND_PAUSE_PER_SESSION * many)
+    }
+
     /// Nodes that have a session with this server.
     #[must_use]
     pub fn connected(&self) -> Vec<String> {

@@ -139,3 +139,9 @@ pub(crate) const FLOOD_SERVICES: usize = 10;
 
 /// The pauses between two rounds that only add endpoints in a flood: 8 s in the largest clusters.
 pub(crate) const FLOOD_PAUSES: u32 = 4;
+
+/// With no more sessions, a status is acknowledged at once.
+pub(crate) const SESSIONS_ACKED_AT_ONCE: u32 = 100;
+
+/// The longest wait of an acknowledgement. A node that shuts down waits five seconds for it.
+pub(crate) const ACK_DELAY: Duration = Duration::from_secs(3);

@@ -71,7 +71,7 @@ struct ClaimSpec {
 
 /// ConfigMaps, Secrets, claims, the ServiceAccount and the RuntimeClass that a pod names.
 pub(super) fn of(pod: &Object) -> Result<BTreeSet<Key>, DecodeError> {
-    let spec = pod.decode::<Holder<PodSpec>>()?.spec;
+    let spec = pod.select::<Holder<PodSpec>>()?.spec;
     let mut keys = BTreeSet::new();
     let mut add = |resource: &str, name: Option<String>| {
         let name = name.filter(|name| !name.is_empty());

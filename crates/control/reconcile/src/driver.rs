@@ -3,6 +3,7 @@
 mod writing;
 
 use crate::ceiling::Ceiling;
+use crate::echoes::Echoes;
 use crate::events::Events;
 use crate::heartbeats::Heartbeats;
 use crate::limits::{
@@ -10,7 +11,7 @@ use crate::limits::{
     PLANS_PER_TURN, PROPOSALS_IN_FLIGHT, REASONS_PAUSE, TRACES, WRITES_PER_TURN,
 };
 use crate::metrics;
-use crate::pacing::Pacing;
+use crate::pacing::{self, Pacing};
 use crate::placing::{Batch, Joined, Placed, SCHEDULER, Untold};
 use crate::queue::{Next, Queue, Turn, Work};
 use futures::future::BoxFuture;
@@ -160,6 +161,7 @@ struct Leading<'a> {
     began: Instant,
     queue: Queue,
     pacing: Pacing,
+    echoes: Echoes,
     scheduling: Scheduling,
     heartbeats: Heartbeats,
     ceiling: Ceiling,
@@ -192,6 +194,7 @@ impl<'a> Leading<'a> {
             began: Instant::now(),
             queue: Queue::default(),
             pacing: Pacing::default(),
+            echoes: Echoes::default(),
             scheduling: Scheduling::new(&view, owner.world.entropy().u64()),
             heartbeats: Heartbeats::new(owner.liveness.clone(), owner.world.clone()),
             ceiling: Ceiling::new(&view),
@@ -227,18 +230,19 @@ impl<'a> Leading<'a> {
         // Of a short history no large part is to be kept for longer.
         let period = COMPACTION_PERIOD.min(self.owner.history_kept / 4);
         let mut compaction = tokio::time::interval_at(Instant::now() + period, period);
+        let mut ended = Vec::new();
         loop {
+            ended.extend(std::iter::from_fn(|| self.proposals.try_join_next()));
+            // What a proposal has written is seen before its end.
             if self.absorb(&mut watch).is_err() {
                 return self.await_proposals().await;
             }
+            ended.drain(..).for_each(|proposed| self.ended(proposed));
             self.queue.release(self.now());
             self.work();
             if self.has_room() && (self.queue.len() > 0 || self.scheduling.has_work()) {
                 // More to plan: let others run, then go on.
                 tokio::task::yield_now().await;
-                while let Some(proposed) = self.proposals.try_join_next() {
-                    self.ended(proposed);
-                }
                 while let Some(asked) = self.asking.try_join_next() {
                     self.answered(asked);
                 }
@@ -253,7 +257,7 @@ impl<'a> Leading<'a> {
                         return self.await_proposals().await;
                     }
                 },
-                Some(proposed) = self.proposals.join_next() => self.ended(proposed),
+                Some(proposed) = self.proposals.join_next() => ended.push(proposed),
                 Some(asked) = self.asking.join_next(), if !self.asking.is_empty() => self.answered(asked),
                 () = tokio::time::sleep_until(due) => {}
                 _ = full_pass.tick() => self.sweep(),
@@ -313,11 +317,11 @@ impl<'a> Leading<'a> {
                 let due = self.pacing.due(change, &view, now);
                 for (index, controller) in self.owner.controllers.iter().enumerate() {
                     controller.wakes(change, &view, &mut |key| {
+                        let due = due.filter(|_| !pacing::is_order(change, &key));
                         let work = (index, key);
                         remember(&mut self.traces, &work, &set.trace);
-                        match due {
-                            Some(due) => self.queue.wake_by(work, due),
-                            None => self.queue.wake(work),
+                        if !self.echoes.holds(&work, (set.revision, due)) {
+                            self.queue.wake_at(work, now, due);
                         }
                     });
                 }
@@ -374,8 +378,16 @@ impl<'a> Leading<'a> {
             work,
             successes,
             swept,
+            paced_since,
         } = next;
         let controller = &self.owner.controllers[work.0];
+        if let Some(since) = paced_since
+            && let Some(due) = self.pacing.extended(since, self.now())
+            && controller.awaits_pods(view, &work.1)
+        {
+            self.queue.postpone(work, since, due);
+            return 0;
+        }
         let name = controller.name();
         let began = std::time::Instant::now();
         let span =
@@ -611,6 +623,9 @@ impl<'a> Leading<'a> {
         look_again: Option<Duration>,
         result: Result<Outcome, ProposeError>,
     ) {
+        for due in self.echoes.release(&work, &result) {
+            self.queue.wake_at(work.clone(), self.now(), due);
+        }
         match result {
             Ok(Outcome::Committed { .. }) => self.turn(work, Turn::Done, look_again, "done"),
             Ok(Outcome::Refused(Refusal::Precondition { .. })) => {

@@ -158,7 +158,7 @@ struct Described {
 /// An event that has not happened yet.
 fn new_event(component: &str, note: &EventNote, world: &World) -> (Key, Value) {
     let about: &Object = &note.about;
-    let described: Described = about.decode().unwrap_or_default();
+    let described: Described = about.select().unwrap_or_default();
     let stem = &about.key.name[..about.key.name.floor_char_boundary(200)];
     let name = format!("{stem}.{:016x}", world.entropy().u64());
     let namespace = match &*about.key.namespace {

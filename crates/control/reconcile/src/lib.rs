@@ -13,6 +13,7 @@
 
 mod ceiling;
 mod driver;
+mod echoes;
 mod events;
 pub mod forecast;
 mod heartbeats;

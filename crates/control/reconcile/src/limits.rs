@@ -108,3 +108,6 @@ pub(crate) const PACING_PER_CHANGE: Duration = Duration::from_millis(3);
 
 /// The longest wait. The pods of one Deployment start within it on 5,000 nodes.
 pub(crate) const PACING_LONGEST: Duration = Duration::from_secs(3);
+
+/// The longest wait in a flood of a key whose pods are still starting. Most pods start within it.
+pub(crate) const PACING_STARTING: Duration = Duration::from_secs(20);

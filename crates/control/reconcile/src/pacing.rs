@@ -4,13 +4,15 @@
 //! quiet cluster that happens at once. In a flood it waits, and one write then tells of many pods. Bad
 //! news never waits: a pod that is deleted, ends, or stops being ready.
 
-use crate::limits::{PACING_FLOOR, PACING_LONGEST, PACING_PER_CHANGE, PACING_WINDOW};
+use crate::limits::{
+    PACING_FLOOR, PACING_LONGEST, PACING_PER_CHANGE, PACING_STARTING, PACING_WINDOW,
+};
 use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
-use k8s_openapi::api::core::v1::{Endpoints, Pod};
+use k8s_openapi::api::core::v1::{Endpoints, Pod, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use pontoon_api::Resource as _;
 use pontoon_objects::summaries::PodSummary;
-use pontoon_state::{Change, View};
+use pontoon_state::{Change, Key, View};
 use std::time::Duration;
 
 /// Counts progress. It has no clock.
@@ -27,6 +29,16 @@ impl Pacing {
         is_progress(change, view).then(|| self.count(now))?
     }
 
+    /// Until when a key waits once more whose pods are still starting. It has waited from `since` on.
+    pub(crate) fn extended(&self, since: Duration, now: Duration) -> Option<Duration> {
+        let is_recent = now.saturating_sub(self.window_began) < 2 * PACING_WINDOW;
+        let due = self
+            .waited(now)
+            .filter(|_| is_recent)?
+            .max(now + PACING_WINDOW);
+        (due <= since + PACING_STARTING).then_some(due)
+    }
+
     fn count(&mut self, now: Duration) -> Option<Duration> {
         let age = now.saturating_sub(self.window_began);
         if age >= PACING_WINDOW {
@@ -35,9 +47,18 @@ impl Pacing {
             self.window_began = now;
         }
         self.in_window = self.in_window.saturating_add(1);
+        self.waited(now)
+    }
+
+    fn waited(&self, now: Duration) -> Option<Duration> {
         let excess = self.in_last_window.checked_sub(PACING_FLOOR)?;
         Some(now + PACING_LONGEST.min(PACING_PER_CHANGE * excess))
     }
+}
+
+/// Whether a change asks for the work of a key, and so does not wait even as progress.
+pub(crate) fn is_order(change: &Change, key: &Key) -> bool {
+    change.before.is_none() && key.is::<ReplicaSet>() && change.object().key == *key
 }
 
 fn is_progress(change: &Change, view: &View) -> bool {
@@ -45,7 +66,8 @@ fn is_progress(change: &Change, view: &View) -> bool {
         return false;
     };
     let Some(before) = &change.before else {
-        return after.key.is::<Pod>() && after.controller().is_some();
+        let is_made = after.key.is::<Pod>() || after.key.is::<ReplicaSet>();
+        return (is_made && after.controller().is_some()) || after.key.is::<Service>();
     };
     let (was, is) = (&before.meta, &after.meta);
     let is_same_object = was.uid == is.uid && was.labels == is.labels && was.owners == is.owners;
@@ -105,5 +127,16 @@ mod tests {
             assert_eq!(due(before, &after, now), None, "{after:?}");
         }
         assert_eq!(due(&starting, &ready, 2 * PACING_WINDOW), None);
+    }
+
+    #[test]
+    fn starting_pods_are_awaited_for_a_limited_time_and_only_while_the_flood_lasts() {
+        let (mut pacing, now) = (Pacing::default(), 2 * PACING_STARTING);
+        assert_eq!(pacing.extended(now, now), None);
+        (0..10_000).for_each(|_| _ = pacing.count(now - PACING_WINDOW));
+        pacing.count(now);
+        assert_eq!(pacing.extended(now, now), Some(now + PACING_LONGEST));
+        assert_eq!(pacing.extended(now - PACING_STARTING, now), None);
+        assert_eq!(pacing.extended(now, now + 2 * PACING_WINDOW), None);
     }
 }

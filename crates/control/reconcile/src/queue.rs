@@ -24,6 +24,14 @@ pub(crate) enum Turn {
     Refused,
 }
 
+/// Why a key joins the queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Cause {
+    Change,
+    Pacing,
+    FullPass,
+}
+
 #[derive(Debug, Default)]
 struct Entry {
     queued: bool,
@@ -37,6 +45,8 @@ struct Entry {
     due: Option<Duration>,
     /// When it is woken for changes that could wait.
     deferred: Option<Duration>,
+    /// Since when it has such changes, unless it has any others.
+    paced_since: Option<Duration>,
 }
 
 impl Entry {
@@ -67,30 +77,43 @@ pub(crate) struct Next {
     pub(crate) successes: u32,
     /// Only the full pass asked for it.
     pub(crate) swept: bool,
+    /// Since when it has changes that could wait, if nothing else asked for it.
+    pub(crate) paced_since: Option<Duration>,
 }
 
 impl Queue {
     /// Something relevant changed: look at the key as soon as it is free.
     pub(crate) fn wake(&mut self, work: Work) {
-        self.enqueue(work, false);
+        self.enqueue(work, Cause::Change);
     }
 
-    /// As [`Queue::wake`] at `due`, unless the key has its turn before.
-    pub(crate) fn wake_by(&mut self, work: Work, due: Duration) {
+    /// As [`Queue::wake`] at `due`, unless the key has its turn before. The change came at `since`.
+    pub(crate) fn wake_by(&mut self, work: Work, since: Duration, due: Duration) {
         let entry = self.entries.entry(work.clone()).or_default();
         if !entry.queued && !entry.again && entry.deferred.is_none_or(|known| due < known) {
             entry.deferred = Some(due);
+            entry.paced_since.get_or_insert(since);
             self.timers.push(Reverse((due, work)));
+        }
+    }
+
+    /// [`Queue::wake_by`], or [`Queue::wake`] without `due`.
+    pub(crate) fn wake_at(&mut self, work: Work, now: Duration, due: Option<Duration>) {
+        match due {
+            Some(due) => self.wake_by(work, now, due),
+            None => self.wake(work),
         }
     }
 
     /// The full pass comes by.
     pub(crate) fn sweep(&mut self, work: Work) {
-        self.enqueue(work, true);
+        self.enqueue(work, Cause::FullPass);
     }
 
-    fn enqueue(&mut self, work: Work, swept: bool) {
+    fn enqueue(&mut self, work: Work, cause: Cause) {
         let entry = self.entries.entry(work.clone()).or_default();
+        let swept = cause == Cause::FullPass;
+        entry.paced_since.take_if(|_| cause != Cause::Pacing);
         // One that has a timer would have come back by itself.
         let is_awaited = entry.queued || entry.again || entry.due.or(entry.deferred).is_some();
         entry.swept = swept && (entry.swept || !is_awaited);
@@ -123,8 +146,15 @@ impl Queue {
         Some(Next {
             successes: entry.successes,
             swept: std::mem::take(&mut entry.swept),
+            paced_since: entry.paced_since.take(),
             work,
         })
+    }
+
+    /// Gives a turn back before anything was planned, as [`Queue::wake_by`].
+    pub(crate) fn postpone(&mut self, work: Work, since: Duration, due: Duration) {
+        self.entries.entry(work.clone()).or_default().in_flight = false;
+        self.wake_by(work, since, due);
     }
 
     /// The key's turn is over; `look_again` is when to come back though nothing changes.
@@ -144,7 +174,7 @@ impl Queue {
             Turn::Done => {
                 (entry.failures, entry.successes) = (0, entry.successes.saturating_add(1))
             }
-            Turn::Overtaken => again = true,
+            Turn::Overtaken => (again, entry.paced_since) = (true, None),
             Turn::Failed | Turn::Refused => {
                 entry.successes = 0;
                 entry.failures = entry.failures.saturating_add(1);
@@ -183,7 +213,7 @@ impl Queue {
             };
             let entry = self.entries.get_mut(&work);
             if entry.is_some_and(|it| it.deferred.take_if(|at| *at == due).is_some()) {
-                self.wake(work.clone());
+                self.enqueue(work.clone(), Cause::Pacing);
             }
             // A timer that was set anew, or whose key had its turn meanwhile, is stale.
             let Some(entry) = self
@@ -193,7 +223,7 @@ impl Queue {
             else {
                 continue;
             };
-            entry.due = None;
+            (entry.due, entry.paced_since) = (None, None);
             if entry.in_flight {
                 entry.again = true;
             } else if !entry.queued {
@@ -243,7 +273,7 @@ mod tests {
     fn a_deferred_key_has_one_turn_at_its_first_time_or_when_it_is_woken() {
         let (mut queue, second) = (Queue::default(), Duration::from_secs(1));
         for (name, seconds) in [("a", 1), ("a", 2), ("b", 1)] {
-            queue.wake_by(work(name), seconds * second);
+            queue.wake_by(work(name), Duration::ZERO, seconds * second);
         }
         queue.wake(work("b"));
         assert_eq!(queue.pop().unwrap().work, work("b"));
@@ -314,6 +344,23 @@ mod tests {
         queue.release(Duration::from_secs(500));
         assert_eq!(queue.pop(), None);
         assert!(queue.entries.is_empty());
+    }
+
+    #[test]
+    fn a_key_can_be_postponed_until_it_has_news_that_cannot_wait() {
+        let (mut queue, second) = (Queue::default(), Duration::from_secs(1));
+        queue.wake_by(work("a"), second, 2 * second);
+        queue.release(2 * second);
+        assert_eq!(queue.pop().unwrap().paced_since, Some(second));
+        queue.postpone(work("a"), second, 4 * second);
+        queue.wake_by(work("a"), 3 * second, 5 * second);
+        assert_eq!(queue.pop(), None);
+        queue.release(4 * second);
+        assert_eq!(queue.pop().unwrap().paced_since, Some(second));
+        queue.postpone(work("a"), second, 6 * second);
+        queue.wake(work("a"));
+        queue.wake_by(work("a"), 5 * second, 5 * second);
+        assert_eq!(queue.pop().unwrap().paced_since, None);
     }
 
     #[test]

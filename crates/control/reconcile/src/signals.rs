@@ -144,16 +144,18 @@ impl Cluster {
             let Some(work) = self.woken.pop_first() else {
                 return;
             };
+            let plan = self.plan(&work);
+            let is_final = self.controllers[work.0].is_final(&plan);
             let Plan {
                 writes, requeue, ..
-            } = self.plan(&work);
+            } = plan;
             if let Requeue::After(wait) = requeue {
                 self.timers.insert(work.clone(), self.world.now() + wait);
             }
             if ONCE.contains(&&*work.1.resource) && !writes.is_empty() {
                 self.carry_out_twice(&work.1, writes);
-            } else if !writes.is_empty() {
-                self.carry_out(writes);
+            } else if !writes.is_empty() && self.carry_out(writes) && is_final {
+                self.woken.remove(&work);
             }
         }
         let next = self.woken.first().unwrap();

@@ -277,11 +277,20 @@ impl PodTask {
         self.tell_again(assignment.pod.status.as_ref());
         self.save(&assignment.pod, None, durable);
         self.feed(Input::Updated(Box::new(assignment.pod)));
+        self.share_pod();
         if self.wanted.is_none() {
             self.feed(Input::ResizePending(None));
         }
         if changed || shown {
             self.feed(Input::ReferencesChanged);
+        }
+    }
+
+    /// Lets driver and machine hold one copy. A session that begins assigns every pod again.
+    fn share_pod(&self) {
+        let (mut current, shared) = (self.driver.current.write(), self.machine.shared_pod());
+        if current.pod == shared {
+            current.pod = shared;
         }
     }
 

@@ -8,7 +8,7 @@
 
 use crate::object::Object;
 use crate::requests::{Kept, RequestId};
-use sha2::{Digest as _, Sha256};
+use ring::digest::{Context, SHA256};
 use std::fmt;
 
 /// Bytes of the stored form of a digest.
@@ -24,25 +24,32 @@ pub struct NotADigest;
 pub struct Digest([u64; 4]);
 
 impl Digest {
-    fn of(object: &Object) -> Self {
-        let mut hash = Sha256::new();
-        let key = object.key.encode();
-        hash.update((key.len() as u64).to_be_bytes());
-        hash.update(key);
-        hash.update(object.revision.0.to_be_bytes());
-        hash.update(&object.json);
-        Self::from_bytes(&hash.finalize()).expect("SHA-256 gives 32 bytes")
+    pub(crate) fn of(object: &Object) -> Self {
+        let (key, revision) = (object.key.encode(), object.revision.0.to_be_bytes());
+        Self::hash(&[
+            &(key.len() as u64).to_be_bytes(),
+            &key,
+            &revision,
+            &object.json,
+        ])
     }
 
     fn of_request(id: &RequestId, kept: &Kept) -> Self {
-        let mut hash = Sha256::new();
-        // No hash of an object begins with this value: the length of its key would be this large.
-        hash.update(u64::MAX.to_be_bytes());
-        hash.update(id);
-        hash.update(kept.done.what.to_be_bytes());
-        hash.update(kept.done.revision.0.to_be_bytes());
-        hash.update(kept.place.to_be_bytes());
-        Self::from_bytes(&hash.finalize()).expect("SHA-256 gives 32 bytes")
+        Self::hash(&[
+            // No hash of an object begins with this value: the length of its key would be this large.
+            &u64::MAX.to_be_bytes(),
+            id,
+            &kept.done.what.to_be_bytes(),
+            &kept.done.revision.0.to_be_bytes(),
+            &kept.place.to_be_bytes(),
+        ])
+    }
+
+    /// `ring` has vector code for processors without SHA instructions, and `sha2` has none.
+    fn hash(parts: &[&[u8]]) -> Self {
+        let mut hash = Context::new(&SHA256);
+        parts.iter().for_each(|part| hash.update(part));
+        Self::from_bytes(hash.finish().as_ref()).expect("SHA-256 gives 32 bytes")
     }
 
     /// Adds the content of another digest.
@@ -52,7 +59,7 @@ impl Digest {
         }
     }
 
-    fn minus(&mut self, other: Self) {
+    pub(crate) fn minus(&mut self, other: Self) {
         for (lane, other) in self.0.iter_mut().zip(other.0) {
             *lane = lane.wrapping_sub(other);
         }
@@ -61,10 +68,6 @@ impl Digest {
     /// Adds an object.
     pub fn add(&mut self, object: &Object) {
         self.plus(Self::of(object));
-    }
-
-    pub(crate) fn subtract(&mut self, object: &Object) {
-        self.minus(Self::of(object));
     }
 
     pub(crate) fn add_request(&mut self, id: &RequestId, kept: &Kept) {
@@ -151,8 +154,8 @@ mod tests {
         ba.add(&two);
         ba.add(&one);
         assert_eq!(ab, ba);
-        ab.subtract(&one);
-        ab.subtract(&two);
+        ab.minus(Digest::of(&one));
+        ab.minus(Digest::of(&two));
         assert_eq!(ab, Digest::default());
     }
 

@@ -3,10 +3,7 @@
 
 use bytes::Bytes;
 use pontoon_api::Revision;
-use serde::Serialize;
-use serde_json::Value;
-use serde_json::value::RawValue;
-use std::collections::BTreeMap;
+use serde_json::{Map, Value};
 use std::io::Write as _;
 
 /// The JSON of an object without `metadata.resourceVersion`, and the position where this member
@@ -35,36 +32,10 @@ pub fn encode(object: &Value) -> Result<Encoded, NoMetadata> {
         .get("metadata")
         .and_then(Value::as_object)
         .ok_or(NoMetadata)?;
-    let [object, metadata] = [object, metadata].map(|it| it.iter().map(|(name, it)| (&**name, it)));
-    lay_out(object, metadata, 1024)
-}
-
-/// The members of a JSON object, each as its text. A writer can replace one without decoding the rest.
-pub type Members<'a> = BTreeMap<&'a str, &'a RawValue>;
-
-/// As [`encode`]. `metadata` takes the place of the object's member of that name.
-///
-/// # Errors
-/// [`NoMetadata`] when `metadata` is empty.
-pub fn encode_members(object: &Members<'_>, metadata: &Members<'_>) -> Result<Encoded, NoMetadata> {
-    let [object, metadata] = [object, metadata].map(|it| it.iter().map(|(name, it)| (*name, *it)));
-    let all = object
-        .clone()
-        .filter(|(name, _)| *name != "metadata")
-        .chain(metadata.clone());
-    let bytes: usize = all.map(|(name, it)| name.len() + it.get().len() + 4).sum();
-    lay_out(object, metadata, bytes + 16)
-}
-
-fn lay_out<'a, V: Serialize + ?Sized + 'a>(
-    object: impl Iterator<Item = (&'a str, &'a V)> + Clone,
-    metadata: impl Iterator<Item = (&'a str, &'a V)>,
-    capacity: usize,
-) -> Result<Encoded, NoMetadata> {
-    let mut json = Vec::with_capacity(capacity);
+    let mut json = Vec::with_capacity(1024);
     json.push(b'{');
     for name in ["apiVersion", "kind"] {
-        if let Some((_, value)) = object.clone().find(|(found, _)| *found == name) {
+        if let Some(value) = object.get(name) {
             member(&mut json, name, value);
             json.push(b',');
         }
@@ -91,13 +62,9 @@ fn lay_out<'a, V: Serialize + ?Sized + 'a>(
     })
 }
 
-fn members<'a, V: Serialize + ?Sized + 'a>(
-    json: &mut Vec<u8>,
-    all: impl Iterator<Item = (&'a str, &'a V)>,
-    except: &[&str],
-) {
+fn members(json: &mut Vec<u8>, all: &Map<String, Value>, except: &[&str]) {
     let mut first = true;
-    for (name, value) in all.filter(|(name, _)| !except.contains(name)) {
+    for (name, value) in all.iter().filter(|it| !except.contains(&it.0.as_str())) {
         if !first {
             json.push(b',');
         }
@@ -106,7 +73,7 @@ fn members<'a, V: Serialize + ?Sized + 'a>(
     }
 }
 
-fn member(json: &mut Vec<u8>, name: &str, value: &(impl Serialize + ?Sized)) {
+fn member(json: &mut Vec<u8>, name: &str, value: &Value) {
     serde_json::to_writer(&mut *json, name).expect("a string always encodes");
     json.push(b':');
     serde_json::to_writer(&mut *json, value).expect("a JSON value always encodes");

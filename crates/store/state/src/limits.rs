@@ -84,5 +84,9 @@ pub(crate) const COMPRESSION_RATIO: usize = 16;
 /// at most some 70 MB of usual pods.
 pub(crate) const PLAIN_PODS: usize = 6_000;
 
+/// A packed pod is a difference to another if that takes at most this part of its JSON. Compression
+/// alone leaves about a fifth.
+pub(crate) const DELTA_SHARE: usize = 8;
+
 /// Pods that a batch packs beyond the number that it writes: a few milliseconds of work.
 pub(crate) const PACKED_AT_ONCE: usize = 1_024;

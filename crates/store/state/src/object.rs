@@ -1,13 +1,12 @@
 //! A stored object: its JSON, and the few facts that the indexes need.
 
 use crate::key::Key;
+use crate::raw::RawJson;
 use bytes::Bytes;
 use pontoon_api::{Revision, decode};
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use serde_json::value::RawValue;
+use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;
-use std::ops::Range;
 use std::sync::Arc;
 
 /// One version of an object. `json` is the whole object as clients see it, and is encoded once.
@@ -98,20 +97,34 @@ impl Object {
     /// # Errors
     /// [`DecodeError`] when the JSON does not fit the type.
     pub fn content<T: DeserializeOwned>(&self) -> Result<T, DecodeError> {
-        let Some(managed) = managed_fields(&self.json) else {
+        let whole = self.raw();
+        let Some(managed) = whole.get("metadata").and_then(|it| it.get("managedFields")) else {
             return self.decode();
         };
-        let json = [
-            &self.json[..managed.start],
-            b"null",
-            &self.json[managed.end..],
-        ]
-        .concat();
+        let json = whole.replaced(&[(managed, b"null")]);
         decode::stored(&json).map_err(|source| DecodeError {
             key: self.key.clone(),
             shape: std::any::type_name::<T>(),
             source,
         })
+    }
+
+    /// As [`Object::decode`], for a type that has few of the fields. It passes over the others quickly.
+    ///
+    /// # Errors
+    /// [`DecodeError`] when the JSON does not fit the type.
+    pub fn select<'a, T: Deserialize<'a>>(&'a self) -> Result<T, DecodeError> {
+        self.raw().decode().map_err(|source| DecodeError {
+            key: self.key.clone(),
+            shape: std::any::type_name::<T>(),
+            source,
+        })
+    }
+
+    /// The JSON, to find and replace parts of it.
+    #[must_use]
+    pub fn raw(&self) -> RawJson<'_> {
+        RawJson::new(&self.json)
     }
 
     /// Decodes the object as a JSON value. Cost: parses the JSON.
@@ -133,27 +146,6 @@ impl Object {
     pub fn weight(&self) -> usize {
         self.json.len() + 512
     }
-}
-
-/// Where the value of `metadata.managedFields` is.
-fn managed_fields(json: &[u8]) -> Option<Range<usize>> {
-    #[derive(Deserialize)]
-    struct Whole<'a> {
-        #[serde(borrow)]
-        metadata: Managed<'a>,
-    }
-    #[derive(Deserialize)]
-    struct Managed<'a> {
-        #[serde(borrow, rename = "managedFields")]
-        entries: &'a RawValue,
-    }
-    let entries = serde_json::from_slice::<Whole<'_>>(json)
-        .ok()?
-        .metadata
-        .entries
-        .get();
-    let start = entries.as_ptr().addr() - json.as_ptr().addr();
-    Some(start..start + entries.len())
 }
 
 #[derive(Deserialize)]
@@ -196,14 +188,24 @@ impl Meta {
     /// # Errors
     /// The error of serde when `json` is not an object with Kubernetes metadata.
     pub fn read(resource: &str, json: &[u8]) -> Result<Self, serde_json::Error> {
+        let mut parser = serde_json::Deserializer::from_slice(json);
+        let meta = Self::read_from(resource, &mut parser)?;
+        parser.end().map(|()| meta)
+    }
+
+    /// As [`Meta::read`], from any reader of JSON.
+    pub(crate) fn read_from<'a, D: Deserializer<'a>>(
+        resource: &str,
+        json: D,
+    ) -> Result<Self, D::Error> {
         let (metadata, node) = if resource == PODS {
-            let envelope: Envelope = serde_json::from_slice(json)?;
+            let envelope = Envelope::deserialize(json)?;
             (
                 envelope.metadata,
                 envelope.spec.node_name.filter(|node| !node.is_empty()),
             )
         } else {
-            (serde_json::from_slice::<MetadataOnly>(json)?.metadata, None)
+            (MetadataOnly::deserialize(json)?.metadata, None)
         };
         Ok(Self {
             uid: metadata.uid,

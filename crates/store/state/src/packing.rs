@@ -3,20 +3,27 @@
 //! Packing changes no answer of a view, so replicas need not agree on it.
 
 use crate::change::ChangeSet;
-use crate::compression;
 use crate::key::Key;
-use crate::limits::{PACKED_AT_ONCE, PLAIN_PODS};
+use crate::limits::{DELTA_SHARE, PACKED_AT_ONCE, PLAIN_PODS};
 use crate::object::{Object, PODS};
-use crate::slot::{Packed, Slot};
+use crate::slot::{Compressed, Form, Packed, expanded};
 use crate::view::View;
+use crate::{compression, delta};
+use bytes::Bytes;
 use pontoon_api::Revision;
-use std::collections::VecDeque;
-use std::sync::{Arc, PoisonError};
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, PoisonError, Weak};
 
 #[derive(Debug, Default)]
 pub(crate) struct Packer {
     /// The versions that may be unpacked, the oldest first. Many are replaced already.
     recent: VecDeque<(Key, Revision)>,
+    /// By the uid of an owner, the last of its pods that was packed without a base.
+    bases: BTreeMap<Arc<str>, Weak<[u8]>>,
+    /// Entries of `bases` since the unused ones were dropped.
+    added: usize,
+    /// The base that was used last, with its JSON. Pods of one owner mostly follow each other.
+    last: Option<(Compressed, Bytes)>,
 }
 
 impl Packer {
@@ -31,7 +38,7 @@ impl Packer {
             self.recent.push_back((object.key.clone(), object.revision));
         } else {
             let compressed = compression::is_compressed(stored).then_some(stored);
-            pack(view, &object.key, compressed);
+            self.pack(view, &object.key, compressed);
         }
     }
 
@@ -59,32 +66,55 @@ impl Packer {
             if *is_small.get_or_insert_with(|| view.count(PODS, None) <= PLAIN_PODS) {
                 self.recent.push_back((key, revision));
             } else {
-                pack(view, &key, None);
+                self.pack(view, &key, None);
             }
         }
     }
-}
 
-fn pack(view: &mut View, key: &Key, compressed: Option<&[u8]>) {
-    let Some(slot) = view.objects.get_mut(key.encode().as_slice()) else {
-        return;
-    };
-    let packed = match &*slot {
-        Slot::Packed(packed) => packed.unlent(),
-        Slot::Plain(object) => {
-            let compress = || {
-                let suits = compression::suits(key, &object.json);
-                suits
-                    .then(|| compression::compress(&object.json))?
-                    .map(|it| it[..].into())
-            };
-            let Some(compressed) = compressed.map(Box::from).or_else(compress) else {
-                return;
-            };
-            Packed::new(object, compressed, view.summaries.first(object))
+    fn pack(&mut self, view: &mut View, key: &Key, compressed: Option<&[u8]>) {
+        let Some(slot) = view.objects.get_mut(key.encode().as_slice()) else {
+            return;
+        };
+        let packed = match &slot.form {
+            Form::Packed(packed) => packed.unlent(),
+            Form::Plain(object) => {
+                let shared = self.as_delta(object);
+                let Some(json) = shared.or_else(|| self.as_base(object, compressed)) else {
+                    return;
+                };
+                Packed::new(object, json, view.summaries.first(object))
+            }
+        };
+        slot.form = Form::Packed(Arc::new(packed));
+    }
+
+    fn as_delta(&mut self, pod: &Object) -> Option<(Compressed, Box<[u8]>)> {
+        let base = self.bases.get(&pod.controller()?.uid)?.upgrade()?;
+        let last = self.last.take().filter(|it| Arc::ptr_eq(&it.0, &base));
+        let last = last.unwrap_or_else(|| (base.clone(), expanded(&base)));
+        let most = pod.json.len() / DELTA_SHARE;
+        let delta = delta::between(&self.last.insert(last).1, &pod.json, most)?;
+        Some((base, delta))
+    }
+
+    fn as_base(&mut self, pod: &Object, stored: Option<&[u8]>) -> Option<(Compressed, Box<[u8]>)> {
+        let base: Compressed = match stored {
+            Some(stored) => stored.into(),
+            None if compression::suits(&pod.key, &pod.json) => {
+                compression::compress(&pod.json)?[..].into()
+            }
+            None => return None,
+        };
+        if let Some(owner) = pod.controller() {
+            self.added += 1;
+            if self.added > self.bases.len() / 2 {
+                self.added = 0;
+                self.bases.retain(|_, base| base.strong_count() > 0);
+            }
+            self.bases.insert(owner.uid.clone(), Arc::downgrade(&base));
         }
-    };
-    *slot = Slot::Packed(Arc::new(packed));
+        Some((base, Box::default()))
+    }
 }
 
 #[cfg(test)]
@@ -125,15 +155,19 @@ mod tests {
         node: &str,
     ) -> Vec<Arc<ChangeSet>> {
         let all = numbers.fold(Transaction::default(), |all, number| {
-            let pod = json!({"metadata": {"uid": number.to_string()}, "spec": {"nodeName": node, "text": "x".repeat(300)}});
+            let owner = json!({"uid": (number / 100).to_string(), "controller": true});
+            let metadata = json!({"uid": number.to_string(), "ownerReferences": [owner]});
+            let pod =
+                json!({"metadata": metadata, "spec": {"nodeName": node, "text": "x".repeat(300)}});
             all.put(key(number), encode(&pod).unwrap())
         });
         apply(machine, all)
     }
 
     fn packed(view: &View) -> usize {
-        let is_packed = |slot: &&Slot| matches!(slot, Slot::Packed(it) if it.lent.get().is_none());
-        view.objects.values().filter(is_packed).count()
+        let is_packed = |form: &&Form| matches!(form, Form::Packed(it) if it.lent.get().is_none());
+        let forms = view.objects.values().map(|it| &it.form);
+        forms.filter(is_packed).count()
     }
 
     #[test]
@@ -146,6 +180,12 @@ mod tests {
         put(&mut machine, 1_000..MANY, "b");
         let view = machine.view();
         assert_eq!((packed(&plain), packed(&view)), (0, 1_000));
+        let bases = view.objects.values().filter_map(|it| match &it.form {
+            Form::Packed(packed) => Some(packed.base.as_ptr()),
+            Form::Plain(_) => None,
+        });
+        let bases = std::collections::BTreeSet::from_iter(bases);
+        assert_eq!(bases.len(), 10, "one for each owner");
         assert_eq!(view.changes_since(&plain).count(), MANY - 1_000);
         let kept = view.stored(&key(0)).unwrap().summary::<Length>().unwrap();
         assert!(Arc::ptr_eq(&summary, &kept));

@@ -1,27 +1,43 @@
 //! How a view holds an object: plain, or packed while nobody works with it (ADR 37).
 
-use crate::compression;
+use crate::digest::Digest;
 use crate::key::Key;
 use crate::object::{Meta, Object};
+use crate::summary::Erased;
+use crate::{compression, delta};
+use bytes::Bytes;
 use pontoon_api::Revision;
-use std::any::Any;
 use std::sync::{Arc, OnceLock};
 
-/// One version. Both forms give the same answers.
+/// One version.
 #[derive(Debug, Clone)]
-pub(crate) enum Slot {
+pub(crate) struct Slot {
+    pub(crate) form: Form,
+    /// Its share of the view's digest, so that no version is hashed twice.
+    pub(crate) digest: Digest,
+}
+
+/// Both give the same answers.
+#[derive(Debug, Clone)]
+pub(crate) enum Form {
     Plain(Arc<Object>),
     Packed(Arc<Packed>),
 }
+
+/// JSON as [`compression::compress`] makes it.
+pub(crate) type Compressed = Arc<[u8]>;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Packed {
     key: Key,
     revision: Revision,
     meta: Meta,
-    compressed: Box<[u8]>,
+    /// Its own JSON, or that of another pod of its owner.
+    pub(crate) base: Compressed,
+    /// Empty when the base is its own.
+    delta: Box<[u8]>,
     /// The summary that was asked for first.
-    pub(crate) summary: OnceLock<Arc<dyn Any + Send + Sync>>,
+    pub(crate) summary: OnceLock<Erased>,
     /// The object, once somebody has borrowed it from a view.
     pub(crate) lent: OnceLock<Arc<Object>>,
 }
@@ -31,17 +47,17 @@ impl std::panic::UnwindSafe for Packed {}
 impl std::panic::RefUnwindSafe for Packed {}
 
 impl Packed {
-    /// `compressed` is what [`compression::compress`] makes of the object's JSON.
     pub(crate) fn new(
         object: &Object,
-        compressed: Box<[u8]>,
-        summary: Option<Arc<dyn Any + Send + Sync>>,
+        (base, delta): (Compressed, Box<[u8]>),
+        summary: Option<Erased>,
     ) -> Self {
         Self {
             key: object.key.clone(),
             revision: object.revision,
             meta: object.meta.clone(),
-            compressed,
+            base,
+            delta,
             summary: summary.map(OnceLock::from).unwrap_or_default(),
             lent: OnceLock::new(),
         }
@@ -56,52 +72,64 @@ impl Packed {
     }
 
     pub(crate) fn unpack(&self) -> Arc<Object> {
+        let base = expanded(&self.base);
         Arc::new(Object {
             key: self.key.clone(),
             revision: self.revision,
             meta: self.meta.clone(),
-            json: compression::decompress(&self.compressed).expect("only whole frames are kept"),
+            json: match &*self.delta {
+                [] => base,
+                delta => delta::apply(&base, delta).into(),
+            },
         })
     }
 }
 
+pub(crate) fn expanded(compressed: &Compressed) -> Bytes {
+    compression::decompress(compressed).expect("only whole frames are kept")
+}
+
 impl Slot {
+    pub(crate) fn new(object: Arc<Object>) -> Self {
+        Self {
+            digest: Digest::of(&object),
+            form: Form::Plain(object),
+        }
+    }
+
     pub(crate) fn key(&self) -> &Key {
-        match self {
-            Self::Plain(object) => &object.key,
-            Self::Packed(packed) => &packed.key,
+        match &self.form {
+            Form::Plain(object) => &object.key,
+            Form::Packed(packed) => &packed.key,
         }
     }
 
     pub(crate) fn revision(&self) -> Revision {
-        match self {
-            Self::Plain(object) => object.revision,
-            Self::Packed(packed) => packed.revision,
+        match &self.form {
+            Form::Plain(object) => object.revision,
+            Form::Packed(packed) => packed.revision,
         }
     }
 
     pub(crate) fn meta(&self) -> &Meta {
-        match self {
-            Self::Plain(object) => &object.meta,
-            Self::Packed(packed) => &packed.meta,
+        match &self.form {
+            Form::Plain(object) => &object.meta,
+            Form::Packed(packed) => &packed.meta,
         }
     }
 
     /// A packed object stays packed: the caller gets a copy.
     pub(crate) fn object(&self) -> Arc<Object> {
-        match self {
-            Self::Plain(object) => object.clone(),
-            Self::Packed(packed) => (packed.lent.get().cloned()).unwrap_or_else(|| packed.unpack()),
+        match &self.form {
+            Form::Plain(object) => object.clone(),
+            Form::Packed(packed) => (packed.lent.get().cloned()).unwrap_or_else(|| packed.unpack()),
         }
     }
 }
 
+/// The digest covers key, revision and JSON.
 impl PartialEq for Slot {
     fn eq(&self, other: &Self) -> bool {
-        match (self, other) {
-            (Self::Packed(one), Self::Packed(other)) if Arc::ptr_eq(one, other) => true,
-            (Self::Plain(one), Self::Plain(other)) => one == other,
-            _ => self.revision() == other.revision() && self.object() == other.object(),
-        }
+        self.digest == other.digest
     }
 }

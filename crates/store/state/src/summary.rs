@@ -7,7 +7,6 @@
 use crate::object::{DecodeError, Object};
 use std::any::Any;
 use std::collections::HashMap;
-use std::hash::{BuildHasherDefault, DefaultHasher};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
 /// Parts of the table, each with its own lock. A sweep holds up only one.
@@ -23,14 +22,14 @@ pub trait Summary: Any + Send + Sync + Sized {
     fn of(object: &Object) -> Result<Self, DecodeError>;
 }
 
-type Erased = Arc<dyn Any + Send + Sync>;
+pub(crate) type Erased = Arc<dyn Any + Send + Sync>;
 
 /// Each summary has another type.
 type Entry = (Weak<Object>, Vec<Erased>);
 
 #[derive(Default)]
 struct Shard {
-    entries: HashMap<usize, Entry, BuildHasherDefault<DefaultHasher>>,
+    entries: HashMap<usize, Entry, foldhash::fast::FixedState>,
     /// Entries since the last sweep.
     added: usize,
 }
@@ -67,7 +66,13 @@ impl Summaries {
             return Ok(value);
         }
         // No lock is held here: an object can have megabytes.
-        let value = Arc::new(T::of(object)?);
+        let value = self.keep(object, Arc::new(T::of(object)?));
+        Ok(value.downcast().expect("it has the type that was given"))
+    }
+
+    /// Returns the summary of the same type that another thread has kept meanwhile, or else this one.
+    pub(crate) fn keep(&self, object: &Arc<Object>, summary: Erased) -> Erased {
+        let address = Arc::as_ptr(object).addr();
         let mut shard = self.shard(address);
         shard.added += 1;
         if shard.added > shard.entries.len() / 4 {
@@ -75,11 +80,13 @@ impl Summaries {
             (shard.entries).retain(|_, (object, _)| object.strong_count() > 0);
         }
         let entry = shard.entries.entry(address);
-        let entry = entry.or_insert_with(|| (Arc::downgrade(object), Vec::with_capacity(1)));
-        Ok(of_type(entry).unwrap_or_else(|| {
-            entry.1.push(value.clone());
-            value
-        }))
+        let (_, all) = entry.or_insert_with(|| (Arc::downgrade(object), Vec::with_capacity(1)));
+        let known = all
+            .iter()
+            .find(|it| (***it).type_id() == (*summary).type_id());
+        known
+            .cloned()
+            .unwrap_or_else(|| all.push_mut(summary).clone())
     }
 
     /// The summary of a version that was asked for first.

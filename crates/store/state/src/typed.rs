@@ -5,7 +5,7 @@
 
 use crate::key::Key;
 use crate::object::{DecodeError, Meta, Object, Owner};
-use crate::slot::Slot;
+use crate::slot::{Form, Slot};
 use crate::summary::Summary;
 use crate::view::{View, label_term, prefix};
 use pontoon_api::{Resource, Revision};
@@ -243,9 +243,9 @@ impl<'a, K> Stored<'a, K> {
     /// # Errors
     /// [`DecodeError`] when the object is not of the summary's kind.
     pub fn summary<T: Summary>(self) -> Result<Arc<T>, DecodeError> {
-        let packed = match self.slot {
-            Slot::Plain(object) => return self.view.summary(object),
-            Slot::Packed(packed) => packed,
+        let packed = match &self.slot.form {
+            Form::Plain(object) => return self.view.summary(object),
+            Form::Packed(packed) => packed,
         };
         if let Some(Ok(known)) = packed.summary.get().map(|it| it.clone().downcast()) {
             return Ok(known);

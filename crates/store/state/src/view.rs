@@ -12,11 +12,12 @@ use crate::key::Key;
 use crate::limits::REQUESTS;
 use crate::object::{DecodeError, Meta, Object};
 use crate::requests::{Done, Kept, RequestId, Requests};
-use crate::slot::Slot;
+use crate::slot::{Form, Slot};
 use crate::summary::{Summaries, Summary};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use pontoon_api::Revision;
+use smallvec::SmallVec;
 use std::ops::Bound;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -104,15 +105,22 @@ impl View {
     }
 
     pub(crate) fn slot(&self, resource: &str, namespace: &str, name: &str) -> Option<&Slot> {
-        let key = [resource, namespace, name].map(str::as_bytes).join(&0);
+        let mut key = SmallVec::<[u8; 128]>::from_slice(resource.as_bytes());
+        for part in [namespace, name] {
+            key.push(0);
+            key.extend_from_slice(part.as_bytes());
+        }
         self.objects.get(key.as_slice())
     }
 
     pub(crate) fn lend<'a>(&self, slot: &'a Slot) -> &'a Arc<Object> {
-        match slot {
-            Slot::Plain(object) => object,
-            Slot::Packed(packed) => packed.lent.get_or_init(|| {
+        match &slot.form {
+            Form::Plain(object) => object,
+            Form::Packed(packed) => packed.lent.get_or_init(|| {
                 let object = packed.unpack();
+                if let Some(summary) = packed.summary.get() {
+                    self.summaries.keep(&object, summary.clone());
+                }
                 let mut lent = self.lent.lock().unwrap_or_else(PoisonError::into_inner);
                 lent.push((object.key.clone(), object.revision));
                 object
@@ -323,23 +331,22 @@ impl View {
     /// Stores a version, and returns the one that it replaced.
     pub(crate) fn insert(&mut self, object: Arc<Object>) -> Option<Arc<Object>> {
         let key = object.key.encode();
-        let known = self.objects.get_key_value(key.as_slice());
-        let key: Text = known.map_or_else(|| key.into(), |(key, _)| key.clone());
-        let before = self
-            .objects
-            .insert(key.clone(), Slot::Plain(object.clone()));
-        let before = before.as_ref().map(Slot::object);
-        if before.is_none() {
+        let slot = Slot::new(object.clone());
+        self.digest.plus(slot.digest);
+        self.derived.touch(&object.key.resource);
+        let Some((key, known)) = self.objects.get_key_value_mut(key.as_slice()) else {
             let count = (object.key.resource.clone(), object.key.namespace.clone());
             *self.counts.entry(count).or_insert(0) += 1;
-        }
-        self.index(&key, before.as_deref(), Some(&object));
-        if let Some(before) = &before {
-            self.digest.subtract(before);
-        }
-        self.digest.add(&object);
-        self.derived.touch(&object.key.resource);
-        before
+            let key = Text::from(key);
+            self.index(&key, None, Some(&object));
+            self.objects.insert(key, slot);
+            return None;
+        };
+        let (key, before) = (key.clone(), std::mem::replace(known, slot));
+        self.digest.minus(before.digest);
+        let before = before.object();
+        self.index(&key, Some(&before), Some(&object));
+        Some(before)
     }
 
     /// Removes an object, and returns it.
@@ -347,7 +354,7 @@ impl View {
         let (encoded, slot) = self.objects.remove_with_key(key.encode().as_slice())?;
         let object = slot.object();
         self.index(&encoded, Some(&object), None);
-        self.digest.subtract(&object);
+        self.digest.minus(slot.digest);
         self.derived.touch(&key.resource);
         let count = (key.resource.clone(), key.namespace.clone());
         if let Some(left) = self.counts.get_mut(&count) {

@@ -12,9 +12,11 @@ use hyper::body::Frame;
 use pontoon_node_service::NodeService;
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::codec::Codec;
-use pontoon_wire::node::v1::{Down, Up, nodes_server::Nodes};
+use pontoon_wire::node::v1::{Down, Up, down, nodes_server::Nodes};
 use prost::Message as _;
+use std::time::Duration;
 use tokio::sync::mpsc::Receiver;
+use tokio::time::{Instant, timeout_at};
 use tonic::codec::Codec as _;
 use tonic::metadata::GRPC_CONTENT_TYPE;
 use tonic::{Status, Streaming};
@@ -33,7 +35,8 @@ pub(super) async fn answer(nodes: &NodeService, request: Request<Body>) -> Respo
         request.map(|body| Streaming::new_request(decoder, body, None, Some(MAX_MESSAGE_BYTES)));
     match Nodes::session(nodes, tonic::Request::from_http(request)).await {
         Ok(session) => {
-            let mut response = Response::new(body(session.into_inner().into_inner()));
+            let (messages, nodes) = (session.into_inner().into_inner(), nodes.clone());
+            let mut response = Response::new(body(messages, move || nodes.ack_delay()));
             response
                 .headers_mut()
                 .insert(CONTENT_TYPE, GRPC_CONTENT_TYPE);
@@ -43,12 +46,15 @@ pub(super) async fn answer(nodes: &NodeService, request: Request<Body>) -> Respo
     }
 }
 
-fn body(mut messages: Receiver<Result<Down, Status>>) -> Body {
+fn body(
+    mut messages: Receiver<Result<Down, Status>>,
+    ack_delay: impl Fn() -> Duration + Send + 'static,
+) -> Body {
     Body::new(StreamBody::new(async_stream::stream! {
         let mut end = None;
         while end.is_none() && let Some(first) = messages.recv().await {
             let bytes;
-            (bytes, end) = batch(first, &mut messages);
+            (bytes, end) = batch(first, &mut messages, ack_delay()).await;
             if !bytes.is_empty() {
                 yield Ok(Frame::data(bytes));
             }
@@ -59,19 +65,26 @@ fn body(mut messages: Receiver<Result<Down, Status>>) -> Body {
     }))
 }
 
-/// The messages that wait, and the status that ends the stream if it is among them.
-fn batch(
+/// The messages that wait, and the status that ends the stream if it is among them. Acknowledgements
+/// wait up to `ack_delay` for another message.
+async fn batch(
     first: Result<Down, Status>,
     rest: &mut Receiver<Result<Down, Status>>,
+    ack_delay: Duration,
 ) -> (Bytes, Option<Status>) {
-    let mut bytes = Vec::new();
-    for next in std::iter::once(first).chain(std::iter::from_fn(|| rest.try_recv().ok())) {
-        if let Err(status) = next.and_then(|message| append(&message, &mut bytes)) {
+    let (mut bytes, mut next) = (Vec::new(), Some(first));
+    let mut deadline = (!ack_delay.is_zero()).then(|| Instant::now() + ack_delay);
+    while let Some(message) = next {
+        let is_ack = |it: &Down| matches!(it.message, Some(down::Message::StatusAck(_)));
+        deadline = deadline.filter(|_| message.as_ref().is_ok_and(is_ack));
+        if let Err(status) = message.and_then(|message| append(&message, &mut bytes)) {
             return (bytes.into(), Some(status));
         }
-        if bytes.len() >= BATCH_BYTES {
-            break;
-        }
+        next = match deadline {
+            _ if bytes.len() >= BATCH_BYTES => None,
+            Some(deadline) => timeout_at(deadline, rest.recv()).await.ok().flatten(),
+            None => rest.try_recv().ok(),
+        };
     }
     (bytes.into(), None)
 }
@@ -91,7 +104,31 @@ fn append(message: &Down, bytes: &mut Vec<u8>) -> Result<(), Status> {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use pontoon_wire::node::v1::{Assign, down};
+    use http_body_util::BodyExt as _;
+    use pontoon_wire::node::v1::{Assign, StatusAck};
+
+    #[tokio::test(start_paused = true)]
+    async fn an_acknowledgement_waits_for_another_message_but_not_for_ever() {
+        let ack = down::Message::StatusAck(StatusAck { sequence: 1 });
+        let (sender, receiver) = tokio::sync::mpsc::channel(8);
+        let send = |it: &down::Message| {
+            let message = Some(it.clone());
+            sender.try_send(Ok(Down { message })).unwrap();
+        };
+        let delay = Duration::from_secs(3);
+        let (mut body, began) = (body(receiver, move || delay), Instant::now());
+        send(&ack);
+        let alone = body.frame().await.unwrap().unwrap().into_data().unwrap();
+        assert_eq!(began.elapsed(), delay);
+        send(&ack);
+        let (both, ()) = tokio::join!(body.frame(), async {
+            tokio::time::sleep(delay / 3).await;
+            send(&down::Message::Assign(Assign::default()));
+        });
+        assert_eq!(began.elapsed(), delay + delay / 3);
+        let both = both.unwrap().unwrap().into_data().unwrap();
+        assert!(both.starts_with(&alone) && both.len() > alone.len());
+    }
 
     #[tokio::test]
     async fn a_client_reads_every_message_and_then_the_status() {
@@ -110,8 +147,9 @@ mod tests {
                 .chain(end.map(Status::aborted).map(Err));
             all.for_each(move |it| sender.try_send(it).unwrap());
             let decoder = Codec::<Up, Down>::default().decoder();
+            let body = body(receiver, Duration::default);
             let mut client =
-                Streaming::new_response(decoder, body(receiver), http::StatusCode::OK, None, None);
+                Streaming::new_response(decoder, body, http::StatusCode::OK, None, None);
             for message in &messages {
                 assert_eq!(client.message().await.unwrap().as_ref(), Some(message));
             }

@@ -52,6 +52,14 @@ impl Controller for EndpointsController {
         keys
     }
 
+    fn is_final(&self, _plan: &Plan) -> bool {
+        true
+    }
+
+    fn awaits_pods(&self, view: &View, key: &Key) -> bool {
+        super::awaits_pods(view, key)
+    }
+
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
         let mut plan = Plan::default();
         let existing = view.get(&Key::of::<Endpoints>(&key.namespace, &key.name));

@@ -87,8 +87,8 @@ impl Selectors {
 }
 
 /// `None` for a service that selects nothing. One that cannot be read fails in its own plan.
-fn selector_of(service: &Object) -> Option<(Label, Selector)> {
-    let selector = service.decode::<Selecting>().ok()?.spec.selector?;
+pub(super) fn selector_of(service: &Object) -> Option<(Label, Selector)> {
+    let selector = service.select::<Selecting>().ok()?.spec.selector?;
     let (label, value) = selector.first_key_value()?;
     let label = (service.key.namespace.clone(), label.clone(), value.clone());
     Some((label, selector))

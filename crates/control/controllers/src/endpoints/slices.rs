@@ -53,6 +53,14 @@ impl Controller for EndpointSliceController {
             .collect()
     }
 
+    fn is_final(&self, _plan: &Plan) -> bool {
+        true
+    }
+
+    fn awaits_pods(&self, view: &View, key: &Key) -> bool {
+        super::awaits_pods(view, key)
+    }
+
     fn plan(&self, view: &View, key: &Key, _context: &Context<'_>) -> Result<Plan, PlanError> {
         // Slices of a service that is gone are collected by their owner reference.
         let Some(object) = view.get(key).filter(|object| !object.meta.deleting) else {
@@ -82,7 +90,7 @@ impl Controller for EndpointSliceController {
                     .controller()
                     .is_some_and(|owner| owner.uid == object.meta.uid)
                 {
-                    existing.push((slice.clone(), slice.decode::<Slice>()?));
+                    existing.push((slice.clone(), slice.select::<Slice>()?));
                 } else {
                     // Of another service that had this name: it goes, and must not take this one's
                     // endpoints with it.

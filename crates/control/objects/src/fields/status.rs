@@ -3,10 +3,10 @@
 use super::Tracker;
 use super::entry::{Entry, Operation};
 use crate::limits::{MANAGED_DEPTH, UPDATE_MANAGERS};
+use pontoon_state::RawJson;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
-use serde_json::value::{RawValue, to_raw_value};
 use std::borrow::Cow;
 
 /// What orders an entry, and whether it concerns the status.
@@ -34,19 +34,19 @@ impl Tracker<'_> {
     /// `None` when the entries are so unusual that the whole object must be looked at.
     pub(crate) fn update_status(
         &self,
-        stored: &RawValue,
+        stored: RawJson<'_>,
         old: &Value,
         new: &Value,
-    ) -> Option<Box<RawValue>> {
-        let stored: Vec<&RawValue> = serde_json::from_str(stored.get()).ok()?;
+    ) -> Option<Vec<u8>> {
+        let stored = Vec::from_iter(stored.items());
         if !(1..UPDATE_MANAGERS).contains(&stored.len()) {
             return None;
         }
         let (mut concerned, mut all) = (Vec::new(), Vec::new());
         for text in stored {
-            let head: Head = serde_json::from_str(text.get()).ok()?;
+            let head: Head = text.decode().ok()?;
             if head.fields_v1.status.is_some() || head.subresource == self.target.subresource {
-                concerned.push(Entry::decode(&text.get().parse().ok()?)?);
+                concerned.push(Entry::decode(&text.decode().ok()?)?);
             } else {
                 let order = (
                     head.operation,
@@ -55,12 +55,12 @@ impl Tracker<'_> {
                     head.api_version,
                     head.subresource,
                 );
-                all.push((order, Cow::Borrowed(text)));
+                all.push((order, Cow::Borrowed(text.as_bytes())));
             }
         }
         self.take_over(&mut concerned, old, new).ok()?;
         for entry in concerned.into_iter().filter(|it| !it.fields.is_empty()) {
-            let text = to_raw_value(&entry)
+            let text = serde_json::to_vec(&entry)
                 .ok()
                 .filter(|_| entry.fields.depth() <= MANAGED_DEPTH)?;
             let order = (
@@ -73,7 +73,7 @@ impl Tracker<'_> {
             all.push((order, Cow::Owned(text)));
         }
         all.sort_by(|a, b| a.0.cmp(&b.0));
-        let all: Vec<&RawValue> = all.iter().map(|(_, text)| &**text).collect();
-        to_raw_value(&all).ok().filter(|_| !all.is_empty())
+        let all = Vec::from_iter(all.iter().map(|(_, text)| &**text)).join(&b',');
+        (!all.is_empty()).then(|| [b"[", &all[..], b"]"].concat())
     }
 }

@@ -57,7 +57,7 @@ struct Condition {
 
 impl Summary for NodeSummary {
     fn of(object: &Object) -> Result<Self, DecodeError> {
-        let Node { spec, status } = object.decode()?;
+        let Node { spec, status } = object.select()?;
         let status = status.unwrap_or_default();
         let addresses = status.addresses.iter().flatten();
         let mut internal = addresses.filter(|it| it.r#type == "InternalIP");

@@ -2,10 +2,9 @@
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use pontoon_state::{DecodeError, Object, Summary};
+use pontoon_state::{DecodeError, Object, RawJson, Summary};
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::value::RawValue;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -85,25 +84,25 @@ impl PodSummary {
 struct Pod<'a> {
     #[serde(borrow)]
     metadata: Metadata<'a>,
-    spec: Option<&'a RawValue>,
+    spec: Option<RawJson<'a>>,
     status: Option<Status<'a>>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Metadata<'a> {
-    #[serde(default)]
+    #[serde(default, borrow)]
     name: Cow<'a, str>,
     #[serde(borrow)]
-    annotations: Option<&'a RawValue>,
-    deletion_timestamp: Option<&'a RawValue>,
+    annotations: Option<RawJson<'a>>,
+    deletion_timestamp: Option<RawJson<'a>>,
     deletion_grace_period_seconds: Option<i64>,
 }
 
 #[derive(Deserialize, Default)]
 #[serde(rename_all = "camelCase")]
 struct Spec<'a> {
-    node_name: Option<&'a RawValue>,
+    node_name: Option<RawJson<'a>>,
     hostname: Option<String>,
     subdomain: Option<String>,
     #[serde(borrow)]
@@ -132,8 +131,8 @@ struct ClaimSource {
 #[serde(rename_all = "camelCase")]
 struct Container<'a> {
     #[serde(borrow)]
-    name: Option<&'a RawValue>,
-    image: Option<Box<str>>,
+    name: Option<RawJson<'a>>,
+    image: Option<RawJson<'a>>,
     restart_policy: Option<String>,
     ports: Option<Vec<Port>>,
     resources: Option<Resources<'a>>,
@@ -143,17 +142,17 @@ struct Container<'a> {
 #[serde(rename_all = "camelCase")]
 struct ContainerStatus<'a> {
     #[serde(borrow)]
-    name: Option<&'a RawValue>,
-    image: Option<Box<str>>,
+    name: Option<RawJson<'a>>,
+    image: Option<RawJson<'a>>,
     resources: Option<Resources<'a>>,
-    allocated_resources: Option<&'a RawValue>,
+    allocated_resources: Option<RawJson<'a>>,
 }
 
 /// Stored amounts have one spelling, so they compare as text.
 #[derive(Deserialize)]
 struct Resources<'a> {
     #[serde(borrow)]
-    requests: Option<&'a RawValue>,
+    requests: Option<RawJson<'a>>,
 }
 
 #[derive(Deserialize, Default)]
@@ -180,15 +179,17 @@ struct Status<'a> {
     phase: Option<Phase>,
     #[serde(rename = "podIP")]
     pod_ip: Option<Box<str>>,
-    conditions: Option<Vec<Condition>>,
+    conditions: Option<Vec<Condition<'a>>>,
 }
 
 #[derive(Deserialize, Default)]
 #[serde(default, rename_all = "camelCase")]
-struct Condition {
-    r#type: String,
-    status: String,
-    last_transition_time: Option<Time>,
+struct Condition<'a> {
+    #[serde(borrow)]
+    r#type: Cow<'a, str>,
+    #[serde(borrow)]
+    status: Cow<'a, str>,
+    last_transition_time: Option<RawJson<'a>>,
 }
 
 impl Summary for PodSummary {
@@ -202,7 +203,7 @@ impl Summary for PodSummary {
 }
 
 fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
-    let pod: Pod<'_> = serde_json::from_slice(json)?;
+    let pod: Pod<'_> = RawJson::new(json).decode()?;
     let (spec, status): (Spec<'_>, _) = (or_default(pod.spec)?, pod.status.unwrap_or_default());
     let condition = |name: &str| (status.conditions.iter().flatten()).find(|it| it.r#type == name);
     let (metadata, mut assignment) = (pod.metadata, DefaultHasher::new());
@@ -213,7 +214,7 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
         metadata.annotations,
         metadata.deletion_timestamp,
     ] {
-        part.map(RawValue::get).hash(&mut assignment);
+        part.hash(&mut assignment);
     }
     metadata.deletion_grace_period_seconds.hash(&mut assignment);
     for gate in spec.readiness_gates.iter().flatten() {
@@ -239,11 +240,12 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
             number: port.container_port,
         })
     });
+    let since = ready.and_then(|it| it.last_transition_time);
     let hostname = spec.hostname.filter(|name| !name.is_empty());
     Ok(PodSummary {
         phase: status.phase.unwrap_or_default(),
         is_ready: ready.is_some_and(|it| it.status == "True"),
-        ready_since: ready.and_then(|it| Some(it.last_transition_time.as_ref()?.0)),
+        ready_since: since.map(RawJson::decode).transpose()?.map(|Time(it)| it),
         host: hostname.zip(spec.subdomain).map(Box::new),
         named_ports: named_ports.collect(),
         assignment: assignment.finish(),
@@ -258,12 +260,10 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
 }
 
 /// `node` is a part of `spec`.
-fn template(spec: Option<&RawValue>, node: Option<&RawValue>) -> u64 {
-    let (spec, mut hash) = (spec.map_or("", RawValue::get), DefaultHasher::new());
-    let around = node.map_or((spec, ""), |node| {
-        let start = node.get().as_ptr().addr() - spec.as_ptr().addr();
-        (&spec[..start], &spec[start + node.get().len()..])
-    });
+fn template(spec: Option<RawJson<'_>>, node: Option<RawJson<'_>>) -> u64 {
+    let (spec, mut hash) = (spec.unwrap_or(RawJson::new(b"")), DefaultHasher::new());
+    let node = node.map_or(0..0, |node| spec.place_of(node));
+    let around = (&spec.as_bytes()[..node.start], &spec.as_bytes()[node.end..]);
     around.hash(&mut hash);
     hash.finish()
 }
@@ -280,7 +280,7 @@ fn has_host_image(spec: &Spec<'_>, status: &Status<'_>) -> bool {
     asked
         .chain(running)
         .flatten()
-        .any(|image| &**image == "host")
+        .any(|image| image.as_bytes() == b"\"host\"")
 }
 
 fn has_host_port(spec: &Spec<'_>) -> bool {
@@ -299,27 +299,21 @@ fn is_resizing(spec: &Spec<'_>, status: &Status<'_>) -> bool {
         .flatten()
         .flatten();
     let asked: BTreeMap<_, _> = containers
-        .map(|it| {
-            (
-                it.name.map(RawValue::get),
-                it.resources.as_ref().and_then(|it| it.requests),
-            )
-        })
+        .map(|it| (it.name, it.resources.as_ref().and_then(|it| it.requests)))
         .collect();
     let statuses = [&status.init_container_statuses, &status.container_statuses];
     statuses.into_iter().flatten().flatten().any(|said| {
-        let asked = asked.get(&said.name.map(RawValue::get)).copied().flatten();
-        let differs =
-            |known: Option<&RawValue>| known.map(RawValue::get) != asked.map(RawValue::get);
+        let asked = asked.get(&said.name).copied().flatten();
+        let differs = |known: Option<RawJson<'_>>| known != asked;
         (said.resources.as_ref())
             .is_some_and(|it| differs(it.requests) || differs(said.allocated_resources))
     })
 }
 
 fn or_default<'a, T: Deserialize<'a> + Default>(
-    json: Option<&'a RawValue>,
+    json: Option<RawJson<'a>>,
 ) -> serde_json::Result<T> {
-    json.map_or_else(|| Ok(T::default()), |json| serde_json::from_str(json.get()))
+    json.map_or_else(|| Ok(T::default()), RawJson::decode)
 }
 
 #[cfg(test)]

@@ -5,20 +5,17 @@ use crate::admission::is_configured_for;
 use crate::json::{meta_mut, meta_text};
 use crate::limits::GENERATE_ATTEMPTS;
 use crate::{Operation, Review, Target};
-use pontoon_state::encoding::{Encoded, Members, encode_members};
-use pontoon_state::{Key, Precondition, Write};
+use pontoon_state::encoding::{Encoded, encode};
+use pontoon_state::{Key, Precondition, RawJson, Write};
 use serde_json::Value;
-use serde_json::value::{RawValue, to_raw_value};
 
 /// The last body that asked for a generated name, and what became of it.
 pub(super) struct Template {
     body: Value,
     stored: Value,
-    /// The members of `stored` and of its metadata, encoded for the first copy.
-    texts: Option<[Texts; 2]>,
+    /// The first copy.
+    encoded: Option<Encoded>,
 }
-
-type Texts = Vec<(String, Box<RawValue>)>;
 
 impl Draft<'_> {
     /// As [`Draft::create`]. A pod that equals the one before it gets only another name and uid, unless
@@ -42,7 +39,7 @@ impl Draft<'_> {
         self.template = is_copyable.then(|| Template {
             body: body.clone(),
             stored: drafted.object,
-            texts: None,
+            encoded: None,
         });
         Ok(drafted.key)
     }
@@ -67,22 +64,19 @@ impl Draft<'_> {
 impl Template {
     /// It has the length of the first pod, which was not too large.
     fn encoded(&mut self) -> Encoded {
-        let text = |value: &Value| to_raw_value(value).expect("a JSON value always encodes");
-        let texts = |object: &Value| {
-            let members = object.as_object().into_iter().flatten();
-            members
-                .map(|(name, value)| (name.clone(), text(value)))
-                .collect()
-        };
-        let metadata = &self.stored["metadata"];
-        let own = ["name", "uid"].map(|name| (name, text(&metadata[name])));
-        let shared = self
-            .texts
-            .get_or_insert_with(|| [&self.stored, metadata].map(texts));
-        let [object, mut metadata]: [Members<'_>; 2] = shared
-            .each_ref()
-            .map(|all| all.iter().map(|(name, text)| (&**name, &**text)).collect());
-        metadata.extend(own.iter().map(|(name, text)| (*name, &**text)));
-        encode_members(&object, &metadata).expect("it has a name")
+        let first =
+            (self.encoded).get_or_insert_with(|| encode(&self.stored).expect("it has a name"));
+        let whole = RawJson::new(&first.json);
+        let metadata = whole.get("metadata");
+        let [name, uid] = ["name", "uid"].map(|member| {
+            let old = metadata.and_then(|it| it.get(member));
+            let new = self.stored["metadata"][member].to_string();
+            (old.expect("a created object has both"), new)
+        });
+        let json = whole.replaced(&[(name.0, name.1.as_bytes()), (uid.0, uid.1.as_bytes())]);
+        Encoded {
+            json: json.into(),
+            splice: first.splice,
+        }
     }
 }

@@ -7,19 +7,27 @@ use super::{Current, Draft};
 use crate::json::bind;
 use crate::{Target, VerbError};
 use pontoon_api::limits::OBJECT_BYTES;
-use pontoon_state::encoding::{Encoded, Members, encode_members};
-use pontoon_state::{DecodeError, Object, Write};
-use serde_json::value::{RawValue, to_raw_value};
+use pontoon_state::encoding::{Encoded, without_revision};
+use pontoon_state::{DecodeError, Object, RawJson, Write};
+use serde::Deserialize;
 use serde_json::{Map, Value};
 
 /// A stored object of a built-in kind, of which only the status is decoded.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct StoredStatus<'a> {
-    object: &'a Object,
-    members: Members<'a>,
+    pub(super) object: &'a Object,
+    pub(super) parts: Parts<'a>,
     /// An object with the one member `status`.
     decoded: Value,
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct Parts<'a> {
+    #[serde(borrow)]
+    pub(super) metadata: RawJson<'a>,
+    spec: Option<RawJson<'a>>,
+    status: Option<RawJson<'a>>,
 }
 
 impl<'a> StoredStatus<'a> {
@@ -28,20 +36,17 @@ impl<'a> StoredStatus<'a> {
     /// # Errors
     /// [`DecodeError`] when it is no JSON object.
     pub fn of(object: &'a Object) -> Result<Self, DecodeError> {
-        let read = || {
-            let members: Members<'a> = serde_json::from_slice(&object.json)?;
-            let status = members.get("status").map(|it| it.get().parse());
-            let decoded = with_status(status.transpose()?.unwrap_or_default());
-            Ok(Self {
-                object,
-                members,
-                decoded,
-            })
-        };
-        read().map_err(|source| DecodeError {
+        let parts: Parts<'a> = object.select()?;
+        let status = parts.status.map(RawJson::decode).transpose();
+        let status = status.map_err(|source| DecodeError {
             key: object.key.clone(),
             shape: "an object with a status",
             source,
+        })?;
+        Ok(Self {
+            object,
+            parts,
+            decoded: with_status(status.unwrap_or_default()),
         })
     }
 
@@ -51,16 +56,15 @@ impl<'a> StoredStatus<'a> {
         &self.decoded["status"]
     }
 
-    fn member(&self, name: &str) -> Option<Members<'a>> {
-        serde_json::from_str(self.members.get(name)?.get()).ok()
-    }
-
-    /// With these members replaced. `None` when it is too large.
-    fn encoded(&self, replaced: &[(&str, &RawValue)], metadata: &Members<'_>) -> Option<Encoded> {
-        let mut members: Members<'_> = self.members.clone();
-        members.extend(replaced.iter().copied());
-        let encoded = encode_members(&members, metadata).ok();
-        encoded.filter(|it| it.json.len() <= OBJECT_BYTES)
+    /// With another status, and with one more part replaced. `None` when it is too large.
+    fn encoded(&self, other: Option<(RawJson<'_>, &[u8])>, status: &Value) -> Option<Encoded> {
+        let mut text = Vec::with_capacity(2 << 10);
+        serde_json::to_writer(&mut text, status).ok()?;
+        let mut replaced = Vec::from_iter(other.into_iter().chain([(self.parts.status?, &*text)]));
+        let whole = self.object.raw();
+        replaced.sort_by_key(|(old, _)| whole.place_of(*old).start);
+        let json = whole.replaced(&replaced).into();
+        without_revision(&json, self.object.revision).filter(|it| it.json.len() <= OBJECT_BYTES)
     }
 }
 
@@ -84,17 +88,12 @@ impl Draft<'_> {
             return Ok(());
         }
         let encode = || {
-            let (entries, mut metadata): (_, Members<'_>);
-            metadata = stored.member("metadata")?;
-            if let Some(old) = metadata.get("managedFields") {
-                let tracker = self.tracker(target, &|_, _| Ok(None));
-                entries = tracker.update_status(old, &stored.decoded, &new)?;
-                metadata.insert("managedFields", &entries);
-            }
-            stored.encoded(
-                &[("status", &to_raw_value(&new["status"]).ok()?)],
-                &metadata,
-            )
+            let Some(old) = stored.parts.metadata.get("managedFields") else {
+                return stored.encoded(None, &new["status"]);
+            };
+            let tracker = self.tracker(target, &|_, _| Ok(None));
+            let entries = tracker.update_status(old, &stored.decoded, &new)?;
+            stored.encoded(Some((old, &entries)), &new["status"])
         };
         let encoded = encode();
         self.put_or_amend(target, stored.object, encoded, |object| {
@@ -111,17 +110,9 @@ impl Draft<'_> {
         let mut new = stored.decoded.clone();
         bind(&mut new, node, now);
         let encode = || {
-            let node = to_raw_value(node).ok()?;
-            let mut spec: Members<'_> = stored.member("spec")?;
-            spec.insert("nodeName", &node);
-            let (spec, status) = (
-                to_raw_value(&spec).ok()?,
-                to_raw_value(&new["status"]).ok()?,
-            );
-            stored.encoded(
-                &[("spec", &spec), ("status", &status)],
-                &stored.member("metadata")?,
-            )
+            let spec = stored.parts.spec?;
+            let bound = spec.with("nodeName", &serde_json::to_vec(node).ok()?)?;
+            stored.encoded(Some((spec, &bound)), &new["status"])
         };
         self.put_or_amend(target, pod, encode(), |pod| bind(pod, node, now))
     }

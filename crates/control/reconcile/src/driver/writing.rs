@@ -19,6 +19,7 @@ pub(super) struct Pending {
     work: Work,
     look_again: Option<Duration>,
     events: Vec<EventNote>,
+    is_final: bool,
 }
 
 /// A plan whose questions were answered.
@@ -26,7 +27,8 @@ pub(super) type Asked = (Pending, Result<Built, VerbError>);
 
 impl Leading<'_> {
     pub(super) fn carry_out(&mut self, work: Work, plan: Plan, swept: bool, view: &Arc<View>) {
-        let name = self.owner.controllers[work.0].name();
+        let controller = &self.owner.controllers[work.0];
+        let (name, is_final) = (controller.name(), controller.is_final(&plan));
         let Plan {
             writes,
             requeue,
@@ -49,6 +51,7 @@ impl Leading<'_> {
             work,
             look_again,
             events,
+            is_final,
         };
         let mut request = transaction::request(name, self.term, &self.owner.world);
         match transaction::addresses(&writes, view) {
@@ -98,6 +101,7 @@ impl Leading<'_> {
             work,
             look_again,
             mut events,
+            is_final,
         } = pending;
         match built {
             Ok((transaction, keys)) => {
@@ -105,6 +109,9 @@ impl Leading<'_> {
                     if let Some(key) = note.made.and_then(|intent| keys.get(intent)) {
                         note.message.push_str(&key.name);
                     }
+                }
+                if is_final {
+                    self.echoes.expect(work.clone());
                 }
                 self.propose(Purpose::Key(work, look_again, events), transaction);
             }

@@ -86,7 +86,7 @@ fn object(key: &[u8], revision: Revision, mut json: Bytes) -> Result<Arc<Object>
         json = compression::decompress(&json)
             .ok_or_else(|| KvError::Corrupt(format!("{key} cannot be decompressed")))?;
     }
-    let meta = Meta::read(&key.resource, &json)
+    let meta = Meta::read_from(&key.resource, crate::RawJson::new(&json))
         .map_err(|error| KvError::Corrupt(format!("{key}: {error}")))?;
     Ok(Arc::new(Object {
         key,

@@ -158,13 +158,13 @@ fn check(view: &View, transaction: &Transaction, term: Term) -> Result<(), Refus
     }
     check_size(view, transaction)?;
     for (index, precondition) in transaction.preconditions.iter().enumerate() {
-        let found = view.get(precondition.key());
+        let found = view.stored(precondition.key());
         let holds = match precondition {
             Precondition::Absent(_) => found.is_none(),
-            Precondition::Live(_) => found.is_some_and(|object| !object.meta.deleting),
-            Precondition::Uid(_, uid) => found.is_some_and(|object| object.meta.uid == *uid),
+            Precondition::Live(_) => found.is_some_and(|object| !object.meta().deleting),
+            Precondition::Uid(_, uid) => found.is_some_and(|object| object.meta().uid == *uid),
             Precondition::Revision(_, revision) => {
-                found.is_some_and(|object| object.revision == *revision)
+                found.is_some_and(|object| object.revision() == *revision)
             }
         };
         if !holds {
@@ -172,7 +172,7 @@ fn check(view: &View, transaction: &Transaction, term: Term) -> Result<(), Refus
             return Err(Refusal::Precondition {
                 index,
                 key,
-                found: found.cloned(),
+                found: found.map(crate::Stored::object),
             });
         }
     }
