@@ -117,7 +117,11 @@ pub(crate) fn condition<'a>(pod: &'a Pod, kind: &str) -> Option<&'a PodCondition
 
 /// Whether the pod is Ready.
 pub(crate) fn is_ready(pod: &Pod) -> bool {
-    condition(pod, "Ready").is_some_and(|condition| condition.status == "True")
+    pontoon_api::pod::is_ready(
+        pod.status
+            .iter()
+            .flat_map(|it| it.conditions.iter().flatten()),
+    )
 }
 
 /// Whether the pod has been Ready for `min_ready` seconds at `now`; if not yet, how long it takes.

@@ -198,11 +198,12 @@ fn plan(
         (Some(0), None) => {}
         (Some(missing), None) => {
             let pod = workload::pod_of(&owner, &spec.template.clone().unwrap_or_default());
-            failure = refusal(view, &serde_json::to_value(&pod)?);
+            let pod = serde_json::to_value(pod)?;
+            failure = refusal(view, &pod);
             if failure.is_none() {
-                for _ in 0..missing.min(workload::allowance(view, object, context)) {
-                    workload::create(&mut plan, object, &pod)?;
-                }
+                let count = missing.min(workload::allowance(view, object, context));
+                std::iter::repeat_n(pod, count)
+                    .for_each(|it| workload::create_encoded(&mut plan, object, it));
             }
         }
         (None, None) => {

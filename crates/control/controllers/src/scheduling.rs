@@ -1,6 +1,7 @@
 //! Feeds the scheduler from the change feed, and turns its decisions into bindings and
 //! explanations.
 
+mod prebinding;
 mod preemption;
 mod replicas;
 
@@ -83,7 +84,13 @@ impl Scheduling {
         match (&change.before, &change.after) {
             (None, Some(pod)) if pod.key.is::<Pod>() => {
                 self.claimants.observe(change);
-                self.set_replica(&pod.key, &pod.meta, view.summary(pod), || pod.clone());
+                let node = pod.meta.node.as_ref();
+                match node.and_then(|it| self.cluster.confirm(&pod.key.path(), &pod.meta.uid, it)) {
+                    Some(wake) => self.queue.wake(wake),
+                    None => {
+                        self.set_replica(&pod.key, &pod.meta, view.summary(pod), || pod.clone())
+                    }
+                }
             }
             _ if self.is_routine_status(view, change) => {}
             _ => self.observe(change),

@@ -236,6 +236,11 @@ pub(crate) fn pod_of(owner: &OwnerOf<'_>, template: &PodTemplateSpec) -> Pod {
 }
 
 pub(crate) fn create(plan: &mut Plan, owner: &Arc<Object>, pod: &Pod) -> Result<(), PlanError> {
+    create_encoded(plan, owner, serde_json::to_value(pod)?);
+    Ok(())
+}
+
+pub(crate) fn create_encoded(plan: &mut Plan, owner: &Arc<Object>, pod: serde_json::Value) {
     plan.events.push(EventNote {
         about: owner.clone(),
         kind: EventType::Normal,
@@ -243,8 +248,7 @@ pub(crate) fn create(plan: &mut Plan, owner: &Arc<Object>, pod: &Pod) -> Result<
         message: "Created pod: ".into(),
         made: Some(plan.writes.len()),
     });
-    plan.writes.push(Intent::Create(serde_json::to_value(pod)?));
-    Ok(())
+    plan.writes.push(Intent::Create(pod));
 }
 
 pub(crate) fn delete(plan: &mut Plan, owner: &Arc<Object>, pod: &Arc<Object>) {

@@ -11,7 +11,7 @@ use pontoon_objects::Target;
 use pontoon_objects::VerbError;
 use pontoon_objects::json::fit_type;
 use pontoon_objects::{Draft, Drafted, Start, Stop};
-use pontoon_state::Key;
+use pontoon_state::{Key, RawJson};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -25,7 +25,7 @@ struct Ready {
     count: i64,
 }
 
-/// What is read of every event. Most of a flood is dropped after that.
+/// What says whether an event is stored.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Outline {
@@ -41,6 +41,10 @@ impl Inner {
     }
 
     fn accepts(&self, node: &str, json: &[u8]) -> bool {
+        if self.is_beyond_budget(json) {
+            crate::metrics::event_dropped();
+            return false;
+        }
         let outline = serde_json::from_slice::<Outline>(json).ok();
         let view = self.replica.view();
         let Some(outline) = outline.filter(|it| may_tell(&view, node, &it.involved_object)) else {
@@ -53,6 +57,29 @@ impl Inner {
             crate::metrics::event_dropped();
         }
         allowed
+    }
+
+    /// Most events of a flood end here. It only ever drops, so it can read unchecked JSON.
+    fn is_beyond_budget(&self, json: &[u8]) -> bool {
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase")]
+        struct Glance<'a> {
+            r#type: &'a str,
+            #[serde(borrow)]
+            involved_object: About<'a>,
+        }
+        #[derive(Deserialize)]
+        struct About<'a> {
+            namespace: &'a str,
+        }
+        RawJson::new(json).decode().is_ok_and(|it: Glance<'_>| {
+            let namespace = it.involved_object.namespace;
+            it.r#type == "Normal"
+                && self
+                    .event_budget
+                    .lock()
+                    .is_spent(namespace, self.world.now())
+        })
     }
 
     /// Writes events, many in one transaction. One that cannot be written is logged and dropped:

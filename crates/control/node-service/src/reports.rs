@@ -1,32 +1,18 @@
 //! What agents say of their pods: each report one conditional status update, many of them in one transaction.
 
-use super::pod_conditions;
-use super::trust::{keep_stored, restrict_addresses};
-use super::{Inner, core_target};
+use super::{Inner, core_target, pod_status};
 use crate::limits::{REPORTS_PER_TRANSACTION, WRITING_SESSIONS};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Resource as _;
-use pontoon_api::kinds;
-use pontoon_objects::Target;
 use pontoon_objects::VerbError;
 use pontoon_objects::write::{Current, StoredStatus};
 use pontoon_objects::{Draft, Start};
-use pontoon_state::{Object, View};
+use pontoon_state::{Object, RawJson, View};
 use pontoon_wire::node::v1::PodReport;
-use serde_json::{Value, json};
+use serde_json::json;
 use std::collections::HashSet;
 use std::sync::{Arc, Weak};
 use tokio::sync::{mpsc, oneshot};
-
-/// Members of a pod's status that are kept when a report does not have them.
-const LASTING: [&str; 2] = ["qosClass", "startTime"];
-
-/// Members that only others write.
-const OTHERS: [&str; 3] = [
-    "nominatedNodeName",
-    "resourceClaimStatuses",
-    "extendedResourceClaimStatus",
-];
 
 /// The reports of one session that wait for a transaction with those of others.
 pub(super) struct Shared {
@@ -142,52 +128,20 @@ fn write(
     }
     let target = core_target(Pod::RESOURCE, &report.namespace, &report.name).part("status");
     let stored = StoredStatus::of(pod)?;
-    let status = reported(&target, stored.status(), report, (draft.view, node))?;
+    let sent = Some(&report.status).filter(|it| !it.is_empty());
+    let status = sent.map(|sent| pod_status::reported(draft.view, node, stored.status(), sent));
+    let status = status.transpose().map_err(|it| target.refused(it))?;
+    let status = status.as_deref().map(RawJson::new);
     if !is_done {
-        return draft.amend_status(&target, &stored, status);
+        return status.map_or(Ok(()), |it| draft.amend_status(&target, &stored, it));
     }
     // Only finalizers keep it: its node is done with it.
     let current = Current::of(pod)?;
     let mut object = current.value.clone();
-    object["status"] = status;
+    if let Some(status) = status {
+        let unreadable = |error: serde_json::Error| VerbError::Internal(error.to_string());
+        object["status"] = status.decode().map_err(unreadable)?;
+    }
     object["metadata"]["deletionGracePeriodSeconds"] = json!(0);
     draft.amend(&target, &current, object).map(drop)
-}
-
-/// The status that a pod is reported to have.
-fn reported(
-    target: &Target,
-    stored: &Value,
-    report: &PodReport,
-    (view, node): (&View, &str),
-) -> Result<Value, VerbError> {
-    if report.status.is_empty() {
-        return Ok(stored.clone());
-    }
-    let mut status: Value = serde_json::from_slice(&report.status)
-        .map_err(|error| VerbError::BadRequest(format!("a status cannot be read: {error}")))?;
-    if !status.is_object() {
-        return Err(VerbError::BadRequest("a status must be an object".into()));
-    }
-    restrict_addresses(view, node, &mut status, stored);
-    for member in OTHERS {
-        keep_stored(&mut status, stored, member);
-    }
-    for member in LASTING {
-        if status.get(member).is_none_or(Value::is_null)
-            && let Some(value) = stored.get(member)
-        {
-            status[member] = value.clone();
-        }
-    }
-    let mut conditions = stored["conditions"].clone();
-    pod_conditions::merge(
-        &mut conditions,
-        status["conditions"]
-            .as_array_mut()
-            .map(std::mem::take)
-            .unwrap_or_default(),
-    );
-    status["conditions"] = conditions;
-    kinds::reported_pod_status(status, stored, node).map_err(|refusal| target.refused(refusal))
 }

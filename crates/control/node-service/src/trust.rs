@@ -1,10 +1,8 @@
 //! What is believed of a node. Nothing that it says may change the pods of other nodes or speak for them.
 
-use k8s_openapi::api::core::v1::{ObjectReference, Pod};
-use pontoon_objects::access::nodes::addresses::foreign_to_pods;
+use k8s_openapi::api::core::v1::{ObjectReference, Pod, PodStatus};
+use pontoon_objects::access::nodes::addresses::may_give_pods;
 use pontoon_state::View;
-use serde_json::Value;
-use std::collections::BTreeSet;
 
 /// Whether an event is about the node, about one of its pods, or about a claim in their namespaces.
 pub(super) fn may_tell(view: &View, node: &str, about: &ObjectReference) -> bool {
@@ -30,27 +28,41 @@ pub(super) fn may_tell(view: &View, node: &str, about: &ObjectReference) -> bool
 
 /// Puts the stored addresses back into a reported status where a new one is not the node's to give.
 /// Services and network policies go by them.
-pub(super) fn restrict_addresses(view: &View, node: &str, status: &mut Value, stored: &Value) {
-    let foreign = foreign_to_pods(view, node, status, stored).into_iter();
-    let fields: BTreeSet<&str> = foreign.map(|(field, _)| field).collect();
-    for field in fields {
-        tracing::warn!(
-            node,
-            field,
-            "a pod's address is not its node's to give, and is dropped"
-        );
-        for member in [field, &format!("{field}s")] {
-            keep_stored(status, stored, member);
+pub(super) fn restrict_addresses(
+    view: &View,
+    node: &str,
+    status: &mut PodStatus,
+    stored: &PodStatus,
+) {
+    let is_own = may_give_pods(view, node);
+    let is_foreign = |field: &str, sent: Vec<&String>, known: &Option<String>| {
+        let mut new = sent
+            .into_iter()
+            .filter(|it| !it.is_empty() && Some(*it) != known.as_ref());
+        let is_foreign = new.any(|it| !is_own(it));
+        if is_foreign {
+            tracing::warn!(
+                node,
+                field,
+                "a pod's address is not its node's to give, and is dropped"
+            );
         }
+        is_foreign
+    };
+    let listed = status.pod_ips.iter().flatten().map(|it| &it.ip);
+    if is_foreign(
+        "podIP",
+        listed.chain(&status.pod_ip).collect(),
+        &stored.pod_ip,
+    ) {
+        (status.pod_ip, status.pod_ips) = (stored.pod_ip.clone(), stored.pod_ips.clone());
     }
-}
-
-/// Gives a member of a reported status its stored value, or none.
-pub(super) fn keep_stored(status: &mut Value, stored: &Value, member: &str) {
-    if let Some(status) = status.as_object_mut() {
-        match stored.get(member) {
-            Some(value) => status.insert(member.to_owned(), value.clone()),
-            None => status.remove(member),
-        };
+    let listed = status.host_ips.iter().flatten().map(|it| &it.ip);
+    if is_foreign(
+        "hostIP",
+        listed.chain(&status.host_ip).collect(),
+        &stored.host_ip,
+    ) {
+        (status.host_ip, status.host_ips) = (stored.host_ip.clone(), stored.host_ips.clone());
     }
 }

@@ -114,15 +114,20 @@ impl<'a> Tracker<'a> {
 
     /// Gives the fields that change to this write's manager.
     fn take_over(&self, entries: &mut Vec<Entry>, old: &Value, new: &Value) -> Result<(), Stop> {
-        let mut own = self.entry(Operation::Update);
-        own.fields = self.hand_over(entries, old, new, |_, _| {})?;
-        if !own.fields.is_empty() {
+        let written = self.hand_over(entries, old, new, |_, _| {})?;
+        self.add_own(entries, written);
+        Ok(())
+    }
+
+    fn add_own(&self, entries: &mut Vec<Entry>, written: Set) {
+        if !written.is_empty() {
+            let mut own = self.entry(Operation::Update);
+            own.fields = written;
             if let Some(earlier) = own.take_from(entries) {
                 own.fields.add(earlier.fields);
             }
             entries.push(own);
         }
-        Ok(())
     }
 
     /// An entry of this write, without fields.

@@ -28,7 +28,7 @@ use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{DecodeError, Key, Object, Precondition, Transaction, View, Write};
 use serde_json::Value;
 
-pub use status::StoredStatus;
+pub use status::{StoredStatus, bound};
 
 /// Why a write did not become a transaction.
 #[derive(Debug)]

@@ -1,5 +1,6 @@
 //! The loop itself.
 
+mod prebinding;
 mod writing;
 
 use crate::ceiling::Ceiling;
@@ -26,6 +27,7 @@ use pontoon_state::{
 };
 use pontoon_telemetry::trace;
 use pontoon_world::World;
+use prebinding::Prebound;
 use std::collections::{HashMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -132,8 +134,10 @@ impl Reconciler {
 /// What a proposal was for.
 #[derive(Debug)]
 enum Purpose {
-    /// A controller's key, when to look again, and the events to tell once it is committed.
-    Key(Work, Option<Duration>, Vec<EventNote>),
+    /// A controller's key, when to look again, the events to tell once it is committed, and its bound pods.
+    Key(Work, Option<Duration>, Vec<EventNote>, Prebound),
+    /// Nothing. It shows whether these pods were stored.
+    Settle(Prebound),
     /// What a controller writes about a plan that was refused. The key then waits with back-off.
     Refusal(Work),
     /// Placements, which are taken back when refused.
@@ -344,6 +348,12 @@ impl<'a> Leading<'a> {
     /// Plans keys and places pods while there is room for their proposals.
     fn work(&mut self) {
         let view = self.owner.replica.view();
+        // Pods that wait get their room before those that the plans make.
+        if self.placements.is_empty() && self.scheduling.has_work() {
+            self.scheduling.read_claims(&view);
+            self.place();
+            self.preempt(&view);
+        }
         let survey = Survey::default();
         let mut writes = 0;
         for _ in 0..PLANS_PER_TURN {
@@ -357,11 +367,6 @@ impl<'a> Leading<'a> {
         if self.ceiling.is_passed() && self.has_room() {
             let transaction = self.ceiling.remove_oldest(self.term);
             self.propose(Purpose::Events, transaction);
-        }
-        if self.placements.is_empty() && self.scheduling.has_work() {
-            self.scheduling.read_claims(&view);
-            self.place();
-            self.preempt(&view);
         }
         self.reserve_volumes(&view);
         while self.has_room() && !self.placements.is_empty() {
@@ -605,13 +610,16 @@ impl<'a> Leading<'a> {
             Purpose::Refusal(work) => self.turn(work, Turn::Refused, None, "failed"),
             Purpose::Events => self.ceiling.ended(),
             Purpose::Place(placed) => self.placements_ended(placed, &result),
-            Purpose::Key(work, look_again, events) => {
+            Purpose::Settle(pods) if result.is_ok() => self.withdraw(pods),
+            Purpose::Settle(pods) => self.settle(pods),
+            Purpose::Key(work, look_again, events, prebound) => {
                 if matches!(result, Ok(Outcome::Committed { .. })) {
                     let name = self.owner.controllers[work.0].name();
                     events
                         .into_iter()
                         .for_each(|note| self.events.note(name, note));
                 }
+                self.prebound_ended(prebound, &result);
                 self.key_ended(work, look_again, result);
             }
         }

@@ -29,12 +29,17 @@ impl Pacing {
         is_progress(change, view).then(|| self.count(now))?
     }
 
+    /// Whether many pods start at present.
+    pub(crate) fn is_flood(&self, now: Duration) -> bool {
+        let is_recent = now.saturating_sub(self.window_began) < 2 * PACING_WINDOW;
+        is_recent && self.in_last_window.max(self.in_window) >= PACING_FLOOR
+    }
+
     /// Until when a key waits once more whose pods are still starting. It has waited from `since` on.
     pub(crate) fn extended(&self, since: Duration, now: Duration) -> Option<Duration> {
-        let is_recent = now.saturating_sub(self.window_began) < 2 * PACING_WINDOW;
         let due = self
             .waited(now)
-            .filter(|_| is_recent)?
+            .filter(|_| self.is_flood(now))?
             .max(now + PACING_WINDOW);
         (due <= since + PACING_STARTING).then_some(due)
     }

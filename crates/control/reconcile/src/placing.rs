@@ -95,15 +95,11 @@ pub(crate) fn intent(
     }
     Some(match &placement.node {
         Ok(node) => {
-            let message = format!("Successfully assigned {} to {node}", placement.key.path());
             let bind = Intent::Bind {
                 base: pod.clone(),
                 node: node.to_string(),
             };
-            (
-                Some(bind),
-                note(pod, EventType::Normal, "Scheduled", message),
-            )
+            (Some(bind), scheduled(pod, node.as_str()))
         }
         Err(why) => {
             let message = why.to_string();
@@ -113,6 +109,12 @@ pub(crate) fn intent(
             )
         }
     })
+}
+
+/// The event of a binding.
+pub(crate) fn scheduled(pod: &Arc<Object>, node: &str) -> EventNote {
+    let message = format!("Successfully assigned {} to {node}", pod.key.path());
+    note(pod, EventType::Normal, "Scheduled", message)
 }
 
 fn note(pod: &Arc<Object>, kind: EventType, reason: &str, message: String) -> EventNote {

@@ -32,6 +32,17 @@ impl PendingPod {
         })
     }
 
+    /// Another pod of the same template.
+    #[must_use]
+    pub fn sibling(&self, key: &str, uid: &str) -> Self {
+        Self {
+            key: key.into(),
+            uid: PodUid::new(uid),
+            priority: self.priority,
+            shape: self.shape.clone(),
+        }
+    }
+
     /// `namespace/name`.
     #[must_use]
     pub fn key(&self) -> &Arc<str> {

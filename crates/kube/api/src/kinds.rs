@@ -68,7 +68,7 @@ mod registry_tests;
 #[cfg(test)]
 mod tests;
 
-pub use pod::reported::reported_pod_status;
+pub use pod::reported::{read_pod_status, reported_pod_status};
 
 static ALL: &[&dyn Kind] = &[
     &Typed::<config_map::ConfigMaps>::new(),

@@ -4,7 +4,7 @@
 //! Kubernetes' `pkg/apis/core/v1/helper/qos`.
 
 use crate::quantity::Quantity;
-use k8s_openapi::api::core::v1::{Container, PodSpec, ResourceRequirements};
+use k8s_openapi::api::core::v1::{Container, PodCondition, PodSpec, ResourceRequirements};
 use k8s_openapi::apimachinery::pkg::api::resource;
 use std::collections::BTreeMap;
 
@@ -15,6 +15,17 @@ pub type Amounts = BTreeMap<String, Quantity>;
 #[must_use]
 pub fn is_sidecar(container: &Container) -> bool {
     container.restart_policy.as_deref() == Some("Always")
+}
+
+/// Whether a condition of this type and status makes its pod ready.
+#[must_use]
+pub fn says_ready(kind: &str, status: &str) -> bool {
+    kind == "Ready" && status == "True"
+}
+
+/// Whether a pod with these conditions is ready.
+pub fn is_ready<'a>(conditions: impl IntoIterator<Item = &'a PodCondition>) -> bool {
+    (conditions.into_iter()).any(|it| says_ready(&it.type_, &it.status))
 }
 
 /// Reads a `ResourceList` that has passed validation.

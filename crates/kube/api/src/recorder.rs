@@ -31,12 +31,12 @@ const BURST: i32 = 25;
 /// How long it takes until it may tell another: `defaultSpamQPS`.
 const REFILL: SignedDuration = SignedDuration::from_secs(300);
 
-/// `Normal` events at once, and the time until the next: those of 1,000 pods, then the 50 a second of
-/// kube-scheduler's client.
-const OF_ALL: Rate = (3_000, SignedDuration::from_millis(20));
+/// `Normal` events at once, and the time until the next: as many as client-go's recorder queues
+/// (`maxQueuedEvents`), then the 50 a second of kube-scheduler's client.
+const OF_ALL: Rate = (1_000, SignedDuration::from_millis(20));
 
 /// What each namespace has when that is used up, so that a busy one does not silence the others.
-const OF_NAMESPACE: Rate = (100, SignedDuration::from_secs(1));
+const OF_NAMESPACE: Rate = (30, SignedDuration::from_secs(1));
 
 /// A burst, and how long it takes until one more may come.
 type Rate = (i32, SignedDuration);
@@ -166,6 +166,15 @@ impl Default for Budget {
 }
 
 impl Budget {
+    /// Whether no `Normal` event of this namespace would be stored. It takes nothing from the budget.
+    #[must_use]
+    pub fn is_spent(&self, namespace: &str, now: Timestamp) -> bool {
+        let mut own = self.namespaces.peek(namespace).copied().unwrap_or(now);
+        now >= self.latest
+            && !spend(&mut own, OF_NAMESPACE, now)
+            && !spend(&mut { self.all }, OF_ALL, now)
+    }
+
     /// Whether an event of this type, about an object of this namespace, is stored.
     pub fn allows(&mut self, kind: &str, namespace: &str, now: Timestamp) -> bool {
         // A clock that is set back must not silence everybody until it has caught up.
@@ -228,11 +237,11 @@ mod tests {
             let allowed = (0..5_000).filter(|_| budget.allows(kind, namespace, now));
             allowed.count()
         };
-        assert_eq!(stored("Normal", "busy", 0), 3_000);
+        assert_eq!(stored("Normal", "busy", 0), 1_000);
         assert_eq!(stored("Normal", "busy", 10), 500);
         assert_eq!(stored("Warning", "busy", 10), 5_000);
-        assert_eq!(stored("Normal", "quiet", 10), 100);
-        assert_eq!(stored("Normal", "busy", -3_600), 3_000);
+        assert_eq!(stored("Normal", "quiet", 10), 30);
+        assert_eq!(stored("Normal", "busy", -3_600), 1_000);
     }
 
     #[test]

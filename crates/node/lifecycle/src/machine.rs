@@ -234,9 +234,7 @@ impl Machine {
     /// Whether the pod's `Ready` condition was true in the last report.
     #[must_use]
     pub fn is_ready(&self) -> bool {
-        self.conditions
-            .iter()
-            .any(|condition| condition.type_ == "Ready" && condition.status == "True")
+        pontoon_api::pod::is_ready(&self.conditions)
     }
 
     /// Whether it is ready, or would be if the node did not end it.

@@ -4,7 +4,7 @@
 
 use crate::ReadError;
 use crate::limits::FRAME_BYTES;
-use sha2::{Digest as _, Sha256};
+use ring::digest::{Context, SHA256};
 use std::io::Read;
 
 /// The content of a frame.
@@ -28,21 +28,26 @@ impl Kind {
     }
 }
 
+fn sha256(parts: &[&[u8]]) -> [u8; 32] {
+    let mut hash = Context::new(&SHA256);
+    parts.iter().for_each(|part| hash.update(part));
+    hash.finish()
+        .as_ref()
+        .try_into()
+        .expect("SHA-256 gives 32 bytes")
+}
+
 /// The current sum.
 #[derive(Debug, Clone)]
 pub(crate) struct Chain([u8; 32]);
 
 impl Chain {
     pub(crate) fn new(first_line: &[u8]) -> Self {
-        Self(Sha256::digest(first_line).into())
+        Self(sha256(&[first_line]))
     }
 
     fn take(&mut self, head: &[u8], payload: &[u8]) {
-        let sum = Sha256::new()
-            .chain_update(self.0)
-            .chain_update(head)
-            .chain_update(payload);
-        self.0 = sum.finalize().into();
+        self.0 = sha256(&[&self.0, head, payload]);
     }
 
     /// Appends a whole frame to `out`.

@@ -1,11 +1,14 @@
 //! The fields in which two values differ. Every write runs this, so equal parts are passed over
 //! without an allocation.
 
-use super::parts::{Parts, by_step, known, member_step};
+use super::parts::{is_atomic, item_step, known, member_step};
 use super::set::Set;
-use crate::json::items;
-use pontoon_api::schema::{List, Schema, Zero};
+use pontoon_api::schema::{Identity, List, Schema, Zero};
+use pontoon_state::RawJson;
 use serde_json::{Map, Value};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 #[derive(Debug, Default)]
 pub(super) struct Changes {
@@ -14,62 +17,144 @@ pub(super) struct Changes {
     pub removed: Set,
 }
 
+/// JSON that is decoded, or text in the stored form, in which equal values have equal bytes.
+pub(super) trait Json<'a>: Copy + PartialEq {
+    fn empty_object() -> Self;
+    fn is_object(self) -> bool;
+    fn is_array(self) -> bool;
+    /// In the order of their names.
+    fn members(self) -> impl Iterator<Item = (Cow<'a, str>, Self)>;
+    fn items(self) -> impl Iterator<Item = Self>;
+    /// As an item of this list.
+    fn step(self, list: &List) -> String;
+}
+
+impl<'a> Json<'a> for &'a Value {
+    fn empty_object() -> Self {
+        static EMPTY: LazyLock<Value> = LazyLock::new(|| Map::new().into());
+        &EMPTY
+    }
+
+    fn is_object(self) -> bool {
+        Value::is_object(self)
+    }
+
+    fn is_array(self) -> bool {
+        Value::is_array(self)
+    }
+
+    fn members(self) -> impl Iterator<Item = (Cow<'a, str>, Self)> {
+        let members = self.as_object().into_iter().flatten();
+        members.map(|(name, value)| (name.into(), value))
+    }
+
+    fn items(self) -> impl Iterator<Item = Self> {
+        crate::json::items(self)
+    }
+
+    fn step(self, list: &List) -> String {
+        item_step(list, self)
+    }
+}
+
+impl<'a> Json<'a> for RawJson<'a> {
+    fn empty_object() -> Self {
+        Self::new(b"{}")
+    }
+
+    fn is_object(self) -> bool {
+        self.as_bytes().starts_with(b"{")
+    }
+
+    fn is_array(self) -> bool {
+        self.as_bytes().starts_with(b"[")
+    }
+
+    fn members(self) -> impl Iterator<Item = (Cow<'a, str>, Self)> {
+        let mut members = Vec::from_iter(RawJson::members(self).filter_map(|(name, value)| {
+            let plain = name.decode::<&str>().map(Cow::from);
+            Some((plain.or_else(|_| name.decode()).ok()?, value))
+        }));
+        members.sort_by(|one, other| one.0.cmp(&other.0));
+        members.into_iter()
+    }
+
+    fn items(self) -> impl Iterator<Item = Self> {
+        RawJson::items(self)
+    }
+
+    fn step(self, list: &List) -> String {
+        if let Identity::Keys(keys) = &list.identity
+            && let [key] = keys.as_slice()
+            && let Some(Ok(value)) = self.get(key).map(|it| str::from_utf8(it.as_bytes()))
+        {
+            return ["k:{\"", key, "\":", value, "}"].concat();
+        }
+        item_step(list, &self.decode().unwrap_or_default())
+    }
+}
+
 /// `None` stands for a value that is absent.
-pub(super) fn compare(schema: &Schema, old: Option<&Value>, new: Option<&Value>) -> Changes {
+pub(super) fn compare<'a, J: Json<'a>>(schema: &Schema, old: Option<J>, new: Option<J>) -> Changes {
     let mut changes = Changes::default();
     if old == new {
         return changes;
     }
-    let (before, after) = (old.unwrap_or(&Value::Null), new.unwrap_or(&Value::Null));
-    let parts = (Parts::of(schema, before), Parts::of(schema, after));
+    let has_parts = |value: Option<J>| match (schema, value) {
+        _ if is_atomic(schema) => false,
+        (Schema::List(_), Some(value)) => value.is_array(),
+        (_, value) => value.is_some_and(J::is_object),
+    };
     changes.removed.member = new.is_none();
-    changes.written.member =
-        new.is_some() && matches!(parts, (Parts::Whole, _) | (_, Parts::Whole));
-    match parts {
-        (Parts::Members(_), _) | (_, Parts::Members(_)) => changes.members(schema, before, after),
-        (Parts::Items(list, _), _) | (_, Parts::Items(list, _)) => {
-            changes.items(list, before, after)
-        }
-        (Parts::Whole, Parts::Whole) => {}
+    changes.written.member = new.is_some() && !(has_parts(old) && has_parts(new));
+    match schema {
+        _ if !has_parts(old) && !has_parts(new) => {}
+        Schema::List(list) => changes.items(list, old, new),
+        _ => changes.members(schema, old, new),
     }
     changes
 }
 
 impl Changes {
-    fn members(&mut self, schema: &Schema, old: &Value, new: &Value) {
-        let empty = Value::Object(Map::new());
-        let [before, after] =
-            [old, new].map(|value| value.as_object().into_iter().flat_map(Map::keys));
-        for name in after.chain(before.filter(|name| new.get(name).is_none())) {
-            let Some(inner) = known(schema, name) else {
+    fn members<'a, J: Json<'a>>(&mut self, schema: &Schema, old: Option<J>, new: Option<J>) {
+        let [mut before, mut after] =
+            [old, new].map(|it| it.into_iter().flat_map(J::members).peekable());
+        loop {
+            let name = match (before.peek(), after.peek()) {
+                (Some((one, _)), Some((other, _))) => one.min(other).clone(),
+                (Some((name, _)), None) | (None, Some((name, _))) => name.clone(),
+                (None, None) => return,
+            };
+            let [was, is] =
+                [&mut before, &mut after].map(|it| Some(it.next_if(|it| it.0 == name)?.1));
+            let Some(inner) = known(schema, &name) else {
                 continue;
             };
             // In Go, a structure that is no pointer is there whenever its parent is.
             let implied = matches!(inner, Schema::Object(_))
-                && schema
-                    .field(name)
-                    .is_some_and(|field| field.zero == Zero::Written);
-            let [old, new] = [old, new].map(|parent| {
-                parent
-                    .get(name)
-                    .or((implied && parent.is_object()).then_some(&empty))
+                && (schema.field(&name)).is_some_and(|field| field.zero == Zero::Written);
+            let [was, is] = [(was, old), (is, new)].map(|(member, parent)| {
+                member.or((implied && parent.is_some_and(J::is_object)).then(J::empty_object))
             });
-            self.put(|| member_step(name), compare(inner, old, new));
+            self.put(|| member_step(&name), compare(inner, was, is));
         }
     }
 
-    fn items(&mut self, list: &List, old: &Value, new: &Value) {
-        let [mut old, new] = [old, new].map(|value| by_step(list, items(value).as_slice()));
-        for (step, new) in new {
-            let old = old.remove(&step).unwrap_or_default();
+    fn items<'a, J: Json<'a>>(&mut self, list: &List, old: Option<J>, new: Option<J>) {
+        // Items with the same key are managed together.
+        let mut steps: BTreeMap<String, [Vec<J>; 2]> = BTreeMap::new();
+        for (side, value) in [old, new].into_iter().enumerate() {
+            for item in value.into_iter().flat_map(J::items) {
+                steps.entry(item.step(list)).or_default()[side].push(item);
+            }
+        }
+        for (step, [old, new]) in steps {
             self.put(|| step.clone(), of_one_key(&list.items, &old, &new));
         }
-        for (step, old) in old {
-            self.put(|| step.clone(), of_one_key(&list.items, &old, &[]));
-        }
     }
 
-    fn put(&mut self, step: impl Fn() -> String, inner: Self) {
+    /// Adds the changes below a step.
+    pub(super) fn put(&mut self, step: impl Fn() -> String, inner: Self) {
         for (set, inner) in [
             (&mut self.written, inner.written),
             (&mut self.removed, inner.removed),
@@ -81,7 +166,7 @@ impl Changes {
     }
 }
 
-fn of_one_key(schema: &Schema, old: &[&Value], new: &[&Value]) -> Changes {
+fn of_one_key<'a, J: Json<'a>>(schema: &Schema, old: &[J], new: &[J]) -> Changes {
     let [before, after] =
         [old, new].map(|items| items.first().copied().filter(|_| items.len() == 1));
     let mut changes = compare(schema, before, after);

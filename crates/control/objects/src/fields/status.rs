@@ -1,12 +1,13 @@
 //! The entries after a write of a status. Entries without fields in the status stay as their text.
 
 use super::Tracker;
+use super::compare::{Changes, compare};
 use super::entry::{Entry, Operation};
+use super::parts::member_step;
 use crate::limits::{MANAGED_DEPTH, UPDATE_MANAGERS};
 use pontoon_state::RawJson;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
-use serde_json::Value;
 use std::borrow::Cow;
 
 /// What orders an entry, and whether it concerns the status.
@@ -30,13 +31,13 @@ struct Fields {
 }
 
 impl Tracker<'_> {
-    /// As [`Tracker::update`], for objects that differ only in `status`, and have only that member.
+    /// As [`Tracker::update`], for two statuses of an object with one version.
     /// `None` when the entries are so unusual that the whole object must be looked at.
     pub(crate) fn update_status(
         &self,
         stored: RawJson<'_>,
-        old: &Value,
-        new: &Value,
+        old: RawJson<'_>,
+        new: RawJson<'_>,
     ) -> Option<Vec<u8>> {
         let stored = Vec::from_iter(stored.items());
         if !(1..UPDATE_MANAGERS).contains(&stored.len()) {
@@ -58,7 +59,16 @@ impl Tracker<'_> {
                 all.push((order, Cow::Borrowed(text.as_bytes())));
             }
         }
-        self.take_over(&mut concerned, old, new).ok()?;
+        let (mut changes, inner) = (Changes::default(), self.schema.member("status"));
+        changes.put(
+            || member_step("status"),
+            compare(inner, Some(old), Some(new)),
+        );
+        for entry in &mut concerned {
+            entry.fields.subtract(&changes.written);
+            entry.fields.subtract(&changes.removed);
+        }
+        self.add_own(&mut concerned, changes.written);
         for entry in concerned.into_iter().filter(|it| !it.fields.is_empty()) {
             let text = serde_json::to_vec(&entry)
                 .ok()

@@ -149,16 +149,21 @@ pub fn foreign_to_pods<'a>(
     if new.is_empty() {
         return new;
     }
-    let node = view.of::<Node>().find("", node);
-    let Some(node) = node.and_then(|it| it.summary::<NodeSummary>().ok()) else {
-        return new;
-    };
-    let is_own = |text: &str| {
-        let is_in = |address: IpAddr| node.pod_ranges.iter().any(|it| it.contains(&address));
-        text.parse().is_ok_and(is_in) || node.addresses.iter().any(|own| **own == *text)
-    };
-    new.retain(|(_, address)| !address.as_str().is_some_and(is_own));
+    let is_own = may_give_pods(view, node);
+    new.retain(|(_, address)| !address.as_str().is_some_and(&is_own));
     new
+}
+
+/// The test whether an address is a node's own, or in the range of its pods.
+pub fn may_give_pods(view: &View, node: &str) -> impl Fn(&str) -> bool + use<> {
+    let node = view.of::<Node>().find("", node);
+    let node = node.and_then(|it| it.summary::<NodeSummary>().ok());
+    move |text| {
+        node.as_ref().is_some_and(|node| {
+            let is_in = |address: IpAddr| node.pod_ranges.iter().any(|it| it.contains(&address));
+            text.parse().is_ok_and(is_in) || node.addresses.iter().any(|own| **own == *text)
+        })
+    }
 }
 
 fn in_pod_range(node: &Value, address: IpAddr) -> bool {

@@ -244,7 +244,7 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
     let hostname = spec.hostname.filter(|name| !name.is_empty());
     Ok(PodSummary {
         phase: status.phase.unwrap_or_default(),
-        is_ready: ready.is_some_and(|it| it.status == "True"),
+        is_ready: ready.is_some_and(|it| pontoon_api::pod::says_ready(&it.r#type, &it.status)),
         ready_since: since.map(RawJson::decode).transpose()?.map(|Time(it)| it),
         host: hostname.zip(spec.subdomain).map(Box::new),
         named_ports: named_ports.collect(),

@@ -8,7 +8,7 @@ use crate::{Catalogue, Draft, Origin, Request, Stop, Target, User};
 use futures::executor::block_on;
 use jiff::{SignedDuration, Timestamp};
 use pontoon_api::Part;
-use pontoon_state::{Key, Object, Replica as _, Solo, Transaction, Write};
+use pontoon_state::{Key, Object, RawJson, Replica as _, Solo, Transaction, Write};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -152,7 +152,12 @@ fn a_binding_and_statuses_of_several_managers_are_stored_byte_for_byte_as_amendm
     for (round, (manager, status)) in statuses.into_iter().enumerate() {
         let (stored, part) = (store.pod(), target.clone().part("status"));
         let short = store.draft(manager, |it| {
-            Ok(it.amend_status(&part, &StoredStatus::of(&stored)?, status.clone())?)
+            let status = status.to_string();
+            Ok(it.amend_status(
+                &part,
+                &StoredStatus::of(&stored)?,
+                RawJson::new(status.as_bytes()),
+            )?)
         });
         let change = |pod: &mut Value, _| pod["status"] = status.clone();
         store.commit(same(&store, manager, "status", &change, short.unwrap()));

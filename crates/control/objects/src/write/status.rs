@@ -6,26 +6,25 @@
 use super::{Current, Draft};
 use crate::json::bind;
 use crate::{Target, VerbError};
+use jiff::Timestamp;
 use pontoon_api::limits::OBJECT_BYTES;
 use pontoon_state::encoding::{Encoded, without_revision};
 use pontoon_state::{DecodeError, Object, RawJson, Write};
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// A stored object of a built-in kind, of which only the status is decoded.
+/// A stored object of a built-in kind, divided but not decoded.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct StoredStatus<'a> {
-    pub(super) object: &'a Object,
-    pub(super) parts: Parts<'a>,
-    /// An object with the one member `status`.
-    decoded: Value,
+    object: &'a Object,
+    parts: Parts<'a>,
 }
 
 #[derive(Debug, Deserialize)]
-pub(super) struct Parts<'a> {
+struct Parts<'a> {
     #[serde(borrow)]
-    pub(super) metadata: RawJson<'a>,
+    metadata: RawJson<'a>,
     spec: Option<RawJson<'a>>,
     status: Option<RawJson<'a>>,
 }
@@ -36,68 +35,68 @@ impl<'a> StoredStatus<'a> {
     /// # Errors
     /// [`DecodeError`] when it is no JSON object.
     pub fn of(object: &'a Object) -> Result<Self, DecodeError> {
-        let parts: Parts<'a> = object.select()?;
-        let status = parts.status.map(RawJson::decode).transpose();
-        let status = status.map_err(|source| DecodeError {
-            key: object.key.clone(),
-            shape: "an object with a status",
-            source,
-        })?;
-        Ok(Self {
-            object,
-            parts,
-            decoded: with_status(status.unwrap_or_default()),
-        })
+        let parts = object.select()?;
+        Ok(Self { object, parts })
     }
 
-    /// Null when the object has none.
+    /// The text of its status.
     #[must_use]
-    pub fn status(&self) -> &Value {
-        &self.decoded["status"]
-    }
-
-    /// With another status, and with one more part replaced. `None` when it is too large.
-    fn encoded(&self, other: Option<(RawJson<'_>, &[u8])>, status: &Value) -> Option<Encoded> {
-        let mut text = Vec::with_capacity(2 << 10);
-        serde_json::to_writer(&mut text, status).ok()?;
-        let mut replaced = Vec::from_iter(other.into_iter().chain([(self.parts.status?, &*text)]));
-        let whole = self.object.raw();
-        replaced.sort_by_key(|(old, _)| whole.place_of(*old).start);
-        let json = whole.replaced(&replaced).into();
-        without_revision(&json, self.object.revision).filter(|it| it.json.len() <= OBJECT_BYTES)
+    pub const fn status(&self) -> Option<RawJson<'a>> {
+        self.parts.status
     }
 }
 
-fn with_status(status: Value) -> Value {
-    Map::from_iter([("status".to_owned(), status)]).into()
+/// A pod that is about to be created, bound to a node as [`Draft::bind`] would afterwards. `None` when
+/// it is too large.
+#[must_use]
+pub fn bound(pod: &Encoded, node: &str, now: Timestamp) -> Option<Encoded> {
+    let whole = RawJson::new(&pod.json);
+    let Parts { spec, status, .. } = whole.decode().ok()?;
+    let (spec, status) = (spec?, status?);
+    let mut changed = Map::from_iter([("status".to_owned(), status.decode().ok()?)]).into();
+    bind(&mut changed, node, now);
+    let new_spec = spec.with("nodeName", &serde_json::to_vec(node).ok()?)?;
+    let new_status = serde_json::to_vec(&changed["status"]).ok()?;
+    let json = replaced(whole, vec![(spec, &new_spec), (status, &new_status)]);
+    (json.len() <= OBJECT_BYTES).then(|| Encoded {
+        json: json.into(),
+        splice: pod.splice,
+    })
+}
+
+fn replaced(whole: RawJson<'_>, mut parts: Vec<(RawJson<'_>, &[u8])>) -> Vec<u8> {
+    parts.sort_by_key(|(old, _)| whole.place_of(*old).start);
+    whole.replaced(&parts)
 }
 
 impl Draft<'_> {
-    /// As [`Draft::amend`] with another status. `target` is the subresource `status`.
+    /// As [`Draft::amend`] with another status, which is JSON in the stored form. `target` is the
+    /// subresource `status`.
     ///
     /// # Errors
     /// 413.
     pub fn amend_status(
         &mut self,
         target: &Target,
-        stored: &StoredStatus<'_>,
-        status: Value,
+        StoredStatus { object, parts }: &StoredStatus<'_>,
+        status: RawJson<'_>,
     ) -> Result<(), VerbError> {
-        let mut new = with_status(status);
-        if new == stored.decoded {
+        if parts.status == Some(status) {
             return Ok(());
         }
         let encode = || {
-            let Some(old) = stored.parts.metadata.get("managedFields") else {
-                return stored.encoded(None, &new["status"]);
-            };
-            let tracker = self.tracker(target, &|_, _| Ok(None));
-            let entries = tracker.update_status(old, &stored.decoded, &new)?;
-            stored.encoded(Some((old, &entries)), &new["status"])
+            let entries;
+            let mut changes = vec![(parts.status?, status.as_bytes())];
+            if let Some(old) = parts.metadata.get("managedFields") {
+                let tracker = self.tracker(target, &|_, _| Ok(None));
+                entries = tracker.update_status(old, parts.status?, status)?;
+                changes.push((old, &entries));
+            }
+            let json = replaced(object.raw(), changes).into();
+            without_revision(&json, object.revision).filter(|it| it.json.len() <= OBJECT_BYTES)
         };
-        let encoded = encode();
-        self.put_or_amend(target, stored.object, encoded, |object| {
-            object["status"] = new["status"].take();
+        self.put_or_amend(target, object, encode(), |object| {
+            status.decode().map(|status| object["status"] = status)
         })
     }
 
@@ -106,15 +105,13 @@ impl Draft<'_> {
     /// # Errors
     /// 413.
     pub fn bind(&mut self, target: &Target, pod: &Object, node: &str) -> Result<(), VerbError> {
-        let (stored, now) = (StoredStatus::of(pod)?, self.request.now);
-        let mut new = stored.decoded.clone();
-        bind(&mut new, node, now);
-        let encode = || {
-            let spec = stored.parts.spec?;
-            let bound = spec.with("nodeName", &serde_json::to_vec(node).ok()?)?;
-            stored.encoded(Some((spec, &bound)), &new["status"])
-        };
-        self.put_or_amend(target, pod, encode(), |pod| bind(pod, node, now))
+        let now = self.request.now;
+        let encoded =
+            without_revision(&pod.json, pod.revision).and_then(|it| bound(&it, node, now));
+        self.put_or_amend(target, pod, encoded, |pod| {
+            bind(pod, node, now);
+            Ok(())
+        })
     }
 
     fn put_or_amend(
@@ -122,7 +119,7 @@ impl Draft<'_> {
         target: &Target,
         object: &Object,
         encoded: Option<Encoded>,
-        change: impl FnOnce(&mut Value),
+        change: impl FnOnce(&mut Value) -> serde_json::Result<()>,
     ) -> Result<(), VerbError> {
         // The change may release an object that is being deleted, and people's changes have a history.
         let is_usual = !object.meta.deleting && self.request.attribution.is_none();
@@ -133,7 +130,7 @@ impl Draft<'_> {
         }
         let current = Current::of(object)?;
         let mut changed = current.value.clone();
-        change(&mut changed);
+        change(&mut changed).map_err(|error| VerbError::BadRequest(error.to_string()))?;
         self.amend(target, &current, changed).map(drop)
     }
 }

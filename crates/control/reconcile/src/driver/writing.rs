@@ -104,7 +104,7 @@ impl Leading<'_> {
             is_final,
         } = pending;
         match built {
-            Ok((transaction, keys)) => {
+            Ok((mut transaction, keys)) => {
                 for note in &mut events {
                     if let Some(key) = note.made.and_then(|intent| keys.get(intent)) {
                         note.message.push_str(&key.name);
@@ -113,7 +113,11 @@ impl Leading<'_> {
                 if is_final {
                     self.echoes.expect(work.clone());
                 }
-                self.propose(Purpose::Key(work, look_again, events), transaction);
+                let prebound = self.prebind(&work, &mut transaction);
+                self.propose(
+                    Purpose::Key(work, look_again, events, prebound),
+                    transaction,
+                );
             }
             // The namespace is on its way out, and its own controller sees to that.
             Err(error) if transaction::is_closed(&error) => {

@@ -13,13 +13,17 @@ use std::sync::LazyLock;
 static SCHEMA: LazyLock<Schema> =
     LazyLock::new(|| Typed::<Pods>::new().schema().member("status").clone());
 
-/// Defaults and validates the status of a bound pod, and gives its stored form. The node is not held
+/// Defaults and validates the status of a bound pod, from [`read_pod_status`]. The node is not held
 /// to the pod's restart policy: it says what runs.
 ///
 /// # Errors
 /// See [`Refusal`].
-pub fn reported_pod_status(new: Value, stored: &Value, node: &str) -> Result<Value, Refusal> {
-    let (mut new, mut old) = (pod_with(new)?, pod_with(stored.clone())?);
+pub fn reported_pod_status(
+    new: PodStatus,
+    stored: PodStatus,
+    node: &str,
+) -> Result<PodStatus, Refusal> {
+    let (mut new, mut old) = (pod_with(new), pod_with(stored));
     old.spec = Some(PodSpec {
         node_name: Some(node.to_owned()),
         restart_policy: Some("Always".to_owned()),
@@ -37,20 +41,24 @@ pub fn reported_pod_status(new: Value, stored: &Value, node: &str) -> Result<Val
     if !errors.is_empty() {
         return Err(Refusal::Invalid(errors));
     }
-    let mut status =
-        serde_json::to_value(&new.status).map_err(|error| Refusal::Malformed(error.to_string()))?;
-    SCHEMA.drop_zeros(&mut status);
-    Ok(status)
+    Ok(new.status.unwrap_or_default())
 }
 
-fn pod_with(mut status: Value) -> Result<Pod, Refusal> {
+/// Reads a status as the API does: without zero values, and with quantities in their canonical form.
+///
+/// # Errors
+/// [`Refusal::Malformed`].
+pub fn read_pod_status(mut status: Value) -> Result<PodStatus, Refusal> {
     SCHEMA.drop_zeros(&mut status);
-    let (mut status, _) = reader::read::<PodStatus>(&status).map_err(Refusal::Malformed)?;
+    Ok(reader::read(&status).map_err(Refusal::Malformed)?.0)
+}
+
+fn pod_with(mut status: PodStatus) -> Pod {
     defaults::addresses(&mut status);
-    Ok(Pod {
+    Pod {
         status: Some(status),
         ..Pod::default()
-    })
+    }
 }
 
 #[cfg(test)]
@@ -72,15 +80,15 @@ mod tests {
             json!({"phase": 1}),
         ];
         let pod = |status: &Value| json!({"metadata": {"namespace": "n", "name": "p"}, "spec": {"nodeName": "n"}, "status": status});
+        let short = |new: &Value, old: &Value| {
+            let [new, old] = [new, old].map(|it| read_pod_status(it.clone()).ok());
+            Some(json!(reported_pod_status(new?, old?, "n").ok()?))
+        };
         for old in &statuses {
             for new in &statuses {
                 let general = Typed::<Pods>::new().update(pod(new), &pod(old), Part::Status);
                 let general = general.ok().map(|mut it| it.object["status"].take());
-                assert_eq!(
-                    reported_pod_status(new.clone(), old, "n").ok(),
-                    general,
-                    "{old} to {new}"
-                );
+                assert_eq!(short(new, old), general, "{old} to {new}");
             }
         }
     }

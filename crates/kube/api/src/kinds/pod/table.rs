@@ -195,7 +195,7 @@ impl Summary {
             }
         }
         if self.reason == "Completed" && running {
-            self.reason = if condition(status, "Ready") {
+            self.reason = if crate::pod::is_ready(status.conditions.iter().flatten()) {
                 "Running"
             } else {
                 "NotReady"
