@@ -1,25 +1,23 @@
 //! A secondary index: for each term, the keys of the objects that have it, in order.
 
 use imbl::OrdSet;
+use ring::digest::{SHA256, digest};
 use std::sync::Arc;
 
-/// A term, or a key as [`Key::encode`](crate::Key::encode) writes it.
+/// A key as [`Key::encode`](crate::Key::encode) writes it.
 pub(crate) type Text = Arc<[u8]>;
 
-/// Entries hold pointers only: to the key that the view has, and to one copy of each term.
+/// An entry has the hash of its term, so a search follows no pointer until it has found the term.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct Index(OrdSet<(Text, Text)>);
+pub(crate) struct Index(OrdSet<(u128, Text)>);
 
 impl Index {
     pub(crate) fn insert(&mut self, term: &[u8], key: &Text) {
-        let term = Text::from(term);
-        let next = self.0.range((term.clone(), Text::default())..).next();
-        let shared = next.map(|(it, _)| it).filter(|it| **it == term).cloned();
-        self.0.insert((shared.unwrap_or(term), key.clone()));
+        self.0.insert((hash(term), key.clone()));
     }
 
     pub(crate) fn remove(&mut self, term: &[u8], key: &Text) {
-        self.0.remove(&(term.into(), key.clone()));
+        self.0.remove(&(hash(term), key.clone()));
     }
 
     /// The keys of a term that begin with `prefix`.
@@ -28,10 +26,16 @@ impl Index {
         term: &[u8],
         prefix: &[u8],
     ) -> impl Iterator<Item = &'a Text> + use<'a> {
-        let start = (Text::from(term), Text::from(prefix));
+        let start = (hash(term), Text::from(prefix));
         let entries = self.0.range(start.clone()..);
         let within =
             entries.take_while(move |(it, key)| *it == start.0 && key.starts_with(&start.1));
         within.map(|(_, key)| key)
     }
+}
+
+/// Users choose terms, and must not be able to find one with the hash of another's.
+fn hash(term: &[u8]) -> u128 {
+    let hash = digest(&SHA256, term);
+    u128::from_le_bytes(*hash.as_ref().first_chunk().expect("SHA-256 gives 32 bytes"))
 }
