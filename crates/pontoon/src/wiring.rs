@@ -9,6 +9,7 @@ mod planner;
 #[cfg(test)]
 mod rotation;
 mod shared_address;
+mod threads;
 
 pub(crate) use local_server::ThisServer;
 pub(crate) use shared_address::SharedAddress;
@@ -45,6 +46,7 @@ use std::net::{SocketAddr, TcpListener};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
+use threads::Threads;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -57,12 +59,7 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Starts the threads that everything runs on.
 pub(crate) fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
     crate::huge_pages::allow(false);
-    tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        // A limit, not a size: pages are taken as they are touched.
-        .thread_stack_size(pontoon_api::limits::DECODE_STACK_BYTES)
-        .build()
-        .context("cannot start threads")
+    threads::builder().build().context("cannot start threads")
 }
 
 /// Makes the data directory and gives its absolute path.
@@ -152,6 +149,7 @@ pub(crate) struct ControlPlane {
     stop: CancellationToken,
     reconcile: watch::Sender<bool>,
     tasks: JoinSet<()>,
+    _threads: [Threads; 2],
 }
 
 impl ControlPlane {
@@ -237,6 +235,8 @@ impl ControlPlane {
         })?;
         config.access.install(&api)?;
         api.recover_with(local.clone());
+        let (for_nodes, for_controllers) = (Threads::for_nodes()?, Threads::for_controllers()?);
+        api.serve_nodes_on(for_nodes.handle().clone());
         let (reconcile, stopped) = watch::channel(false);
         let liveness = Arc::new(LeaderLiveness::new(
             api.liveness(),
@@ -285,7 +285,8 @@ impl ControlPlane {
         controllers.push(Box::new(Autoscaler::new(gauges)));
         let reconciler = Reconciler::new(replica, controllers, liveness, world.clone());
         let reconciler = reconciler.asking(api.verbs().webhooks());
-        tasks.spawn(reconciler.keeping(config.history).run(stopped));
+        let control_loop = reconciler.keeping(config.history).run(stopped);
+        tasks.spawn_on(control_loop, for_controllers.handle());
         Ok(Self {
             data_dir,
             place,
@@ -305,6 +306,7 @@ impl ControlPlane {
             stop,
             reconcile,
             tasks,
+            _threads: [for_nodes, for_controllers],
         })
     }
 

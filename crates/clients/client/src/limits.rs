@@ -74,3 +74,7 @@ pub const ATTEMPT_PATIENCE: Duration = Duration::from_secs(4);
 /// Of one message of calls that share a stream, in bytes, before the last of them: far below what a
 /// server takes.
 pub const EXCHANGE_BYTES: usize = 256 << 10;
+
+/// The largest HTTP/2 frame that a server may send. Each frame costs it a system call, and this is what
+/// TLS buffers for one.
+pub(crate) const FRAME_BYTES: u32 = 63 << 10;

@@ -33,12 +33,15 @@ use pontoon_node_service::Source;
 use pontoon_telemetry::trace;
 use std::convert::Infallible;
 use std::net::SocketAddr;
+use std::os::fd::AsFd as _;
 use std::sync::Arc;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::Handle;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::AbortOnDropHandle;
 use tracing::{Instrument as _, Span};
 
 /// Answers requests of one server, of either front.
@@ -245,11 +248,29 @@ async fn converse(
         let _ = visitor.recognize(&service.server.gates, identity);
     }
     service.shown = shown.map(Arc::new);
-    let (builder, server) = (builder(), service.server.clone());
-    let connection = connection(&builder, stream, service, identity);
-    if let Err(error) = leaving::serve(server, watcher, connection.into_owned()).await {
-        tracing::debug!(%error, "a connection ended with an error");
+    let runtime = runtime_of(&service.server, identity.as_ref()).cloned();
+    let server = service.server.clone();
+    let connection = Box::pin(connection(&builder(), stream, service, identity).into_owned());
+    let served = async move {
+        if let Err(error) = leaving::serve(server, watcher, connection).await {
+            tracing::debug!(%error, "a connection ended with an error");
+        }
+    };
+    match runtime {
+        Some(runtime) => _ = AbortOnDropHandle::new(runtime.spawn(served)).await,
+        None => served.await,
     }
+}
+
+/// The runtime for a client's connection, unless that is the listener's.
+fn runtime_of<'a>(server: &'a ApiServer, identity: Option<&Identity>) -> Option<&'a Handle> {
+    identity?.node().and(server.node_runtime.get())
+}
+
+/// The same socket, polled by `runtime`. Otherwise each packet would wake two threads.
+fn registered(socket: &TcpStream, runtime: &Handle) -> std::io::Result<TcpStream> {
+    let _entered = runtime.enter();
+    TcpStream::from_std(socket.as_fd().try_clone_to_owned()?.into())
 }
 
 async fn handshake(
@@ -268,7 +289,7 @@ async fn handshake(
     let accept = TlsAcceptor::from(handshake.config.clone())
         .accept(stream)
         .into_fallible();
-    let stream = match tokio::time::timeout(HANDSHAKE_TIMEOUT, accept).await {
+    let mut stream = match tokio::time::timeout(HANDSHAKE_TIMEOUT, accept).await {
         Ok(Ok(stream)) => stream,
         Ok(Err((error, stream))) => {
             let refusal = handshake.refusal(&error, Port::Api);
@@ -288,6 +309,11 @@ async fn handshake(
         .peer_certificates()
         .and_then(<[_]>::first);
     let identity = certificate.and_then(|certificate| Identity::of_certificate(certificate).ok());
+    if let Some(runtime) = runtime_of(server, identity.as_ref())
+        && let Ok(socket) = registered(stream.get_ref().0, runtime)
+    {
+        *stream.get_mut().0 = socket;
+    }
     let summary = handshake.shown().cloned();
     let chain = stream
         .get_ref()

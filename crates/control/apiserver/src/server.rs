@@ -70,6 +70,7 @@ pub struct ApiServer {
     pub(crate) audit: OnceLock<AuditLog>,
     pub(crate) local: OnceLock<Arc<dyn LocalServer>>,
     pub(crate) nodes: NodeService,
+    pub(crate) node_runtime: OnceLock<tokio::runtime::Handle>,
     pub(crate) beside: OnceLock<tonic::service::Routes>,
     /// Whether its background tasks run.
     pub(crate) started: std::sync::Once,
@@ -149,6 +150,7 @@ impl ApiServer {
             audit: OnceLock::new(),
             local: OnceLock::new(),
             nodes,
+            node_runtime: OnceLock::new(),
             beside: OnceLock::new(),
             started: std::sync::Once::new(),
             gates,
@@ -176,6 +178,12 @@ impl ApiServer {
     /// Records the requests that it serves. Only the first call counts.
     pub fn audit_to(&self, log: AuditLog) {
         self.audit.get_or_init(|| log);
+    }
+
+    /// Serves the connections of nodes on this runtime, so that other requests do not queue behind
+    /// them. Only the first call counts.
+    pub fn serve_nodes_on(&self, runtime: tokio::runtime::Handle) {
+        self.node_runtime.get_or_init(|| runtime);
     }
 
     /// Serves `pontoon.v1.Recovery` from this process and disk. Only the first call counts.

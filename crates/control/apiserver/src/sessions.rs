@@ -135,6 +135,8 @@ pub(crate) async fn keep(server: Arc<ApiServer>) {
                 .verbs
                 .fanout
                 .subscribe(replica, REVOCATIONS, view.revision());
+            // A view keeps all its objects.
+            drop(view);
             let Some(mut changes) = subscribed else {
                 // The topic began behind this view: the next one is newer.
                 tokio::time::sleep(Duration::from_millis(10)).await;

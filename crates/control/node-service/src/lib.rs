@@ -115,6 +115,7 @@ struct Inner {
     /// What agents told of lately.
     recorder: Mutex<Recorder>,
     event_budget: Mutex<Budget>,
+    starting_sessions: Semaphore,
     writing_sessions: Semaphore,
     /// Its task starts with the first report.
     shared_reports: OnceLock<mpsc::Sender<reports::Shared>>,
@@ -172,6 +173,7 @@ impl NodeService {
             liveness: NodeLiveness::default(),
             recorder: Mutex::default(),
             event_budget: Mutex::default(),
+            starting_sessions: Semaphore::new(limits::STARTING_SESSIONS),
             writing_sessions: Semaphore::new(limits::WRITING_SESSIONS),
             shared_reports: OnceLock::new(),
             others,

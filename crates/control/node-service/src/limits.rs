@@ -148,3 +148,14 @@ pub(crate) const ACK_DELAY: Duration = Duration::from_secs(3);
 
 /// A larger status is read by the decoder that counts its memory. A smaller one takes 10 MB at most.
 pub(crate) const PLAIN_STATUS_BYTES: usize = 16 << 10;
+
+/// Sessions that write their Node at once. When all nodes connect together, the others wait with
+/// little memory, and a client's write waits behind no more than these.
+pub(crate) const STARTING_SESSIONS: usize = 32;
+
+/// After a transaction of statuses, the next one fills for this long for each session. A transaction
+/// costs as much as ten statuses in it.
+pub(crate) const REPORT_PAUSE_PER_SESSION: Duration = Duration::from_micros(20);
+
+/// The longest such time. A node holds a status as long.
+pub(crate) const REPORT_PAUSE: Duration = Duration::from_millis(50);

@@ -1,7 +1,9 @@
 //! What agents say of their pods: each report one conditional status update, many of them in one transaction.
 
 use super::{Inner, core_target, pod_status};
-use crate::limits::{REPORTS_PER_TRANSACTION, WRITING_SESSIONS};
+use crate::limits::{
+    REPORT_PAUSE, REPORT_PAUSE_PER_SESSION, REPORTS_PER_TRANSACTION, WRITING_SESSIONS,
+};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Resource as _;
 use pontoon_objects::VerbError;
@@ -13,6 +15,7 @@ use serde_json::json;
 use std::collections::HashSet;
 use std::sync::{Arc, Weak};
 use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, timeout_at};
 
 /// The reports of one session that wait for a transaction with those of others.
 pub(super) struct Shared {
@@ -88,16 +91,30 @@ impl Inner {
 }
 
 async fn write_shared(inner: Weak<Inner>, mut waiting: mpsc::Receiver<Shared>) {
+    let mut not_before = Instant::now();
     while let Some((first, inner)) = waiting.recv().await.zip(inner.upgrade()) {
-        let (mut reports, mut all) = (first.reports.len(), vec![first]);
-        while reports < REPORTS_PER_TRANSACTION
-            && let Ok(next) = waiting.try_recv()
-        {
-            reports += next.reports.len();
-            all.push(next);
-        }
+        let all = gather(first, &mut waiting, not_before).await;
+        let sessions = u32::try_from(inner.sessions.lock().len()).unwrap_or(u32::MAX);
+        not_before = Instant::now() + REPORT_PAUSE.min(REPORT_PAUSE_PER_SESSION * sessions);
         inner.write_together(all).await;
     }
+}
+
+/// The reports for one transaction. It waits for more until the deadline, unless it is full.
+async fn gather(
+    first: Shared,
+    waiting: &mut mpsc::Receiver<Shared>,
+    deadline: Instant,
+) -> Vec<Shared> {
+    let (mut reports, mut all) = (first.reports.len(), vec![first]);
+    while reports < REPORTS_PER_TRANSACTION
+        && (!waiting.is_empty() || Instant::now() < deadline)
+        && let Ok(Some(next)) = timeout_at(deadline, waiting.recv()).await
+    {
+        reports += next.reports.len();
+        all.push(next);
+    }
+    all
 }
 
 /// The pod a report is about, if it is this node's and the very same.

@@ -91,6 +91,7 @@ impl Nodes for NodeService {
                 hello.node_name
             )));
         }
+        let _turn = self.inner.starting_sessions.acquire().await;
         let mut sent: Value = serde_json::from_slice(&hello.node).map_err(|error| {
             Status::invalid_argument(format!("Hello's Node cannot be read: {error}"))
         })?;

@@ -133,12 +133,13 @@ impl Session {
                 Ok(never) => match never {},
                 Err(error) => error,
             };
-            self.synced.send_replace(false);
+            // A server that is too busy to sync a node is not asked again at once.
+            let was_synced = self.synced.send_replace(false);
             self.context.others.end();
             self.context.line.send_replace(None);
             self.dial.turn_away();
             let lasted = self.context.world.clock().monotonic().saturating_sub(began);
-            if lasted > SESSION_STOOD {
+            if was_synced && lasted > SESSION_STOOD {
                 wait = RECONNECT_FIRST;
             }
             let error = self.dial.refusal().unwrap_or_else(|| error.to_string());

@@ -16,6 +16,7 @@ use pontoon_wire::raft::v1::raft_client::RaftClient;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::runtime::Handle;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 use tonic::transport::{Channel, Endpoint, Uri};
@@ -26,6 +27,8 @@ pub(crate) struct Peers {
     pub me: Member,
     tls: Option<TlsParts>,
     dialer: Arc<dyn Dialer>,
+    /// Raft's runtime. A connection that a caller opens must not depend on the caller's, which may be busy.
+    runtime: Option<Handle>,
     lines: Mutex<HashMap<(u64, Lane), Line>>,
     addresses: Mutex<BTreeMap<u64, Address>>,
     /// Those whose messages are refused.
@@ -104,6 +107,7 @@ impl Peers {
             me,
             tls,
             dialer,
+            runtime: Handle::try_current().ok(),
             lines: Mutex::new(HashMap::new()),
             banished: Mutex::new(BTreeSet::new()),
             refused: Notify::new(),
@@ -264,7 +268,8 @@ impl Peers {
             id: peer,
         };
         let because = unreachable.clone();
-        let connecting = tokio::spawn(async move {
+        let runtime = self.runtime.clone().unwrap_or_else(Handle::current);
+        let connecting = runtime.spawn(async move {
             let failed = |detail: String, timed_out| Unreachable {
                 detail,
                 timed_out,

@@ -3,7 +3,7 @@
 
 use crate::server::ApiServer;
 use hyper_util::server::graceful::{GracefulConnection, Watcher};
-use std::pin::pin;
+use std::pin::Pin;
 use std::sync::Arc;
 
 /// Serves a connection to its end. It is asked to end when the server stops, and when the old
@@ -12,9 +12,8 @@ use std::sync::Arc;
 pub(super) async fn serve<C: GracefulConnection>(
     server: Arc<ApiServer>,
     _watcher: Watcher,
-    connection: C,
+    mut connection: Pin<Box<C>>,
 ) -> Result<(), C::Error> {
-    let mut connection = pin!(connection);
     tokio::select! {
         biased;
         () = server.stopping.cancelled() => {}

@@ -1,0 +1,48 @@
+//! Runtimes for the work that grows with a cluster. Requests and Raft do not queue behind it (ADR 39).
+
+use anyhow::Context as _;
+use tokio::runtime::{Builder, Handle, Runtime};
+
+/// A runtime that can be dropped inside another.
+pub(super) struct Threads(Option<Runtime>);
+
+impl Threads {
+    /// For the control loop, which is one task.
+    pub(super) fn for_controllers() -> anyhow::Result<Self> {
+        Self::start("controllers", 1)
+    }
+
+    /// For the connections of nodes. They leave half of the processors to others.
+    pub(super) fn for_nodes() -> anyhow::Result<Self> {
+        Self::start(
+            "nodes",
+            Handle::current().metrics().num_workers().div_ceil(2),
+        )
+    }
+
+    pub(super) fn handle(&self) -> &Handle {
+        self.0.as_ref().expect("only `drop` takes it").handle()
+    }
+
+    fn start(name: &str, count: usize) -> anyhow::Result<Self> {
+        let runtime = builder().thread_name(name).worker_threads(count).build();
+        Ok(Self(Some(runtime.context("cannot start threads")?)))
+    }
+}
+
+impl Drop for Threads {
+    fn drop(&mut self) {
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+/// What all runtimes of the program have in common.
+pub(super) fn builder() -> Builder {
+    let mut builder = Builder::new_multi_thread();
+    // A limit, not a size: pages are taken as they are touched.
+    builder.thread_stack_size(pontoon_api::limits::DECODE_STACK_BYTES);
+    builder.enable_all();
+    builder
+}
