@@ -35,7 +35,8 @@ use crate::planner::Planner;
 use crate::request::{Caller, FieldValidation, Freshness, Target, Verb, user_of};
 use crate::services::ServiceAddresses;
 use crate::tool::Tool;
-use pontoon_api::Revision;
+use pontoon_api::kind::Refusal;
+use pontoon_api::{Body, Revision};
 use pontoon_objects::{NoWebhooks, Origin, Request, Webhooks, Writer};
 use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{Replica, RequestTag, View};
@@ -245,10 +246,31 @@ pub(crate) fn check_fields(
     duplicates: &[String],
     validation: FieldValidation,
 ) -> Result<Vec<String>, VerbError> {
-    let unknown = target
-        .kind
-        .unknown_fields(body)
-        .map_err(|refusal| target.refused(refusal))?;
+    report_fields(
+        target,
+        target.kind.unknown_fields(body),
+        duplicates,
+        validation,
+    )
+}
+
+/// As [`check_fields`], for a body that is written as it was sent. It stays decoded.
+fn check_body(
+    target: &Target,
+    body: &mut Body,
+    duplicates: &[String],
+    validation: FieldValidation,
+) -> Result<Vec<String>, VerbError> {
+    report_fields(target, target.kind.check_body(body), duplicates, validation)
+}
+
+fn report_fields(
+    target: &Target,
+    unknown: Result<Vec<String>, Refusal>,
+    duplicates: &[String],
+    validation: FieldValidation,
+) -> Result<Vec<String>, VerbError> {
+    let unknown = unknown.map_err(|refusal| target.refused(refusal))?;
     if validation == FieldValidation::Ignore {
         return Ok(Vec::new());
     }

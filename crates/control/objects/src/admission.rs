@@ -3,8 +3,8 @@
 //! To add a step, write a function in a file under `admission/` and add it to one list here:
 //!
 //! ```text
-//! pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
-//!     if review.creates("", "pods") && is_bad(object) {
+//! pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
+//!     if review.new_as::<Pod>()?.is_some_and(is_bad) {
 //!         return Err(review.target.forbidden("the reason, and what to do").into());
 //!     }
 //!     Ok(())
@@ -25,6 +25,7 @@ mod limit_ranges;
 mod network_policies;
 mod node_paths;
 mod pod_security;
+mod pod_view;
 mod pods;
 mod restart_period;
 mod runtimes;
@@ -32,8 +33,10 @@ mod traffic;
 mod two_writers;
 
 use crate::limits::{WARNING_BYTES, WARNINGS};
+use crate::typed::Lazy;
 use crate::{Answer, Origin, Question, Request, Stop, Target, User};
 use jiff::Timestamp;
+use pontoon_api::Body;
 use pontoon_state::{Key, View};
 use serde_json::Value;
 use std::cell::RefCell;
@@ -43,7 +46,8 @@ pub use configured::{VALIDATING_POLICIES, type_warnings};
 pub(crate) use lifecycle::living_namespace;
 
 /// Changes a body before the kind validates it. A generated name and the uid are not there yet.
-type Mutation = fn(&Review<'_>, &mut Value) -> Result<(), Stop>;
+/// [`Body::to_mut`] makes the kind decode it again, so a step calls that only for a change.
+type Mutation = fn(&Review<'_>, &mut Body) -> Result<(), Stop>;
 
 /// Looks at the object as it will be stored. A deletion has none.
 type Validation = fn(&Review<'_>, Option<&Value>) -> Result<(), Stop>;
@@ -127,6 +131,8 @@ pub struct Review<'a> {
     pub dry_run: bool,
     /// The time of the request.
     pub now: Timestamp,
+    pub(crate) typed_new: Lazy<'a>,
+    pub(crate) typed_old: Lazy<'a>,
     warnings: RefCell<Vec<String>>,
 }
 
@@ -162,6 +168,8 @@ impl<'a> Review<'a> {
             old,
             dry_run: request.dry_run,
             now: request.now,
+            typed_new: Lazy::new(None, None),
+            typed_old: Lazy::new(old, None),
             warnings: RefCell::default(),
         }
     }
@@ -215,7 +223,7 @@ impl<'a> Review<'a> {
         self.warnings.into_inner()
     }
 
-    pub(crate) fn mutate(&self, object: &mut Value) -> Result<(), Stop> {
+    pub(crate) fn mutate(&self, object: &mut Body) -> Result<(), Stop> {
         let mut steps = MUTATIONS
             .iter()
             .chain(self.configured(CONFIGURED_MUTATIONS));
@@ -229,9 +237,9 @@ impl<'a> Review<'a> {
         steps.try_for_each(|step| step(self, object))
     }
 
-    pub(crate) fn plugin(&self, object: Option<&mut Value>) -> Result<(), Stop> {
+    pub(crate) fn plugin(&self, object: Option<&mut Body>) -> Result<(), Stop> {
         let plugin = self.request.plugin.as_ref();
-        Ok(plugin.map_or(Ok(()), |plugin| plugin(self, object))?)
+        Ok(plugin.map_or(Ok(()), |plugin| plugin(self, object.map(Body::to_mut)))?)
     }
 
     fn configured<T>(&self, steps: &'static [T]) -> &'static [T] {

@@ -20,12 +20,8 @@ pub(crate) fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
     items(&pod["spec"]["containers"]).chain(items(&pod["spec"]["initContainers"]))
 }
 
-/// The `requests` or `limits` of a pod without its overhead: the most that runs at one time.
-pub(crate) fn of_pod(pod: &Value, side: &str) -> Amounts {
-    at_one_time(pod, |part| read(&part["resources"][side]))
-}
-
-/// The same, but a container that is being resized counts at least with what it still has.
+/// The `requests` or `limits` of a pod without its overhead: the most that runs at one time. A
+/// container that is being resized counts at least with what it still has.
 pub(crate) fn held_by_pod(pod: &Value, side: &str) -> Amounts {
     let lists = ["containerStatuses", "initContainerStatuses"];
     let mut statuses = BTreeMap::new();

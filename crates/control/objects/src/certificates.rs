@@ -5,17 +5,18 @@ pub mod trust_bundle;
 
 pub use issuer::Issuer;
 
-use crate::json::{items, timestamp};
+use crate::json::timestamp;
 use crate::rbac::inherent::node_of;
 use crate::rbac::{Access, Request};
 use crate::{Origin, Review, Stop, User};
-use base64::{Engine as _, prelude::BASE64_STANDARD};
 use k8s_openapi::Resource as _;
-use k8s_openapi::api::certificates::v1::CertificateSigningRequest;
+use k8s_openapi::api::certificates::v1::{
+    CertificateSigningRequest, CertificateSigningRequestCondition, CertificateSigningRequestSpec,
+};
 use k8s_openapi::api::core::v1::Node;
-use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
+use pontoon_api::{Body, FieldError};
 use pontoon_state::View;
 use serde_json::{Value, json};
 
@@ -65,13 +66,12 @@ pub fn objection(view: &View, signer: &str, requester: &User, subject: &User) ->
 
 /// Refuses a new request for its subject: Kubernetes' CertificateSubjectRestriction, and the part
 /// of NodeRestriction about requests.
-fn check_subject(review: &Review<'_>, spec: &Value) -> Result<(), Stop> {
-    let signer = spec["signerName"].as_str().unwrap_or("");
+fn check_subject(review: &Review<'_>, spec: &CertificateSigningRequestSpec) -> Result<(), Stop> {
+    let signer = spec.signer_name.as_str();
     let Some(subject_of) = review.request.subject_of else {
         return Ok(());
     };
-    let pem = BASE64_STANDARD.decode(spec["request"].as_str().unwrap_or(""));
-    let subject = || subject_of(pem.as_deref().unwrap_or_default()).ok();
+    let subject = || subject_of(&spec.request.0).ok();
     let why = if node_of(review.user).is_some()
         && [FOR_NODES, FOR_NODE_SERVERS].contains(&signer)
         && subject().is_none_or(|subject| subject.name != review.user.name)
@@ -90,10 +90,11 @@ fn check_subject(review: &Review<'_>, spec: &Value) -> Result<(), Stop> {
 }
 
 /// Writes the requester into a new request, and the time into conditions that have none.
-pub(crate) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
+pub(crate) fn mutate(review: &Review<'_>, body: &mut Body) -> Result<(), Stop> {
     if !review.target.is(GROUP, PLURAL) {
         return Ok(());
     }
+    let object = body.to_mut();
     let Some(old) = review.old else {
         if let Some(spec) = object.get_mut("spec").filter(|spec| spec.is_object()) {
             let user = review.user;
@@ -124,28 +125,31 @@ pub(crate) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop
 }
 
 /// Only `approval` decides, only `status` takes the certificate, and each needs a right for the signer.
-pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
-    if let Some(new) = object.filter(|_| review.creates(GROUP, PLURAL)) {
-        return check_subject(review, &new["spec"]);
-    }
-    let target = review.target;
-    let concerns = target.is(GROUP, PLURAL) && review.request.origin == Origin::Client;
-    let Some((new, old)) = object.zip(review.old).filter(|_| concerns) else {
+pub(crate) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
+    let Some(new) = review.new_as::<CertificateSigningRequest>()? else {
         return Ok(());
     };
+    if review.creates(GROUP, PLURAL) {
+        return check_subject(review, &new.spec);
+    }
+    let (target, old) = (review.target, review.old_as::<CertificateSigningRequest>()?);
+    let Some(old) = old.filter(|_| review.request.origin == Origin::Client) else {
+        return Ok(());
+    };
+    let [before, after] = [old, new].map(|it| it.status.as_ref()?.certificate.as_ref());
     let elsewhere = |field: &str, why: &str| {
         let error = FieldError::forbidden(&Path::new(field), why);
         Err(Stop::from(target.refused(Refusal::Invalid(vec![error]))))
     };
     let verb = match target.subresource.as_str() {
-        "approval" if new["status"]["certificate"] != old["status"]["certificate"] => {
+        "approval" if after != before => {
             return elsewhere(
                 "status.certificate",
                 "write the certificate to the subresource status",
             );
         }
         "approval" => "approve",
-        _ if new["status"] == old["status"] => return Ok(()),
+        _ if new.status == old.status => return Ok(()),
         _ if decisions(new).ne(decisions(old)) => {
             return elsewhere(
                 "status.conditions",
@@ -154,7 +158,7 @@ pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         }
         _ => "sign",
     };
-    let signer = old["spec"]["signerName"].as_str().unwrap_or("");
+    let signer = old.spec.signer_name.as_str();
     let domain = format!("{}/*", signer.split('/').next().unwrap_or(""));
     let right = Request {
         verb,
@@ -174,7 +178,13 @@ pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         .into())
 }
 
-fn decisions(request: &Value) -> impl Iterator<Item = &Value> {
-    items(&request["status"]["conditions"])
-        .filter(|found| found["type"] == "Approved" || found["type"] == "Denied")
+fn decisions(
+    request: &CertificateSigningRequest,
+) -> impl Iterator<Item = &CertificateSigningRequestCondition> {
+    let conditions = request
+        .status
+        .iter()
+        .flat_map(|it| &it.conditions)
+        .flatten();
+    conditions.filter(|it| it.type_ == "Approved" || it.type_ == "Denied")
 }

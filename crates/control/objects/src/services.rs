@@ -11,6 +11,7 @@ use crate::Target;
 use crate::error::VerbError;
 use crate::json::encoded;
 use ipnet::Ipv4Net;
+use k8s_openapi::api::core::v1::Service;
 use pontoon_api::FieldError;
 use pontoon_api::claim::{self, address_claim, port_claim};
 use pontoon_api::validation::Path;
@@ -79,11 +80,11 @@ impl ServiceAddresses {
     /// Whether anything is allocated for objects of the target's kind.
     #[allow(clippy::unused_self, reason = "reads as a question to the ranges")]
     pub(crate) fn concern(&self, target: &Target) -> bool {
-        target.descriptor().resource() == "services" && target.subresource != "status"
+        target.is_kind::<Service>() && target.subresource != "status"
     }
 
     /// Gives a service what it needs and adds claims (and the release of what it no longer needs) to the
-    /// transaction. Does nothing for other kinds.
+    /// transaction.
     ///
     /// # Errors
     /// 422 when an address or port asked for is outside the range or another's.
@@ -96,9 +97,6 @@ impl ServiceAddresses {
         transaction: &mut Transaction,
         entropy: &dyn Entropy,
     ) -> Result<(), VerbError> {
-        if !self.concern(target) {
-            return Ok(());
-        }
         let before = old.map(claims_of).unwrap_or_default();
         let desk = Desk {
             range: *self,
@@ -123,7 +121,7 @@ impl ServiceAddresses {
 
     /// Frees what a service has, with its deletion.
     pub(crate) fn release(view: &View, service: &Object, transaction: &mut Transaction) {
-        if &*service.key.resource != "services" {
+        if !service.key.is::<Service>() {
             return;
         }
         let Ok(value) = service.value() else { return };
@@ -381,17 +379,13 @@ fn claim_key(name: &str) -> Key {
 pub(crate) fn holder(view: &View, claim: &str) -> Option<Key> {
     let claim = view.get(&claim_key(claim))?.value().ok()?;
     let owner = &claim["service"];
-    let key = Key::new(
-        "services",
-        owner["namespace"].as_str()?,
-        owner["name"].as_str()?,
-    );
+    let key = Key::of::<Service>(owner["namespace"].as_str()?, owner["name"].as_str()?);
     (owner["uid"] == *view.get(&key)?.meta.uid).then_some(key)
 }
 
 /// The services that have what an old service had. None for another kind.
 pub(crate) fn holders(view: &View, old: &Object) -> impl Iterator<Item = Key> {
-    let service = (&*old.key.resource == "services").then(|| old.value().ok());
+    let service = old.key.is::<Service>().then(|| old.value().ok());
     let claims = service.flatten().map(|service| claims_of(&service));
     claims
         .into_iter()

@@ -1,7 +1,47 @@
 //! Requests by the Rust type of their kind: `review.creates_kind::<Pod>()`.
 
-use crate::{Review, Target};
+use crate::{Review, Target, VerbError};
 use k8s_openapi::Resource;
+use pontoon_api::Decoded;
+use serde_json::Value;
+use std::cell::OnceCell;
+
+/// An object of a review. It is decoded at its first use, unless its kind has done that.
+pub(crate) struct Lazy<'a> {
+    json: Option<&'a Value>,
+    decoded: OnceCell<Result<Option<Decoded>, VerbError>>,
+}
+
+impl<'a> Lazy<'a> {
+    pub(crate) fn new(json: Option<&'a Value>, decoded: Option<Decoded>) -> Self {
+        let decoded = decoded.map_or_else(OnceCell::new, |it| Ok(Some(it)).into());
+        Self { json, decoded }
+    }
+
+    /// `None` for a target of another kind.
+    pub(crate) fn get<K: Resource + 'static>(
+        &self,
+        target: &Target,
+    ) -> Result<Option<&K>, VerbError> {
+        let Some(json) = self.json.filter(|_| target.is_kind::<K>()) else {
+            return Ok(None);
+        };
+        let decode = || {
+            target
+                .kind
+                .decoded(json)
+                .map_err(|refusal| target.refused(refusal))
+        };
+        let decoded = self
+            .decoded
+            .get_or_init(decode)
+            .as_ref()
+            .map_err(Clone::clone)?;
+        let object = decoded.as_ref().and_then(Decoded::get::<K>);
+        let other = || VerbError::Internal(format!("{target:?} is not of {}", K::API_VERSION));
+        object.map(Some).ok_or_else(other)
+    }
+}
 
 impl Target {
     /// Whether it has the group and the plural of this kind, in any version.
@@ -11,7 +51,38 @@ impl Target {
     }
 }
 
-impl Review<'_> {
+impl<'a> Review<'a> {
+    /// Gives the review the object that will be stored, and what its kind has decoded.
+    pub(crate) fn with_object(
+        mut self,
+        json: &'a Value,
+        new: Option<Decoded>,
+        old: Option<Decoded>,
+    ) -> Self {
+        self.typed_new = Lazy::new(Some(json), new);
+        self.typed_old = Lazy::new(self.old, old);
+        self
+    }
+
+    /// The object that will be stored, if it is of this kind. Only validations have one. It may lack
+    /// its managed fields.
+    pub(crate) fn new_as<K: Resource + 'static>(&self) -> Result<Option<&K>, VerbError> {
+        self.typed_new.get(self.target)
+    }
+
+    /// The stored object, if it is of this kind. It may lack its managed fields.
+    pub(crate) fn old_as<K: Resource + 'static>(&self) -> Result<Option<&K>, VerbError> {
+        self.typed_old.get(self.target)
+    }
+
+    /// The old and the new object of an update of this kind.
+    pub(crate) fn update_of<K: Resource + 'static>(&self) -> Result<Option<[&K; 2]>, VerbError> {
+        let Some(new) = self.new_as::<K>()? else {
+            return Ok(None);
+        };
+        Ok(self.old_as::<K>()?.map(|old| [old, new]))
+    }
+
     /// As [`Review::creates`].
     pub(crate) fn creates_kind<K: Resource>(&self) -> bool {
         self.creates(K::GROUP, K::URL_PATH_SEGMENT)

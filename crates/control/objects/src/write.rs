@@ -17,12 +17,12 @@ mod versions;
 
 use crate::fields::Recorded;
 use crate::history::Recording;
-use crate::json::{encoded_to_fit, items, meta_mut, set_condition};
+use crate::json::{encoded_to_fit, items, meta_mut, meta_text, set_condition};
 use crate::quota::{self, Charges};
 use crate::services::ServiceAddresses;
 use crate::{Operation, Origin, Question, Request, Review, Target, VerbError};
-use pontoon_api::Part;
 use pontoon_api::deletion::{self, Deletion};
+use pontoon_api::{Admitted, Body, Part, Validated};
 use pontoon_state::encoding::Encoded;
 use pontoon_state::seeded::{self, Bug};
 use pontoon_state::{DecodeError, Key, Object, Precondition, Transaction, View, Write};
@@ -192,6 +192,20 @@ impl<'a> Draft<'a> {
         body: Value,
         part: Part,
     ) -> Result<Drafted, Stop> {
+        self.update_body(target, current, body.into(), part)
+    }
+
+    /// As [`Draft::update`], for a body that its kind may have decoded.
+    ///
+    /// # Errors
+    /// As [`Draft::update`].
+    pub fn update_body(
+        &mut self,
+        target: &Target,
+        current: &Current<'_>,
+        body: Body,
+        part: Part,
+    ) -> Result<Drafted, Stop> {
         let (body, recorded) = self.record(target, Some(current), body)?;
         self.update_recorded(target, current, body, recorded, part)
     }
@@ -200,29 +214,36 @@ impl<'a> Draft<'a> {
         &mut self,
         target: &Target,
         current: &Current<'_>,
-        mut body: Value,
+        mut body: Body,
         recorded: Recorded,
         part: Part,
     ) -> Result<Drafted, Stop> {
         let target = &*target.as_of(self.view)?;
-        let metadata = meta_mut(&mut body)?;
-        metadata.insert(
-            "resourceVersion".into(),
-            current.object.revision.to_string().into(),
-        );
+        let version = current.object.revision.to_string();
+        if meta_text(&body, "resourceVersion") != version {
+            body.edit_metadata(|body| {
+                meta_mut(body).map(|it| it.insert("resourceVersion".into(), version.into()))
+            })?;
+        }
         let old = Some(&current.value);
         let review = Review::new(self.view, self.request, Operation::Update, target, old);
         review.mutate(&mut body)?;
         review.plugin(Some(&mut body))?;
-        let admitted = target.kind.update(body, &current.value, part);
-        let mut admitted = admitted.map_err(|refusal| target.refused(refusal))?;
-        if !deletion::is_released(target.kind.built_in_name(), &admitted.object) {
-            self.allocate(target, &mut admitted.object, old)?;
+        let validated = target.kind.update_body(body, &current.value, part);
+        let mut validated = validated.map_err(|refusal| target.refused(refusal))?;
+        if !deletion::is_released(target.kind.built_in_name(), &validated.admitted.object) {
+            self.allocate(target, &mut validated, old)?;
         }
-        recorded.attach(&mut admitted.object, old);
-        review.validate(Some(&admitted.object))?;
-        let mut drafted = self.replace(target, current, admitted.object)?;
-        drafted.warnings = [admitted.warnings, review.into_warnings()].concat();
+        let Admitted {
+            mut object,
+            mut warnings,
+        } = validated.admitted;
+        recorded.attach(&mut object, old);
+        let review = review.with_object(&object, validated.new, validated.old);
+        review.validate(Some(&object))?;
+        warnings.extend(review.into_warnings());
+        let mut drafted = self.replace(target, current, object)?;
+        drafted.warnings = warnings;
         Ok(drafted)
     }
 
@@ -359,8 +380,14 @@ impl<'a> Draft<'a> {
         target: &Target,
         body: &mut Value,
     ) -> Result<Vec<String>, Stop> {
-        let review = Review::new(self.view, self.request, operation, target, None);
-        review.mutate(body)?;
+        let mut review = Review::new(self.view, self.request, operation, target, None);
+        let mut mutated = Body::from(body.take());
+        let outcome = review.mutate(&mut mutated);
+        *body = mutated.into_json();
+        outcome?;
+        if target.subresource.is_empty() {
+            review = review.with_object(body, None, None);
+        }
         review.validate(Some(body))?;
         Ok(review.into_warnings())
     }
@@ -369,18 +396,21 @@ impl<'a> Draft<'a> {
     fn allocate(
         &mut self,
         target: &Target,
-        object: &mut Value,
+        validated: &mut Validated,
         old: Option<&Value>,
     ) -> Result<(), VerbError> {
+        let object = &mut validated.admitted.object;
         if target.is("", quota::QUOTAS) && target.subresource.is_empty() && !self.request.dry_run {
             object["status"] = quota::count(self.view, object, self.request.now).status;
+            validated.new = None;
         }
         if old.is_some() {
             self.permit_ports(target, object, old)?;
         }
-        let Some(addresses) = &self.request.addresses else {
+        let Some(addresses) = self.request.addresses.filter(|it| it.concern(target)) else {
             return Ok(());
         };
+        validated.new = None;
         addresses.allocate(
             self.view,
             target,
@@ -399,5 +429,6 @@ fn changed(object: &mut Value, stored: &Value) -> Result<Option<Encoded>, VerbEr
     }
     // The only difference may be managed fields that do not fit.
     let form = encoded_to_fit(object)?;
-    Ok((object != stored).then_some(form))
+    let has_entries = object["metadata"].get("managedFields").is_some();
+    Ok((has_entries || object != stored).then_some(form))
 }

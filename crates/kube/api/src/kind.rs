@@ -3,6 +3,7 @@
 //! [`Kind`] is what the verb layer sees; it works on JSON values, so that kinds defined at
 //! run time fit in beside the built-in ones.
 
+use crate::body::{Body, Decoded, Validated};
 use crate::schema::{Definitions, Schema};
 use crate::validation::FieldError;
 use jiff::Timestamp;
@@ -439,18 +440,6 @@ pub trait Kind: std::any::Any + Send + Sync {
     /// See [`Refusal`].
     fn create(&self, body: Value) -> Result<Admitted, Refusal>;
 
-    /// As [`Kind::create`]. A built-in kind passes over the mistakes that `forgives` names.
-    ///
-    /// # Errors
-    /// See [`Refusal`].
-    fn create_forgiving(
-        &self,
-        body: Value,
-        _forgives: &dyn Fn(&FieldError) -> bool,
-    ) -> Result<Admitted, Refusal> {
-        self.create(body)
-    }
-
     /// Defaults and validates a change of `current` to `body`, limited to `part`. Bumps
     /// `generation` when the spec changed. Identity (uid, creationTimestamp, ...) is carried over
     /// from `current`.
@@ -458,6 +447,52 @@ pub trait Kind: std::any::Any + Send + Sync {
     /// # Errors
     /// See [`Refusal`].
     fn update(&self, body: Value, current: &Value, part: Part) -> Result<Admitted, Refusal>;
+
+    /// As [`Kind::unknown_fields`]. The body keeps what a built-in kind has decoded.
+    ///
+    /// # Errors
+    /// See [`Refusal`].
+    fn check_body(&self, body: &mut Body) -> Result<Vec<String>, Refusal> {
+        self.unknown_fields(body)
+    }
+
+    /// As [`Kind::defaulted`]. The body keeps what a built-in kind has decoded.
+    ///
+    /// # Errors
+    /// See [`Refusal`].
+    fn default_body(&self, body: Body) -> Result<Body, Refusal> {
+        self.defaulted(body.into_json()).map(Body::from)
+    }
+
+    /// As [`Kind::create`]. A built-in kind passes over the mistakes that `forgives` names.
+    ///
+    /// # Errors
+    /// See [`Refusal`].
+    fn create_body(
+        &self,
+        body: Body,
+        _forgives: &dyn Fn(&FieldError) -> bool,
+    ) -> Result<Validated, Refusal> {
+        self.create(body.into_json()).map(Validated::from)
+    }
+
+    /// As [`Kind::update`].
+    ///
+    /// # Errors
+    /// See [`Refusal`].
+    fn update_body(&self, body: Body, current: &Value, part: Part) -> Result<Validated, Refusal> {
+        self.update(body.into_json(), current, part)
+            .map(Validated::from)
+    }
+
+    /// A stored object in the kind's own form, without managed fields. `None` for a kind that has
+    /// no type.
+    ///
+    /// # Errors
+    /// See [`Refusal`].
+    fn decoded(&self, _stored: &Value) -> Result<Option<Decoded>, Refusal> {
+        Ok(None)
+    }
 
     /// The values field selectors can ask for, beside `metadata.name` and `metadata.namespace`.
     fn fields(&self, object: &Value) -> Vec<(&'static str, String)>;

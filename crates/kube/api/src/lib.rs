@@ -20,6 +20,7 @@
 
 pub mod admission;
 pub mod batch;
+mod body;
 pub mod claim;
 pub mod decode;
 pub mod deletion;
@@ -49,6 +50,7 @@ pub mod usage;
 pub mod validation;
 pub mod volume;
 
+pub use body::{Body, Decoded, Validated};
 pub use kind::{Admitted, Behaviour, Column, Descriptor, Kind, KindRef, Part, Scope, Verb};
 pub use name::{NodeName, PodUid};
 pub use resource::Resource;

@@ -1,10 +1,11 @@
 //! create: one new object.
 
-use super::{Verbs, check_fields, fit_to_target, meta_text};
+use super::{Verbs, check_body, fit_to_target, meta_text};
 use crate::audit;
 use crate::error::VerbError;
 use crate::limits::GENERATE_PREFIX_BYTES;
 use crate::request::{Caller, Target, Verb, WriteOptions, Written};
+use pontoon_api::Body;
 use pontoon_api::decode::Document;
 use pontoon_objects::Start;
 
@@ -24,7 +25,8 @@ impl Verbs {
         audit::sent(Verb::Create, target, &body.value);
         let mut object = body.value;
         fit_to_target(target, &mut object)?;
-        let warnings = check_fields(target, &object, &body.duplicates, options.validation)?;
+        let mut object = Body::from(object);
+        let warnings = check_body(target, &mut object, &body.duplicates, options.validation)?;
         let mut made = target.clone();
         meta_text(&object, "name").clone_into(&mut made.name);
         let stem = meta_text(&object, "generateName");
@@ -35,7 +37,7 @@ impl Verbs {
         let tag = caller.tag(Verb::Create, target, name);
         let request = self.request(caller, Verb::Create, tag, options.dry_run);
         let written = self.write(request, Start::Local, &made, |draft| {
-            draft.create(target, object.clone())
+            draft.create_body(target, object.for_attempt())
         });
         let mut written = written.await?;
         audit::created(&written.json);

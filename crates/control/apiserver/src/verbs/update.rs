@@ -1,11 +1,11 @@
 //! update: a whole object replaced, and what every change of an existing object shares.
 
-use super::{Verbs, check_fields, fit_to_target, meta_mut, meta_text};
+use super::{Verbs, check_body, fit_to_target, meta_mut, meta_text};
 use crate::audit;
 use crate::error::VerbError;
 use crate::request::{Caller, Target, Verb, WriteOptions, Written};
 use pontoon_api::decode::Document;
-use pontoon_api::{FieldError, FieldErrorKind, Part};
+use pontoon_api::{Body, FieldError, FieldErrorKind, Part};
 use pontoon_objects::json::items;
 use pontoon_objects::{Draft, Drafted, Start, Stop};
 use pontoon_state::Object;
@@ -66,7 +66,8 @@ impl Verbs {
             name if name != target.name => return Err(wrong_name(target, name)),
             _ => {}
         }
-        let warnings = check_fields(target, &object, &body.duplicates, options.validation)?;
+        let mut object = Body::from(object);
+        let warnings = check_body(target, &mut object, &body.duplicates, options.validation)?;
         let tag = caller.tag(Verb::Update, target, &target.name);
         let request = self.request(caller, Verb::Update, tag, options.dry_run);
         let written = self.write(request, Start::Newest, target, |draft| {
@@ -76,12 +77,12 @@ impl Verbs {
             let part = part_of(target)?;
             if is_created(target, &object) && draft.view.stored(&target.key()).is_none() {
                 self.authorize(caller, Verb::Create, target)?;
-                return draft.create(target, object.clone());
+                return draft.create_body(target, object.for_attempt());
             }
             let current = draft.current(target)?;
             demand_version(target, &object)?;
             check_version(target, &object, current.object)?;
-            draft.update(target, &current, object.clone(), part)
+            draft.update_body(target, &current, object.for_attempt(), part)
         });
         let mut written = written.await?;
         written.warnings.splice(0..0, warnings);

@@ -1,8 +1,9 @@
 //! Claims of storage: their default class, and whether they may grow.
 
-use crate::{Review, Stop, VerbError};
+use crate::{Review, Stop};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
 use k8s_openapi::api::storage::v1::StorageClass;
+use pontoon_api::Body;
 use pontoon_api::volume::{self};
 use pontoon_state::{DecodeError, View};
 use serde_json::Value;
@@ -29,33 +30,28 @@ fn find_default(view: &View) -> Result<Option<String>, DecodeError> {
     Ok(defaults.iter().max().map(|(.., name)| name.to_string()))
 }
 
-pub(super) fn mutate(review: &Review<'_>, claim: &mut Value) -> Result<(), Stop> {
+pub(super) fn mutate(review: &Review<'_>, claim: &mut Body) -> Result<(), Stop> {
     let has_none = review.creates_kind::<PersistentVolumeClaim>()
         && claim["spec"].is_object()
         && claim["spec"]["storageClassName"].is_null()
         && claim["metadata"]["annotations"][volume::CLASS_ANNOTATION].is_null();
     if has_none && let Some(class) = find_default(review.view)? {
-        claim["spec"]["storageClassName"] = class.into();
+        claim.to_mut()["spec"]["storageClassName"] = class.into();
     }
     Ok(())
 }
 
-pub(super) fn validate(review: &Review<'_>, claim: Option<&Value>) -> Result<(), Stop> {
+pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
     if !review.writes_kind::<PersistentVolumeClaim>() {
         return Ok(());
     }
-    let Some((new, old)) = claim.zip(review.old) else {
+    let Some([old, new]) = review.update_of::<PersistentVolumeClaim>()? else {
         return Ok(());
     };
-    let read = |claim| {
-        pontoon_api::decode::typed::<PersistentVolumeClaim>(claim)
-            .map_err(|error| VerbError::Internal(error.to_string()))
-    };
-    let (new, old) = (read(new)?, read(old)?);
-    if volume::requested(&new) <= volume::requested(&old) {
+    if volume::requested(new) <= volume::requested(old) {
         return Ok(());
     }
-    let name = volume::class_of_claim(&old).unwrap_or("");
+    let name = volume::class_of_claim(old).unwrap_or("");
     let class = super::pods::settings::<StorageClass>(review, "", name)?;
     if class.is_some_and(|class| class["allowVolumeExpansion"] == true) {
         return Ok(());

@@ -3,7 +3,7 @@
 use crate::{Review, Stop, VerbError};
 use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
 use k8s_openapi::api::scheduling::v1::PriorityClass;
-use pontoon_api::Resource as _;
+use pontoon_api::{Body, Resource as _};
 use pontoon_state::View;
 use serde_json::Value;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ fn default_priority(view: &View) -> Result<Option<Arc<str>>, VerbError> {
 }
 
 /// An Ingress that names no class gets the newest default one.
-pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
+pub(super) fn mutate(review: &Review<'_>, object: &mut Body) -> Result<(), Stop> {
     if !review.creates_kind::<Ingress>()
         || !object["spec"].is_object()
         || object["spec"]["ingressClassName"].is_string()
@@ -63,7 +63,7 @@ pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop
         }
     }
     if let Some((_, name)) = defaults.into_iter().max() {
-        object["spec"]["ingressClassName"] = name.into();
+        object.to_mut()["spec"]["ingressClassName"] = name.into();
     }
     Ok(())
 }
@@ -78,7 +78,8 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
             .forbidden("a built-in priority class cannot be deleted")
             .into());
     }
-    if object.is_some_and(|class| class["globalDefault"] == true)
+    if let Some(class) = review.new_as::<PriorityClass>()?
+        && class.global_default == Some(true)
         && let Some(other) = default_priority(review.view)?
         && *other != *target.name
     {

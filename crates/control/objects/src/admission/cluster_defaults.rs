@@ -8,9 +8,9 @@ use super::host_image;
 use crate::json::meta_mut;
 use crate::{Review, Stop, notes};
 use k8s_openapi::api::core::v1::Namespace;
-use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
+use pontoon_api::{Body, FieldError};
 use pontoon_state::View;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -53,7 +53,7 @@ pub(crate) fn get<'a>(view: &'a View, label: &str) -> Option<&'a str> {
 
 /// Keeps the labels that the cluster sets. A manifest of the namespace does not have them, and
 /// `kubectl replace` would open all nodes.
-pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
+pub(super) fn mutate(review: &Review<'_>, object: &mut Body) -> Result<(), Stop> {
     if !review.target.is_kind::<Namespace>() || review.target.name != NAMESPACE {
         return Ok(());
     }
@@ -61,7 +61,9 @@ pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop
         if let Some(kept) = review.old.and_then(|old| label(old, key))
             && object["metadata"]["labels"][key].is_null()
         {
-            let labels = meta_mut(object)?.entry("labels").or_insert(Value::Null);
+            let labels = meta_mut(object.to_mut())?
+                .entry("labels")
+                .or_insert(Value::Null);
             if labels.is_null() || labels.is_object() {
                 labels[key] = kept.into();
                 review.warn(format!(

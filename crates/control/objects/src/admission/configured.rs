@@ -20,6 +20,7 @@ pub use expressions::type_warnings;
 use crate::{Review, Stop, VerbError};
 use configuration::{Configuration, GROUP};
 use policy::Bound;
+use pontoon_api::Body;
 use serde_json::Value;
 use webhook::Webhook;
 
@@ -50,7 +51,7 @@ pub(crate) fn is_configured_for(review: &Review<'_>) -> bool {
         })
 }
 
-pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
+pub(super) fn mutate(review: &Review<'_>, object: &mut Body) -> Result<(), Stop> {
     let configuration = Configuration::of(review.view);
     let policies = configuration.mutating.policies(review).map(Mutator::Policy);
     let webhooks = configuration
@@ -68,11 +69,11 @@ pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop
         return Ok(());
     }
     // A container that was added needs its token and its default limits too.
-    let before = object.clone();
+    let before = Value::clone(object);
     super::MUTATIONS
         .iter()
         .try_for_each(|step| step(review, object))?;
-    changes += usize::from(*object != before);
+    changes += usize::from(**object != before);
     for (mutator, seen) in again {
         if seen != changes {
             mutator.run(review, object, &mut changes)?;
@@ -120,17 +121,17 @@ impl Mutator<'_> {
     fn run(
         &self,
         review: &Review<'_>,
-        object: &mut Value,
+        object: &mut Body,
         changes: &mut usize,
     ) -> Result<bool, Stop> {
         let mutated = match self {
             Self::Policy(policy) => policy.mutate(review, object)?,
-            Self::Webhook(webhook) => webhook.call(review, Some(object))?,
+            Self::Webhook(webhook) => webhook.call(review, Some(&**object))?,
         };
         match mutated {
             Mutated::Skipped => return Ok(false),
-            Mutated::Changed(changed) if changed != *object => {
-                *object = changed;
+            Mutated::Changed(changed) if changed != **object => {
+                *object = changed.into();
                 *changes += 1;
             }
             Mutated::Changed(_) | Mutated::Unchanged => {}
@@ -139,11 +140,11 @@ impl Mutator<'_> {
     }
 
     fn reinvokes(&self) -> bool {
-        let spec = match self {
-            Self::Policy(bound) => &bound.policy.spec,
-            Self::Webhook(webhook) => &webhook.spec,
+        let policy = match self {
+            Self::Policy(bound) => &bound.policy.spec.reinvocation_policy,
+            Self::Webhook(webhook) => &webhook.spec.reinvocation_policy,
         };
-        spec["reinvocationPolicy"] == "IfNeeded"
+        policy.as_deref() == Some("IfNeeded")
     }
 }
 
@@ -152,6 +153,7 @@ fn text(value: &Value) -> &str {
     value.as_str().unwrap_or("")
 }
 
-fn lists(list: &Value, item: &str) -> bool {
-    crate::json::items(list).any(|found| found == item)
+/// The items of a list; none when it is absent.
+fn listed<T>(list: &Option<Vec<T>>) -> &[T] {
+    list.as_deref().unwrap_or_default()
 }

@@ -13,13 +13,15 @@ use serde_json::Value;
 
 /// Only a change of the class is judged. Controllers carry out templates that passed this step.
 pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
+    if review.request.origin != Origin::Client {
+        return Ok(());
+    }
     let key = review.target.key();
     let class_of = |object| pod_of(&key.resource, object)?["spec"]["priorityClassName"].as_str();
     let Some(class) = object.and_then(class_of) else {
         return Ok(());
     };
-    if review.request.origin != Origin::Client
-        || PRIORITIES.iter().all(|(name, _)| *name != class)
+    if PRIORITIES.iter().all(|(name, _)| *name != class)
         || review.old.and_then(class_of) == Some(class)
         || *key.namespace == *NAMESPACE
         || has_right_everywhere(review)

@@ -5,9 +5,9 @@ use super::host_image;
 use crate::json::meta_mut;
 use crate::{Review, Stop};
 use k8s_openapi::api::core::v1::{Namespace, Node};
-use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
+use pontoon_api::{Body, FieldError};
 use pontoon_policy::encryption::{self, ENDPOINT, LABEL, OFF, ON};
 use pontoon_state::{View, level};
 use serde_json::Value;
@@ -19,13 +19,15 @@ pub fn is_on(view: &View) -> bool {
 }
 
 /// Keeps encryption on when the namespace is replaced by a manifest without the label.
-pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
+pub(super) fn mutate(review: &Review<'_>, object: &mut Body) -> Result<(), Stop> {
     if review.target.is_kind::<Namespace>()
         && review.target.name == NAMESPACE
         && review.old.is_some_and(|old| *setting(old) == ON)
         && setting(object).is_null()
     {
-        let labels = meta_mut(object)?.entry("labels").or_insert(Value::Null);
+        let labels = meta_mut(object.to_mut())?
+            .entry("labels")
+            .or_insert(Value::Null);
         if labels.is_null() || labels.is_object() {
             labels[LABEL] = ON.into();
             review.warn(format!(

@@ -5,7 +5,6 @@
 //! controllers may make pods from it. A stored object that cannot be read counts against the writer.
 
 use super::cluster_defaults;
-use super::pod_security::containers;
 use crate::json::{config_sources, items};
 use crate::rbac::{self, Access};
 use crate::summaries::PodSummary;
@@ -68,8 +67,9 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     };
     let objection = match review.request.origin {
         Origin::Server => None,
-        Origin::Controller => of_controller(review, object),
+        Origin::Controller => of_controller(review, object, review.update_of()?),
         Origin::Client if review.user.in_group("system:masters") => None,
+        Origin::Client if keeps_data(review)? => None,
         Origin::Client => of_client(review, object).filter(|_| !is_administrator(review)),
     };
     let Some(objection) = objection else {
@@ -108,6 +108,15 @@ fn is_restricted(review: &Review<'_>) -> bool {
         .is_some_and(|value| value != ALLOWED)
 }
 
+/// Whether it is an update that leaves the data of a ConfigMap or a Secret as it is.
+fn keeps_data(review: &Review<'_>) -> Result<bool, Stop> {
+    if let Some([old, new]) = review.update_of::<ConfigMap>()? {
+        return Ok(old.data == new.data && old.binary_data == new.binary_data);
+    }
+    let secrets = review.update_of::<Secret>()?;
+    Ok(secrets.is_some_and(|[old, new]| old.data == new.data))
+}
+
 /// What a request has to do with the image, if only an administrator may make it.
 fn of_client(review: &Review<'_>, object: &Value) -> Option<String> {
     let (key, old) = (review.target.key(), review.old);
@@ -125,12 +134,7 @@ fn of_client(review: &Review<'_>, object: &Value) -> Option<String> {
     }
     match resource {
         ConfigMap::RESOURCE | Secret::RESOURCE => {
-            let is_same = |old: &Value| {
-                ["data", "binaryData"]
-                    .iter()
-                    .all(|at| old[at] == object[at])
-            };
-            let user = (!old.is_some_and(is_same)).then(|| user_of(review, &key))??;
+            let user = user_of(review, &key)?;
             Some(format!("{user} runs image: host with its data"))
         }
         HorizontalPodAutoscaler::RESOURCE => {
@@ -151,14 +155,12 @@ fn of_client(review: &Review<'_>, object: &Value) -> Option<String> {
 /// A controller starts the image only for an owner whose own template has it. Otherwise a user
 /// could get it from a webhook that injects containers, or let a Deployment adopt or revive an
 /// administrator's ReplicaSet.
-fn of_controller(review: &Review<'_>, object: &Value) -> Option<String> {
-    let is_set = review.target.is_kind::<ReplicaSet>();
-    let starts = review.old.is_none_or(|old| {
-        let owner = controller(object);
-        let is_adopted = owner.is_some() && owner != controller(old);
-        is_set && (is_adopted || (old["spec"]["replicas"] == 0 && object["spec"]["replicas"] != 0))
-    });
-    if !starts {
+fn of_controller(
+    review: &Review<'_>,
+    object: &Value,
+    set_update: Option<[&ReplicaSet; 2]>,
+) -> Option<String> {
+    if review.old.is_some() && !set_update.is_some_and(adopts_or_revives) {
         return None;
     }
     let container = host_container(pod_of(&review.target.key().resource, object)?)?;
@@ -175,6 +177,16 @@ fn of_controller(review: &Review<'_>, object: &Value) -> Option<String> {
         let name = &container["name"];
         format!("container {name} uses image: host, and the template of its owner does not")
     })
+}
+
+fn adopts_or_revives(update: [&ReplicaSet; 2]) -> bool {
+    let [was_empty, is_empty] =
+        update.map(|set| set.spec.as_ref().and_then(|it| it.replicas) == Some(0));
+    let [old_owner, owner] = update.map(|set| {
+        let mut owners = set.metadata.owner_references.iter().flatten();
+        owners.find(|it| it.controller == Some(true))
+    });
+    (owner.is_some() && owner != old_owner) || (was_empty && !is_empty)
 }
 
 /// Whether an update changes only status, plain metadata, or replicas to fewer.
@@ -225,6 +237,7 @@ fn runs_host(holder: Stored<'_>) -> Result<bool, DecodeError> {
     })
 }
 
+/// It is JSON, because the data of a ControllerRevision has no type, and no kind has checked it.
 pub(super) fn pod_of<'a>(resource: &str, object: &'a Value) -> Option<&'a Value> {
     let (_, pointer) = HOLDERS.iter().find(|(holder, _)| *holder == resource)?;
     object.pointer(pointer)
@@ -234,7 +247,9 @@ pub(super) fn pod_of<'a>(resource: &str, object: &'a Value) -> Option<&'a Value>
 fn host_container(pod: &Value) -> Option<&Value> {
     let statuses = ["initContainerStatuses", "containerStatuses"];
     let statuses = statuses.iter().flat_map(|list| items(&pod["status"][list]));
-    containers(pod)
+    let lists = ["initContainers", "containers", "ephemeralContainers"];
+    let containers = lists.iter().flat_map(|list| items(&pod["spec"][list]));
+    containers
         .chain(statuses)
         .find(|container| container["image"] == IMAGE)
 }

@@ -1,11 +1,13 @@
 //! Kubernetes' LimitRanger: defaults and bounds for the resources of pods and claims.
 
-use crate::amounts::{self, Amounts};
+use crate::amounts::Amounts;
 use crate::json::meta_mut;
 use crate::{Review, Stop};
-use k8s_openapi::api::core::v1::{LimitRange, LimitRangeItem, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::core::v1::{
+    LimitRange, LimitRangeItem, PersistentVolumeClaim, Pod, ResourceRequirements,
+};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
-use pontoon_api::pod;
+use pontoon_api::{Body, pod};
 use pontoon_state::{DecodeError, Stored};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -27,11 +29,11 @@ fn entries(ranges: &[Arc<LimitRange>]) -> impl Iterator<Item = &LimitRangeItem> 
         .flat_map(|spec| &spec.limits)
 }
 
-pub(super) fn mutate(review: &Review<'_>, pod: &mut Value) -> Result<(), Stop> {
+pub(super) fn mutate(review: &Review<'_>, body: &mut Body) -> Result<(), Stop> {
     if !review.creates_kind::<Pod>() {
         return Ok(());
     }
-    let mut told = Vec::new();
+    let (pod, mut told) = (body.to_mut(), Vec::new());
     for entry in entries(&ranges(review)?).filter(|entry| entry.type_ == "Container") {
         for (list, what) in [
             ("/spec/containers", "container"),
@@ -77,40 +79,45 @@ fn fill(
     given
 }
 
-pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
-    let Some(object) = object else { return Ok(()) };
+pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
     let target = review.target;
-    let is_pod =
-        review.creates_kind::<Pod>() || (target.is_kind::<Pod>() && target.subresource == "resize");
-    let size = &object["spec"]["resources"]["requests"];
-    let is_claim = review.writes_kind::<PersistentVolumeClaim>()
-        && review
-            .old
-            .is_none_or(|old| old["spec"]["resources"]["requests"] != *size);
-    if !is_pod && !is_claim {
+    let sizes_pod = review.creates_kind::<Pod>() || target.subresource == "resize";
+    let spec = review
+        .new_as::<Pod>()?
+        .filter(|_| sizes_pod)
+        .and_then(|it| it.spec.as_ref());
+    let size = new_size(review)?;
+    if spec.is_none() && size.is_none() {
         return Ok(());
     }
-    let (sides, mut problems) = (["requests", "limits"], Vec::new());
+    let (sides, mut problems) = ([pod::requested, limited], Vec::new());
     for entry in entries(&ranges(review)?) {
-        match entry.type_.as_str() {
-            "Container" if is_pod => {
-                for container in amounts::containers(object) {
-                    let own = sides.map(|side| amounts::read(&container["resources"][side]));
+        match (entry.type_.as_str(), spec, &size) {
+            ("Container", Some(spec), _) => {
+                for container in spec
+                    .containers
+                    .iter()
+                    .chain(spec.init_containers.iter().flatten())
+                {
+                    let own = sides.map(|side| side(container.resources.as_ref()));
                     check(entry, &own, "limit", &mut problems);
                 }
             }
-            "Pod" if is_pod => check(
-                entry,
-                &sides.map(|side| amounts::of_pod(object, side)),
-                "limit",
-                &mut problems,
-            ),
-            "PersistentVolumeClaim" if is_claim => check(
-                entry,
-                &sides.map(|_| amounts::read(size)),
-                "request",
-                &mut problems,
-            ),
+            ("Pod", Some(spec), _) => {
+                let all = sides.map(|side| {
+                    let whole = side(spec.resources.as_ref());
+                    pod::demand(spec, |it| side(it.resources.as_ref()), whole)
+                });
+                check(entry, &all, "limit", &mut problems);
+            }
+            ("PersistentVolumeClaim", _, Some(size)) => {
+                check(
+                    entry,
+                    &[size.clone(), size.clone()],
+                    "request",
+                    &mut problems,
+                );
+            }
             _ => {}
         }
     }
@@ -119,6 +126,27 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         [problem] => Err(target.forbidden(problem).into()),
         all => Err(target.forbidden(format!("[{}]", all.join(", "))).into()),
     }
+}
+
+/// What a claim requests, if the write sets or changes that.
+fn new_size(review: &Review<'_>) -> Result<Option<Amounts>, Stop> {
+    let new = review.new_as::<PersistentVolumeClaim>()?;
+    let Some(new) = new
+        .filter(|_| review.target.subresource.is_empty())
+        .map(requests)
+    else {
+        return Ok(None);
+    };
+    let old = review.old_as::<PersistentVolumeClaim>()?.map(requests);
+    Ok((old != Some(new)).then(|| pod::amounts(new)))
+}
+
+fn requests(claim: &PersistentVolumeClaim) -> Option<&BTreeMap<String, Quantity>> {
+    claim.spec.as_ref()?.resources.as_ref()?.requests.as_ref()
+}
+
+fn limited(resources: Option<&ResourceRequirements>) -> Amounts {
+    pod::amounts(resources.and_then(|it| it.limits.as_ref()))
 }
 
 /// Holds requests and limits against one entry. `upper` is the word for what a maximum bounds.

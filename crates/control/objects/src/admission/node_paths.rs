@@ -1,10 +1,9 @@
 //! Warns of pods that mount a path of the node for a part of Kubernetes that Pontoon does not have.
 //! Such a pod often starts and looks well.
 
-use super::pod_security::pod_in;
-use crate::amounts::containers;
-use crate::json::items;
+use super::pod_view::PodView;
 use crate::{Review, Stop};
+use k8s_openapi::api::core::v1::PodSpec;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -34,17 +33,17 @@ const KUBEADM: &[&str] = &[
     "/var/lib/etcd",
 ];
 
-pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
-    let Some(pod) = object.and_then(|object| pod_in(review, object)) else {
+pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
+    let Some(pod) = PodView::written(review)?.map(|it| it.spec) else {
         return Ok(());
     };
     let mut written = None;
-    for volume in items(&pod["spec"]["volumes"]) {
-        let Some(path) = volume["hostPath"]["path"].as_str() else {
+    for volume in pod.volumes.iter().flatten() {
+        let Some(path) = volume.host_path.as_ref().map(|it| &it.path) else {
             continue;
         };
         let is_in = |places: &[&str]| places.iter().any(|it| Path::new(path).starts_with(it));
-        let name = volume["name"].as_str().unwrap_or_default();
+        let name = volume.name.as_str();
         // Scanners read the directories of CNI, and work without them.
         let outcome = if is_in(CNI) && written.get_or_insert_with(|| writable(pod)).contains(name) {
             "Pontoon calls no CNI plug-in. One that is installed here does not network pods, and its rules can break the network that they have"
@@ -61,10 +60,11 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
 }
 
 /// The names of the volumes that a container can write to.
-fn writable(pod: &Value) -> BTreeSet<&str> {
-    let mounts = containers(pod).flat_map(|container| items(&container["volumeMounts"]));
-    let mounts = mounts.filter(|mount| mount["readOnly"] != true);
-    mounts.filter_map(|mount| mount["name"].as_str()).collect()
+fn writable(pod: &PodSpec) -> BTreeSet<&str> {
+    let containers = pod.init_containers.iter().flatten().chain(&pod.containers);
+    let mounts = containers.flat_map(|it| &it.volume_mounts).flatten();
+    let mounts = mounts.filter(|mount| mount.read_only != Some(true));
+    mounts.map(|mount| mount.name.as_str()).collect()
 }
 
 #[cfg(test)]
@@ -96,6 +96,7 @@ mod tests {
             let kind = kinds::by_plural("apps", "v1", "daemonsets").unwrap();
             let (view, target) = (Solo::new().view(), Target::new(kind, "shop", "agent"));
             let review = Review::new(&view, &request, Operation::Create, &target, None);
+            let review = review.with_object(&set, None, None);
             validate(&review, Some(&set)).unwrap();
             let told = review.into_warnings().concat();
             assert!(

@@ -3,18 +3,15 @@
 
 mod checks;
 
-pub(super) use checks::containers;
-
 use super::cluster_defaults;
+use super::pod_view::PodView;
 use crate::json::namespace_key;
 use crate::limits::PODS_CHECKED_ON_LABELLING;
 use crate::{Review, Stop};
-use k8s_openapi::Resource as _;
-use k8s_openapi::api::batch::v1::CronJob;
-use k8s_openapi::api::core::v1::{Namespace, Pod, PodTemplate, ReplicationController};
+use k8s_openapi::api::core::v1::{Namespace, Pod, PodTemplateSpec};
+use pontoon_api::FieldError;
 use pontoon_api::kind::Refusal;
 use pontoon_api::validation::Path;
-use pontoon_api::{FieldError, Resource as _};
 use pontoon_state::View;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -47,7 +44,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     if target.is_kind::<Namespace>() {
         return namespace(review, object);
     }
-    let Some(pod) = pod_in(review, object) else {
+    let Some(pod) = PodView::written(review)? else {
         return Ok(());
     };
     let own = Labels::stored(review);
@@ -86,24 +83,6 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         review.warn(format!("would violate {breach}"));
     }
     Ok(())
-}
-
-/// The pod or the template that a write brings.
-pub(super) fn pod_in<'a>(review: &Review<'_>, object: &'a Value) -> Option<&'a Value> {
-    let kind = review.target.descriptor();
-    let pointer = match (kind.group, kind.plural, review.target.subresource.as_str()) {
-        // A pod from before the label can still lose its finalizers, and change its labels.
-        ("", Pod::RESOURCE, "" | "ephemeralcontainers") => {
-            let images = |pod| containers(pod).map(|container| &container["image"]);
-            let runs_the_same = review.old.is_some_and(|old| images(old).eq(images(object)));
-            return (!runs_the_same).then_some(object);
-        }
-        ("", PodTemplate::RESOURCE, "") => "/template",
-        (CronJob::GROUP, CronJob::URL_PATH_SEGMENT, "") => "/spec/jobTemplate/spec/template",
-        ("", ReplicationController::RESOURCE, "") | ("apps" | "batch", _, "") => "/spec/template",
-        _ => return None,
-    };
-    object.pointer(pointer)
 }
 
 fn namespace(review: &Review<'_>, object: &Value) -> Result<(), Stop> {
@@ -154,8 +133,10 @@ fn warn_of_pods(review: &Review<'_>, standard: Standard) -> Result<(), Stop> {
     let mut pods = review.view.of::<Pod>().list(Some(namespace));
     let mut by_reasons = BTreeMap::<String, Vec<&str>>::new();
     for pod in pods.by_ref().take(PODS_CHECKED_ON_LABELLING) {
-        let found = checks::violations(standard, &pod.object().value()?);
-        let reasons: Vec<_> = found.iter().map(|(reason, _)| *reason).collect();
+        // Only the spec and the metadata are judged, so a status that cannot be read does no harm.
+        let template: PodTemplateSpec = pod.object().content()?;
+        let found = PodView::of_template(&template).map(|it| checks::violations(standard, it));
+        let reasons: Vec<_> = found.iter().flatten().map(|(reason, _)| *reason).collect();
         if !reasons.is_empty() {
             by_reasons
                 .entry(reasons.join(", "))

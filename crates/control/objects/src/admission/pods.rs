@@ -4,8 +4,8 @@ use crate::json::meta_text;
 use crate::{Review, Stop, VerbError};
 use k8s_openapi::api::core::v1::{Node, Pod, ServiceAccount};
 use k8s_openapi::api::node::v1::RuntimeClass;
-use pontoon_api::Resource;
 use pontoon_api::admission;
+use pontoon_api::{Body, Resource};
 use pontoon_state::{DecodeError, Key, Object, Summary, level};
 use serde_json::{Value, json};
 use std::cell::Cell;
@@ -36,13 +36,14 @@ pub(super) fn settings<K: Resource>(
     })
 }
 
-pub(super) fn mutate(review: &Review<'_>, object: &mut Value) -> Result<(), Stop> {
+pub(super) fn mutate(review: &Review<'_>, body: &mut Body) -> Result<(), Stop> {
     if review.creates_kind::<Node>() {
-        admission::create_node(object);
+        admission::create_node(body.to_mut());
     }
     if !review.writes_kind::<Pod>() {
         return Ok(());
     }
+    let object = body.to_mut();
     if let Some(old) = review.old {
         admission::update(object, old);
         return Ok(());

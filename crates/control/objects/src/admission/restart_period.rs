@@ -1,6 +1,6 @@
 //! Checks the annotation by which a pod shortens its restart back-off, in pods and in templates.
 
-use super::pod_security::pod_in;
+use super::pod_view::PodView;
 use crate::{Review, Stop};
 use k8s_openapi::Resource as _;
 use k8s_openapi::api::batch::v1::CronJob;
@@ -11,13 +11,20 @@ use pontoon_api::pod_metadata::{MAX_RESTART_PERIOD, max_restart_period};
 use pontoon_api::validation::Path;
 use serde_json::Value;
 
-pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
-    let Some(text) = object.and_then(|object| annotation(review, object)) else {
+pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
+    let pod = if review.writes_kind::<Pod>() {
+        PodView::within(&review.typed_new, review.target)?
+    } else {
+        PodView::written(review)?
+    };
+    let Some(text) = pod.and_then(annotation) else {
         return Ok(());
     };
     let is_valid = max_restart_period(text).is_some();
+    let old = PodView::within(&review.typed_old, review.target)?;
+    let old = old.filter(|_| review.target.subresource.is_empty());
     // An object that has a wrong one already can still lose its finalizers.
-    if is_valid || review.old.and_then(|old| annotation(review, old)) == Some(text) {
+    if is_valid || old.and_then(annotation) == Some(text) {
         return Ok(());
     }
     let path = match review.target.descriptor().plural {
@@ -31,11 +38,6 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     Err(review.target.refused(Refusal::Invalid(vec![error])).into())
 }
 
-fn annotation<'a>(review: &Review<'_>, object: &'a Value) -> Option<&'a str> {
-    let pod = if review.writes_kind::<Pod>() {
-        object
-    } else {
-        pod_in(review, object)?
-    };
-    pod["metadata"]["annotations"][MAX_RESTART_PERIOD].as_str()
+fn annotation(pod: PodView<'_>) -> Option<&str> {
+    Some(pod.annotations()?.get(MAX_RESTART_PERIOD)?.as_str())
 }

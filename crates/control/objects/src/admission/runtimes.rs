@@ -2,27 +2,25 @@
 //!
 //! The runtime of a pod without a RuntimeClass depends on its node, which then reports the same.
 
-use super::pod_security::pod_in;
-use crate::json::items;
+use super::pod_view::{ContainerView, PodView};
 use crate::{Review, Stop};
+use k8s_openapi::api::core::v1::{PodSpec, Volume, VolumeMount};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
-    if let Some(pod) = object.and_then(|object| pod_in(review, object))
-        && let Some(name) = pod["spec"]["runtimeClassName"].as_str()
+pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
+    if let Some(pod) = PodView::written(review)?
+        && let Some(name) = &pod.spec.runtime_class_name
         && let Some(class) = super::pods::settings::<RuntimeClass>(review, "", name)?
         && let Some(runtime) = class["handler"].as_str()
     {
-        let spec = &pod["spec"];
-        let devices = devices(spec);
-        let lists = ["initContainers", "containers", "ephemeralContainers"];
-        for container in lists.iter().flat_map(|list| items(&spec[list])) {
-            for (field, outcome) in unheeded(runtime, spec, &devices, container) {
+        let devices = devices(pod.spec);
+        for container in pod.containers() {
+            for (field, outcome) in unheeded(runtime, pod.spec, &devices, &container) {
                 review.warn(format!(
-                    "container {}: the {runtime} runtime cannot honour {field}; {outcome}",
-                    container["name"]
+                    "container {:?}: the {runtime} runtime cannot honour {field}; {outcome}",
+                    container.name
                 ));
             }
         }
@@ -33,15 +31,17 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
 /// Each field with what happens instead.
 fn unheeded(
     runtime: &str,
-    spec: &Value,
-    devices: &BTreeSet<Option<&str>>,
-    container: &Value,
+    spec: &PodSpec,
+    devices: &BTreeSet<&str>,
+    container: &ContainerView<'_>,
 ) -> impl Iterator<Item = (&'static str, &'static str)> + use<> {
-    let (is_process, is_host) = (runtime == "process", container["image"] == "host");
+    let (is_process, is_host) = (runtime == "process", container.image == Some("host"));
     let is_daemon = matches!(runtime, "containerd" | "docker");
-    let is_recursive = |mount: &Value| mount["recursiveReadOnly"] == "Enabled";
-    let is_read_only_device =
-        |mount: &Value| mount["readOnly"] == true && devices.contains(&mount["name"].as_str());
+    let is_recursive =
+        |mount: &VolumeMount| mount.recursive_read_only.as_deref() == Some("Enabled");
+    let is_read_only_device = |mount: &VolumeMount| {
+        mount.read_only == Some(true) && devices.contains(mount.name.as_str())
+    };
     [
         (
             is_host && is_daemon,
@@ -49,17 +49,17 @@ fn unheeded(
             "the container does not start. Use runtimeClassName: process",
         ),
         (
-            spec["hostUsers"] == false && (is_daemon || (is_process && is_host)),
+            spec.host_users == Some(false) && (is_daemon || (is_process && is_host)),
             "hostUsers: false",
             "the container does not start. Use an image with runtimeClassName: process",
         ),
         (
-            runtime == "docker" && items(&container["volumeMounts"]).any(is_recursive),
+            runtime == "docker" && container.volume_mounts.iter().any(is_recursive),
             "recursiveReadOnly: Enabled",
             "the container does not start. Use another runtime",
         ),
         (
-            is_process && is_host && items(&container["volumeMounts"]).any(is_read_only_device),
+            is_process && is_host && container.volume_mounts.iter().any(is_read_only_device),
             "readOnly in the mount of a device",
             "the container can write to the device",
         ),
@@ -69,13 +69,13 @@ fn unheeded(
 }
 
 /// The names of the volumes that are devices.
-fn devices(spec: &Value) -> BTreeSet<Option<&str>> {
-    let is_device = |volume: &&Value| {
+fn devices(spec: &PodSpec) -> BTreeSet<&str> {
+    let is_device = |volume: &&Volume| {
         matches!(
-            volume["hostPath"]["type"].as_str(),
+            volume.host_path.as_ref().and_then(|it| it.type_.as_deref()),
             Some("CharDevice" | "BlockDevice")
         )
     };
-    let devices = items(&spec["volumes"]).filter(is_device);
-    devices.map(|device| device["name"].as_str()).collect()
+    let devices = spec.volumes.iter().flatten().filter(is_device);
+    devices.map(|device| device.name.as_str()).collect()
 }

@@ -31,7 +31,7 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
     if review.writes_kind::<Service>() {
         warn_of_ports(review, object);
     }
-    match host_port(review, object).or_else(|| addresses::objection(review, object)) {
+    match host_port(review, object).or(addresses::objection(review)?) {
         Some(why) if traffic::is_enforced(review.view) => Err(review.target.forbidden(why).into()),
         _ => Ok(()),
     }

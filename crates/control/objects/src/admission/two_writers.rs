@@ -4,22 +4,21 @@
 
 use crate::json::items;
 use crate::{Review, Stop};
-use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::apps::v1::{Deployment, DeploymentSpec};
+use k8s_openapi::api::core::v1::PodSpec;
 use pontoon_api::volume::CLAIMS;
 use pontoon_state::Key;
 use serde_json::Value;
 use std::collections::BTreeSet;
 
-pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<(), Stop> {
-    let is_deployment = review.writes_kind::<Deployment>();
-    let Some(object) = object.filter(|_| is_deployment) else {
+pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
+    let spec = review
+        .new_as::<Deployment>()?
+        .and_then(|it| it.spec.as_ref());
+    let Some(spec) = spec.filter(|it| review.writes_kind::<Deployment>() && overlaps(it)) else {
         return Ok(());
     };
-    let spec = &object["spec"];
-    if !overlaps(spec) {
-        return Ok(());
-    }
-    for name in written_claims(&spec["template"]["spec"]) {
+    for name in spec.template.spec.iter().flat_map(written_claims) {
         let claim = review.find(&Key::new(CLAIMS, &review.target.namespace, name));
         if let Some(harm) = harm(name, claim.as_ref()) {
             review.warn(format!(
@@ -32,25 +31,25 @@ pub(super) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
 
 /// Whether only an update makes two pods run at once. Several replicas share their claim anyway.
 /// `maxSurge: 0` is no cure: the new pod does not wait until the old one has ended.
-fn overlaps(spec: &Value) -> bool {
-    spec["strategy"]["type"] != "Recreate"
-        && spec["replicas"].as_i64().is_none_or(|count| count <= 1)
+fn overlaps(spec: &DeploymentSpec) -> bool {
+    spec.strategy.as_ref().and_then(|it| it.type_.as_deref()) != Some("Recreate")
+        && spec.replicas.is_none_or(|count| count <= 1)
 }
 
 /// The claims that a container of the pod may write to.
-fn written_claims(pod: &Value) -> impl Iterator<Item = &str> {
-    let containers = items(&pod["initContainers"]).chain(items(&pod["containers"]));
-    let written: BTreeSet<Option<&str>> = containers
-        .flat_map(|it| items(&it["volumeMounts"]).chain(items(&it["volumeDevices"])))
-        .filter(|mount| mount["readOnly"] != true)
-        .map(|mount| mount["name"].as_str())
-        .collect();
-    items(&pod["volumes"]).filter_map(move |volume| {
-        let source = &volume["persistentVolumeClaim"];
-        let is_written = written.contains(&volume["name"].as_str());
-        source["claimName"]
-            .as_str()
-            .filter(|_| is_written && source["readOnly"] != true)
+fn written_claims(pod: &PodSpec) -> impl Iterator<Item = &str> {
+    let mut written = BTreeSet::<&str>::new();
+    for container in pod.init_containers.iter().flatten().chain(&pod.containers) {
+        let mounts = container.volume_mounts.iter().flatten();
+        let mounts = mounts.filter(|it| it.read_only != Some(true));
+        written.extend(mounts.map(|it| it.name.as_str()));
+        let devices = container.volume_devices.iter().flatten();
+        written.extend(devices.map(|it| it.name.as_str()));
+    }
+    pod.volumes.iter().flatten().filter_map(move |volume| {
+        let source = volume.persistent_volume_claim.as_ref()?;
+        let is_written = written.contains(volume.name.as_str()) && source.read_only != Some(true);
+        is_written.then_some(source.claim_name.as_str())
     })
 }
 
@@ -99,6 +98,7 @@ mod tests {
         let kind = kinds::by_plural("apps", "v1", "deployments").unwrap();
         let (view, target) = (Solo::new().view(), Target::new(kind, "shop", "db"));
         let review = Review::new(&view, &request, Operation::Create, &target, None);
+        let review = review.with_object(&deployment, None, None);
         validate(&review, Some(&deployment)).unwrap();
         review.into_warnings().concat()
     }

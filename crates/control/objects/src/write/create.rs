@@ -7,6 +7,7 @@ use crate::json::{encoded_to_fit, meta_mut, meta_text, timestamp};
 use crate::limits::{GENERATE_ATTEMPTS, GENERATE_PREFIX_BYTES};
 use crate::traffic::ports;
 use crate::{Operation, Review, Target, VerbError};
+use pontoon_api::Body;
 use pontoon_state::{Object, Precondition, Write, level};
 use serde_json::Value;
 use std::cell::LazyCell;
@@ -20,13 +21,25 @@ const SET_BY_SERVER: [&str; 5] = [
     "managedFields",
 ];
 
+/// A change that the server makes after the kind's validation.
+type Amendment<'a> = Box<dyn FnOnce(Value) -> Result<Value, VerbError> + 'a>;
+
 impl Draft<'_> {
     /// Creates an object in the target's collection. The body names it, or asks for a name.
     ///
     /// # Errors
     /// What admission and the kind say; 404 for its namespace; 409 when the name is taken.
     pub fn create(&mut self, target: &Target, body: Value) -> Result<Drafted, Stop> {
-        self.create_amended(target, body, Ok)
+        self.create_body(target, body.into())
+    }
+
+    /// As [`Draft::create`], for a body that its kind may have decoded.
+    ///
+    /// # Errors
+    /// As [`Draft::create`].
+    pub fn create_body(&mut self, target: &Target, body: Body) -> Result<Drafted, Stop> {
+        let (body, recorded) = self.record(target, None, body)?;
+        self.create_recorded(target, body, recorded, None)
     }
 
     /// As [`Draft::create`], with a last change that the server makes itself.
@@ -39,16 +52,16 @@ impl Draft<'_> {
         body: Value,
         amend: impl FnOnce(Value) -> Result<Value, VerbError>,
     ) -> Result<Drafted, Stop> {
-        let (body, recorded) = self.record(target, None, body)?;
-        self.create_recorded(target, body, recorded, amend)
+        let (body, recorded) = self.record(target, None, body.into())?;
+        self.create_recorded(target, body, recorded, Some(Box::new(amend)))
     }
 
     pub(super) fn create_recorded(
         &mut self,
         target: &Target,
-        mut body: Value,
+        mut body: Body,
         recorded: Recorded,
-        amend: impl FnOnce(Value) -> Result<Value, VerbError>,
+        amend: Option<Amendment<'_>>,
     ) -> Result<Drafted, Stop> {
         let (view, request) = (self.view, self.request);
         let mut target = target.as_of(view)?.into_owned();
@@ -60,7 +73,7 @@ impl Draft<'_> {
         let review = Review::new(view, request, Operation::Create, &target, None);
         review.mutate(&mut body)?;
         let mut warnings = review.into_warnings();
-        self.identify(&mut target, &mut body)?;
+        body.edit_metadata(|body| self.identify(&mut target, body))?;
 
         let review = Review::new(view, request, Operation::Create, &target, None);
         review.plugin(Some(&mut body))?;
@@ -74,16 +87,21 @@ impl Draft<'_> {
                 .flatten()
                 .any(|it| inherited::is_same(own, it))
         };
-        let admitted = target.kind.create_forgiving(body, &forgives);
-        let admitted = admitted.map_err(|refusal| target.refused(refusal))?;
-        let mut object = amend(admitted.object)?;
-        if !was_elsewhere {
-            self.permit_ports(&target, &object, None)?;
+        let validated = target.kind.create_body(body, &forgives);
+        let mut validated = validated.map_err(|refusal| target.refused(refusal))?;
+        if let Some(amend) = amend {
+            validated.admitted.object = amend(validated.admitted.object)?;
+            validated.new = None;
         }
-        self.allocate(&target, &mut object, None)?;
+        if !was_elsewhere {
+            self.permit_ports(&target, &validated.admitted.object, None)?;
+        }
+        self.allocate(&target, &mut validated, None)?;
+        let mut object = validated.admitted.object;
         recorded.attach(&mut object, None);
+        let review = review.with_object(&object, validated.new, None);
         review.validate(Some(&object))?;
-        warnings.extend(admitted.warnings);
+        warnings.extend(validated.admitted.warnings);
         warnings.extend(review.into_warnings());
 
         let mut object = self.stored(&target, object)?;

@@ -4,8 +4,8 @@
 use super::{Current, Draft, Drafted, Stop};
 use crate::fields::{self, Convert, Mode, Recorded, Tracker};
 use crate::{Origin, Target, VerbError, show};
-use pontoon_api::Part;
 use pontoon_api::schema::Schema;
+use pontoon_api::{Body, Part};
 use serde_json::Value;
 
 impl Draft<'_> {
@@ -35,7 +35,7 @@ impl Draft<'_> {
         let body = defaulted(target, body)?;
         match current {
             Some(current) => self.update_recorded(target, current, body, recorded, part),
-            None => self.create_recorded(target, body, recorded, Ok),
+            None => self.create_recorded(target, body, recorded, None),
         }
     }
 
@@ -45,10 +45,13 @@ impl Draft<'_> {
         &self,
         target: &Target,
         current: Option<&Current<'_>>,
-        mut body: Value,
-    ) -> Result<(Value, Recorded), Stop> {
+        mut body: Body,
+    ) -> Result<(Body, Recorded), Stop> {
         let target = &*target.as_of(self.view)?;
-        let sent = fields::take(&mut body);
+        let has_entries = body["metadata"].get("managedFields").is_some();
+        let sent = has_entries
+            .then(|| body.edit_metadata(fields::take))
+            .flatten();
         let own = self.request.origin != Origin::Client;
         // The cluster's own events are many, and nobody applies to them.
         if own && target.is("", "events") {
@@ -97,9 +100,9 @@ impl Draft<'_> {
     }
 }
 
-pub(super) fn defaulted(target: &Target, body: Value) -> Result<Value, VerbError> {
+pub(super) fn defaulted(target: &Target, body: impl Into<Body>) -> Result<Body, VerbError> {
     target
         .kind
-        .defaulted(body)
+        .default_body(body.into())
         .map_err(|refusal| target.refused(refusal))
 }

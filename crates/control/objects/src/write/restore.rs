@@ -17,12 +17,18 @@ impl Draft<'_> {
         status: Option<Value>,
     ) -> Result<Drafted, Stop> {
         let recorded = Recorded::taken_from(&mut body);
-        self.create_recorded(target, defaulted(target, body)?, recorded, |mut object| {
+        let amend = |mut object: Value| {
             if let Some(status) = status {
                 object["status"] = status;
             }
             Ok(object)
-        })
+        };
+        self.create_recorded(
+            target,
+            defaulted(target, body)?,
+            recorded,
+            Some(Box::new(amend)),
+        )
     }
 
     /// Replaces an object by a body that has its own managed fields.

@@ -14,11 +14,37 @@ use std::any::type_name;
 use std::cell::{Cell, RefCell};
 use std::fmt;
 
+/// A decoded value, and what the reader saw in it.
+pub(super) struct Reading<T> {
+    pub(super) object: Box<T>,
+    /// The paths of unknown fields.
+    pub(super) unknown: Vec<String>,
+    /// Whether its times and quantities are sure to stay the same when it is encoded and read again.
+    pub(super) is_stable: bool,
+}
+
+/// What becomes of `metadata.managedFields`. They are half of many objects, and no rule of a kind
+/// reads them.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ManagedFields {
+    Read,
+    Skipped,
+}
+
 /// Decodes `value`; the second part lists the paths of unknown fields.
 pub(super) fn read<T: de::DeserializeOwned>(value: &Value) -> Result<(T, Vec<String>), String> {
+    read_with::<T>(value, ManagedFields::Read).map(|it| (*it.object, it.unknown))
+}
+
+pub(super) fn read_with<T: de::DeserializeOwned>(
+    value: &Value,
+    managed_fields: ManagedFields,
+) -> Result<Reading<T>, String> {
     let notes = Notes {
         unknown: RefCell::default(),
         bytes_left: Cell::new(TYPED_BYTES),
+        is_stable: Cell::new(true),
+        managed_fields,
     };
     let reader = Reader {
         value,
@@ -26,13 +52,19 @@ pub(super) fn read<T: de::DeserializeOwned>(value: &Value) -> Result<(T, Vec<Str
         notes: &notes,
     };
     let decoded = T::deserialize(reader).map_err(|error| error.0)?;
-    Ok((decoded, notes.unknown.into_inner()))
+    Ok(Reading {
+        object: Box::new(decoded),
+        unknown: notes.unknown.into_inner(),
+        is_stable: notes.is_stable.get(),
+    })
 }
 
 /// What all readers of one value share.
 struct Notes {
     unknown: RefCell<Vec<String>>,
     bytes_left: Cell<usize>,
+    is_stable: Cell<bool>,
+    managed_fields: ManagedFields,
 }
 
 impl Notes {
@@ -162,6 +194,16 @@ fn has_microseconds(text: &str) -> bool {
     let fraction = text.split_once('.').map_or("", |(_, fraction)| fraction);
     let digits = fraction.bytes().take_while(u8::is_ascii_digit).count();
     digits == 6
+}
+
+/// Whether a time has the form in which its type writes it.
+fn is_canonical_time(type_name: &str, text: &str) -> bool {
+    let form = match type_name {
+        "Time" => "0000-00-00T00:00:00Z",
+        _ => "0000-00-00T00:00:00.000000Z",
+    };
+    let blank = |byte: u8| if byte.is_ascii_digit() { b'0' } else { byte };
+    text.bytes().map(blank).eq(form.bytes())
 }
 
 /// Go's name for the items of a list or map, told from the name of the visitor that reads it. Names
@@ -360,6 +402,11 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
                 "parsing time {text:?} as \"2006-01-02T15:04:05.000000Z07:00\": cannot parse its fraction of a second as \".000000\""
             )));
         }
+        if let ("Time" | "MicroTime", Value::String(text)) = (name, self.value)
+            && !is_canonical_time(name, text)
+        {
+            self.notes.is_stable.set(false);
+        }
         if name != "Quantity" {
             return visitor.visit_newtype_struct(self);
         }
@@ -369,10 +416,12 @@ impl<'de> de::Deserializer<'de> for Reader<'de, '_> {
             Value::Number(number) => number.to_string(),
             _ => return Err(self.mismatch("resource.Quantity")),
         };
-        let canonical = text
-            .parse::<Quantity>()
-            .map_err(|error| ReadError(error.to_string()))?;
-        visitor.visit_string(canonical.to_string())
+        let canonical = |text: &str| text.parse::<Quantity>().map(|it| it.to_string());
+        let written = canonical(&text).map_err(|error| ReadError(error.to_string()))?;
+        if written != text && !canonical(&written).is_ok_and(|again| again == written) {
+            self.notes.is_stable.set(false);
+        }
+        visitor.visit_string(written)
     }
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
@@ -523,8 +572,18 @@ impl<'de> Entries<'de, '_> {
             },
             None => Trail::Key { parent, key: name },
         };
+        let is_skipped = self.reader.notes.managed_fields == ManagedFields::Skipped
+            && name == "managedFields"
+            && matches!(
+                parent,
+                Trail::Field {
+                    parent: Trail::Root,
+                    name: "metadata",
+                    ..
+                }
+            );
         Reader {
-            value,
+            value: if is_skipped { &Value::Null } else { value },
             trail,
             notes: self.reader.notes,
         }

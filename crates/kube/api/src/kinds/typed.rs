@@ -1,16 +1,19 @@
 //! The adapter between a kind's definition, written on k8s-openapi's types, and [`Kind`], which
 //! works on JSON. What is the same for every kind (metadata, generation, who owns status) is here.
 
+use super::metadata;
+use super::reader::{self, ManagedFields, Reading};
 use super::without_effect::{self, Patterns};
-use super::{metadata, reader};
+use crate::body::{Body, Decoded, Validated};
 use crate::kind::{Admitted, Behaviour, Descriptor, Form, Kind, Part, Refusal};
-use crate::schema::Definitions;
+use crate::schema::{Definitions, Zeros};
 use crate::validation::{Errors, FieldError, format};
 use jiff::Timestamp;
 use k8s_openapi::Metadata;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::schemars::JsonSchema;
 use serde_json::Value;
+use std::borrow::Cow;
 use std::collections::HashSet;
 use std::marker::PhantomData;
 
@@ -22,7 +25,10 @@ pub(super) trait Definition: Sized + 'static {
         + serde::de::DeserializeOwned
         + JsonSchema
         + Clone
-        + PartialEq;
+        + PartialEq
+        + Send
+        + Sync
+        + 'static;
 
     /// Names and shape.
     const DESCRIPTOR: &'static Descriptor;
@@ -119,24 +125,67 @@ impl<D: Definition> Typed<D> {
 
     /// Decodes a body. Where it spells out zero values that Kubernetes' encoding leaves out, they
     /// are dropped, so that `hostPort: 0` and no `hostPort` are one and the same.
-    fn decode(mut body: Value) -> Result<D::Object, Refusal> {
-        let (object, _) = Self::read(&body)?;
-        if Self::new().schema().drop_zeros(&mut body) {
-            Ok(Self::read(&body)?.0)
-        } else {
-            Ok(object)
+    fn decode(mut body: Body) -> Result<Reading<D::Object>, Refusal> {
+        if let Some(known) = Self::already_decoded(&mut body) {
+            return Ok(known);
         }
+        let (schema, mut json) = (Self::new().schema(), body.json);
+        let zeros = schema.zeros(&json);
+        if zeros == Zeros::Doubtful {
+            Self::read(&json, ManagedFields::Read)?;
+        }
+        if zeros != Zeros::Nothing {
+            schema.drop_zeros(&mut json);
+        }
+        Self::read(&json, ManagedFields::Read)
     }
 
-    fn encode(object: &D::Object) -> Result<Value, Refusal> {
-        let mut object =
+    /// `None` also for wrong metadata: the decoder of the whole body words the refusal.
+    fn already_decoded(body: &mut Body) -> Option<Reading<D::Object>> {
+        let mut object: Box<D::Object> = body.decoded.take()?.into_inner()?;
+        let mut is_stable = true;
+        if body.is_metadata_stale {
+            let json = &body.json["metadata"];
+            if Self::new().schema().member("metadata").zeros(json) != Zeros::Nothing {
+                return None;
+            }
+            let metadata = reader::read_with::<ObjectMeta>(json, ManagedFields::Read).ok()?;
+            *object.metadata_mut() = *metadata.object;
+            is_stable = metadata.is_stable;
+        }
+        Some(Reading {
+            object,
+            unknown: Vec::new(),
+            is_stable,
+        })
+    }
+
+    fn decode_stored(stored: &Value, managed: ManagedFields) -> Result<Box<D::Object>, Refusal> {
+        let mut json = match D::FORM {
+            Some(form) => Cow::Owned((form.show)(without_managed_fields(stored))),
+            None => Cow::Borrowed(stored),
+        };
+        // An earlier version may have stored zero values.
+        let schema = Self::new().schema();
+        if schema.zeros(&json) != Zeros::Nothing {
+            if let (Cow::Borrowed(_), ManagedFields::Skipped) = (&json, managed) {
+                json = Cow::Owned(without_managed_fields(stored));
+            }
+            schema.drop_zeros(json.to_mut());
+        }
+        Ok(Self::read(&json, managed)?.object)
+    }
+
+    /// Also tells whether the JSON leaves out zero values that the object has.
+    fn encode(object: &D::Object) -> Result<(Value, bool), Refusal> {
+        let mut json =
             serde_json::to_value(object).map_err(|error| Refusal::Malformed(error.to_string()))?;
-        Self::new().schema().drop_zeros(&mut object);
-        Ok(object)
+        let has_dropped = Self::new().schema().drop_zeros(&mut json);
+        Ok((json, has_dropped))
     }
 
-    fn read(body: &Value) -> Result<(D::Object, Vec<String>), Refusal> {
-        reader::read(D::repaired(body).as_ref().unwrap_or(body)).map_err(|error| {
+    fn read(body: &Value, managed: ManagedFields) -> Result<Reading<D::Object>, Refusal> {
+        reader::read_with(D::repaired(body).as_ref().unwrap_or(body), managed).map_err(|error| {
             let Descriptor { kind, version, .. } = D::DESCRIPTOR;
             Refusal::Malformed(format!(
                 "{kind} in version {version:?} cannot be handled as a {kind}: {error}"
@@ -183,7 +232,7 @@ impl<D: Definition> Typed<D> {
         if asked {
             warnings.extend(D::warnings(object));
         }
-        let mut object = Self::encode(object)?;
+        let (mut object, _) = Self::encode(object)?;
         if let Some(form) = D::FORM {
             object = (form.store)(object);
         }
@@ -210,25 +259,46 @@ impl<D: Definition> Kind for Typed<D> {
     }
 
     fn unknown_fields(&self, body: &Value) -> Result<Vec<String>, Refusal> {
-        Self::read(body).map(|(_, unknown)| unknown)
+        Ok(Self::read(body, ManagedFields::Read)?.unknown)
     }
 
     fn defaulted(&self, body: Value) -> Result<Value, Refusal> {
-        let mut object = Self::decode(body)?;
-        D::default(&mut object);
-        Self::encode(&object)
+        Ok(self.default_body(body.into())?.json)
     }
 
     fn create(&self, body: Value) -> Result<Admitted, Refusal> {
-        self.create_forgiving(body, &|_| false)
+        Ok(self.create_body(body.into(), &|_| false)?.admitted)
     }
 
-    fn create_forgiving(
+    fn update(&self, body: Value, current: &Value, part: Part) -> Result<Admitted, Refusal> {
+        Ok(self.update_body(body.into(), current, part)?.admitted)
+    }
+
+    fn check_body(&self, body: &mut Body) -> Result<Vec<String>, Refusal> {
+        let reading = Self::read(body, ManagedFields::Read)?;
+        if reading.is_stable && self.schema().zeros(body) == Zeros::Nothing {
+            body.decoded = Some(Decoded::new(reading.object));
+        }
+        Ok(reading.unknown)
+    }
+
+    fn default_body(&self, body: Body) -> Result<Body, Refusal> {
+        let mut reading = Self::decode(body)?;
+        D::default(&mut reading.object);
+        let (json, has_dropped) = Self::encode(&reading.object)?;
+        let mut body = Body::from(json);
+        if reading.is_stable && !has_dropped {
+            body.decoded = Some(Decoded::new(reading.object));
+        }
+        Ok(body)
+    }
+
+    fn create_body(
         &self,
-        body: Value,
+        body: Body,
         forgives: &dyn Fn(&FieldError) -> bool,
-    ) -> Result<Admitted, Refusal> {
-        let mut object = Self::decode(body)?;
+    ) -> Result<Validated, Refusal> {
+        let mut object = Self::decode(body)?.object;
         metadata::prepare_create(object.metadata_mut(), D::GENERATION);
         D::default(&mut object);
         D::prepare_create(&mut object);
@@ -239,22 +309,21 @@ impl<D: Definition> Kind for Typed<D> {
         let mut errors = Self::mistakes(&object, Part::Main);
         errors.retain(|error| !forgives(error));
         D::validate_create(&object, &mut errors);
-        Self::admit(&object, true, errors)
+        Ok(Validated {
+            admitted: Self::admit(&object, true, errors)?,
+            new: Some(Decoded::new(object)),
+            old: None,
+        })
     }
 
-    fn update(&self, body: Value, current: &Value, part: Part) -> Result<Admitted, Refusal> {
-        let mut object = Self::decode(body)?;
-        let mut old = match part {
-            Part::Main | Part::Status => without_managed_fields(current),
+    fn update_body(&self, body: Body, current: &Value, part: Part) -> Result<Validated, Refusal> {
+        let mut object = Self::decode(body)?.object;
+        let managed = match part {
+            Part::Main | Part::Status => ManagedFields::Skipped,
             // These keep the stored metadata.
-            Part::Resize | Part::EphemeralContainers => current.clone(),
+            Part::Resize | Part::EphemeralContainers => ManagedFields::Read,
         };
-        if let Some(form) = D::FORM {
-            old = (form.show)(old);
-        }
-        // An earlier version may have stored zero values.
-        self.schema().drop_zeros(&mut old);
-        let mut old = Self::read(&old)?.0;
+        let mut old = Self::decode_stored(current, managed)?;
         // Some defaults may have come after the object was stored.
         D::default(&mut old);
         metadata::prepare_update(object.metadata_mut(), old.metadata());
@@ -278,7 +347,16 @@ impl<D: Definition> Kind for Typed<D> {
         Self::forgive(&mut errors, || Self::mistakes(&old, part));
         metadata::validate_update(object.metadata(), old.metadata(), &mut errors);
         D::validate_update(&object, &old, part, &mut errors);
-        Self::admit(&object, changed, errors)
+        Ok(Validated {
+            admitted: Self::admit(&object, changed, errors)?,
+            new: Some(Decoded::new(object)),
+            old: Some(Decoded::new(old)),
+        })
+    }
+
+    fn decoded(&self, stored: &Value) -> Result<Option<Decoded>, Refusal> {
+        let object = Self::decode_stored(stored, ManagedFields::Skipped)?;
+        Ok(Some(Decoded::new(object)))
     }
 
     fn fields(&self, object: &Value) -> Vec<(&'static str, String)> {
@@ -290,8 +368,8 @@ impl<D: Definition> Kind for Typed<D> {
     }
 
     fn cells(&self, object: &Value, now: Timestamp) -> Vec<Value> {
-        match Self::read(object) {
-            Ok((object, _)) => D::cells(&object, now),
+        match Self::read(object, ManagedFields::Read) {
+            Ok(reading) => D::cells(&reading.object, now),
             Err(_) => D::DESCRIPTOR
                 .columns
                 .iter()
@@ -305,7 +383,7 @@ impl<D: Definition> Kind for Typed<D> {
     }
 }
 
-/// A copy without the managed fields. They are half of many objects, and no rule of a kind reads them.
+/// A copy without the managed fields.
 fn without_managed_fields(object: &Value) -> Value {
     let Some(members) = object.as_object() else {
         return object.clone();

@@ -1,7 +1,17 @@
 //! Dropping the zero values that Kubernetes' encoding leaves out (Go's `omitempty`).
 
-use super::{Scalar, Schema, Zero};
+use super::{Field, Scalar, Schema, Zero};
 use serde_json::Value;
+
+/// What [`Schema::drop_zeros`] would drop.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Zeros {
+    Nothing,
+    /// Only values that a decoder accepts.
+    WellTyped,
+    /// Also values that a decoder may refuse, such as `""` for a number.
+    Doubtful,
+}
 
 impl Schema {
     /// Drops the fields of a built-in type that are null, or zero and [`Zero::Omitted`]. The
@@ -15,14 +25,16 @@ impl Schema {
                 }
             }
             (Self::Object(object), Value::Object(members)) => members.retain(|name, value| {
+                if is_set_scalar(value) {
+                    return true;
+                }
                 let Some(field) = object.field(name) else {
                     dropped |= object
                         .others()
                         .is_some_and(|schema| schema.drop_zeros(value));
                     return true;
                 };
-                let goes =
-                    value.is_null() || (field.zero == Zero::Omitted && field.schema.is_zero(value));
+                let goes = field.omits(value);
                 dropped |= goes || field.schema.drop_zeros(value);
                 !goes
             }),
@@ -49,6 +61,55 @@ impl Schema {
             Value::Object(members) => members.is_empty(),
         }
     }
+
+    pub(crate) fn zeros(&self, value: &Value) -> Zeros {
+        let worst = match (self, value) {
+            (Self::List(list), Value::Array(items)) => {
+                items.iter().map(|it| list.items.zeros(it)).max()
+            }
+            (Self::Object(object), Value::Object(members)) => {
+                let members = members.iter().filter(|(_, value)| !is_set_scalar(value));
+                let each = members.filter_map(|(name, value)| match object.field(name) {
+                    Some(field) => Some(field.zeros(value)),
+                    None => Some(object.others()?.zeros(value)),
+                });
+                each.max()
+            }
+            (Self::OneOf(choice), _) => choice
+                .fields()
+                .iter()
+                .map(|it| it.schema.zeros(value))
+                .max(),
+            _ => None,
+        };
+        worst.unwrap_or(Zeros::Nothing)
+    }
+}
+
+impl Field {
+    fn omits(&self, value: &Value) -> bool {
+        value.is_null() || (self.zero == Zero::Omitted && self.schema.is_zero(value))
+    }
+
+    fn zeros(&self, value: &Value) -> Zeros {
+        match (&self.schema, value) {
+            _ if !self.omits(value) => self.schema.zeros(value),
+            // The decoder of a kind checks these two if they are there.
+            _ if matches!(&*self.name, "apiVersion" | "kind") => Zeros::Doubtful,
+            (_, Value::Null)
+            | (Schema::Scalar(Scalar::Text), Value::String(_))
+            | (Schema::Scalar(Scalar::Flag), Value::Bool(_))
+            | (Schema::Scalar(Scalar::Int32 | Scalar::Int64), Value::Number(_))
+            | (Schema::List(_), Value::Array(_))
+            | (Schema::Object(_), Value::Object(_)) => Zeros::WellTyped,
+            _ => Zeros::Doubtful,
+        }
+    }
+}
+
+/// Most values are such, and stay without a search for their field.
+fn is_set_scalar(value: &Value) -> bool {
+    !value.is_array() && !value.is_object() && !Schema::Any.is_zero(value)
 }
 
 #[cfg(test)]

@@ -1,7 +1,6 @@
 //! The policies and webhooks of a view. Each object is compiled once for each of its revisions.
 
 use super::policy::{Binding, Bound, Policy};
-use super::text;
 use super::webhook::Webhook;
 use crate::Review;
 use k8s_openapi::api::admissionregistration::v1::{
@@ -9,8 +8,7 @@ use k8s_openapi::api::admissionregistration::v1::{
     ValidatingAdmissionPolicy, ValidatingAdmissionPolicyBinding, ValidatingWebhookConfiguration,
 };
 use pontoon_api::Resource as _;
-use pontoon_state::{Object, View};
-use serde_json::Value;
+use pontoon_state::{DecodeError, Object, View};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -107,7 +105,7 @@ impl Phase {
             Webhook::all,
         );
         let bound = bindings.values().filter_map(|(_, binding)| {
-            let (_, policy) = policies.get(text(&binding.spec["policyName"]))?;
+            let (_, policy) = policies.get(binding.spec.policy_name.as_str())?;
             Some(Bound {
                 policy: policy.clone(),
                 binding: binding.clone(),
@@ -129,12 +127,18 @@ fn compile<T>(
     view: &View,
     resource: &str,
     before: Option<&Compiled<T>>,
-    make: fn(&Value) -> T,
+    make: fn(&Object) -> Result<T, DecodeError>,
 ) -> Compiled<T> {
     let compiled = view.list(resource, None).filter_map(|object| {
         let made = match before.and_then(|before| before.get(&object.key.name)) {
             Some((known, made)) if Arc::ptr_eq(known, object) => made.clone(),
-            _ => Arc::new(make(&object.value().ok()?)),
+            _ => match make(object) {
+                Ok(made) => Arc::new(made),
+                Err(error) => {
+                    tracing::error!(%error, cause = %error.source, "admission refuses writes");
+                    return None;
+                }
+            },
         };
         Some((object.key.name.clone(), (object.clone(), made)))
     });

@@ -1,6 +1,6 @@
 //! The expressions of policies and webhooks: compiled for use, and checked when they are written.
 
-use super::text;
+use super::{listed, text};
 use crate::json::items;
 use crate::limits::{
     KINDS_TYPE_CHECKED, MATCH_CONDITIONS_COST, SCHEMA_LEVELS_TYPE_CHECKED,
@@ -39,8 +39,8 @@ struct Written<'a> {
 }
 
 impl Expression {
-    pub(super) fn new(source: &Value) -> Self {
-        let source = text(source).trim().to_owned();
+    pub(super) fn new(source: &str) -> Self {
+        let source = source.trim().to_owned();
         Self {
             program: Program::compile(&source),
             source,
@@ -48,8 +48,8 @@ impl Expression {
     }
 
     /// The expressions that the items of a list have in one field.
-    pub(super) fn each(list: &Value, field: &str) -> Vec<Self> {
-        items(list).map(|item| Self::new(&item[field])).collect()
+    pub(super) fn each<T>(list: &Option<Vec<T>>, field: fn(&T) -> &str) -> Vec<Self> {
+        listed(list).iter().map(field).map(Self::new).collect()
     }
 
     pub(super) fn uses(&self, variable: &str) -> bool {

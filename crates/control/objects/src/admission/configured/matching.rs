@@ -1,17 +1,21 @@
 //! Which requests a webhook, a policy or a binding is about: its rules and selectors.
 
-use super::{lists, text};
-use crate::json::{items, namespace_key};
+use super::listed;
+use crate::json::namespace_key;
 use crate::{Catalogue, Review, Target};
+use k8s_openapi::api::admissionregistration::v1::{
+    MatchResources, MutatingWebhook, NamedRuleWithOperations as Rule,
+};
 use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1 as meta;
 use pontoon_api::KindRef;
 use pontoon_api::selector::LabelSelector;
 use serde_json::Value;
 
 pub(super) struct Matching {
     /// `None` matches every resource.
-    rules: Option<Value>,
-    excluded: Value,
+    rules: Option<Vec<Rule>>,
+    excluded: Vec<Rule>,
     /// Whether a rule for one version of a resource covers its other versions.
     equivalent: bool,
     namespaces: Option<LabelSelector>,
@@ -19,33 +23,40 @@ pub(super) struct Matching {
 }
 
 /// A selector, unless it selects everything.
-pub(super) fn selector(selector: &Value) -> Option<LabelSelector> {
-    let typed = serde_json::from_value(selector.clone()).ok()?;
-    LabelSelector::from_typed(&typed)
+pub(super) fn selector(selector: Option<&meta::LabelSelector>) -> Option<LabelSelector> {
+    LabelSelector::from_typed(selector?)
         .ok()
         .filter(|selector| !selector.is_empty())
 }
 
 impl Matching {
     /// From a policy's `matchConstraints` or a binding's `matchResources`.
-    pub(super) fn of_resources(spec: &Value) -> Self {
+    pub(super) fn of_resources(spec: MatchResources) -> Self {
         Self {
-            rules: spec
-                .get("resourceRules")
-                .filter(|rules| items(rules).len() > 0)
-                .cloned(),
-            excluded: spec["excludeResourceRules"].clone(),
-            equivalent: spec["matchPolicy"] != "Exact",
-            namespaces: selector(&spec["namespaceSelector"]),
-            objects: selector(&spec["objectSelector"]),
+            rules: spec.resource_rules.filter(|rules| !rules.is_empty()),
+            excluded: spec.exclude_resource_rules.unwrap_or_default(),
+            equivalent: spec.match_policy.as_deref() != Some("Exact"),
+            namespaces: selector(spec.namespace_selector.as_ref()),
+            objects: selector(spec.object_selector.as_ref()),
         }
     }
 
     /// A webhook without rules matches nothing.
-    pub(super) fn of_webhook(spec: &Value) -> Self {
+    pub(super) fn of_webhook(spec: &MutatingWebhook) -> Self {
+        let rules = listed(&spec.rules).iter().cloned().map(|rule| Rule {
+            api_groups: rule.api_groups,
+            api_versions: rule.api_versions,
+            operations: rule.operations,
+            resource_names: None,
+            resources: rule.resources,
+            scope: rule.scope,
+        });
         Self {
-            rules: Some(spec["rules"].clone()),
-            ..Self::of_resources(spec)
+            rules: Some(rules.collect()),
+            excluded: Vec::new(),
+            equivalent: spec.match_policy.as_deref() != Some("Exact"),
+            namespaces: selector(spec.namespace_selector.as_ref()),
+            objects: selector(spec.object_selector.as_ref()),
         }
     }
 
@@ -73,16 +84,17 @@ impl Matching {
     pub(super) fn names_resource(&self, target: &Target) -> bool {
         let plural = target.descriptor().plural;
         self.rules.as_ref().is_none_or(|rules| {
-            let mut patterns = items(rules).flat_map(|rule| items(&rule["resources"]));
-            patterns
-                .any(|it| text(it).starts_with('*') || text(it).split('/').next() == Some(plural))
+            let mut patterns = rules.iter().flat_map(|rule| listed(&rule.resources));
+            patterns.any(|it| it.starts_with('*') || it.split('/').next() == Some(plural))
         })
     }
 
-    fn named_by(&self, rules: &Value, review: &Review<'_>) -> Option<KindRef> {
+    fn named_by(&self, rules: &[Rule], review: &Review<'_>) -> Option<KindRef> {
         let asked = review.target.descriptor();
-        let rules = items(rules).filter(|rule| covers(rule, review));
-        let mut versions = rules.flat_map(|rule| items(&rule["apiVersions"])).map(text);
+        let rules = rules.iter().filter(|rule| covers(rule, review));
+        let mut versions = rules
+            .flat_map(|rule| listed(&rule.api_versions))
+            .map(String::as_str);
         if versions
             .clone()
             .any(|version| version == "*" || version == asked.version)
@@ -96,23 +108,23 @@ impl Matching {
 }
 
 /// Whether a rule covers a request, apart from the version.
-fn covers(rule: &Value, review: &Review<'_>) -> bool {
+fn covers(rule: &Rule, review: &Review<'_>) -> bool {
     let (target, kind) = (review.target, review.target.descriptor());
     let fits = |pattern: &str, name: &str| pattern == "*" || pattern == name;
-    let any = |list: &str, name: &str| items(&rule[list]).any(|pattern| fits(text(pattern), name));
-    let names = &rule["resourceNames"];
-    items(&rule["resources"]).map(text).any(|pattern| {
+    let any = |list: &[String], name: &str| list.iter().any(|pattern| fits(pattern, name));
+    let names = listed(&rule.resource_names);
+    let other_scope = if target.is_namespaced() {
+        "Cluster"
+    } else {
+        "Namespaced"
+    };
+    listed(&rule.resources).iter().any(|pattern| {
         let (resource, subresource) = pattern.split_once('/').unwrap_or((pattern, ""));
         fits(resource, kind.plural) && fits(subresource, &target.subresource)
-    }) && any("apiGroups", kind.group)
-        && any("operations", review.operation.as_str())
-        && rule["scope"]
-            != if target.is_namespaced() {
-                "Cluster"
-            } else {
-                "Namespaced"
-            }
-        && (items(names).len() == 0 || lists(names, &target.name))
+    }) && any(listed(&rule.api_groups), kind.group)
+        && any(listed(&rule.operations), review.operation.as_str())
+        && rule.scope.as_deref() != Some(other_scope)
+        && (names.is_empty() || names.contains(&target.name))
 }
 
 /// A namespace is judged by its own labels. Other objects outside namespaces always match.

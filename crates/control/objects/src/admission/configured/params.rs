@@ -5,22 +5,23 @@ use super::{matching, subject, text};
 use crate::limits::POLICY_PARAMS;
 use crate::rbac::{self, Access};
 use crate::{Catalogue, Origin, Review, Stop};
+use k8s_openapi::api::admissionregistration::v1::{ParamKind, ParamRef};
 use pontoon_api::{KindRef, Scope};
 use pontoon_state::Key;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 /// The values of `params`, or what is wrong with the binding. The policy runs once for each.
 pub(super) fn find(
     review: &Review<'_>,
-    policy: &Value,
-    binding: &Value,
+    named: Option<&ParamKind>,
+    reference: Option<&ParamRef>,
 ) -> Result<Result<Vec<Value>, String>, Stop> {
-    let (named, reference) = (&policy["paramKind"], &binding["paramRef"]);
-    if named.is_null() || reference.is_null() {
+    let Some((named, reference)) = named.zip(reference) else {
         return Ok(Ok(vec![Value::Null]));
-    }
-    let Some(kind) = kind(review, named) else {
-        return Ok(Err(format!("the paramKind {named} is not served")));
+    };
+    let [version, name] = [&named.api_version, &named.kind].map(|it| it.as_deref().unwrap_or(""));
+    let Some(kind) = Catalogue::of(review.view).by_kind(version, name) else {
+        return Ok(Err(format!("the paramKind {} is not served", json!(named))));
     };
     let mut found = stored(review, &kind, reference);
     for params in found.iter_mut().flatten() {
@@ -78,8 +79,8 @@ fn kind(review: &Review<'_>, named: &Value) -> Option<KindRef> {
     Catalogue::of(review.view).by_kind(text(&named["apiVersion"]), text(&named["kind"]))
 }
 
-fn stored(review: &Review<'_>, kind: &KindRef, reference: &Value) -> Result<Vec<Value>, String> {
-    let namespace = match (kind.descriptor().scope, reference["namespace"].as_str()) {
+fn stored(review: &Review<'_>, kind: &KindRef, reference: &ParamRef) -> Result<Vec<Value>, String> {
+    let namespace = match (kind.descriptor().scope, reference.namespace.as_deref()) {
         (Scope::Cluster, None) => None,
         (Scope::Cluster, Some(_)) => {
             return Err(
@@ -93,13 +94,13 @@ fn stored(review: &Review<'_>, kind: &KindRef, reference: &Value) -> Result<Vec<
         ),
     };
     let resource = kind.storage();
-    let found: Vec<_> = if let Some(name) = reference["name"].as_str() {
+    let found: Vec<_> = if let Some(name) = &reference.name {
         review
             .find(&Key::new(&resource, namespace.unwrap_or(""), name))
             .into_iter()
             .collect()
     } else {
-        let selector = matching::selector(&reference["selector"]);
+        let selector = matching::selector(reference.selector.as_ref());
         let selected = review
             .view
             .of_resource(&resource)
@@ -121,7 +122,7 @@ fn stored(review: &Review<'_>, kind: &KindRef, reference: &Value) -> Result<Vec<
             "paramRef.selector selects more than {POLICY_PARAMS} objects"
         ));
     }
-    if found.is_empty() && reference["parameterNotFoundAction"] == "Deny" {
+    if found.is_empty() && reference.parameter_not_found_action.as_deref() == Some("Deny") {
         return Err(
             "no params found for policy binding with `Deny` parameterNotFoundAction".to_owned(),
         );

@@ -3,19 +3,25 @@
 use super::expressions::{Expression, VARIABLES, hold};
 use super::matching::Matching;
 use super::subject::{Subject, refusal};
-use super::{Mutated, lists, params, text};
-use crate::json::{items, meta_text};
+use super::{Mutated, listed, params, text};
 use crate::limits::POLICY_MESSAGE_BYTES;
 use crate::{Review, Stop, fields};
+use k8s_openapi::api::admissionregistration::v1::{
+    AuditAnnotation, MatchCondition, MatchResources, Mutation, ParamKind,
+    ValidatingAdmissionPolicyBindingSpec, Validation, Variable,
+};
 use pontoon_api::patch::{self, PatchType};
 use pontoon_expression::{Bindings, Budget};
+use pontoon_state::{DecodeError, Object};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// A policy with the expressions of each list of its spec, in the same order.
 pub(super) struct Policy {
     pub(super) name: String,
-    pub(super) spec: Value,
+    pub(super) spec: PolicySpec,
     pub(super) matching: Matching,
     conditions: Vec<Expression>,
     variables: Vec<Expression>,
@@ -27,9 +33,25 @@ pub(super) struct Policy {
     used: Vec<&'static str>,
 }
 
+/// The spec of a validating or a mutating policy.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct PolicySpec {
+    audit_annotations: Option<Vec<AuditAnnotation>>,
+    failure_policy: Option<String>,
+    match_conditions: Option<Vec<MatchCondition>>,
+    match_constraints: Option<MatchResources>,
+    mutations: Option<Vec<Mutation>>,
+    param_kind: Option<ParamKind>,
+    pub(super) reinvocation_policy: Option<String>,
+    validations: Option<Vec<Validation>>,
+    variables: Option<Vec<Variable>>,
+}
+
 pub(super) struct Binding {
     name: String,
-    pub(super) spec: Value,
+    /// The spec of a mutating binding is the same without actions.
+    pub(super) spec: ValidatingAdmissionPolicyBindingSpec,
     matching: Matching,
 }
 
@@ -40,22 +62,17 @@ pub(super) struct Bound {
 }
 
 impl Policy {
-    pub(super) fn new(object: &Value) -> Self {
-        let spec = &object["spec"];
-        let mutations = items(&spec["mutations"]).map(|mutation| {
-            Expression::new(
-                &mutation
-                    .get("jsonPatch")
-                    .unwrap_or(&mutation["applyConfiguration"])["expression"],
-            )
-        });
+    pub(super) fn new(object: &Object) -> Result<Self, DecodeError> {
+        let spec: PolicySpec = spec_of(object)?;
         let lists = [
-            Expression::each(&spec["matchConditions"], "expression"),
-            Expression::each(&spec["variables"], "expression"),
-            Expression::each(&spec["validations"], "expression"),
-            Expression::each(&spec["validations"], "messageExpression"),
-            Expression::each(&spec["auditAnnotations"], "valueExpression"),
-            mutations.collect(),
+            Expression::each(&spec.match_conditions, |it| &it.expression),
+            Expression::each(&spec.variables, |it| &it.expression),
+            Expression::each(&spec.validations, |it| &it.expression),
+            Expression::each(&spec.validations, |it| {
+                it.message_expression.as_deref().unwrap_or("")
+            }),
+            Expression::each(&spec.audit_annotations, |it| &it.value_expression),
+            Expression::each(&spec.mutations, |it| expression_of(it).unwrap_or("")),
         ];
         let is_used = |name: &&str| {
             lists
@@ -72,10 +89,10 @@ impl Policy {
             annotations,
             mutations,
         ] = lists;
-        Self {
-            name: meta_text(object, "name").to_owned(),
-            spec: spec.clone(),
-            matching: Matching::of_resources(&spec["matchConstraints"]),
+        Ok(Self {
+            name: object.key.name.to_string(),
+            matching: Matching::of_resources(spec.match_constraints.clone().unwrap_or_default()),
+            spec,
             conditions,
             variables,
             validations,
@@ -83,7 +100,7 @@ impl Policy {
             annotations,
             mutations,
             used,
-        }
+        })
     }
 
     fn bind<T>(
@@ -96,9 +113,9 @@ impl Policy {
         subject.bind(
             |name| self.used.contains(&name),
             |bindings| {
-                let variables = items(&self.spec["variables"]).zip(&self.variables);
+                let variables = listed(&self.spec.variables).iter().zip(&self.variables);
                 let programs = variables.filter_map(|(variable, value)| {
-                    Some((text(&variable["name"]), value.program.as_ref().ok()?))
+                    Some((variable.name.as_str(), value.program.as_ref().ok()?))
                 });
                 work(
                     &bindings.json("params", params).variables(programs, budget),
@@ -113,10 +130,8 @@ impl Policy {
         let computed = self.messages[index]
             .run(|program| program.text(bindings, budget))
             .unwrap_or_default();
-        let choices = [
-            computed.trim(),
-            text(&self.spec["validations"][index]["message"]).trim(),
-        ];
+        let fixed = listed(&self.spec.validations)[index].message.as_deref();
+        let choices = [computed.trim(), fixed.unwrap_or("").trim()];
         let usable = |message: &&str| {
             (1..=POLICY_MESSAGE_BYTES).contains(&message.len()) && !message.contains('\n')
         };
@@ -128,17 +143,18 @@ impl Policy {
     }
 
     fn ignores_errors(&self) -> bool {
-        self.spec["failurePolicy"] == "Ignore"
+        self.spec.failure_policy.as_deref() == Some("Ignore")
     }
 }
 
 impl Binding {
-    pub(super) fn new(object: &Value) -> Self {
-        Self {
-            name: meta_text(object, "name").to_owned(),
-            spec: object["spec"].clone(),
-            matching: Matching::of_resources(&object["spec"]["matchResources"]),
-        }
+    pub(super) fn new(object: &Object) -> Result<Self, DecodeError> {
+        let spec: ValidatingAdmissionPolicyBindingSpec = spec_of(object)?;
+        Ok(Self {
+            name: object.key.name.to_string(),
+            matching: Matching::of_resources(spec.match_resources.clone().unwrap_or_default()),
+            spec,
+        })
     }
 }
 
@@ -176,11 +192,11 @@ impl Bound {
                 continue;
             }
             ran = true;
-            for (spec, mutation) in items(&policy.spec["mutations"]).zip(&policy.mutations) {
+            for (spec, mutation) in listed(&policy.spec.mutations).iter().zip(&policy.mutations) {
                 let change = policy.bind(&subject, &params, budget, |bindings, budget| {
                     mutation.run(|program| program.evaluate(bindings, budget))
                 });
-                let changed = change.and_then(|change| match text(&spec["patchType"]) {
+                let changed = change.and_then(|change| match spec.patch_type.as_str() {
                     "JSONPatch" => json_patch(&subject.object, &change),
                     _ => fields::merge(&subject.kind.schema(), &subject.object, &change),
                 });
@@ -206,7 +222,11 @@ impl Bound {
     }
 
     fn params(&self, review: &Review<'_>) -> Result<Vec<Value>, Stop> {
-        let found = params::find(review, &self.policy.spec, &self.binding.spec)?;
+        let found = params::find(
+            review,
+            self.policy.spec.param_kind.as_ref(),
+            self.binding.spec.param_ref.as_ref(),
+        )?;
         self.or_fail(
             review,
             found.map_err(|error| format!("failed to configure binding: {error}")),
@@ -220,14 +240,17 @@ impl Bound {
         budget: &mut Budget,
     ) -> Result<(), Stop> {
         let policy = &self.policy;
-        for (spec, annotation) in items(&policy.spec["auditAnnotations"]).zip(&policy.annotations) {
+        for (spec, annotation) in listed(&policy.spec.audit_annotations)
+            .iter()
+            .zip(&policy.annotations)
+        {
             let value = self.or_fail(
                 review,
                 annotation.run(|program| program.evaluate(bindings, budget)),
             )?;
             if !text(&value).is_empty() {
                 review.audit(
-                    format!("{}/{}", policy.name, text(&spec["key"])),
+                    format!("{}/{}", policy.name, spec.key),
                     text(&value).to_owned(),
                 );
             }
@@ -235,7 +258,10 @@ impl Bound {
         for (index, validation) in policy.validations.iter().enumerate() {
             match validation.run(|program| program.test(bindings, budget)) {
                 Ok(false) => {
-                    let reason = text(&policy.spec["validations"][index]["reason"]);
+                    let reason = listed(&policy.spec.validations)[index]
+                        .reason
+                        .as_deref()
+                        .unwrap_or("");
                     self.act(
                         review,
                         index,
@@ -258,8 +284,9 @@ impl Bound {
         reason: &str,
         message: &str,
     ) -> Result<(), Stop> {
-        let actions = &self.binding.spec["validationActions"];
-        if lists(actions, "Audit") {
+        let actions = &self.binding.spec.validation_actions;
+        let asks_for = |action: &str| actions.iter().any(|it| it == action);
+        if asks_for("Audit") {
             let failure = json!([{
                 "message": message, "policy": self.policy.name, "binding": self.binding.name,
                 "expressionIndex": index, "validationActions": actions,
@@ -269,10 +296,10 @@ impl Bound {
                 failure.to_string(),
             );
         }
-        if lists(actions, "Warn") {
+        if asks_for("Warn") {
             review.warn(format!("Validation failed for {}: {message}", self.title()));
         }
-        if lists(actions, "Deny") {
+        if asks_for("Deny") {
             Err(self.denial(review, reason, message))
         } else {
             Ok(())
@@ -311,6 +338,21 @@ impl Bound {
             "{phase}AdmissionPolicy '{}' with binding '{}'",
             self.policy.name, self.binding.name
         )
+    }
+}
+
+fn spec_of<T: Default + DeserializeOwned>(object: &Object) -> Result<T, DecodeError> {
+    #[derive(Deserialize)]
+    struct Partial<T> {
+        spec: Option<T>,
+    }
+    Ok(object.decode::<Partial<T>>()?.spec.unwrap_or_default())
+}
+
+fn expression_of(mutation: &Mutation) -> Option<&str> {
+    match &mutation.json_patch {
+        Some(patch) => patch.expression.as_deref(),
+        None => mutation.apply_configuration.as_ref()?.expression.as_deref(),
     }
 }
 

@@ -4,19 +4,25 @@ use super::expressions::{Expression, hold};
 use super::matching::Matching;
 use super::subject::{Subject, refusal};
 use super::{Mutated, text};
-use crate::json::{items, meta_text};
+use crate::json::items;
 use crate::limits::WEBHOOK_MESSAGE_BYTES;
 use crate::{Question, Review, Stop, VerbError};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use k8s_openapi::api::admissionregistration::v1::MutatingWebhook;
 use pontoon_api::patch::{self, PatchType};
+use pontoon_state::{DecodeError, Object};
+use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
 
 const V1: &str = "admission.k8s.io/v1";
 
 pub(super) struct Webhook {
-    pub(super) spec: Value,
+    /// A validating webhook is the same without a reinvocation policy.
+    pub(super) spec: MutatingWebhook,
+    /// Its `clientConfig`, encoded once for all questions.
+    client: Value,
     /// Its configuration, as kubectl names it.
     owner: String,
     mutates: bool,
@@ -28,21 +34,28 @@ pub(super) struct Webhook {
 
 impl Webhook {
     /// The webhooks of a configuration.
-    pub(super) fn all(configuration: &Value) -> Vec<Self> {
-        let kind = text(&configuration["kind"]).to_lowercase();
-        let webhook = |spec: &Value| {
-            let mut versions = items(&spec["admissionReviewVersions"]).map(text);
+    pub(super) fn all(configuration: &Object) -> Result<Vec<Self>, DecodeError> {
+        #[derive(Deserialize)]
+        struct Partial {
+            kind: String,
+            webhooks: Option<Vec<MutatingWebhook>>,
+        }
+        let Partial { kind, webhooks } = configuration.decode()?;
+        let kind = kind.to_lowercase();
+        let webhook = |spec: MutatingWebhook| {
+            let mut versions = spec.admission_review_versions.iter().map(String::as_str);
             let version = versions.find(|version| matches!(*version, "v1" | "v1beta1"));
             Self {
-                spec: spec.clone(),
-                owner: format!("{kind} {}", meta_text(configuration, "name")),
+                client: json!(spec.client_config),
+                owner: format!("{kind} {}", configuration.key.name),
                 mutates: kind.starts_with("mutating"),
                 version: format!("admission.k8s.io/{}", version.unwrap_or("v1")),
-                matching: Matching::of_webhook(spec),
-                conditions: Expression::each(&spec["matchConditions"], "expression"),
+                matching: Matching::of_webhook(&spec),
+                conditions: Expression::each(&spec.match_conditions, |it| &it.expression),
+                spec,
             }
         };
-        items(&configuration["webhooks"]).map(webhook).collect()
+        Ok(webhooks.into_iter().flatten().map(webhook).collect())
     }
 
     pub(super) fn call(
@@ -55,8 +68,8 @@ impl Webhook {
         };
         let mut subject = Subject::new(review, kind, object)?;
         let (name, ignores_errors) = (
-            text(&self.spec["name"]),
-            self.spec["failurePolicy"] == "Ignore",
+            self.spec.name.as_str(),
+            self.spec.failure_policy.as_deref() == Some("Ignore"),
         );
         let uses = |variable: &str| {
             self.conditions
@@ -117,9 +130,13 @@ impl Webhook {
         review["request"]["uid"] = uid.into();
         review["request"]["object"] = Value::clone(&subject.object);
         review["request"]["oldObject"] = Value::clone(&subject.old);
+        let seconds = self
+            .spec
+            .timeout_seconds
+            .and_then(|it| u64::try_from(it).ok());
         Question {
-            client: self.spec["clientConfig"].clone(),
-            timeout: Duration::from_secs(self.spec["timeoutSeconds"].as_u64().unwrap_or(10)),
+            client: self.client.clone(),
+            timeout: Duration::from_secs(seconds.unwrap_or(10)),
             body: review.to_string().into(),
         }
     }
@@ -169,9 +186,9 @@ impl Webhook {
 
     fn failure(&self, error: &str) -> Stop {
         let message = format!(
-            "failed calling webhook {}: {}. Repair the webhook, or change its configuration, which \
+            "failed calling webhook {:?}: {}. Repair the webhook, or change its configuration, which \
              no webhook can block: kubectl edit {}",
-            self.spec["name"],
+            self.spec.name,
             clipped(error),
             self.owner
         );

@@ -557,3 +557,14 @@ fn a_weak_default_for_warnings_does_not_hide_what_will_be_refused() {
     let made = cluster.create(Administrator, &holder("Deployment", "a", running("host")));
     assert!(made.unwrap().warnings[0].contains("\"baseline:latest\""));
 }
+
+#[test]
+fn pod_security_sees_the_pod_of_every_kind_that_runs_one() {
+    let cluster = Cluster::with_defaults(&json!({"pontoon/default-pod-security-warn": "baseline"}));
+    for kind in KINDS.into_iter().filter(|it| *it != "ControllerRevision") {
+        let made = cluster.create(Ann, &holder(kind, "a", running("host")));
+        let told = made.unwrap().warnings.concat();
+        let words = r#"host image (container "main" must not use the image "host")"#;
+        assert!(told.contains(words), "{kind}: {told}");
+    }
+}

@@ -5,8 +5,8 @@
 //! gets no relief for `os.name: windows` or `hostUsers: false`, because neither confines it here.
 
 use super::{Level, Standard};
-use crate::json::items;
-use serde_json::Value;
+use crate::admission::pod_view::{ContainerView, PodView};
+use k8s_openapi::api::core::v1::{SELinuxOptions, SecurityContext, Volume};
 
 const CAPABILITIES: [&str; 13] = [
     "AUDIT_WRITE",
@@ -47,36 +47,35 @@ const SELINUX_TYPES: [(&str, u32); 4] = [
     ("container_engine_t", 31),
 ];
 
-const RESTRICTED_VOLUMES: [&str; 9] = [
-    "configMap",
-    "csi",
-    "downwardAPI",
-    "emptyDir",
-    "ephemeral",
-    "image",
-    "persistentVolumeClaim",
-    "projected",
-    "secret",
-];
+type HasSource = fn(&Volume) -> bool;
 
-const HANDLERS: [&str; 5] = [
-    "/livenessProbe",
-    "/readinessProbe",
-    "/startupProbe",
-    "/lifecycle/postStart",
-    "/lifecycle/preStop",
+const RESTRICTED_VOLUMES: [(&str, HasSource); 9] = [
+    ("configMap", |it| it.config_map.is_some()),
+    ("csi", |it| it.csi.is_some()),
+    ("downwardAPI", |it| it.downward_api.is_some()),
+    ("emptyDir", |it| it.empty_dir.is_some()),
+    ("ephemeral", |it| it.ephemeral.is_some()),
+    ("image", |it| it.image.is_some()),
+    ("persistentVolumeClaim", |it| {
+        it.persistent_volume_claim.is_some()
+    }),
+    ("projected", |it| it.projected.is_some()),
+    ("secret", |it| it.secret.is_some()),
 ];
 
 struct Checks<'a> {
-    pod: &'a Value,
+    pod: PodView<'a>,
+    /// The security context of the pod, in the type that containers have.
+    shared: SecurityContext,
     minor: u32,
     found: Vec<(&'static str, String)>,
 }
 
 /// Each rule that a pod or a template breaks: Kubernetes' name for it, and what to change.
-pub(super) fn violations(standard: Standard, pod: &Value) -> Vec<(&'static str, String)> {
+pub(super) fn violations(standard: Standard, pod: PodView<'_>) -> Vec<(&'static str, String)> {
     let mut checks = Checks {
         pod,
+        shared: shared_context(pod).unwrap_or_default(),
         minor: standard.minor,
         found: Vec::new(),
     };
@@ -91,44 +90,52 @@ pub(super) fn violations(standard: Standard, pod: &Value) -> Vec<(&'static str, 
     checks.found
 }
 
-pub(in crate::admission) fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
-    ["initContainers", "containers", "ephemeralContainers"]
-        .into_iter()
-        .flat_map(|list| items(&pod["spec"][list]))
+fn shared_context(pod: PodView<'_>) -> Option<SecurityContext> {
+    let context = pod.spec.security_context.as_ref()?;
+    Some(SecurityContext {
+        app_armor_profile: context.app_armor_profile.clone(),
+        run_as_non_root: context.run_as_non_root,
+        run_as_user: context.run_as_user,
+        se_linux_options: context.se_linux_options.clone(),
+        seccomp_profile: context.seccomp_profile.clone(),
+        windows_options: context.windows_options.clone(),
+        ..SecurityContext::default()
+    })
 }
 
 impl Checks<'_> {
     fn host(&mut self) {
-        let spec = &self.pod["spec"];
-        let shared = ["hostNetwork", "hostPID", "hostIPC"]
-            .into_iter()
-            .filter(|field| spec[field] == true);
+        let spec = self.pod.spec;
+        let shared = [
+            ("hostNetwork", spec.host_network),
+            ("hostPID", spec.host_pid),
+            ("hostIPC", spec.host_ipc),
+        ];
+        let shared = shared.into_iter().filter(|(_, flag)| *flag == Some(true));
         self.note(
             "host namespaces",
             "must not be true",
-            shared.map(str::to_owned),
+            shared.map(|(field, _)| field.to_owned()),
         );
         self.volumes("hostPath volumes", "must not use hostPath", |volume| {
-            volume["hostPath"].is_object()
+            volume.host_path.is_some()
         });
         self.containers(
             "host image",
             "must not use the image \"host\"",
-            |container| container["image"] == "host",
+            |container| container.image == Some("host"),
         );
         self.containers("hostPort", "must not set ports[].hostPort", |container| {
-            items(&container["ports"]).any(|port| port["hostPort"].as_i64().unwrap_or(0) != 0)
+            container
+                .ports
+                .iter()
+                .any(|port| port.host_port.unwrap_or(0) != 0)
         });
         if self.minor >= 34 {
             self.containers(
                 "probe or lifecycle host",
                 "must not set host in probes and hooks",
-                |container| {
-                    let mut handlers = HANDLERS.iter().filter_map(|at| container.pointer(at));
-                    handlers.any(|handler| {
-                        is_set(&handler["httpGet"]["host"]) || is_set(&handler["tcpSocket"]["host"])
-                    })
-                },
+                names_a_host,
             );
         }
     }
@@ -137,28 +144,35 @@ impl Checks<'_> {
         self.contexts(
             "privileged",
             "must not set securityContext.privileged=true",
-            |context| context["privileged"] == true,
+            |context| context.privileged == Some(true),
         );
         let allowed = format!("may add only {}", CAPABILITIES.join(", "));
         self.contexts("non-default capabilities", &allowed, |context| {
-            items(&context["capabilities"]["add"])
-                .any(|added| CAPABILITIES.iter().all(|known| added != known))
+            added(context).any(|it| !CAPABILITIES.contains(&it))
         });
         self.contexts(
             "procMount",
             "must not set securityContext.procMount",
-            |context| is_set(&context["procMount"]) && context["procMount"] != "Default",
+            |context| non_empty(&context.proc_mount).is_some_and(|it| it != "Default"),
         );
         self.contexts(
             "hostProcess",
             "must not set securityContext.windowsOptions.hostProcess=true",
-            |context| context["windowsOptions"]["hostProcess"] == true,
+            |context| {
+                context
+                    .windows_options
+                    .as_ref()
+                    .and_then(|it| it.host_process)
+                    == Some(true)
+            },
         );
-        let (minor, sysctls) = (
-            self.minor,
-            items(&self.pod["spec"]["securityContext"]["sysctls"]),
-        );
-        let forbidden = sysctls.filter(|sysctl| !is_listed(&SYSCTLS, minor, &sysctl["name"]));
+        let (minor, context) = (self.minor, &self.pod.spec.security_context);
+        let sysctls = context
+            .iter()
+            .flat_map(|it| &it.sysctls)
+            .flatten()
+            .map(|it| it.name.as_str());
+        let forbidden = sysctls.filter(|name| !is_listed(&SYSCTLS, minor, name));
         self.note(
             "forbidden sysctls",
             "must not be set",
@@ -172,25 +186,34 @@ impl Checks<'_> {
         self.contexts(
             apparmor,
             "must not set securityContext.appArmorProfile.type to \"Unconfined\"",
-            |context| context["appArmorProfile"]["type"] == "Unconfined",
+            |context| {
+                context
+                    .app_armor_profile
+                    .as_ref()
+                    .is_some_and(|it| it.type_ == "Unconfined")
+            },
         );
         self.annotations(apparmor, "container.apparmor.security.beta.kubernetes.io/");
         self.contexts(
             "seLinuxOptions",
             "may set only a level and a container type in securityContext.seLinuxOptions",
             |context| {
-                let options = &context["seLinuxOptions"];
-                is_set(&options["user"])
-                    || is_set(&options["role"])
-                    || (is_set(&options["type"])
-                        && !is_listed(&SELINUX_TYPES, minor, &options["type"]))
+                context
+                    .se_linux_options
+                    .as_ref()
+                    .is_some_and(|it| breaks_selinux(it, minor))
             },
         );
         if minor >= 19 {
             self.contexts(
                 "seccompProfile",
                 "must not set securityContext.seccompProfile.type to \"Unconfined\"",
-                |context| context["seccompProfile"]["type"] == "Unconfined",
+                |context| {
+                    context
+                        .seccomp_profile
+                        .as_ref()
+                        .is_some_and(|it| it.type_ == "Unconfined")
+                },
             );
         } else {
             self.annotations("seccompProfile", "seccomp.security.alpha.kubernetes.io/");
@@ -198,96 +221,114 @@ impl Checks<'_> {
     }
 
     fn restricted(&mut self) {
-        let shared = &self.pod["spec"]["securityContext"];
-        let lacks = |container: &Value, field: &str| {
-            shared[field].is_null() && container["securityContext"][field].is_null()
-        };
         if self.minor >= 8 {
             self.containers(
                 "allowPrivilegeEscalation != false",
                 "must set securityContext.allowPrivilegeEscalation=false",
-                |container| container["securityContext"]["allowPrivilegeEscalation"] != false,
+                |container| {
+                    container
+                        .security_context
+                        .and_then(|it| it.allow_privilege_escalation)
+                        != Some(false)
+                },
             );
         }
         if self.minor >= 22 {
             let rule = "must set securityContext.capabilities.drop=[\"ALL\"] and add at most NET_BIND_SERVICE";
             self.containers("unrestricted capabilities", rule, |container| {
-                let capabilities = &container["securityContext"]["capabilities"];
-                items(&capabilities["drop"]).all(|dropped| dropped != "ALL")
-                    || items(&capabilities["add"]).any(|added| added != "NET_BIND_SERVICE")
+                container.security_context.is_none_or(|context| {
+                    let mut dropped = context
+                        .capabilities
+                        .iter()
+                        .flat_map(|it| &it.drop)
+                        .flatten();
+                    dropped.all(|it| it != "ALL")
+                        || added(context).any(|it| it != "NET_BIND_SERVICE")
+                })
             });
         }
-        let allowed = format!("must use one of {}", RESTRICTED_VOLUMES.join(", "));
+        let allowed = format!(
+            "must use one of {}",
+            RESTRICTED_VOLUMES.map(|(name, _)| name).join(", ")
+        );
         self.volumes("restricted volume types", &allowed, |volume| {
-            RESTRICTED_VOLUMES
-                .iter()
-                .all(|source| volume[source].is_null())
+            RESTRICTED_VOLUMES.iter().all(|(_, has)| !has(volume))
         });
         let root = "runAsNonRoot != true";
         self.contexts(
             root,
             "must not set securityContext.runAsNonRoot=false",
-            |context| context["runAsNonRoot"] == false,
+            |context| context.run_as_non_root == Some(false),
         );
-        self.containers(
+        self.required(
             root,
             "or the pod must set securityContext.runAsNonRoot=true",
-            |container| lacks(container, "runAsNonRoot"),
+            |context| context.run_as_non_root.is_some(),
         );
         if self.minor >= 23 {
             self.contexts(
                 "runAsUser=0",
                 "must not set securityContext.runAsUser=0",
-                |context| context["runAsUser"] == 0,
+                |context| context.run_as_user == Some(0),
             );
         }
         if self.minor >= 19 {
             let rule = "or the pod must set securityContext.seccompProfile.type to \"RuntimeDefault\" or \"Localhost\"";
-            self.containers("seccompProfile", rule, |container| {
-                lacks(container, "seccompProfile")
+            self.required("seccompProfile", rule, |context| {
+                context.seccomp_profile.is_some()
             });
         }
     }
 
-    fn containers(&mut self, reason: &'static str, rule: &str, breaks: impl Fn(&Value) -> bool) {
-        self.note(
-            reason,
-            rule,
-            named(
-                "container",
-                containers(self.pod).filter(|container| breaks(container)),
-            ),
-        );
+    fn containers(
+        &mut self,
+        reason: &'static str,
+        rule: &str,
+        breaks: impl Fn(&ContainerView<'_>) -> bool,
+    ) {
+        let names = self.pod.containers().filter(breaks).map(|it| it.name);
+        self.note(reason, rule, named("container", names));
     }
 
     /// Checks the security contexts of the pod and of its containers.
-    fn contexts(&mut self, reason: &'static str, rule: &str, breaks: impl Fn(&Value) -> bool) {
-        let pod = breaks(&self.pod["spec"]["securityContext"]).then(|| "pod".to_owned());
-        let others = containers(self.pod).filter(|container| breaks(&container["securityContext"]));
-        self.note(
-            reason,
-            rule,
-            pod.into_iter().chain(named("container", others)),
-        );
+    fn contexts(
+        &mut self,
+        reason: &'static str,
+        rule: &str,
+        breaks: impl Fn(&SecurityContext) -> bool,
+    ) {
+        let pod = breaks(&self.shared).then(|| "pod".to_owned());
+        let others = self
+            .pod
+            .containers()
+            .filter(|it| it.security_context.is_some_and(&breaks));
+        let others = named("container", others.map(|it| it.name));
+        self.note(reason, rule, pod.into_iter().chain(others));
     }
 
-    fn volumes(&mut self, reason: &'static str, rule: &str, breaks: impl Fn(&Value) -> bool) {
-        let volumes = items(&self.pod["spec"]["volumes"]);
-        self.note(
-            reason,
-            rule,
-            named("volume", volumes.filter(|volume| breaks(volume))),
-        );
+    /// Checks a field that the pod or else each container must set.
+    fn required(
+        &mut self,
+        reason: &'static str,
+        rule: &str,
+        has: impl Fn(&SecurityContext) -> bool,
+    ) {
+        if !has(&self.shared) {
+            self.containers(reason, rule, |it| !it.security_context.is_some_and(&has));
+        }
+    }
+
+    fn volumes(&mut self, reason: &'static str, rule: &str, breaks: impl Fn(&Volume) -> bool) {
+        let volumes = self.pod.spec.volumes.iter().flatten();
+        let names = volumes.filter(|it| breaks(it)).map(|it| it.name.as_str());
+        self.note(reason, rule, named("volume", names));
     }
 
     /// Checks the annotations that chose a profile before there was a field for it.
     fn annotations(&mut self, reason: &'static str, domain: &str) {
-        let annotations = self.pod["metadata"]["annotations"]
-            .as_object()
-            .into_iter()
-            .flatten();
+        let annotations = self.pod.annotations().into_iter().flatten();
         let unconfined = annotations.filter(|(key, profile)| {
-            let profile = profile.as_str().unwrap_or("");
+            let profile = profile.as_str();
             key.contains(domain)
                 && !matches!(profile, "" | "runtime/default" | "docker/default")
                 && !profile.starts_with("localhost/")
@@ -308,26 +349,59 @@ impl Checks<'_> {
     }
 }
 
-fn named<'a>(noun: &str, things: impl Iterator<Item = &'a Value>) -> impl Iterator<Item = String> {
-    things.map(move |thing| format!("{noun} {}", thing["name"]))
+fn named<'a>(noun: &str, names: impl Iterator<Item = &'a str>) -> impl Iterator<Item = String> {
+    names.map(move |name| format!("{noun} {name:?}"))
 }
 
-fn is_set(text: &Value) -> bool {
-    text.as_str().is_some_and(|text| !text.is_empty())
+fn names_a_host(container: &ContainerView<'_>) -> bool {
+    let probes = container.probes.into_iter().flatten();
+    let hooks = container
+        .lifecycle
+        .into_iter()
+        .flat_map(|it| [&it.post_start, &it.pre_stop])
+        .flatten();
+    let mut handlers = probes
+        .map(|it| (&it.http_get, &it.tcp_socket))
+        .chain(hooks.map(|it| (&it.http_get, &it.tcp_socket)));
+    handlers.any(|(http, tcp)| {
+        http.as_ref().and_then(|it| non_empty(&it.host)).is_some()
+            || tcp.as_ref().and_then(|it| non_empty(&it.host)).is_some()
+    })
 }
 
-fn is_listed(list: &[(&str, u32)], minor: u32, name: &Value) -> bool {
+fn breaks_selinux(options: &SELinuxOptions, minor: u32) -> bool {
+    non_empty(&options.user).is_some()
+        || non_empty(&options.role).is_some()
+        || non_empty(&options.type_).is_some_and(|it| !is_listed(&SELINUX_TYPES, minor, it))
+}
+
+/// The capabilities that a context adds.
+fn added(context: &SecurityContext) -> impl Iterator<Item = &str> {
+    let lists = context.capabilities.iter().flat_map(|it| &it.add);
+    lists.flatten().map(String::as_str)
+}
+
+fn non_empty(text: &Option<String>) -> Option<&str> {
+    text.as_deref().filter(|text| !text.is_empty())
+}
+
+fn is_listed(list: &[(&str, u32)], minor: u32, name: &str) -> bool {
     list.iter()
-        .any(|(known, since)| name == known && minor >= *since)
+        .any(|(known, since)| name == *known && minor >= *since)
 }
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
     use super::*;
-    use serde_json::json;
+    use serde_json::{Value, json};
 
     fn reasons(level: Level, minor: u32, spec: &Value) -> Vec<&'static str> {
-        let found = violations(Standard { level, minor }, &json!({"spec": spec}));
+        let template = pontoon_api::decode::typed(&json!({"spec": spec})).unwrap();
+        let found = violations(
+            Standard { level, minor },
+            PodView::of_template(&template).unwrap(),
+        );
         found.into_iter().map(|(reason, _)| reason).collect()
     }
 
@@ -357,6 +431,32 @@ mod tests {
         ] {
             assert_eq!(reasons(Level::Baseline, 36, &spec), [reason]);
             assert!(reasons(Level::Privileged, 36, &spec).is_empty());
+        }
+    }
+
+    #[test]
+    fn the_pod_and_every_sort_of_container_are_held_to_the_restricted_rules() {
+        let shared = json!({"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}});
+        let own = json!({"allowPrivilegeEscalation": false, "capabilities": {"drop": ["ALL"]}});
+        for list in ["initContainers", "containers", "ephemeralContainers"] {
+            let found = |spec: &Value| reasons(Level::Restricted, 36, spec);
+            assert_eq!(found(&json!({list: [{}]})).len(), 4);
+            let good = json!({"securityContext": shared, list: [{"securityContext": own}]});
+            assert!(found(&good).is_empty());
+            for (field, value) in [
+                ("runAsUser", json!(0)),
+                ("runAsNonRoot", json!(false)),
+                ("seccompProfile", json!({"type": "Unconfined"})),
+                ("appArmorProfile", json!({"type": "Unconfined"})),
+                ("seLinuxOptions", json!({"user": "u"})),
+                ("windowsOptions", json!({"hostProcess": true})),
+            ] {
+                let (mut pod, mut container) = (good.clone(), good.clone());
+                pod["securityContext"][field] = value.clone();
+                container[list][0]["securityContext"][field] = value;
+                assert_eq!(found(&pod).len(), 1, "{field}");
+                assert_eq!(found(&pod), found(&container));
+            }
         }
     }
 

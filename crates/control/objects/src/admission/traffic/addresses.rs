@@ -5,50 +5,51 @@
 //! `edit` can write neither, but a Role with `*` can. So a right in one namespace is not enough: the
 //! programs that write these for a living have theirs in the whole cluster.
 
-use crate::Review;
-use crate::json::items;
 use crate::rbac::{self, Access};
 use crate::summaries::{NodeSummary, PodSummary};
 use crate::traffic::ServiceAddresses;
+use crate::typed::Lazy;
+use crate::{Review, Target, VerbError};
 use ipnet::IpNet;
-use k8s_openapi::Resource as _;
-use k8s_openapi::api::core::v1::{Endpoints, Node, Pod, Service};
+use k8s_openapi::api::core::v1::{Endpoints, LoadBalancerIngress, Node, Pod, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::ServiceCIDR;
 use pontoon_api::{Resource as _, pool};
 use pontoon_state::{DecodeError, View};
-use serde_json::Value;
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 /// The addresses of pods, services and nodes.
 struct Inside(Vec<IpNet>);
 
-pub(super) fn objection(review: &Review<'_>, new: &Value) -> Option<String> {
-    let (target, old) = (review.target, review.old.unwrap_or(&Value::Null));
-    let kind = target.descriptor();
-    let what = match (kind.group, kind.plural, &*target.subresource) {
-        ("", Service::RESOURCE, "status") if balances(old) != balances(new) => {
-            "the addresses of a load balancer"
-        }
-        ("", Pod::RESOURCE, "status") if !review.user.in_group("system:nodes") => {
-            let differs = |member| old["status"][member] != new["status"][member];
-            (differs("podIP") || differs("podIPs")).then_some("the address of a pod")?
-        }
-        ("", Endpoints::RESOURCE, "")
-        | (EndpointSlice::GROUP, EndpointSlice::URL_PATH_SEGMENT, "") => {
-            let address = (!has_right_everywhere(review)).then(|| foreign(review, old, new))??;
-            return Some(format!(
-                "{address} is an address of the cluster, and of no pod in this namespace. Such an endpoint needs the right to write {} in all namespaces",
-                kind.plural
-            ));
-        }
-        _ => return None,
-    };
-    (!has_right_everywhere(review)).then(|| {
-        let plural = kind.plural;
-        format!("to change {what}, you need the right to write {plural}/status in all namespaces")
-    })
+/// The addresses and the ports of Endpoints or of an EndpointSlice.
+#[derive(Default)]
+struct Backends {
+    addresses: BTreeSet<IpAddr>,
+    ports: BTreeSet<i32>,
+}
+
+pub(super) fn objection(review: &Review<'_>) -> Result<Option<String>, VerbError> {
+    let (target, plural) = (review.target, review.target.descriptor().plural);
+    if target.subresource == "status" {
+        let what = changed_address(review)?.filter(|_| !has_right_everywhere(review));
+        return Ok(what.map(|what| {
+            format!(
+                "to change {what}, you need the right to write {plural}/status in all namespaces"
+            )
+        }));
+    }
+    let has_backends = review.writes_kind::<Endpoints>() || review.writes_kind::<EndpointSlice>();
+    if !has_backends || has_right_everywhere(review) {
+        return Ok(None);
+    }
+    let old = Backends::of(&review.typed_old, target)?;
+    let new = Backends::of(&review.typed_new, target)?;
+    Ok(foreign(review, &old, new).map(|address| {
+        format!(
+            "{address} is an address of the cluster, and of no pod in this namespace. Such an endpoint needs the right to write {plural} in all namespaces"
+        )
+    }))
 }
 
 /// Whether the user may make this write in every namespace.
@@ -67,19 +68,41 @@ pub(in crate::admission) fn has_right_everywhere(review: &Review<'_>) -> bool {
     review.user.in_group("system:masters") || ["update", "patch", "create"].into_iter().any(allows)
 }
 
+/// Which addresses the write of a status changes.
+fn changed_address(review: &Review<'_>) -> Result<Option<&'static str>, VerbError> {
+    if let Some([old, new]) = review.update_of::<Service>()? {
+        return Ok((balances(old) != balances(new)).then_some("the addresses of a load balancer"));
+    }
+    let Some(pods) = review.update_of::<Pod>()? else {
+        return Ok(None);
+    };
+    let [old, new] = pods.map(|pod| {
+        let status = pod.status.as_ref();
+        status.map_or((None, None), |it| (it.pod_ip.as_ref(), it.pod_ips.as_ref()))
+    });
+    Ok((old != new && !review.user.in_group("system:nodes")).then_some("the address of a pod"))
+}
+
 /// The parts of a status by which nodes take traffic.
-fn balances(service: &Value) -> (Vec<&Value>, Option<&Value>) {
-    let status = &service["status"];
-    let addresses = items(&status["loadBalancer"]["ingress"]).filter(|it| it["ip"].is_string());
-    let of_pool = items(&status["conditions"]).find(|it| it["type"] == pool::CONDITION);
-    (addresses.collect(), of_pool.map(|it| &it["message"]))
+fn balances(service: &Service) -> (Vec<&LoadBalancerIngress>, Option<&str>) {
+    let Some(status) = &service.status else {
+        return (Vec::new(), None);
+    };
+    let ingress = status.load_balancer.iter().flat_map(|it| &it.ingress);
+    let addresses = ingress.flatten().filter(|it| it.ip.is_some());
+    let of_pool = status
+        .conditions
+        .iter()
+        .flatten()
+        .find(|it| it.type_ == pool::CONDITION);
+    (addresses.collect(), of_pool.map(|it| it.message.as_str()))
 }
 
 /// An address that a write adds, or gives other ports, and that is somebody else's.
-fn foreign(review: &Review<'_>, old: &Value, new: &Value) -> Option<IpAddr> {
-    let ((before, old_ports), (mut added, ports)) = (endpoints(old), endpoints(new));
-    if ports.is_subset(&old_ports) {
-        added.retain(|address| !before.contains(address));
+fn foreign(review: &Review<'_>, old: &Backends, new: Backends) -> Option<IpAddr> {
+    let mut added = new.addresses;
+    if new.ports.is_subset(&old.ports) {
+        added.retain(|address| !old.addresses.contains(address));
     }
     added.first()?;
     for pod in review.view.of::<Pod>().list(Some(&review.target.namespace)) {
@@ -101,25 +124,32 @@ fn foreign(review: &Review<'_>, old: &Value, new: &Value) -> Option<IpAddr> {
     }
 }
 
-/// The addresses and the ports of Endpoints or of an EndpointSlice.
-fn endpoints(object: &Value) -> (BTreeSet<IpAddr>, BTreeSet<u64>) {
-    let subsets = || items(&object["subsets"]);
-    let listed =
-        subsets().flat_map(|it| items(&it["addresses"]).chain(items(&it["notReadyAddresses"])));
-    let sliced = items(&object["endpoints"]).flat_map(|it| items(&it["addresses"]));
-    let ports = subsets().chain([object]).flat_map(|it| items(&it["ports"]));
-    (
-        listed
-            .map(|it| &it["ip"])
-            .chain(sliced)
-            .filter_map(|it| address(it.as_str()?))
-            .collect(),
-        ports.filter_map(|it| it["port"].as_u64()).collect(),
-    )
-}
-
 fn address(text: &str) -> Option<IpAddr> {
     Some(text.parse::<IpAddr>().ok()?.to_canonical())
+}
+
+impl Backends {
+    fn of(object: &Lazy<'_>, target: &Target) -> Result<Self, VerbError> {
+        let Self {
+            mut addresses,
+            mut ports,
+        } = Self::default();
+        if let Some(endpoints) = object.get::<Endpoints>(target)? {
+            for subset in endpoints.subsets.iter().flatten() {
+                let lists = subset.addresses.iter().chain(&subset.not_ready_addresses);
+                addresses.extend(lists.flatten().filter_map(|it| address(&it.ip)));
+                ports.extend(subset.ports.iter().flatten().map(|it| it.port));
+            }
+        }
+        if let Some(slice) = object.get::<EndpointSlice>(target)? {
+            for endpoint in slice.endpoints.iter().flatten() {
+                addresses.extend(endpoint.addresses.iter().filter_map(|it| address(it)));
+            }
+            ports.extend(slice.ports.iter().flatten().filter_map(|it| it.port));
+        }
+        ports.retain(|port| *port >= 0);
+        Ok(Self { addresses, ports })
+    }
 }
 
 impl Inside {
