@@ -1,9 +1,9 @@
 //! The condition `ClockSkew`. A node has it only after its clock was once wrong.
 
 use super::Inner;
+use crate::unreadable::readable;
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::Node;
-use pontoon_state::Key;
 use serde_json::{Value, json};
 use tonic::Status;
 
@@ -49,15 +49,9 @@ impl Inner {
     }
 
     fn skewed_since(&self, node: &str) -> Option<Value> {
-        let node = self
-            .replica
-            .view()
-            .get(&Key::of::<Node>("", node))?
-            .value()
-            .ok()?;
-        let mut conditions = node["status"]["conditions"].as_array()?.iter();
-        let skew =
-            conditions.find(|found| found["type"] == CONDITION && found["status"] == "True")?;
-        Some(skew["lastTransitionTime"].clone())
+        let node = readable(self.replica.view().of::<Node>().find("", node)?.content())?;
+        let mut conditions = node.status?.conditions?.into_iter();
+        let skew = conditions.find(|it| it.type_ == CONDITION && it.status == "True")?;
+        Some(json!(skew.last_transition_time))
     }
 }

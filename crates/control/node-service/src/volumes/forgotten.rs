@@ -12,7 +12,6 @@ use pontoon_api::Resource as _;
 use pontoon_api::quantity::Quantity;
 use pontoon_api::volume::{self, local};
 use pontoon_csi::local::{Adoption, FOUND_PREFIX, Names};
-use pontoon_objects::json::meta_text;
 use pontoon_objects::{Start, VerbError};
 use pontoon_state::{DecodeError, Key, Object, Summary, View};
 use serde_json::{Value, json};
@@ -51,17 +50,19 @@ impl Inner {
             Ok(made) => made,
             Err(other) => return Ok(other),
         };
-        let claim = &made["spec"]["claimRef"];
-        let whose = match (claim["namespace"].as_str(), claim["name"].as_str()) {
-            (Some(namespace), Some(claim)) => format!(
+        let (claim, uid) = pontoon_api::decode::typed::<PersistentVolume>(&made)
+            .map(|made| (made.spec.and_then(|it| it.claim_ref), made.metadata.uid))
+            .map_err(|error| VerbError::Internal(error.to_string()))?;
+        let whose = match claim.and_then(|it| it.namespace.zip(it.name)) {
+            Some((namespace, claim)) => format!(
                 "It has the data of the claim {namespace}/{claim}. To use it, create that claim with spec.volumeName: {name}"
             ),
-            _ => "Its claim is not known. To use it, remove its spec.claimRef".to_owned(),
+            None => "Its claim is not known. To use it, remove its spec.claimRef".to_owned(),
         };
         let message = format!(
             "node {node} has volume {name}, which the cluster had forgotten. {whose}. To delete the data, set its reclaim policy to Delete and delete it"
         );
-        let about = (name, meta_text(&made, "uid"));
+        let about = (name, uid.as_deref().unwrap_or(""));
         self.warn_of_volume(node, about, "VolumeFound", message)
             .await;
         Ok(Adoption::Adopted)
@@ -157,6 +158,7 @@ pub(super) fn volume(
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+    use pontoon_objects::json::meta_text;
     use pontoon_state::{Replica as _, Solo, Transaction, encode};
 
     const UID: &str = "00000000-0000-4000-8000-000000000001";
