@@ -21,6 +21,7 @@ pub(super) use hub::{News, Subscription};
 pub(super) use round::Round;
 
 use super::pod_routes::NODES;
+use super::policies::Policies;
 use super::services::{SERVICES, SLICES};
 use super::topics;
 use crate::limits::{ROUND_PAUSE, ROUND_PAUSE_PER_SESSION, SESSIONS_WOKEN};
@@ -104,6 +105,7 @@ impl Dispatcher {
             watch: None,
             ahead: VecDeque::new(),
             pending: Pending::everything(&view),
+            policies: Policies::default(),
             held: Vec::new(),
             last_round: Instant::now(),
             pause: Duration::ZERO,
@@ -145,6 +147,7 @@ struct Task {
     /// What the watch gave beyond the view.
     ahead: VecDeque<Arc<ChangeSet>>,
     pending: Pending,
+    policies: Policies,
     /// Pods that wait for the next round, because their namespace has a new service.
     held: Vec<Mark>,
     last_round: Instant,
@@ -161,6 +164,8 @@ impl Drop for Task {
 impl Task {
     async fn run(mut self, stopping: CancellationToken) {
         self.watch = self.replica.watch(self.view.revision()).ok();
+        let policies = self.policies.present(&self.view);
+        self.hub.lock().policies = policies;
         loop {
             if self.pending.is_due() && self.next_round() <= Instant::now() {
                 self.begin_round().await;
@@ -219,7 +224,12 @@ impl Task {
             (kind.name, concerned.cloned().collect::<Vec<_>>())
         });
         let followed: Vec<_> = followed.filter(|(_, all)| !all.is_empty()).collect();
+        let policies = self.policies.changed(&view, &sets);
         let mut hub = self.hub.lock();
+        if let Some(policies) = policies {
+            hub.policies = policies;
+            self.pending.is_urgent = true;
+        }
         for (topic, changes) in followed {
             self.pending.is_urgent |= hub.append(topic, view.revision(), changes);
         }

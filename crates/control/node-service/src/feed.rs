@@ -53,9 +53,14 @@ impl NodeFeed {
         node: &str,
         (capabilities, mut topics, digests): (Capabilities, Topics, Option<Box<Digests>>),
         subscription: Subscription,
-        News { view, round, .. }: News,
+        News {
+            view,
+            round,
+            policies,
+            ..
+        }: News,
     ) -> (Self, Vec<wire::Down>) {
-        let mut messages = topics.present(&view);
+        let mut messages = topics.present(&view, policies);
         let kept = view.labelled(VOLUMES, None, local::NODE, node);
         let mut feed = Self {
             node: node.to_owned(),
@@ -92,7 +97,7 @@ impl NodeFeed {
     /// What news mean to the node.
     pub(super) fn changes(&mut self, news: News) -> Vec<wire::Down> {
         let (view, inbox) = (&news.view, news.inbox);
-        let mut messages = self.topics.changes(view, news.topics);
+        let mut messages = self.topics.changes(view, news.topics, news.policies);
         let sent = std::mem::replace(&mut self.round, news.round);
         if !Arc::ptr_eq(&sent, &self.round) {
             messages.extend(self.addresses(Some(&sent)));

@@ -1,72 +1,39 @@
-//! The topic of network policies: a [`Tracker`] over the view.
+//! The topic of network policies: an [`Evaluator`] over the view. The dispatcher runs it for all
+//! sessions, and publishes its facts together with the view. So a pod never precedes its facts.
 
-use super::topics::{Entries, Kind, Topic};
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod};
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use pontoon_api::Resource as _;
 use pontoon_api::selector::LabelSelector;
 use pontoon_objects::summaries::PodSummary;
-use pontoon_policy::{Cluster, Endpoint, Labels, Name, Policy, Touched, Tracker};
+use pontoon_policy::{Cluster, Endpoint, Evaluator, Labels, Name, Policy, Snapshot, Touched};
 use pontoon_state::{Change, ChangeSet, Key, Stored, View};
 use std::sync::Arc;
 
-pub(super) const KIND: Kind = Kind {
-    name: pontoon_policy::TOPIC,
-    open: |node| Box::new(Policies::new(node)),
-    concerns: |change, view| match &*change.object().key.resource {
-        NetworkPolicy::RESOURCE => true,
-        Pod::RESOURCE => Objects(view).has_policies() && may_be_another_endpoint(change, view),
-        Node::RESOURCE => Objects(view).has_policies(),
-        Namespace::RESOURCE => is_relabelled(change),
-        _ => false,
-    },
-};
-
-struct Policies {
-    tracker: Tracker,
-    entries: Entries,
-}
+#[derive(Default)]
+pub(super) struct Policies(Evaluator);
 
 impl Policies {
-    fn new(node: &str) -> Self {
-        Self {
-            tracker: Tracker::new(node),
-            entries: Entries::new(),
-        }
-    }
-
-    fn update(&mut self, view: &View, touched: &Touched) -> Option<Entries> {
-        let changes = self.tracker.update(&Objects(view), touched);
-        if changes.is_empty() {
-            return None;
-        }
-        for (key, fact) in changes {
-            let json = fact
-                .map(|fact| serde_json::to_vec(&fact).expect("plain data can always be written"));
-            match json {
-                Some(json) => self.entries.insert(key, json.into()),
-                None => self.entries.remove(&key),
-            };
-        }
-        Some(self.entries.clone())
-    }
-}
-
-impl Topic for Policies {
-    fn present(&mut self, view: &View) -> Entries {
+    /// The facts of all nodes in the first view.
+    pub(super) fn present(&mut self, view: &View) -> Snapshot {
         self.update(view, &Touched::default()).unwrap_or_default()
     }
 
-    fn changed(&mut self, view: &View, sets: &[Arc<ChangeSet>]) -> Option<Entries> {
-        let mut touched = Touched::default();
+    /// The facts of all nodes after the changes up to `view`, or `None` when they are the same.
+    pub(super) fn changed(&mut self, view: &View, sets: &[Arc<ChangeSet>]) -> Option<Snapshot> {
+        let (mut touched, is_active) = (Touched::default(), self.0.is_active());
         for change in sets.iter().flat_map(|set| &set.changes) {
             let key = &change.object().key;
             match &*key.resource {
                 NetworkPolicy::RESOURCE => touched.policies.insert(key.namespace.clone()),
-                _ if !self.tracker.is_active() => continue,
-                Pod::RESOURCE => touched.endpoints.insert(name_of(key)),
+                _ if !is_active => continue,
+                Pod::RESOURCE if may_be_another_endpoint(change, view) => {
+                    touched.endpoints.insert(name_of(key))
+                }
                 Node::RESOURCE => touched.endpoints.insert(Name::Gateway(key.name.clone())),
-                Namespace::RESOURCE => touched.namespaces.insert(key.name.clone()),
+                Namespace::RESOURCE if is_relabelled(change) => {
+                    touched.namespaces.insert(key.name.clone())
+                }
                 _ => continue,
             };
         }
@@ -74,6 +41,11 @@ impl Topic for Policies {
             return None;
         }
         self.update(view, &touched)
+    }
+
+    fn update(&mut self, view: &View, touched: &Touched) -> Option<Snapshot> {
+        let all_pods = || names(view.of::<Pod>().list(None));
+        self.0.update(&Objects(view), touched, all_pods)
     }
 }
 

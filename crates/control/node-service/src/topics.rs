@@ -6,6 +6,7 @@ use bytes::Bytes;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use pontoon_identity::authority::generations::TOPIC as AUTHORITIES;
+use pontoon_policy::{Snapshot, TOPIC as POLICY};
 use pontoon_state::{Change, ChangeSet, View};
 use pontoon_wire::node::v1::{self as wire, Fact, Facts};
 use std::sync::Arc;
@@ -36,11 +37,11 @@ pub(super) struct Kind {
     pub(super) concerns: fn(&Change, &View) -> bool,
 }
 
-pub(super) static KINDS: [Kind; 8] = [
+/// All but network policies, which come to a session as a [`Snapshot`].
+pub(super) static KINDS: [Kind; 7] = [
     super::authorities::KIND,
     super::backups::KIND,
     super::encryption::KIND,
-    super::policies::KIND,
     super::pools::KIND,
     super::ingress::EXTERNAL_NAMES,
     super::ingress::KIND,
@@ -75,6 +76,8 @@ struct Followed {
 pub(super) struct Topics {
     node: String,
     followed: Vec<Followed>,
+    /// What was sent last, if the agent follows network policies.
+    policies: Option<Snapshot>,
 }
 
 impl Topics {
@@ -86,24 +89,25 @@ impl Topics {
             topic: (kind.open)(node),
             sent: Entries::new(),
         });
-        let mut followed: Vec<_> = followed.collect();
-        followed.sort_by_key(|followed| followed.kind.name);
         Self {
             node: node.to_owned(),
-            followed,
+            followed: followed.collect(),
+            policies: names.iter().any(|it| it == POLICY).then(Snapshot::default),
         }
     }
 
+    /// Those that read changes.
     pub(super) fn names(&self) -> Vec<&'static str> {
         self.followed.iter().map(|it| it.kind.name).collect()
     }
 
-    pub(super) fn present(&mut self, view: &View) -> Vec<wire::Down> {
+    pub(super) fn present(&mut self, view: &View, policies: Snapshot) -> Vec<wire::Down> {
+        let policies = self.send_policies(policies, true, view);
         let messages = self.followed.iter_mut().flat_map(|followed| {
             let entries = followed.topic.present(view);
             followed.send(entries, true, view)
         });
-        messages.collect()
+        by_topic(messages.chain(policies).collect())
     }
 
     /// A topic whose changes are `None` is computed anew.
@@ -111,7 +115,9 @@ impl Topics {
         &mut self,
         view: &View,
         changes: Vec<(&'static str, Option<Vec<Arc<ChangeSet>>>)>,
+        policies: Snapshot,
     ) -> Vec<wire::Down> {
+        let policies = self.send_policies(policies, false, view);
         let messages = changes.into_iter().filter_map(|(name, sets)| {
             let followed = self.followed.iter_mut().find(|it| it.kind.name == name)?;
             let entries = match sets {
@@ -123,49 +129,70 @@ impl Topics {
             };
             Some(followed.send(entries, false, view))
         });
-        messages.flatten().collect()
+        by_topic(messages.flatten().chain(policies).collect())
+    }
+
+    fn send_policies(&mut self, policies: Snapshot, all: bool, view: &View) -> Vec<Facts> {
+        let Some(sent) = &mut self.policies else {
+            return Vec::new();
+        };
+        let changes = policies.changes_since(sent, &self.node);
+        *sent = policies;
+        in_parts(POLICY, changes, all, view)
     }
 }
 
 impl Followed {
-    fn send(&mut self, entries: Entries, all: bool, view: &View) -> Vec<wire::Down> {
-        let blank = Facts {
-            topic: self.kind.name.to_owned(),
-            all,
-            revision: view.revision().0,
-            ..Facts::default()
-        };
-        let (mut parts, mut last, mut bytes) = (Vec::new(), blank.clone(), 0);
-        for difference in self.sent.diff(&entries) {
-            if bytes > FACTS_BYTES {
-                last.more = true;
-                parts.push(std::mem::replace(&mut last, blank.clone()));
-                bytes = 0;
-            }
-            match difference {
-                DiffItem::Add(key, value)
-                | DiffItem::Update {
-                    new: (key, value), ..
-                } => {
-                    bytes += key.len() + value.len();
-                    last.entries.push(Fact {
-                        key: key.clone(),
-                        value: value.clone(),
-                    });
-                }
-                DiffItem::Remove(key, _) => {
-                    bytes += key.len();
-                    last.gone.push(key.clone());
-                }
-            }
-        }
-        if all || last != blank {
-            parts.push(last);
-        }
+    fn send(&mut self, entries: Entries, all: bool, view: &View) -> Vec<Facts> {
+        let changes = self.sent.diff(&entries).map(|difference| match difference {
+            DiffItem::Add(key, value)
+            | DiffItem::Update {
+                new: (key, value), ..
+            } => (key.clone(), Some(value.clone())),
+            DiffItem::Remove(key, _) => (key.clone(), None),
+        });
+        let parts = in_parts(self.kind.name, changes.collect(), all, view);
         self.sent = entries;
         parts
-            .into_iter()
-            .map(|facts| down(wire::down::Message::Facts(facts)))
-            .collect()
     }
+}
+
+/// The messages for changed entries. `None` removes one.
+fn in_parts(
+    topic: &str,
+    changes: Vec<(String, Option<Bytes>)>,
+    all: bool,
+    view: &View,
+) -> Vec<Facts> {
+    if changes.is_empty() && !all {
+        return Vec::new();
+    }
+    let blank = Facts {
+        topic: topic.to_owned(),
+        all,
+        revision: view.revision().0,
+        ..Facts::default()
+    };
+    let (mut parts, mut last, mut bytes) = (Vec::new(), blank.clone(), 0);
+    for (key, value) in changes {
+        if bytes > FACTS_BYTES {
+            last.more = true;
+            parts.push(std::mem::replace(&mut last, blank.clone()));
+            bytes = 0;
+        }
+        bytes += key.len() + value.as_ref().map_or(0, Bytes::len);
+        match value {
+            Some(value) => last.entries.push(Fact { key, value }),
+            None => last.gone.push(key),
+        }
+    }
+    parts.push(last);
+    parts
+}
+
+/// The sort is stable, so the parts of one topic keep their order.
+fn by_topic(mut parts: Vec<Facts>) -> Vec<wire::Down> {
+    parts.sort_by(|one, other| one.topic.cmp(&other.topic));
+    let messages = parts.into_iter().map(wire::down::Message::Facts);
+    messages.map(down).collect()
 }

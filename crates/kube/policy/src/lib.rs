@@ -1,7 +1,7 @@
 //! What network policies mean, and what a node must know to enforce them. The crate is pure.
 //!
-//! [`judge`] decides one connection, straight from the policies. A [`Tracker`] turns the same
-//! policies into the [`Fact`]s of one node. Tests compare the kernel's answers to both.
+//! [`judge`] decides one connection, straight from the policies. An [`Evaluator`] turns the same
+//! policies into the [`Fact`]s of every node. Tests compare verdicts with what a kernel does with facts.
 //!
 //! The name server and the HTTP gateway are parts of the agent. For policies they are pods of
 //! `kube-system`, where Kubernetes has them.
@@ -18,21 +18,28 @@
 
 pub mod encryption;
 
+mod cluster;
+mod compat;
 mod compile;
 mod endpoint;
+mod evaluator;
 mod fact;
+mod index;
 mod memory;
 mod policy;
-mod tracker;
+mod snapshot;
 mod verdict;
 
+pub use cluster::{Cluster, Touched};
+pub use compat::Tracker;
 pub use endpoint::{Endpoint, GATEWAY_LABEL, Labels, NAME_SERVER_LABEL, Name, SYSTEM_NAMESPACE};
+pub use evaluator::Evaluator;
 pub use fact::{
     Addresses, Fact, Id, Member, OWN_NAME_SERVER, Permit, Permits, Ports, Subject, TOPIC,
 };
 pub use memory::MemoryCluster;
 pub use policy::{Direction, Policy, Protocol, RESOURCE};
-pub use tracker::{Cluster, Touched, Tracker};
+pub use snapshot::Snapshot;
 pub use verdict::{Connection, End, Verdict, dns_advice, judge};
 
 #[cfg(test)]

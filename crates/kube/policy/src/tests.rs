@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used)]
 
+mod evaluator;
+
 use super::*;
 use serde_json::json;
 use std::collections::BTreeMap;

@@ -36,6 +36,7 @@ pub(crate) struct Inbox {
 /// All that a session has not read yet.
 pub(crate) struct News {
     pub(crate) view: Arc<View>,
+    pub(crate) policies: pontoon_policy::Snapshot,
     pub(crate) round: Arc<Round>,
     pub(crate) inbox: Inbox,
     /// The changes of each topic that has any. `None` when they are no longer kept.
@@ -60,6 +61,8 @@ struct Log {
 pub(super) struct Hub {
     /// Every change up to this view is in the inboxes and logs.
     pub(super) view: Arc<View>,
+    /// The facts of network policies in `view`.
+    pub(super) policies: pontoon_policy::Snapshot,
     pub(super) round: Arc<Round>,
     sessions: HashMap<SessionId, Session>,
     /// A node has two sessions while a newer one ends the older.
@@ -75,6 +78,7 @@ impl Hub {
     pub(super) fn new(view: Arc<View>) -> Self {
         Self {
             view,
+            policies: pontoon_policy::Snapshot::default(),
             round: Arc::default(),
             sessions: HashMap::new(),
             nodes: HashMap::new(),
@@ -198,6 +202,7 @@ impl Subscription {
         }
         let news = News {
             view: hub.view.clone(),
+            policies: hub.policies.clone(),
             round: hub.round.clone(),
             inbox: Inbox::default(),
             topics: Vec::new(),
@@ -237,6 +242,7 @@ impl Subscription {
         });
         (!hub.is_closed).then(|| News {
             view: hub.view.clone(),
+            policies: hub.policies.clone(),
             round: hub.round.clone(),
             inbox,
             topics: topics.collect(),

@@ -230,6 +230,40 @@ async fn nothing_is_lost_when_the_feed_and_a_topic_have_forgotten_changes() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn the_facts_of_policies_come_before_their_pod_and_only_to_nodes_that_need_them() {
+    let cluster = Cluster::new();
+    let namespace = encoded(&json!({"metadata": {"name": "shop"}})).unwrap();
+    cluster.write(Write::Put(Key::new("namespaces", "", "shop"), namespace));
+    let spec = json!({"policyTypes": ["Ingress"], "ingress": [{"from": [{"podSelector": {}}]}]});
+    cluster.put(pontoon_policy::RESOURCE, "peers", json!({"spec": spec}));
+    let pod = |name: &str, node: &str, status: Value| {
+        let pod = json!({"metadata": {"uid": name}, "spec": {"nodeName": node}, "status": status});
+        cluster.put("pods", name, pod);
+    };
+    pod("1", "a", json!({"podIP": "10.0.0.1"}));
+    let topics = [pontoon_policy::TOPIC.to_owned()];
+    let connect = |node| cluster.connect(node, &topics, Arc::default());
+    let (a, told) = connect("a").await;
+    assert_eq!(told, "policy=4 services=0 +1 synced");
+    let mut nodes = [a, connect("b").await.0, connect("c").await.0];
+    let mut told = async || {
+        cluster.settle().await;
+        nodes
+            .each_mut()
+            .map(|it| it.told().unwrap_or("asleep".into()))
+    };
+    pod("2", "b", json!({}));
+    assert_eq!(told().await, ["", "policy=3 +2", ""]);
+    pod("2", "b", json!({"podIP": "10.0.0.2"}));
+    assert_eq!(told().await, ["policy=1", "policy=2", ""]);
+    pod("2", "b", json!({"podIP": "10.0.0.2", "phase": "Running"}));
+    assert_eq!(told().await, ["asleep"; 3]);
+    let policy = Key::new(pontoon_policy::RESOURCE, "shop", "peers");
+    cluster.write(Write::Delete(policy));
+    assert_eq!(told().await, ["policy=0"; 3]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn sessions_end_with_the_dispatcher() {
     let cluster = Cluster::new();
     let mut node = cluster.node("a").await;

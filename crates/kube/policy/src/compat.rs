@@ -1,53 +1,20 @@
-//! The facts of one node, kept up to date.
+//! Earlier forms of this crate's interface: the facts of a single node, kept up to date.
 //!
 //! A changed pod costs a look at its labels for each group of the node, and is read only if one of
 //! them selects it. Pods are listed only for a new group, and for a namespace whose labels changed.
 
+use crate::cluster::{Cluster, Touched, candidates};
 use crate::compile::{Compiled, Group, compile};
-use crate::endpoint::{Endpoint, Labels, Name, SYSTEM_NAMESPACE};
+use crate::endpoint::{Endpoint, Name};
 use crate::fact::{Fact, Id, Member, OWN_NAME_SERVER, Subject};
-use crate::policy::{Direction, Policy, selects};
+use crate::policy::{Direction, selects};
 use pontoon_api::selector::LabelSelector;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
-
-/// The objects of a cluster at one moment.
-pub trait Cluster {
-    /// Whether any namespace has a policy.
-    fn has_policies(&self) -> bool;
-    /// The policies of a namespace.
-    fn policies(&self, namespace: &str) -> Vec<Policy>;
-    /// The names of all namespaces.
-    fn namespaces(&self) -> Vec<Arc<str>>;
-    /// The labels of a namespace.
-    fn namespace_labels(&self, namespace: &str) -> Option<&Labels>;
-    /// At least those pods of a namespace that the selector selects.
-    fn pods(&self, namespace: &str, selector: &LabelSelector) -> Vec<Name>;
-    /// The pods that are bound to a node.
-    fn pods_on(&self, node: &str) -> Vec<Name>;
-    /// The gateways of all nodes.
-    fn gateways(&self) -> Vec<Name>;
-    /// The labels and the node of a bound pod. It must be cheap.
-    fn glance(&self, pod: &Name) -> Option<(&Labels, &str)>;
-    /// Reads a bound pod or a gateway.
-    fn endpoint(&self, name: &Name) -> Option<Endpoint>;
-}
-
-/// What may have come, changed or gone.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub struct Touched {
-    /// Namespaces, for their policies.
-    pub policies: BTreeSet<Arc<str>>,
-    /// Namespaces, for their labels.
-    pub namespaces: BTreeSet<Arc<str>>,
-    /// Pods and gateways.
-    pub endpoints: BTreeSet<Name>,
-}
 
 type Changes = BTreeMap<String, Option<Fact>>;
 
-/// Follows a cluster for one node.
+/// Follows a cluster for one node. An [`Evaluator`](crate::Evaluator) does it for all at once.
 #[derive(Debug, Default)]
 pub struct Tracker {
     node: String,
@@ -234,30 +201,6 @@ impl Roster {
     fn key(&self, name: &Name) -> String {
         format!("member/{}/{name}", self.id)
     }
-
-    fn member(&self, endpoint: &Endpoint) -> Option<Member> {
-        let port = match &self.group.port {
-            Some((protocol, name)) => Some(endpoint.port(*protocol, name)?),
-            None => None,
-        };
-        let member = Member {
-            group: self.id,
-            address: endpoint.address?,
-            port,
-        };
-        selects(&self.group.selection.pods, &endpoint.labels).then_some(member)
-    }
-}
-
-fn candidates(cluster: &dyn Cluster, namespace: &str, selector: &LabelSelector) -> Vec<Name> {
-    let mut names = cluster.pods(namespace, selector);
-    if namespace == SYSTEM_NAMESPACE {
-        names.push(Name::NameServer);
-        if selects(selector, &Endpoint::gateway(None).labels) {
-            names.extend(cluster.gateways());
-        }
-    }
-    names
 }
 
 /// Puts an endpoint into the groups that select it, and takes it out of the others.
@@ -278,7 +221,7 @@ fn place<'a>(
         let may_belong = namespace.is_some_and(|labels| selection.covers(name.namespace(), labels))
             && glance.is_none_or(|(labels, _)| selects(&selection.pods, labels));
         let member = may_belong
-            .then(|| roster.member(endpoint.as_ref()?))
+            .then(|| roster.group.member(roster.id, endpoint.as_ref()?))
             .flatten();
         let before = match member {
             Some(member) => roster.members.insert(name.clone(), member),
