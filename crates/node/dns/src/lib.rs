@@ -9,8 +9,8 @@
 //! [`handler::Dns::upsert`]. Of files it reads the node's resolver configuration alone ([`node`]).
 //!
 //! Invariants:
-//! - A change of one service costs the size of that service; an answer costs the size of the
-//!   answer.
+//! - A change of one service costs the size of that service, and so does the first question about
+//!   it afterwards. Any other answer costs the size of the answer.
 //! - No datagram makes it panic, and none makes it wait without a bound: queries it cannot serve at
 //!   once are refused.
 //! - A name inside the cluster's domain is never asked of an upstream server.
@@ -22,6 +22,7 @@ pub mod handler;
 pub mod limits;
 pub mod metrics;
 pub mod node;
+mod packed;
 pub mod probe;
 pub mod process;
 pub mod resolv;

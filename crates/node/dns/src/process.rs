@@ -109,3 +109,6 @@ fn run() -> io::Result<()> {
     });
     Ok(())
 }
+
+#[cfg(test)]
+mod heap_tests;

@@ -1,8 +1,8 @@
 //! The cluster's zone: pure. Services go in, record sets come out, by the Kubernetes DNS specification, schema 1.1.0
 //! (kubernetes/dns, docs/specification.md).
 //!
-//! Each service owns a list of names with their record sets, built when the service changes and shared by every answer. A query is
-//! one lookup in a hash map. Only the records of single endpoints are made when they are asked for.
+//! Each service owns a list of names with their record sets, built for the first question after a change and shared by every answer.
+//! A query for a service is one lookup in a hash map. The records of single endpoints are made each time they are asked for.
 //!
 //! - A name that exists without records of the asked type gives NODATA; one that does not exist, NXDOMAIN. A name between two
 //!   existing ones exists (RFC 8020).
@@ -11,20 +11,25 @@
 
 mod hosts;
 mod service;
+mod subtree;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 
 use hickory_proto::rr::rdata::{A, AAAA, CNAME, NS, PTR, SOA, TXT};
 use hickory_proto::rr::{LowerName, Name, RData, Record, RecordType};
 
-use crate::entry::Entry;
+use crate::entry::{Address, Entry};
 use crate::limits::TTL_SECONDS;
-use hosts::{Hosts, Pointer};
+use hosts::Pointer;
+use subtree::Subtree;
 
 /// The version of the schema that the zone follows.
 const SCHEMA_VERSION: &str = "1.1.0";
+
+/// The labels of `NAME.NAMESPACE.svc`.
+const SERVICE_LABELS: usize = 3;
 
 /// Records of one type at one name, with what helps the asker (addresses of SRV targets).
 #[derive(Debug, PartialEq, Eq)]
@@ -89,22 +94,13 @@ pub struct Zone {
     pods: LowerName,
     networks: Vec<(Ipv4Addr, u8)>,
     soa: Record,
+    /// The names that no service owns.
     nodes: HashMap<LowerName, Node>,
-    /// Names that each service owns, by namespace and name.
-    services: HashMap<(String, String), Owned>,
+    services: HashMap<Arc<LowerName>, Box<Subtree>>,
     /// How many services a namespace's name stands above.
     namespaces: HashMap<LowerName, usize>,
-    /// The endpoints under each service's name.
-    hosts: HashMap<LowerName, Hosts>,
-    /// What the reverse name of each address leads to, sorted.
-    reverse: HashMap<IpAddr, Vec<Pointer>>,
-}
-
-#[derive(Debug)]
-struct Owned {
-    service: Arc<Name>,
-    names: Vec<LowerName>,
-    addresses: Vec<IpAddr>,
+    /// The services that may have a name for an address, by [`reverse_key`]. `None` only begins a range.
+    reverse: BTreeSet<(u32, Option<Arc<LowerName>>)>,
 }
 
 impl Zone {
@@ -143,8 +139,7 @@ impl Zone {
             nodes: HashMap::new(),
             services: HashMap::new(),
             namespaces: HashMap::new(),
-            hosts: HashMap::new(),
-            reverse: HashMap::new(),
+            reverse: BTreeSet::new(),
             domain: domain.clone(),
         };
         let address = addresses(&server, &[origin.server]);
@@ -182,56 +177,27 @@ impl Zone {
     /// [`EntryError`]; the service then has no names.
     pub fn upsert(&mut self, entry: &Entry) -> Result<(), EntryError> {
         self.remove(&entry.namespace, &entry.name);
-        let service = under(&self.domain, &[&entry.name, &entry.namespace, "svc"])?;
-        let service = Arc::new(service);
-        let hosts = Hosts::new(&service, &entry.endpoints)?;
-        let sets = service::sets(&service, entry, &hosts)?;
-        if sets.is_empty() {
+        let service = self.service_name(&entry.namespace, &entry.name)?;
+        let Some(subtree) = Subtree::new(&service, entry)? else {
             return Ok(());
-        }
-        let key = (entry.namespace.clone(), entry.name.clone());
-        let mut owned = Owned {
-            service: service.clone(),
-            names: sets.keys().map(LowerName::new).collect(),
-            addresses: Vec::new(),
         };
-        for (name, records) in sets {
-            self.put_sets(name, records);
+        for key in reverse_keys(entry) {
+            self.reverse.insert((key, Some(service.clone())));
         }
-        for (address, pointer) in hosts.pointers(&entry.address) {
-            owned.addresses.push(address);
-            let known = self.reverse.entry(address).or_default();
-            if let Err(at) = known.binary_search(&pointer) {
-                known.reserve_exact(1);
-                known.insert(at, pointer);
-            }
-        }
-        self.hosts.insert(LowerName::new(&service), hosts);
-        *self
-            .namespaces
-            .entry(LowerName::new(&service.base_name()))
-            .or_default() += 1;
-        self.services.insert(key, owned);
+        *self.namespaces.entry(service.base_name()).or_default() += 1;
+        self.services.insert(service, Box::new(subtree));
         Ok(())
     }
 
     /// Removes a service. One that is not there is no error.
     pub fn remove(&mut self, namespace: &str, name: &str) {
-        let key = (namespace.to_owned(), name.to_owned());
-        let Some(owned) = self.services.remove(&key) else {
+        let service = self.service_name(namespace, name).ok();
+        let Some((service, subtree)) = service.and_then(|it| self.services.remove_entry(&it))
+        else {
             return;
         };
-        for name in &owned.names {
-            self.nodes.remove(name);
-        }
-        self.hosts.remove(&LowerName::new(&owned.service));
-        for address in &owned.addresses {
-            if let Some(pointers) = self.reverse.get_mut(address) {
-                pointers.retain(|pointer| !Arc::ptr_eq(&pointer.service, &owned.service));
-                if pointers.is_empty() {
-                    self.reverse.remove(address);
-                }
-            }
+        for key in reverse_keys(&subtree.entry.unpack()) {
+            self.reverse.remove(&(key, Some(service.clone())));
         }
         if let Ok(name) = under(&self.domain, &[namespace, "svc"]) {
             let name = LowerName::new(&name);
@@ -246,9 +212,7 @@ impl Zone {
 
     /// The services with names in the zone, as namespace and name.
     pub fn services(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.services
-            .keys()
-            .map(|(namespace, name)| (namespace.as_str(), name.as_str()))
+        self.services.values().map(|subtree| subtree.entry.key())
     }
 
     /// Answers a question. The name may be in any case.
@@ -262,35 +226,23 @@ impl Zone {
         })
     }
 
+    fn service_name(&self, namespace: &str, name: &str) -> Result<Arc<LowerName>, EntryError> {
+        let name = under(&self.domain, &[name, namespace, "svc"])?;
+        Ok(Arc::new(LowerName::new(&name)))
+    }
+
     fn find_inside(&self, name: &LowerName, kind: RecordType) -> Found {
-        if let Some(node) = self.nodes.get(name) {
-            let set = |kind| {
-                node.sets
-                    .iter()
-                    .find(|(of, _)| *of == kind)
-                    .map(|(_, set)| Arc::clone(set))
-            };
-            if let Some(set) = set(kind) {
-                return Found::Records(set);
+        let labels = self.domain.iter().count() + SERVICE_LABELS;
+        let found = match name.iter().count().checked_sub(labels) {
+            None if self.namespaces.contains_key(name) => Some(Found::NoData),
+            None => self.nodes.get(name).map(|node| node.find(kind)),
+            Some(0) => self.services.get(name).map(|it| it.find(name, 0, kind)),
+            Some(depth) => {
+                let service = self.services.get(&LowerName::new(&name.trim_to(labels)));
+                service.map(|it| it.find(name, depth, kind))
             }
-            let Some(alias) = set(RecordType::CNAME) else {
-                return Found::NoData;
-            };
-            return match alias.records.first().map(|record| &record.data) {
-                Some(RData::CNAME(CNAME(target))) => {
-                    let target = target.clone();
-                    Found::Alias(alias, target)
-                }
-                _ => Found::NoData,
-            };
-        }
-        if self.namespaces.contains_key(name) {
-            return Found::NoData;
-        }
-        match self.hosts.get(&name.base_name()) {
-            Some(hosts) => hosts.find(name, kind),
-            None => self.find_pod(name, kind),
-        }
+        };
+        found.unwrap_or_else(|| self.find_pod(name, kind))
     }
 
     /// `a-b-c-d.NAMESPACE.pod.DOMAIN`
@@ -321,22 +273,32 @@ impl Zone {
     }
 
     fn find_reverse(&self, name: &LowerName, address: IpAddr, kind: RecordType) -> Found {
-        let Some(pointers) = self.reverse.get(&address) else {
+        let pointers = self.pointers(address);
+        if pointers.is_empty() {
             return if self.is_ours(address) {
                 Found::NoName
             } else {
                 Found::Elsewhere
             };
-        };
+        }
         if kind != RecordType::PTR {
             return Found::NoData;
         }
         let record = |target| Record::from_rdata(name.into(), TTL_SECONDS, RData::PTR(PTR(target)));
-        let records = Pointer::names(pointers).map(record).collect();
+        let records = Pointer::names(&pointers).map(record).collect();
         Found::Records(Arc::new(RecordSet {
             records,
             additionals: Vec::new(),
         }))
+    }
+
+    /// What the reverse name of an address leads to, sorted.
+    fn pointers(&self, address: IpAddr) -> Vec<Pointer> {
+        let key = reverse_key(address);
+        let from = self.reverse.range((key, None)..);
+        let services = from.map_while(|(own, service)| service.as_ref().filter(|_| *own == key));
+        let all = services.flat_map(|service| self.services[service].pointers(address));
+        BTreeSet::from_iter(all).into_iter().cloned().collect()
     }
 
     fn is_ours(&self, address: IpAddr) -> bool {
@@ -350,18 +312,15 @@ impl Zone {
     }
 
     fn put(&mut self, name: Name, records: Vec<Record>) {
-        self.put_sets(
-            name,
-            vec![RecordSet {
-                records,
-                additionals: Vec::new(),
-            }],
-        );
+        let node = Node::new(vec![service::plain(records)]);
+        self.nodes.insert(LowerName::new(&name), node);
     }
+}
 
+impl Node {
     /// Files the sets under their types. Each holds records of one type, but for the zone's own name.
-    fn put_sets(&mut self, name: Name, sets: Vec<RecordSet>) {
-        let mut node = Node::default();
+    fn new(sets: Vec<RecordSet>) -> Self {
+        let mut node = Self::default();
         for set in sets {
             let mut by_kind: Vec<(RecordType, RecordSet)> = Vec::new();
             let mut additionals = Some(set.additionals);
@@ -381,11 +340,58 @@ impl Zone {
                     }
                 }
             }
-            node.sets
-                .extend(by_kind.into_iter().map(|(kind, set)| (kind, Arc::new(set))));
+            for (kind, mut set) in by_kind {
+                // A record takes hundreds of bytes, even as spare capacity.
+                set.records.shrink_to_fit();
+                set.additionals.shrink_to_fit();
+                node.sets.push((kind, Arc::new(set)));
+            }
         }
-        self.nodes.insert(LowerName::new(&name), node);
+        node
     }
+
+    fn find(&self, kind: RecordType) -> Found {
+        let set = |kind| {
+            self.sets
+                .iter()
+                .find(|(of, _)| *of == kind)
+                .map(|(_, set)| Arc::clone(set))
+        };
+        if let Some(set) = set(kind) {
+            return Found::Records(set);
+        }
+        let Some(alias) = set(RecordType::CNAME) else {
+            return Found::NoData;
+        };
+        match alias.records.first().map(|record| &record.data) {
+            Some(RData::CNAME(CNAME(target))) => {
+                let target = target.clone();
+                Found::Alias(alias, target)
+            }
+            _ => Found::NoData,
+        }
+    }
+}
+
+/// An address in four bytes. An IPv6 address shares them with other addresses.
+fn reverse_key(address: IpAddr) -> u32 {
+    match address {
+        IpAddr::V4(address) => address.to_bits(),
+        IpAddr::V6(address) => {
+            let mix = |key: u32, part: u16| key.wrapping_mul(65_599).wrapping_add(part.into());
+            address.segments().into_iter().fold(0, mix)
+        }
+    }
+}
+
+/// For the addresses of a service and of its endpoints.
+fn reverse_keys(entry: &Entry) -> impl Iterator<Item = u32> {
+    let own: &[IpAddr] = match &entry.address {
+        Address::Cluster(ips) => ips,
+        Address::Headless | Address::External(_) => &[],
+    };
+    let behind = entry.endpoints.iter().flat_map(|it| &it.addresses);
+    behind.chain(own).copied().map(reverse_key)
 }
 
 fn addresses(name: &Name, ips: &[IpAddr]) -> Vec<Record> {

@@ -234,6 +234,22 @@ fn the_hostname_is_the_first_reverse_name_of_a_pod() {
 }
 
 #[test]
+fn addresses_with_one_reverse_key_keep_their_own_names() {
+    let six: IpAddr = "fd00::7".parse().unwrap();
+    let four = IpAddr::V4(Ipv4Addr::from_bits(reverse_key(six)));
+    let names = |zone: &Zone| {
+        [four, six].map(|ip| find(zone, &Name::from(ip).to_string(), RecordType::PTR))
+    };
+    let (web, db) = ("web.shop.svc.cluster.local.", "db.shop.svc.cluster.local.");
+    let mut zone = zone();
+    zone.upsert(&cluster("web", &four.to_string())).unwrap();
+    zone.upsert(&cluster("db", &six.to_string())).unwrap();
+    assert_eq!(names(&zone), [web, db]);
+    zone.remove("shop", "db");
+    assert_eq!(names(&zone), [web, "elsewhere"]);
+}
+
+#[test]
 fn srv_answers_carry_their_targets_addresses() {
     let mut zone = zone();
     zone.upsert(&headless(&[("10.244.0.2", Some("db-0"))]))
@@ -452,12 +468,11 @@ proptest! {
         for entry in last.values() {
             fresh.upsert(entry).unwrap();
         }
-        prop_assert_eq!(changed.nodes.len(), fresh.nodes.len());
+        prop_assert_eq!(changed.services.len(), fresh.services.len());
         prop_assert_eq!(&changed.namespaces, &fresh.namespaces);
-        prop_assert_eq!(&changed.hosts, &fresh.hosts);
         prop_assert_eq!(&changed.reverse, &fresh.reverse);
-        for (name, node) in &fresh.nodes {
-            prop_assert_eq!(&changed.nodes[name].sets, &node.sets);
+        for (name, subtree) in &fresh.services {
+            prop_assert_eq!(&changed.services[name].entry, &subtree.entry);
         }
     }
 }

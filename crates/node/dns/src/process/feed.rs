@@ -2,6 +2,7 @@
 
 use crate::entry::Entry;
 use crate::handler::Dns;
+use crate::packed::PackedEntry;
 use k8s_openapi::api::core::v1::Service;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use parking_lot::Mutex;
@@ -22,7 +23,7 @@ pub struct Feed {
 
 #[derive(Debug, Default)]
 struct State {
-    services: Tracked<Key, Entry>,
+    services: Tracked<Key, PackedEntry>,
     /// The search domains of each pod.
     clients: Tracked<IpAddr, Vec<String>>,
     /// Until then, a server that runs already may know more.
@@ -40,7 +41,7 @@ struct Tracked<K, V> {
 /// What a server is told. `None` removes.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Change {
-    services: Vec<(Key, Option<Entry>)>,
+    services: Vec<(Key, Option<PackedEntry>)>,
     clients: Vec<(IpAddr, Option<Vec<String>>)>,
     /// Whether all that it does not name is gone.
     is_all: bool,
@@ -51,7 +52,7 @@ impl Feed {
     pub fn observe(&self, service: &Service, slices: &[EndpointSlice]) {
         let metadata = &service.metadata;
         if let Some(key) = metadata.namespace.clone().zip(metadata.name.clone()) {
-            let entry = Entry::read(service, slices);
+            let entry = Entry::read(service, slices).map(PackedEntry::from);
             self.change(|state| state.services.set(key, entry));
         }
     }
@@ -139,7 +140,7 @@ impl Change {
             dns.retain_clients(&self.clients.iter().map(|(ip, _)| *ip).collect());
         }
         for ((namespace, name), entry) in self.services {
-            match entry.map(|entry| dns.upsert(&entry)) {
+            match entry.map(|entry| dns.upsert(&entry.unpack())) {
                 Some(Ok(())) => {}
                 Some(Err(error)) => eprintln!("service {namespace}/{name} has no names: {error}"),
                 None => dns.remove(&namespace, &name),

@@ -27,10 +27,10 @@ struct Host {
 }
 
 /// A name of an address.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Pointer {
     rank: Rank,
-    pub(super) service: Arc<Name>,
+    service: Arc<Name>,
     label: Option<Arc<str>>,
 }
 
