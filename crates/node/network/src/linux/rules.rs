@@ -10,6 +10,7 @@
 //! is passed over and logged.
 
 mod host_ports;
+mod packed;
 mod service;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,6 +19,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 
 use crate::dataplane::ServiceKey;
 use ipnet::Ipv4Net;
+use packed::PackedFragment;
 
 /// The bit of a packet's mark that asks for masquerading. kube-proxy's is 0x4000; ours is another
 /// so that both may run.
@@ -81,7 +83,7 @@ pub(super) type Wanted = BTreeMap<Owner, Option<Fragment>>;
 /// What the kernel holds, by owner.
 #[derive(Debug, Default)]
 pub(super) struct Book {
-    fragments: BTreeMap<Owner, Fragment>,
+    fragments: BTreeMap<Owner, PackedFragment>,
     claims: BTreeMap<ElementKey, Owner>,
     hairpin: BTreeMap<Ipv4Addr, usize>,
     /// The ports whose tracked flows may not fit the rules, without their endpoints.
@@ -95,7 +97,7 @@ pub(super) struct Book {
 #[derive(Debug)]
 pub(super) struct Change {
     pub(super) script: String,
-    pub(super) fragments: Vec<(Owner, Option<Fragment>)>,
+    fragments: Vec<(Owner, Option<PackedFragment>)>,
 }
 
 impl Book {
@@ -111,7 +113,7 @@ impl Book {
     pub(super) fn wanted(&self) -> Wanted {
         self.fragments
             .iter()
-            .map(|(owner, fragment)| (owner.clone(), Some(fragment.clone())))
+            .map(|(owner, fragment)| (owner.clone(), Some(fragment.unpack())))
             .collect()
     }
 
@@ -137,6 +139,7 @@ impl Book {
                     .hairpin
                     .iter()
                     .for_each(|ip| *counts.entry(*ip).or_default() += 1);
+                let fragment = PackedFragment::new(fragment);
                 new.absorb(&fragment);
                 fragment
             });
@@ -164,10 +167,14 @@ impl Book {
             let old = self.fragments.remove(&owner);
             if old.as_ref().map(|it| &it.flows) != fragment.as_ref().map(|it| &it.flows) {
                 let both = old.iter().chain(&fragment);
-                self.doubted.extend(both.flat_map(Fragment::ports));
+                self.doubted.extend(both.flat_map(PackedFragment::ports));
             }
             if let Some(old) = old {
-                let stays = |flow| fragment.iter().any(|it| it.tcp_flows.contains(flow));
+                let stays = |flow| {
+                    fragment
+                        .iter()
+                        .any(|it| it.tcp_flows.binary_search(flow).is_ok())
+                };
                 let closed = old.tcp_flows.iter().filter(|flow| !stays(*flow));
                 self.closed.extend(closed.cloned());
                 for ip in &old.hairpin {
@@ -180,7 +187,7 @@ impl Book {
                         self.hairpin.remove(ip);
                     }
                 }
-                old.elements.keys().for_each(|key| {
+                old.elements.iter().for_each(|(key, _)| {
                     if self.claims.get(key) == Some(&owner) {
                         self.claims.remove(key);
                     }
@@ -191,7 +198,7 @@ impl Book {
                     .hairpin
                     .iter()
                     .for_each(|ip| *self.hairpin.entry(*ip).or_default() += 1);
-                for key in fragment.elements.keys() {
+                for (key, _) in &fragment.elements {
                     self.claims.insert(key.clone(), owner.clone());
                 }
                 self.fragments.insert(owner, fragment);
@@ -202,7 +209,7 @@ impl Book {
     /// Notes that flows may have begun under other rules than the book's.
     pub(super) fn doubt_flows(&mut self) {
         let all = self.fragments.values();
-        self.doubted.extend(all.flat_map(Fragment::ports));
+        self.doubted.extend(all.flat_map(PackedFragment::ports));
     }
 
     /// The ways of TCP that have left the rules since the last call, if any has.
@@ -512,20 +519,6 @@ fn script(table: &str, old: &Fragment, new: &Fragment) -> String {
         line(format_args!("delete set ip {table} {set}"));
     }
     text
-}
-
-impl Fragment {
-    /// Its UDP ports, without their endpoints.
-    fn ports(&self) -> Fronts {
-        let ports = self.flows.iter().map(|flow| (flow.address, flow.port));
-        ports.map(|port| (port, BTreeSet::new())).collect()
-    }
-
-    fn absorb(&mut self, other: &Self) {
-        self.chains.extend(other.chains.clone());
-        self.sets.extend(other.sets.clone());
-        self.elements.extend(other.elements.clone());
-    }
 }
 
 #[cfg(test)]

@@ -176,7 +176,7 @@ proptest! {
             kernel.take(&change.script);
             book.commit(change);
             let again = book.plan(&layout(), &wanted);
-            let owned = wanted.iter().all(|(owner, fragment)| book.fragments.get(owner) == fragment.as_ref());
+            let owned = wanted.iter().all(|(owner, fragment)| book.fragments.get(owner).map(PackedFragment::unpack) == *fragment);
             prop_assert!(!owned || again.script.is_empty(), "the same again changes: {}", again.script);
         }
         let mut fresh = Model::default();

@@ -244,3 +244,26 @@ fn a_name_cannot_end_the_comment() {
         "{script}"
     );
 }
+
+#[test]
+fn the_book_stays_within_its_bytes_for_an_endpoint() {
+    // Ten times as many give about the same bytes for each endpoint.
+    const SERVICES: u32 = 500;
+    const ENDPOINTS: u32 = 30;
+    let mut book = Book::default();
+    let heap = allocation_counter::measure(|| {
+        for number in 0..SERVICES {
+            let ip = Ipv4Addr::from_bits(0x0a60_0100 + number).to_string();
+            let mut service = service(&format!("app-{number}"), &ip, &[]);
+            let endpoints = (number * ENDPOINTS..(number + 1) * ENDPOINTS).map(|pod| Endpoint {
+                address: (Ipv4Addr::from_bits(0x0a80_0000 + pod), 8_080).into(),
+                local: false,
+            });
+            service.ports[0].endpoints.extend(endpoints);
+            upsert(&mut book, &service);
+        }
+    });
+    let bytes = heap.bytes_current / i64::from(SERVICES * ENDPOINTS);
+    println!("book: {bytes} bytes for an endpoint");
+    assert!(bytes <= 75);
+}
