@@ -8,6 +8,7 @@ use pontoon_api::decode;
 use pontoon_wire::node::v1 as wire;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
@@ -41,11 +42,12 @@ impl Name {
     }
 }
 
-/// A Service object without what only people and the API read.
+/// A Service object without what only people and the API read. Decoded, it would take more memory than
+/// its endpoints.
 #[derive(Debug)]
 pub struct Spec {
     json: Bytes,
-    object: api::Service,
+    addresses: Box<[IpAddr]>,
 }
 
 impl Spec {
@@ -58,12 +60,18 @@ impl Spec {
         let metadata = &mut object.metadata;
         metadata.managed_fields = None;
         metadata.resource_version = None;
+        metadata.uid = None;
+        metadata.creation_timestamp = None;
         metadata.annotations.take_if(|annotations| {
             annotations.remove(LAST_APPLIED);
             annotations.is_empty()
         });
         let json = serde_json::to_vec(&object)?.into_boxed_slice().into();
-        Ok(Self { json, object })
+        let own = object.spec.and_then(|it| it.cluster_ip);
+        let given = object.status.and_then(|it| it.load_balancer?.ingress);
+        let given = given.into_iter().flatten().filter_map(|it| it.ip);
+        let addresses = given.chain(own).filter_map(|it| it.parse().ok()).collect();
+        Ok(Self { json, addresses })
     }
 }
 
@@ -115,10 +123,16 @@ impl Service {
         Ok(Self::new(Arc::new(Spec::read(service)?), slices?))
     }
 
-    /// The Service object.
+    /// The Service object. Cost: parses some hundred bytes.
     #[must_use]
-    pub fn object(&self) -> &api::Service {
-        &self.spec.object
+    pub fn object(&self) -> api::Service {
+        decode::stored(&self.spec.json).expect("it was encoded from this type")
+    }
+
+    /// Whether this is its cluster IP, or an address from a load balancer.
+    #[must_use]
+    pub fn has_address(&self, address: IpAddr) -> bool {
+        self.spec.addresses.contains(&address)
     }
 
     /// The endpoints of all slices.

@@ -218,7 +218,7 @@ impl Services {
     /// Tells the name server of a service that has changed, and has the rules follow.
     fn pass_on(&self, state: &mut State, name: &Name) {
         match state.table.get(name) {
-            Some(known) => self.names.upsert(known.object(), &state.adjusted(known)),
+            Some(known) => self.names.upsert(&known.object(), &state.adjusted(known)),
             None => self.names.remove(name.namespace(), name.name()),
         }
         state.mark_dirty(key_of(name));
@@ -234,7 +234,7 @@ impl Services {
         let api = api.filter(|_| namespace != Some("default"));
         let own = namespace.into_iter().flat_map(|it| table.in_namespace(it));
         let linked = api.into_iter().chain(own);
-        linked.map(|known| known.object().clone()).collect()
+        linked.map(|known| known.object()).collect()
     }
 
     /// Tells the data plane of every change; run it as a task for as long as the agent lives.
@@ -336,12 +336,12 @@ impl Services {
         for key in &keys {
             if let Some(known) = state.table.get(&name_of(key))
                 && let (service, slices) = (known.object(), state.adjusted(known))
-                && let Some(rule) = rule::of(node, key, service, &slices)
+                && let Some(rule) = rule::of(node, key, &service, &slices)
             {
-                let exposure = balancer::exposure(node, &rule, service, &slices);
+                let exposure = balancer::exposure(node, &rule, &service, &slices);
                 upsert.push((rule, exposure));
                 balancers
-                    .extend(Balancer::of(node, service, &slices).map(|one| (key.clone(), one)));
+                    .extend(Balancer::of(node, &service, &slices).map(|one| (key.clone(), one)));
             } else {
                 gone.push(key.clone());
             }
@@ -366,7 +366,7 @@ impl State {
 
     /// The slices with what this node knows of its own pods.
     fn adjusted(&self, known: &pontoon_services::Service) -> Vec<EndpointSlice> {
-        let spec = known.object().spec.as_ref();
+        let spec = known.object().spec;
         let unready_too = spec.and_then(|s| s.publish_not_ready_addresses) == Some(true);
         known.expanded(|endpoint| {
             let mut conditions = endpoint.conditions;

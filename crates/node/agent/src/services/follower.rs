@@ -43,7 +43,7 @@ impl Services {
     pub(crate) fn destination(&self, key: &ServiceKey, port: &str) -> Option<Destination> {
         let state = self.state.lock();
         let known = state.table.get(&name_of(key))?;
-        let spec = known.object().spec.as_ref()?;
+        let spec = known.object().spec?;
         let named = spec
             .ports
             .iter()
@@ -77,18 +77,13 @@ impl Services {
     pub(crate) fn is_balanced_at(&self, key: &ServiceKey, address: IpAddr) -> bool {
         let (state, address) = (self.state.lock(), Some(address.to_string()));
         let known = state.table.get(&name_of(key));
-        known.is_some_and(|known| balancer::ingress(known.object()).any(|it| it.ip == address))
+        known.is_some_and(|known| balancer::ingress(&known.object()).any(|it| it.ip == address))
     }
 
     /// Whether a service has this address, as its cluster IP or from a load balancer.
     pub(crate) fn has_address(&self, address: IpAddr) -> bool {
-        let (state, address) = (self.state.lock(), address.to_string());
-        state.table.iter().any(|(_, known)| {
-            let service = known.object();
-            let own = service.spec.iter().filter_map(|it| it.cluster_ip.as_ref());
-            let given = balancer::ingress(service).filter_map(|it| it.ip.as_ref());
-            own.chain(given).any(|it| *it == address)
-        })
+        let state = self.state.lock();
+        state.table.iter().any(|(_, it)| it.has_address(address))
     }
 
     /// Notes progress of the rules or of the follower.

@@ -125,7 +125,7 @@ fn keep(ledger: &Ledger, name: &Name, service: Option<&Arc<Service>>) {
     };
     let slices = service.expanded(|endpoint| endpoint.conditions);
     let entry = ServiceEntry {
-        service: raw(service.object()),
+        service: raw(&service.object()),
         slices: slices.iter().map(raw).collect(),
     };
     ledger.put_service(name.namespace(), name.name(), &entry);
