@@ -8,7 +8,7 @@ use pontoon_wire::node::v1::{self as wire, Fact, Facts};
 use prost::Message as _;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read as _;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 
 /// The topic of the `Facts` that carry differences.
 pub const TOPIC: &str = "services";
@@ -30,42 +30,16 @@ impl Difference {
             let [before, after] = [before, after].map(|it| it.get(name).map(Arc::as_ref));
             Service::change(name, before, after)
         });
-        Self::new(after, Vec::new(), changes)
+        Self {
+            digest: after.digests().sum(),
+            parts: parts(changes),
+        }
     }
 
     /// For a node of whose table only the digests are known. It replaces the buckets that differ.
     #[must_use]
     pub fn catching_up(before: &Digests, after: &Table) -> Self {
-        let differs = |bucket: usize| before.0[bucket] != after.digests().0[bucket];
-        let cleared = (0..=u8::MAX).filter(|bucket| differs((*bucket).into()));
-        let services = after.iter().filter(|(name, _)| differs(name.bucket()));
-        let changes = services.map(|(name, service)| Service::change(name, None, Some(service)));
-        Self::new(after, cleared.map(u32::from).collect(), changes)
-    }
-
-    fn new(
-        after: &Table,
-        cleared_buckets: Vec<u32>,
-        changes: impl Iterator<Item = wire::ServiceChange>,
-    ) -> Self {
-        let mut part = wire::ServiceChanges {
-            cleared_buckets,
-            changes: Vec::new(),
-        };
-        let (mut parts, mut bytes) = (Vec::new(), 0);
-        for change in changes {
-            if bytes > PART_BYTES {
-                parts.push(pack(&std::mem::take(&mut part)));
-                bytes = 0;
-            }
-            bytes += change.encoded_len();
-            part.changes.push(change);
-        }
-        parts.push(pack(&part));
-        Self {
-            digest: after.digests().sum(),
-            parts,
-        }
+        Buckets::of(after).catching_up(before)
     }
 
     /// Its messages. `revision` is the one at which the new table was made.
@@ -81,6 +55,67 @@ impl Difference {
             ..Facts::default()
         })
     }
+}
+
+/// A table for nodes that catch up. Each bucket is encoded once, whichever tables the nodes have.
+#[derive(Debug)]
+pub struct Buckets {
+    digests: Digests,
+    buckets: Vec<Bucket>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Bucket {
+    services: Vec<(Name, Arc<Service>)>,
+    parts: OnceLock<Vec<Bytes>>,
+}
+
+impl Buckets {
+    /// It encodes nothing yet.
+    #[must_use]
+    pub fn of(table: &Table) -> Self {
+        let digests = table.digests().clone();
+        let mut buckets = vec![Bucket::default(); digests.0.len()];
+        for (name, service) in table.iter() {
+            (buckets[name.bucket()].services).push((name.clone(), service.clone()));
+        }
+        Self { digests, buckets }
+    }
+
+    /// As [`Difference::catching_up`].
+    #[must_use]
+    pub fn catching_up(&self, before: &Digests) -> Difference {
+        let differs = |at: &u8| before.0[usize::from(*at)] != self.digests.0[usize::from(*at)];
+        let cleared = (0..=u8::MAX).filter(differs);
+        let mut all = vec![pack(&wire::ServiceChanges {
+            cleared_buckets: cleared.clone().map(u32::from).collect(),
+            changes: Vec::new(),
+        })];
+        let buckets = cleared.map(|at| &self.buckets[usize::from(at)]);
+        for bucket in buckets.filter(|it| !it.services.is_empty()) {
+            let services = bucket.services.iter();
+            let changes = services.map(|(name, it)| Service::change(name, None, Some(it)));
+            all.extend_from_slice(bucket.parts.get_or_init(|| parts(changes)));
+        }
+        Difference {
+            digest: self.digests.sum(),
+            parts: all,
+        }
+    }
+}
+
+fn parts(changes: impl Iterator<Item = wire::ServiceChange>) -> Vec<Bytes> {
+    let (mut parts, mut part, mut bytes) = (Vec::new(), wire::ServiceChanges::default(), 0);
+    for change in changes {
+        if bytes > PART_BYTES {
+            parts.push(pack(&std::mem::take(&mut part)));
+            bytes = 0;
+        }
+        bytes += change.encoded_len();
+        part.changes.push(change);
+    }
+    parts.push(pack(&part));
+    parts
 }
 
 fn pack(part: &wire::ServiceChanges) -> Bytes {

@@ -24,7 +24,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use difference::{Difference, DifferenceError, Incoming, SharedTables, TOPIC};
+pub use difference::{Buckets, Difference, DifferenceError, Incoming, SharedTables, TOPIC};
 pub use service::{Name, Service, Spec};
 pub use slice::{Conditions, Endpoint, PodId, Slice};
 pub use table::{Digests, Table};

@@ -116,6 +116,7 @@ struct Inner {
     recorder: Mutex<Recorder>,
     event_budget: Mutex<Budget>,
     starting_sessions: Semaphore,
+    sending_sessions: Semaphore,
     writing_sessions: Semaphore,
     /// Its task starts with the first report.
     shared_reports: OnceLock<mpsc::Sender<reports::Shared>>,
@@ -174,6 +175,7 @@ impl NodeService {
             recorder: Mutex::default(),
             event_budget: Mutex::default(),
             starting_sessions: Semaphore::new(limits::STARTING_SESSIONS),
+            sending_sessions: Semaphore::new(limits::SENDING_SESSIONS),
             writing_sessions: Semaphore::new(limits::WRITING_SESSIONS),
             shared_reports: OnceLock::new(),
             others,

@@ -120,7 +120,7 @@ pub const BACKLOG_BYTES: u32 = 512 << 10;
 
 /// Sessions that write statuses and events at once. They share a sync, and a client's request waits
 /// behind no more of them.
-pub const WRITING_SESSIONS: usize = 64;
+pub const WRITING_SESSIONS: usize = 128;
 
 /// Events of a node written in one transaction.
 pub const EVENTS_PER_TRANSACTION: usize = 32;
@@ -159,3 +159,6 @@ pub(crate) const REPORT_PAUSE_PER_SESSION: Duration = Duration::from_micros(20);
 
 /// The longest such time. A node holds a status as long.
 pub(crate) const REPORT_PAUSE: Duration = Duration::from_millis(50);
+
+/// Sessions that send news before the runtime looks at its sockets again: a few milliseconds of work.
+pub(crate) const SENDING_SESSIONS: usize = 16;

@@ -9,6 +9,8 @@ use pontoon_objects::summaries::PodSummary;
 use pontoon_policy::{Cluster, Endpoint, Evaluator, Labels, Name, Policy, Snapshot, Touched};
 use pontoon_state::{Change, ChangeSet, Key, Stored, View};
 use std::sync::Arc;
+use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::task::block_in_place;
 
 #[derive(Default)]
 pub(super) struct Policies(Evaluator);
@@ -45,7 +47,15 @@ impl Policies {
 
     fn update(&mut self, view: &View, touched: &Touched) -> Option<Snapshot> {
         let all_pods = || names(view.of::<Pod>().list(None));
-        self.0.update(&Objects(view), touched, all_pods)
+        let may_list = !self.0.is_active() || !touched.policies.is_empty();
+        let mut update = || self.0.update(&Objects(view), touched, all_pods);
+        // It can read every pod of the cluster, and sessions must answer pings meanwhile.
+        match Handle::try_current().map(|it| it.runtime_flavor()) {
+            Ok(RuntimeFlavor::MultiThread) if may_list && Objects(view).has_policies() => {
+                block_in_place(update)
+            }
+            _ => update(),
+        }
     }
 }
 

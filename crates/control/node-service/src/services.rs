@@ -7,10 +7,10 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use parking_lot::Mutex;
 use pontoon_api::Resource as _;
 use pontoon_api::Revision;
-use pontoon_services::{Difference, Digests, Name, Service, Slice, Spec, Table};
+use pontoon_services::{Buckets, Difference, Digests, Name, Service, Slice, Spec, Table};
 use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
 use pontoon_wire::node::v1::{self as wire, down::Message};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 pub(super) const SERVICES: &str = k8s_openapi::api::core::v1::Service::RESOURCE;
@@ -27,9 +27,9 @@ pub(super) struct Published {
     table: Table,
     /// Each service and then its slices, for agents that take whole objects.
     objects: OrdMap<Name, Arc<[Arc<Object>]>>,
-    /// By the table that they start from. Its digest alone would not do: a node can name any digests,
-    /// and must not choose what others get.
-    differences: Mutex<Vec<(Digests, Arc<OnceLock<Difference>>)>>,
+    /// By the revision of the table that they start from.
+    differences: Mutex<BTreeMap<Revision, Arc<OnceLock<Difference>>>>,
+    buckets: OnceLock<Buckets>,
 }
 
 struct StoredSpec(Arc<Spec>);
@@ -50,7 +50,7 @@ impl Summary for StoredSpec {
 impl Summary for StoredSlice {
     fn of(object: &Object) -> Result<Self, DecodeError> {
         Ok(Self(Arc::new(Slice::of(
-            &object.decode::<EndpointSlice>()?,
+            &object.content::<EndpointSlice>()?,
         ))))
     }
 }
@@ -110,35 +110,28 @@ impl Published {
             table,
             objects,
             differences: Mutex::default(),
+            buckets: OnceLock::new(),
         })
     }
 
     /// For an agent that has the table of `sent`.
     pub(super) fn difference(&self, sent: &Self) -> Vec<wire::Down> {
-        self.messages(sent.table.digests(), || {
-            Difference::between(&sent.table, &self.table)
-        })
+        let mut differences = self.differences.lock();
+        if differences.len() > DIFFERENCES_KEPT {
+            differences.pop_first();
+        }
+        let cell = differences.entry(sent.revision).or_default().clone();
+        drop(differences);
+        self.messages(cell.get_or_init(|| Difference::between(&sent.table, &self.table)))
     }
 
     /// For an agent that has named its table by its digests.
     pub(super) fn catching_up(&self, digests: &Digests) -> Vec<wire::Down> {
-        self.messages(digests, || Difference::catching_up(digests, &self.table))
+        let buckets = self.buckets.get_or_init(|| Buckets::of(&self.table));
+        self.messages(&buckets.catching_up(digests))
     }
 
-    fn messages(&self, base: &Digests, make: impl FnOnce() -> Difference) -> Vec<wire::Down> {
-        let mut differences = self.differences.lock();
-        let known = differences.iter().find(|(own, _)| own == base);
-        let cell = known.map(|(_, cell)| cell.clone()).unwrap_or_else(|| {
-            if differences.len() == DIFFERENCES_KEPT {
-                differences.remove(0);
-            }
-            differences
-                .push_mut((base.clone(), Arc::default()))
-                .1
-                .clone()
-        });
-        drop(differences);
-        let difference = cell.get_or_init(make);
+    fn messages(&self, difference: &Difference) -> Vec<wire::Down> {
         let messages = difference.messages(self.revision.0);
         messages.map(|facts| down(Message::Facts(facts))).collect()
     }

@@ -1,6 +1,7 @@
 //! One agent's session, from Hello to its end.
 
 use super::backlog::Backlog;
+use super::dispatcher::{News, Subscription};
 use super::encryption::Standing;
 use super::feed::{Capabilities, NodeFeed};
 use super::settled::Progress;
@@ -292,7 +293,8 @@ impl Inner {
         let newest = self.replica.read().await.map(|view| view.revision());
         let newest = newest.map_err(|error| Status::unavailable(error.to_string()))?;
         let subscribed = self.dispatcher.subscribe(node, asked.1.names(), newest);
-        let (subscription, news) = subscribed.await?;
+        let (mut subscription, _) = subscribed.await?;
+        let news = self.news_in_turn(&mut subscription).await?;
         check(&news.view)?;
         let (mut feed, mut messages) = NodeFeed::begin(node, asked, subscription, news);
         let mut repeat = tokio::time::interval(VOLUME_ORDER_PERIOD);
@@ -305,8 +307,7 @@ impl Inner {
                 () = feed.subscription.woken() => false,
                 _ = repeat.tick(), if feed.has_orders() => true,
             };
-            let news = feed.subscription.news();
-            let mut news = news.ok_or_else(|| Status::unavailable("the store is closing"))?;
+            let mut news = self.news_in_turn(&mut feed.subscription).await?;
             check(&news.view)?;
             if repeats {
                 repeat.reset();
@@ -314,5 +315,13 @@ impl Inner {
             }
             messages = feed.changes(news);
         }
+    }
+
+    /// Sessions queue here and not in the runtime, where pings and heartbeats would wait behind them.
+    /// One that waits holds no view, and then sends more at once.
+    async fn news_in_turn(&self, subscription: &mut Subscription) -> Result<News, Status> {
+        let _turn = self.sending_sessions.acquire().await;
+        tokio::task::yield_now().await;
+        (subscription.news()).ok_or_else(|| Status::unavailable("the store is closing"))
     }
 }

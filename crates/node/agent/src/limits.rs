@@ -483,3 +483,6 @@ pub const BACKUP_HOOK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The longest time that a pod can ask for. Its backup holds one of the node's turns meanwhile.
 pub const BACKUP_ANNOTATION_TIMEOUT_MAX: Duration = Duration::from_secs(3600);
+
+/// Pods that the hollow nodes of a process take before the runtime looks at its sockets again.
+pub(crate) const HOLLOW_TURNS_COUNT: usize = 4;

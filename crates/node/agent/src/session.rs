@@ -9,8 +9,8 @@
 use crate::context::Context;
 use crate::ledger::Settings;
 use crate::limits::{
-    HEARTBEAT_DEFAULT, PULSE_PERIOD, RECONNECT_FIRST, RECONNECT_MAX, SESSION_STOOD,
-    SESSION_UP_COUNT, TELL_AGAIN, WELCOME_TIMEOUT,
+    HEARTBEAT_DEFAULT, HOLLOW_TURNS_COUNT, PULSE_PERIOD, RECONNECT_FIRST, RECONNECT_MAX,
+    SESSION_STOOD, SESSION_UP_COUNT, TELL_AGAIN, WELCOME_TIMEOUT,
 };
 use crate::metrics;
 use crate::node;
@@ -27,7 +27,7 @@ use pontoon_wire::{MAX_MESSAGE_BYTES, SERVICE_DIGESTS};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
 use tonic::metadata::MetadataValue;
@@ -283,6 +283,9 @@ impl Session {
     async fn take(&self, down: Down, lines: &Arc<Lines>, up: &mpsc::WeakSender<Up>) {
         match down.message {
             Some(down::Message::Assign(assign)) => {
+                if self.context.options.hollow_tables.is_some() {
+                    hollow_turn().await;
+                }
                 self.pods.assign(assign).await;
             }
             Some(down::Message::Unassign(unassign)) => self.pods.unassign(&unassign.uid).await,
@@ -382,4 +385,12 @@ impl Session {
             conditions: json.into(),
         })
     }
+}
+
+/// The hollow nodes of a process start their pods in turns. If all started at once, their connections
+/// would miss their pings behind that work.
+async fn hollow_turn() {
+    static TURNS: Semaphore = Semaphore::const_new(HOLLOW_TURNS_COUNT);
+    let _turn = TURNS.acquire().await;
+    tokio::task::yield_now().await;
 }

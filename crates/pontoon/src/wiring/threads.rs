@@ -43,6 +43,8 @@ pub(super) fn builder() -> Builder {
     let mut builder = Builder::new_multi_thread();
     // A limit, not a size: pages are taken as they are touched.
     builder.thread_stack_size(pontoon_api::limits::DECODE_STACK_BYTES);
+    // Beyond 256 ready tasks, the oldest go to the global queue. By default they starve there.
+    builder.global_queue_interval(3);
     builder.enable_all();
     builder
 }
