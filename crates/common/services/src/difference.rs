@@ -1,6 +1,7 @@
 //! What brings one table to another: how a server makes it, and how a node applies it.
 
 use crate::limits::{PART_BYTES, UNPACKED_BYTES};
+use crate::local::LocalEndpoints;
 use crate::service::{Name, Service};
 use crate::table::{Digests, Table};
 use bytes::Bytes;
@@ -174,6 +175,7 @@ impl SharedTables {
 pub struct Incoming {
     shared: SharedTables,
     arriving: Option<Arriving>,
+    local: LocalEndpoints,
 }
 
 #[derive(Debug)]
@@ -187,11 +189,17 @@ enum Arriving {
 impl Incoming {
     /// At the beginning of a session.
     #[must_use]
-    pub const fn new(shared: SharedTables) -> Self {
+    pub fn new(shared: SharedTables) -> Self {
         Self {
             shared,
-            arriving: None,
+            ..Self::default()
         }
+    }
+
+    /// The node's own endpoints in the last table that [`Incoming::take`] has returned.
+    #[must_use]
+    pub fn local(&self) -> LocalEndpoints {
+        self.local.clone()
     }
 
     /// Takes a message for a node that has the table `present`. With the last part of a difference,
@@ -204,7 +212,7 @@ impl Incoming {
         present: &Arc<Table>,
         facts: &Facts,
     ) -> Result<Option<Arc<Table>>, DifferenceError> {
-        let [Fact { key, value }] = facts.entries.as_slice() else {
+        let [Fact { key, value }, local @ ..] = facts.entries.as_slice() else {
             return Err(DifferenceError::Unreadable);
         };
         let digest = u64::from_str_radix(key, 16).map_err(|_| DifferenceError::Unreadable)?;
@@ -219,6 +227,9 @@ impl Incoming {
         if facts.more {
             self.arriving = Some(arriving);
             return Ok(None);
+        }
+        for entry in local {
+            self.local.apply(entry).ok_or(DifferenceError::Unreadable)?;
         }
         match arriving {
             Arriving::Whole(table) => Ok(Some(table)),

@@ -18,6 +18,7 @@
 
 mod difference;
 pub mod limits;
+mod local;
 mod service;
 mod slice;
 mod table;
@@ -25,8 +26,9 @@ mod table;
 mod tests;
 
 pub use difference::{Buckets, Difference, DifferenceError, Incoming, SharedTables, TOPIC};
+pub use local::LocalEndpoints;
 pub use service::{Name, Service, Spec};
-pub use slice::{Conditions, Endpoint, PodId, Slice};
+pub use slice::{Conditions, PodId, Slice};
 pub use table::{Digests, Table};
 
 use sha2::{Digest as _, Sha256};

@@ -1,6 +1,6 @@
 //! One service with its slices.
 
-use crate::slice::{Conditions, Endpoint, Slice};
+use crate::slice::Slice;
 use bytes::Bytes;
 use k8s_openapi::api::core::v1 as api;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
@@ -48,6 +48,8 @@ impl Name {
 pub struct Spec {
     json: Bytes,
     addresses: Box<[IpAddr]>,
+    /// With the external policy `Local`, nodes choose an announcer among those that have an endpoint.
+    needs_nodes: bool,
 }
 
 impl Spec {
@@ -67,11 +69,19 @@ impl Spec {
             annotations.is_empty()
         });
         let json = serde_json::to_vec(&object)?.into_boxed_slice().into();
-        let own = object.spec.and_then(|it| it.cluster_ip);
+        let spec = object.spec.unwrap_or_default();
+        let needs_nodes = spec.external_traffic_policy.as_deref() == Some("Local");
         let given = object.status.and_then(|it| it.load_balancer?.ingress);
         let given = given.into_iter().flatten().filter_map(|it| it.ip);
-        let addresses = given.chain(own).filter_map(|it| it.parse().ok()).collect();
-        Ok(Self { json, addresses })
+        let addresses = given
+            .chain(spec.cluster_ip)
+            .filter_map(|it| it.parse().ok())
+            .collect();
+        Ok(Self {
+            json,
+            addresses,
+            needs_nodes,
+        })
     }
 }
 
@@ -93,7 +103,12 @@ impl PartialEq for Service {
 impl Service {
     /// Of these parts. Each slice has a name of its own.
     #[must_use]
-    pub fn new(spec: Arc<Spec>, slices: BTreeMap<Box<str>, Arc<Slice>>) -> Self {
+    pub fn new(spec: Arc<Spec>, mut slices: BTreeMap<Box<str>, Arc<Slice>>) -> Self {
+        if spec.needs_nodes {
+            slices
+                .values_mut()
+                .for_each(|it| *it = Arc::new(it.with_nodes()));
+        }
         let mut hash = Sha256::new_with_prefix(&spec.json);
         for (name, slice) in &slices {
             hash.update([name.as_bytes(), &[0], &slice.digest().to_le_bytes()].concat());
@@ -135,17 +150,9 @@ impl Service {
         self.spec.addresses.contains(&address)
     }
 
-    /// The endpoints of all slices.
-    pub fn endpoints(&self) -> impl Iterator<Item = &Endpoint> {
-        self.slices.iter().flat_map(|(_, slice)| slice.endpoints())
-    }
-
-    /// The slices as Kubernetes' type, with the conditions that the caller gives each endpoint.
-    /// [`Service::read`] takes them back.
-    pub fn expanded(&self, conditions: impl Fn(&Endpoint) -> Conditions) -> Vec<EndpointSlice> {
-        let slices = self.slices.iter();
-        let expanded = slices.map(|(name, slice)| slice.expanded(name, &conditions));
-        expanded.collect()
+    /// With their names.
+    pub(crate) fn slices(&self) -> &[(Box<str>, Arc<Slice>)] {
+        &self.slices
     }
 
     fn slice(&self, name: &str) -> Option<&Arc<Slice>> {

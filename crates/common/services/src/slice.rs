@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 
 /// Stands for the uid of a pod. A node needs it only to find its own pods among the endpoints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct PodId(NonZeroU64);
+pub struct PodId(pub(crate) NonZeroU64);
 
 /// In the place of a uid, a [`PodId`] is written as this and a number.
 const WRITTEN_ID: char = '#';
@@ -41,13 +41,9 @@ pub struct Conditions {
 
 /// One endpoint. Every node has all of the cluster's, so it is small.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Endpoint {
+pub(crate) struct Endpoint {
     address: IpAddr,
-    /// Its pod, if it names one.
-    pub pod: Option<PodId>,
-    /// What the servers say of it.
-    pub conditions: Conditions,
-    node: Option<Box<str>>,
+    pub(crate) conditions: Conditions,
     rare: Option<Box<Rare>>,
 }
 
@@ -56,30 +52,20 @@ pub struct Endpoint {
 struct Rare {
     hostname: String,
     more_addresses: Vec<IpAddr>,
+    /// Only after [`Slice::with_nodes`].
+    node: String,
 }
 
-impl Endpoint {
-    /// `None` without an IP address.
-    fn new(
-        mut addresses: impl Iterator<Item = IpAddr>,
-        (pod, conditions): (Option<PodId>, Conditions),
-        node: &str,
-        hostname: &str,
-    ) -> Option<Self> {
-        let address = addresses.next()?;
-        let rare = Rare {
-            hostname: hostname.to_owned(),
-            more_addresses: addresses.collect(),
-        };
-        Some(Self {
-            address,
-            pod,
-            conditions,
-            node: (!node.is_empty()).then(|| node.into()),
-            rare: (rare != Rare::default()).then(|| rare.into()),
-        })
-    }
+/// Where an endpoint runs. Only that node is told.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Placement {
+    pub(crate) endpoint: Endpoint,
+    pub(crate) pod: Option<PodId>,
+    /// Empty if the endpoint names none.
+    pub(crate) node: Box<str>,
+}
 
+impl Placement {
     fn of(endpoint: &api::Endpoint) -> Option<Self> {
         let said = endpoint.conditions.clone().unwrap_or_default();
         let conditions = Conditions {
@@ -87,13 +73,43 @@ impl Endpoint {
             serving: said.serving == Some(true),
             terminating: said.terminating == Some(true),
         };
-        let uid = endpoint.target_ref.as_ref().and_then(|it| it.uid.as_ref());
-        Self::new(
-            endpoint.addresses.iter().filter_map(|it| it.parse().ok()),
-            (uid.map(|uid| PodId::of(uid)), conditions),
-            endpoint.node_name.as_deref().unwrap_or_default(),
-            endpoint.hostname.as_deref().unwrap_or_default(),
-        )
+        let uid = endpoint
+            .target_ref
+            .as_ref()
+            .and_then(|it| it.uid.as_deref());
+        let addresses = endpoint.addresses.iter().filter_map(|it| it.parse().ok());
+        let hostname = endpoint.hostname.as_deref().unwrap_or_default();
+        Some(Self {
+            endpoint: Endpoint::new(addresses, conditions, "", hostname)?,
+            pod: uid.map(PodId::of),
+            node: endpoint.node_name.as_deref().unwrap_or_default().into(),
+        })
+    }
+}
+
+impl Endpoint {
+    /// `None` without an IP address.
+    fn new(
+        mut addresses: impl Iterator<Item = IpAddr>,
+        conditions: Conditions,
+        node: &str,
+        hostname: &str,
+    ) -> Option<Self> {
+        let address = addresses.next()?;
+        let rare = Rare {
+            hostname: hostname.to_owned(),
+            more_addresses: addresses.collect(),
+            node: node.to_owned(),
+        };
+        Some(Self {
+            address,
+            conditions,
+            rare: (rare != Rare::default()).then(|| rare.into()),
+        })
+    }
+
+    pub(crate) fn node(&self) -> &str {
+        self.rare.as_ref().map_or("", |rare| &rare.node)
     }
 
     fn addresses(&self) -> impl Iterator<Item = &IpAddr> {
@@ -105,7 +121,12 @@ impl Endpoint {
         self.rare.as_ref().map_or("", |rare| &rare.hostname)
     }
 
-    fn expanded(&self, conditions: Conditions) -> api::Endpoint {
+    pub(crate) fn expanded(
+        &self,
+        conditions: Conditions,
+        node: &str,
+        pod: Option<PodId>,
+    ) -> api::Endpoint {
         api::Endpoint {
             addresses: self.addresses().map(IpAddr::to_string).collect(),
             conditions: Some(api::EndpointConditions {
@@ -114,8 +135,8 @@ impl Endpoint {
                 terminating: Some(conditions.terminating),
             }),
             hostname: Some(self.hostname().to_owned()).filter(|name| !name.is_empty()),
-            node_name: self.node.as_deref().map(str::to_owned),
-            target_ref: self.pod.map(|PodId(id)| ObjectReference {
+            node_name: (!node.is_empty()).then(|| node.to_owned()),
+            target_ref: pod.map(|PodId(id)| ObjectReference {
                 uid: Some(format!("{WRITTEN_ID}{id}")),
                 ..ObjectReference::default()
             }),
@@ -123,7 +144,7 @@ impl Endpoint {
         }
     }
 
-    fn encode(&self) -> wire::SliceEndpoint {
+    pub(crate) fn encode(&self) -> wire::SliceEndpoint {
         let octets = |address: &IpAddr| match address {
             IpAddr::V4(address) => address.octets().to_vec().into(),
             IpAddr::V6(address) => address.octets().to_vec().into(),
@@ -133,13 +154,13 @@ impl Endpoint {
             ready: self.conditions.ready,
             serving: self.conditions.serving,
             terminating: self.conditions.terminating,
-            pod: self.pod.map_or(0, |PodId(id)| id.get()),
-            node: self.node.as_deref().unwrap_or_default().to_owned(),
+            pod: 0,
+            node: self.node().to_owned(),
             hostname: self.hostname().to_owned(),
         }
     }
 
-    fn decode(sent: &wire::SliceEndpoint) -> Option<Self> {
+    pub(crate) fn decode(sent: &wire::SliceEndpoint) -> Option<Self> {
         let addresses = sent.addresses.iter().filter_map(|octets| {
             let four = <[u8; 4]>::try_from(&**octets).map(IpAddr::from);
             (four.or_else(|_| <[u8; 16]>::try_from(&**octets).map(IpAddr::from))).ok()
@@ -149,8 +170,7 @@ impl Endpoint {
             serving: sent.serving,
             terminating: sent.terminating,
         };
-        let pod = NonZeroU64::new(sent.pod).map(PodId);
-        Self::new(addresses, (pod, conditions), &sent.node, &sent.hostname)
+        Self::new(addresses, conditions, &sent.node, &sent.hostname)
     }
 }
 
@@ -160,6 +180,8 @@ pub struct Slice {
     ports: Box<[wire::SlicePort]>,
     /// Sorted, each once.
     endpoints: Box<[Endpoint]>,
+    /// Sorted. Empty in a slice that came as a difference.
+    pub(crate) placements: Box<[Placement]>,
     digest: OnceLock<u64>,
 }
 
@@ -174,8 +196,27 @@ impl Slice {
                 number: port.port?.try_into().ok()?,
             })
         });
-        let endpoints = slice.endpoints.iter().flatten().filter_map(Endpoint::of);
-        Self::new(ports.collect(), endpoints.collect())
+        let placements = slice.endpoints.iter().flatten().filter_map(Placement::of);
+        Self::placed(ports.collect(), placements.collect())
+    }
+
+    /// The same, with endpoints that tell every node where they run.
+    pub(crate) fn with_nodes(&self) -> Self {
+        let mut placements = self.placements.to_vec();
+        for it in placements.iter_mut().filter(|it| !it.node.is_empty()) {
+            it.endpoint.rare.get_or_insert_default().node = it.node.to_string();
+        }
+        Self::placed(self.ports.to_vec(), placements)
+    }
+
+    fn placed(ports: Vec<wire::SlicePort>, mut placements: Vec<Placement>) -> Self {
+        placements.sort();
+        placements.dedup();
+        let endpoints = placements.iter().map(|it| it.endpoint.clone()).collect();
+        Self {
+            placements: placements.into(),
+            ..Self::new(ports, endpoints)
+        }
     }
 
     fn new(ports: Vec<wire::SlicePort>, mut endpoints: Vec<Endpoint>) -> Self {
@@ -184,6 +225,7 @@ impl Slice {
         Self {
             ports: ports.into(),
             endpoints: endpoints.into(),
+            placements: Box::default(),
             digest: OnceLock::new(),
         }
     }
@@ -205,7 +247,7 @@ impl Slice {
     }
 
     /// The endpoints that `other` does not have.
-    pub(crate) fn without<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a Endpoint> {
+    fn without<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a Endpoint> {
         let own = self.endpoints.iter();
         own.filter(|endpoint| other.endpoints.binary_search(endpoint).is_err())
     }
@@ -217,18 +259,13 @@ impl Slice {
         })
     }
 
-    pub(crate) fn expanded(
-        &self,
-        name: &str,
-        conditions: impl Fn(&Endpoint) -> Conditions,
-    ) -> EndpointSlice {
+    pub(crate) fn expanded(&self, name: &str, endpoints: Vec<api::Endpoint>) -> EndpointSlice {
         let ports = self.ports.iter().map(|port| api::EndpointPort {
             name: Some(port.name.clone()),
             protocol: Some(port.protocol.clone()),
             port: port.number.try_into().ok(),
             app_protocol: None,
         });
-        let endpoints = self.endpoints.iter();
         let is_six = self.endpoints.iter().any(|it| it.address.is_ipv6());
         EndpointSlice {
             metadata: ObjectMeta {
@@ -237,7 +274,7 @@ impl Slice {
             },
             address_type: if is_six { "IPv6" } else { "IPv4" }.to_owned(),
             ports: Some(ports.collect()),
-            endpoints: Some(endpoints.map(|it| it.expanded(conditions(it))).collect()),
+            endpoints: Some(endpoints),
         }
     }
 

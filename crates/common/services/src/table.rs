@@ -1,7 +1,8 @@
 //! All services.
 
+use crate::local::{Local, LocalEndpoints};
 use crate::service::{Name, Service};
-use crate::slice::{PodId, Slice};
+use crate::slice::Placement;
 use imbl::OrdMap;
 use imbl::ordmap::{DiffItem, Entry};
 use std::sync::Arc;
@@ -46,8 +47,8 @@ impl Digests {
 #[derive(Debug, Clone, Default)]
 pub struct Table {
     services: OrdMap<Name, Arc<Service>>,
-    /// How many endpoints of a service each pod is. `None` only begins a range.
-    behind: OrdMap<(PodId, Option<Name>), u32>,
+    /// By node, as far as the services know where their endpoints run.
+    local: OrdMap<Arc<str>, LocalEndpoints>,
     digests: Digests,
 }
 
@@ -70,10 +71,10 @@ impl Table {
             .map(|(_, service)| service)
     }
 
-    /// The services that have the pod as an endpoint.
-    pub fn services_of(&self, pod: PodId) -> impl Iterator<Item = &Name> {
-        let from = self.behind.range((pod, None)..);
-        from.map_while(move |((own, name), _)| name.as_ref().filter(|_| *own == pod))
+    /// The endpoints that run on a node. A table that is made of differences knows none.
+    #[must_use]
+    pub fn local_to(&self, node: &str) -> LocalEndpoints {
+        self.local.get(node).cloned().unwrap_or_default()
     }
 
     /// What tells two tables apart.
@@ -105,26 +106,32 @@ impl Table {
         let [removed, added] = [before, after].map(|it| it.map_or(0, |it| it.digest));
         let bucket = &mut self.digests.0[name.bucket()];
         *bucket = bucket.wrapping_sub(removed).wrapping_add(added);
-        for pod in only_in(after, before) {
-            *self.behind.entry((pod, Some(name.clone()))).or_insert(0) += 1;
+        for placement in only_in(after, before) {
+            let node = self.local.entry(Arc::from(&*placement.node));
+            node.or_default().insert(Local::new(&name, placement));
         }
-        for pod in only_in(before, after) {
-            if let Entry::Occupied(mut count) = self.behind.entry((pod, Some(name.clone()))) {
-                *count.get_mut() -= 1;
-                if *count.get() == 0 {
-                    count.remove();
+        for placement in only_in(before, after) {
+            if let Entry::Occupied(mut node) = self.local.entry(Arc::from(&*placement.node)) {
+                node.get_mut().remove(&Local::new(&name, placement));
+                if node.get().is_empty() {
+                    node.remove();
                 }
             }
         }
     }
 }
 
-/// The pod of each endpoint that `one` has in a slice, and `other` has not.
-fn only_in(one: Option<&Service>, other: Option<&Service>) -> Vec<PodId> {
-    let (none, mut pods) = (Slice::default(), Vec::new());
-    for (_, slice, theirs) in one.into_iter().flat_map(|one| one.slices_unlike(other)) {
-        let endpoints = slice.without(theirs.unwrap_or(&none));
-        pods.extend(endpoints.filter_map(|endpoint| endpoint.pod));
-    }
-    pods
+/// The endpoints on nodes that `one` has in a slice, and `other` has not.
+fn only_in<'a>(
+    one: Option<&'a Service>,
+    other: Option<&'a Service>,
+) -> impl Iterator<Item = &'a Placement> {
+    let slices = one
+        .into_iter()
+        .flat_map(move |one| one.slices_unlike(other));
+    slices.flat_map(|(_, slice, theirs)| {
+        let theirs = theirs.map_or(&[][..], |it| &it.placements);
+        (slice.placements.iter())
+            .filter(|it| !it.node.is_empty() && theirs.binary_search(it).is_err())
+    })
 }

@@ -63,7 +63,7 @@ fn applied(node: &Table, difference: &Difference) -> Result<Arc<Table>, Differen
 
 fn content(table: &Table) -> Vec<(Name, Value, Vec<EndpointSlice>)> {
     let services = table.iter().map(|(name, service)| {
-        let slices = service.expanded(|endpoint| endpoint.conditions);
+        let slices = LocalEndpoints::default().expanded((name, service), "", |_, it| it);
         (name.clone(), json!(service.object()), slices)
     });
     services.collect()
@@ -102,13 +102,50 @@ proptest! {
             };
             node = applied(&node, &difference).unwrap();
             prop_assert_eq!(content(&node), content(&server));
-            for pod in (0..6).map(|pod| PodId::of(&format!("uid-{pod}"))) {
-                let has = |service: &Service| service.endpoints().any(|it| it.pod == Some(pod));
-                let expected: BTreeSet<_> = server.iter().filter(|it| has(it.1)).map(|it| it.0).collect();
-                prop_assert_eq!(&node.services_of(pod).collect::<BTreeSet<_>>(), &expected);
-                prop_assert_eq!(&server.services_of(pod).collect::<BTreeSet<_>>(), &expected);
-            }
         }
+    }
+
+    #[test]
+    fn a_node_knows_the_services_of_its_own_pods_and_of_no_others(rounds in prop::collection::vec(edits(), 1..5)) {
+        let (mut server, mut node) = (Table::default(), Arc::<Table>::default());
+        let (mut incoming, mut expected) = (Incoming::default(), BTreeSet::new());
+        for edits in rounds {
+            let before = server.clone();
+            for (at, edit) in edits {
+                expected.retain(|(service, _)| *service != name(at));
+                let own = edit.iter().flat_map(|it| it.1.concat()).filter(|it| it.0 == 3);
+                expected.extend(own.map(|(_, ready)| (name(at), ready)));
+                server.set(&name(at), edit.map(|(port, slices)| service(&name(at), port, &slices)));
+            }
+            let mut facts = Difference::between(&before, &server).messages(1).next().unwrap();
+            facts.entries.extend(server.local_to("node-3").change_from(&before.local_to("node-3")));
+            node = incoming.take(&node, &facts).unwrap().unwrap();
+            let local = incoming.local();
+            let found = local.services_of(PodId::of("uid-3")).map(|(name, it)| (name.clone(), it.ready));
+            prop_assert_eq!(&found.collect::<BTreeSet<_>>(), &expected);
+            prop_assert_eq!(local.services_of(PodId::of("uid-2")).count(), 0);
+        }
+    }
+}
+
+#[test]
+fn all_nodes_learn_where_endpoints_run_only_with_the_external_policy_local() {
+    for (policy, node) in [("Cluster", None), ("Local", Some("node-1"))] {
+        let object = json!({"metadata": {}, "spec": {"externalTrafficPolicy": policy}}).to_string();
+        let slice =
+            json!({"metadata": {}, "addressType": "IPv4", "endpoints": [endpoint(1, true)]})
+                .to_string();
+        let (empty, mut server) = (Table::default(), Table::default());
+        server.set(
+            &name(0),
+            Service::read(object.as_bytes(), [slice.as_bytes()]).ok(),
+        );
+        let known = content(&applied(&empty, &Difference::between(&empty, &server)).unwrap());
+        let endpoint = &known[0].2[0].endpoints.as_ref().unwrap()[0];
+        assert_eq!(
+            (endpoint.node_name.as_deref(), &endpoint.target_ref),
+            (node, &None)
+        );
     }
 }
 
@@ -132,7 +169,7 @@ fn a_node_that_comes_back_gets_the_buckets_that_it_missed() {
         Difference::catching_up(&Digests::default(), &table),
     );
     assert!(whole.messages(1).count() > 1);
-    assert!(bytes(&whole) < 9_000 * 20, "{} bytes", bytes(&whole));
+    assert!(bytes(&whole) < 9_000 * 12, "{} bytes", bytes(&whole));
     let fresh = applied(&Table::default(), &whole).unwrap();
     assert_eq!(content(&fresh), content(&table));
     assert!(bytes(&Difference::catching_up(node.digests(), &table)) < 20);
@@ -180,7 +217,7 @@ fn nodes_that_share_tables_hold_one() {
 #[test]
 fn a_service_that_is_written_out_and_read_again_has_its_digest() {
     let first = service(&name(1), 80, &[ready(0..5), vec![(9, false)]]);
-    let slices = first.expanded(|endpoint| endpoint.conditions);
+    let slices = LocalEndpoints::default().expanded((&name(1), &first), "", |_, it| it);
     let slices: Vec<String> = slices.iter().map(|it| json!(it).to_string()).collect();
     let mut object = json!(first.object());
     object["metadata"]["resourceVersion"] = json!("7");

@@ -65,5 +65,5 @@ fn the_table_of_a_node_stays_within_its_bytes_for_an_endpoint() {
     assert_eq!(node.digests(), server.digests());
     let bytes = heap.bytes_current / i64::from(SERVICES * ENDPOINTS);
     println!("table: {bytes} bytes for an endpoint");
-    assert!(bytes <= 240);
+    assert!(bytes <= 64);
 }

@@ -42,7 +42,7 @@ pub const MAX_MESSAGE_BYTES: usize = 16 << 20;
 pub const TUNNEL_ENDS: &str = "pontoon-tunnel-ends";
 
 /// The metadata of a `Session` call with the digests of the node's services: see `services.proto`.
-pub const SERVICE_DIGESTS: &str = "pontoon-services-bin";
+pub const SERVICE_DIGESTS: &str = "pontoon-services-2-bin";
 
 /// In a tunnel to a node, kubelet's port leads to the pages of the agent, in plain HTTP.
 pub const AGENT_PORT: u32 = 10_250;

@@ -42,6 +42,18 @@ pub trait Controller: Send + Sync + 'static {
         false
     }
 
+    /// The pods that a key asks for, if nothing has been made for it yet. While nodes are behind with
+    /// other pods, the loop lets it wait. It must cost less than a plan.
+    fn first_pods(&self, _view: &View, _key: &Key) -> usize {
+        0
+    }
+
+    /// Whether a plan would only tell that there are no pods. Such a key waits while workloads do,
+    /// unless there is other news.
+    fn has_no_pods(&self, _view: &View, _key: &Key) -> bool {
+        false
+    }
+
     /// Whether a plan would only tell of pods that are still starting. In a flood the loop then waits
     /// for them, unless there is other news. It must cost less than a plan.
     fn awaits_pods(&self, _view: &View, _key: &Key) -> bool {

@@ -64,6 +64,12 @@ impl Controller for DeploymentController {
         KIND.keys(view)
     }
 
+    fn first_pods(&self, view: &View, key: &Key) -> usize {
+        let object = view.get(key).filter(|it| !it.meta.deleting);
+        let new = object.filter(|it| view.dependents(&it.meta.uid).next().is_none());
+        new.map_or(0, |it| replica_set::wanted(it))
+    }
+
     fn awaits_pods(&self, view: &View, key: &Key) -> bool {
         view.get(key).is_some_and(|object| {
             let mut sets = view.owned_by(&object.meta.uid);

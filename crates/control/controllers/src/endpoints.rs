@@ -15,7 +15,7 @@ use k8s_openapi::api::core::v1::{Pod, Service};
 use pontoon_api::Resource as _;
 use pontoon_api::selector::LabelSelector;
 use pontoon_objects::summaries::PodSummary;
-use pontoon_state::{Change, Key, Object, View};
+use pontoon_state::{Change, Key, Object, Stored, View};
 use selectors::Selectors;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -84,14 +84,19 @@ fn matters(change: &Change, view: &View) -> bool {
 
 /// Whether a service has no pod yet, or one that is pending.
 fn awaits_pods(view: &View, key: &Key) -> bool {
-    let service = view.get(key).and_then(|it| selectors::selector_of(it));
-    service.is_some_and(|((_, label, value), _)| {
-        let pods = view
-            .of::<Pod>()
-            .labelled(Some(&key.namespace), &label, &value);
+    candidates(view, key).is_some_and(|pods| {
         let mut pods = pods.peekable();
         pods.peek().is_none() || pods.any(crate::pod::is_pending)
     })
+}
+
+/// The pods that have the first label of a service's selector.
+fn candidates<'a>(
+    view: &'a View,
+    key: &Key,
+) -> Option<impl Iterator<Item = Stored<'a, Pod>> + use<'a>> {
+    let ((namespace, label, value), _) = selectors::selector_of(view.get(key)?)?;
+    Some(view.of::<Pod>().labelled(Some(&namespace), &label, &value))
 }
 
 /// The selector of a service that has one and is answered by pods.

@@ -144,7 +144,13 @@ struct Counts {
 
 #[derive(Deserialize)]
 struct Replicas {
+    #[serde(default)]
     replicas: usize,
+}
+
+/// `spec.replicas`, also of a Deployment. One that cannot be read fails in its plan.
+pub(crate) fn wanted(object: &Object) -> usize {
+    object.select().map_or(0, |it: Counts| it.spec.replicas)
 }
 
 /// Whether a ReplicaSet asks for pods, and its status tells of none.

@@ -9,7 +9,7 @@ use pontoon_api::Resource as _;
 use pontoon_api::recorder::{Occurrence, Telling};
 use pontoon_objects::Target;
 use pontoon_objects::VerbError;
-use pontoon_objects::json::fit_type;
+use pontoon_objects::json::{fit_type, timestamp};
 use pontoon_objects::{Draft, Drafted, Start, Stop};
 use pontoon_state::{Key, RawJson};
 use serde::Deserialize;
@@ -17,9 +17,10 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
+use std::sync::Arc;
 
 /// An event that is about to be written, and how often it came.
-struct Ready {
+pub(super) struct Ready {
     target: Target,
     event: Value,
     count: i64,
@@ -35,9 +36,18 @@ struct Outline {
 
 impl Inner {
     /// Writes what an agent has sent, as far as it is the node's to tell and within the budget.
-    pub(super) async fn write_reported_events(&self, node: &str, mut events: Vec<Bytes>) {
+    pub(super) async fn write_reported_events(
+        self: &Arc<Self>,
+        node: &str,
+        mut events: Vec<Bytes>,
+    ) {
         events.retain(|json| self.accepts(node, json));
-        self.write_events(node, &events).await;
+        for chunk in events.chunks(EVENTS_PER_TRANSACTION) {
+            let ready = self.prepare_all(node, chunk);
+            if !ready.is_empty() && !self.write_with_others(node, &[], ready.clone()).await {
+                Box::pin(self.write_alone(&ready)).await;
+            }
+        }
     }
 
     fn accepts(&self, node: &str, json: &[u8]) -> bool {
@@ -85,31 +95,34 @@ impl Inner {
     /// Writes events, many in one transaction. One that cannot be written is logged and dropped:
     /// events are best effort.
     pub(super) async fn write_events(&self, node: &str, events: &[Bytes]) {
-        let dropped = |error: &dyn Debug| tracing::debug!(node, ?error, "an event is dropped");
         for chunk in events.chunks(EVENTS_PER_TRANSACTION) {
-            let mut ready = BTreeMap::<Key, Ready>::new();
-            for json in chunk {
-                match self.prepare(node, json) {
-                    Ok(Some(mut next)) => {
-                        let key = next.target.key();
-                        next.count += ready.get(&key).map_or(0, |earlier| earlier.count);
-                        ready.insert(key, next);
-                    }
-                    Ok(None) => {}
-                    Err(error) => dropped(&error),
-                }
-            }
-            let (ready, now) = (Vec::from_iter(ready.into_values()), self.timestamp());
-            if ready.is_empty() {
-                continue;
-            }
-            let (writer, request) = (self.host.writer(), self.own_request());
-            let written = writer.write_all(request, Start::Local, &ready, |draft, ready| {
-                let _ = put(draft, ready, &now).inspect_err(|error| dropped(error));
-                Ok(())
-            });
-            let _ = written.await.inspect_err(|error| dropped(error));
+            self.write_alone(&self.prepare_all(node, chunk)).await;
         }
+    }
+
+    async fn write_alone(&self, ready: &[Ready]) {
+        if ready.is_empty() {
+            return;
+        }
+        let (writer, request) = (self.host.writer(), self.own_request());
+        let written = writer.write_all(request, Start::Local, ready, |draft, ready| {
+            plan(draft, ready);
+            Ok(())
+        });
+        let _ = written.await.inspect_err(dropped);
+    }
+
+    /// Those that are to be written, each once.
+    fn prepare_all(&self, node: &str, events: &[Bytes]) -> Arc<[Ready]> {
+        let mut ready = BTreeMap::<Key, Ready>::new();
+        for json in events {
+            if let Ok(Some(mut next)) = self.prepare(node, json).inspect_err(dropped) {
+                let key = next.target.key();
+                next.count += ready.get(&key).map_or(0, |earlier| earlier.count);
+                ready.insert(key, next);
+            }
+        }
+        ready.into_values().collect()
     }
 
     /// `None` for an event that is not to be written.
@@ -163,7 +176,16 @@ impl Inner {
     }
 }
 
-fn put(draft: &mut Draft<'_>, ready: &Ready, now: &str) -> Result<Drafted, Stop> {
+/// Adds an event to a transaction, unless it is refused.
+pub(super) fn plan(draft: &mut Draft<'_>, ready: &Ready) {
+    let _ = put(draft, ready).inspect_err(dropped);
+}
+
+fn dropped(error: &impl Debug) {
+    tracing::debug!(?error, "an event is dropped");
+}
+
+fn put(draft: &mut Draft<'_>, ready: &Ready) -> Result<Drafted, Stop> {
     let Ready {
         target,
         event,
@@ -176,7 +198,7 @@ fn put(draft: &mut Draft<'_>, ready: &Ready, now: &str) -> Result<Drafted, Stop>
     };
     let mut counted = current.value.clone();
     counted["count"] = json!(counted["count"].as_i64().unwrap_or(1) + count);
-    counted["lastTimestamp"] = json!(now);
+    counted["lastTimestamp"] = json!(timestamp(draft.request.now));
     counted["message"] = event["message"].clone();
     Ok(draft.amend(target, &current, counted)?)
 }

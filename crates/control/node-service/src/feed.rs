@@ -74,7 +74,7 @@ impl NodeFeed {
         };
         messages.extend(feed.addresses(None));
         match digests {
-            Some(digests) => messages.extend(feed.round.services.catching_up(&digests)),
+            Some(digests) => messages.extend(feed.round.services.catching_up(&digests, node)),
             None => messages.extend(feed.round.services.updates(&Published::default())),
         }
         for pod in view.of::<Pod>().on_node(node) {
@@ -104,7 +104,9 @@ impl NodeFeed {
         }
         match (&sent.services, &self.round.services) {
             (sent, now) if Arc::ptr_eq(sent, now) => {}
-            (sent, now) if self.takes_differences => messages.extend(now.difference(sent)),
+            (sent, now) if self.takes_differences => {
+                messages.extend(now.difference(sent, &self.node))
+            }
             (sent, now) => messages.extend(now.updates(sent)),
         }
         for volume in inbox.volumes {

@@ -144,7 +144,7 @@ pub(crate) const FLOOD_PAUSES: u32 = 4;
 pub(crate) const SESSIONS_ACKED_AT_ONCE: u32 = 100;
 
 /// The longest wait of an acknowledgement. A node that shuts down waits five seconds for it.
-pub(crate) const ACK_DELAY: Duration = Duration::from_secs(3);
+pub(crate) const ACK_DELAY: Duration = Duration::from_millis(4_500);
 
 /// A larger status is read by the decoder that counts its memory. A smaller one takes 10 MB at most.
 pub(crate) const PLAIN_STATUS_BYTES: usize = 16 << 10;

@@ -1,6 +1,6 @@
 //! What agents say of their pods: each report one conditional status update, many of them in one transaction.
 
-use super::{Inner, core_target, pod_status};
+use super::{Inner, core_target, events, pod_status};
 use crate::limits::{
     REPORT_PAUSE, REPORT_PAUSE_PER_SESSION, REPORTS_PER_TRANSACTION, WRITING_SESSIONS,
 };
@@ -21,6 +21,7 @@ use tokio::time::{Instant, timeout_at};
 pub(super) struct Shared {
     node: String,
     reports: Vec<PodReport>,
+    events: Arc<[events::Ready]>,
     written: oneshot::Sender<()>,
 }
 
@@ -40,13 +41,13 @@ impl Inner {
         let mut newest: Vec<&PodReport> = last_first.filter(|it| seen.insert(&it.uid)).collect();
         newest.reverse();
         for chunk in newest.chunks(REPORTS_PER_TRANSACTION) {
-            if !self.write_with_others(node, chunk).await {
+            if !self.write_with_others(node, chunk, Arc::default()).await {
                 let writer = self.host.writer();
                 let written = writer.write(self.own_request(), Start::Newest, |draft| {
                     chunk.iter().for_each(|report| plan(draft, node, report));
                     Ok(())
                 });
-                written.await?;
+                Box::pin(written).await?;
             }
         }
         Ok(())
@@ -54,7 +55,12 @@ impl Inner {
 
     /// One attempt, in a transaction that many sessions share. False unless it is committed. So a pod
     /// that changes all the time holds up only its own node.
-    async fn write_with_others(self: &Arc<Self>, node: &str, reports: &[&PodReport]) -> bool {
+    pub(super) async fn write_with_others(
+        self: &Arc<Self>,
+        node: &str,
+        reports: &[&PodReport],
+        events: Arc<[events::Ready]>,
+    ) -> bool {
         let queue = self.shared_reports.get_or_init(|| {
             let (queue, waiting) = mpsc::channel(WRITING_SESSIONS);
             tokio::spawn(write_shared(Arc::downgrade(self), waiting));
@@ -64,6 +70,7 @@ impl Inner {
         let shared = Shared {
             node: node.to_owned(),
             reports: reports.iter().copied().cloned().collect(),
+            events,
             written,
         };
         queue.send(shared).await.is_ok() && is_written.await.is_ok()
@@ -75,8 +82,15 @@ impl Inner {
         all.retain(|it| !it.written.is_closed());
         let transaction = {
             let mut draft = Draft::new(&view, &request);
-            for Shared { node, reports, .. } in &all {
+            for Shared {
+                node,
+                reports,
+                events,
+                ..
+            } in &all
+            {
                 reports.iter().for_each(|it| plan(&mut draft, node, it));
+                events.iter().for_each(|it| events::plan(&mut draft, it));
             }
             draft.finish().ok()?
         };
@@ -106,12 +120,12 @@ async fn gather(
     waiting: &mut mpsc::Receiver<Shared>,
     deadline: Instant,
 ) -> Vec<Shared> {
-    let (mut reports, mut all) = (first.reports.len(), vec![first]);
+    let (mut reports, mut all) = (first.reports.len() + first.events.len(), vec![first]);
     while reports < REPORTS_PER_TRANSACTION
         && (!waiting.is_empty() || Instant::now() < deadline)
         && let Ok(Some(next)) = timeout_at(deadline, waiting.recv()).await
     {
-        reports += next.reports.len();
+        reports += next.reports.len() + next.events.len();
         all.push(next);
     }
     all

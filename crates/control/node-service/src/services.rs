@@ -7,7 +7,9 @@ use k8s_openapi::api::discovery::v1::EndpointSlice;
 use parking_lot::Mutex;
 use pontoon_api::Resource as _;
 use pontoon_api::Revision;
-use pontoon_services::{Buckets, Difference, Digests, Name, Service, Slice, Spec, Table};
+use pontoon_services::{
+    Buckets, Difference, Digests, LocalEndpoints, Name, Service, Slice, Spec, Table,
+};
 use pontoon_state::{Change, DecodeError, Key, Object, Summary, View};
 use pontoon_wire::node::v1::{self as wire, down::Message};
 use std::collections::{BTreeMap, BTreeSet};
@@ -115,25 +117,40 @@ impl Published {
     }
 
     /// For an agent that has the table of `sent`.
-    pub(super) fn difference(&self, sent: &Self) -> Vec<wire::Down> {
+    pub(super) fn difference(&self, sent: &Self, node: &str) -> Vec<wire::Down> {
         let mut differences = self.differences.lock();
         if differences.len() > DIFFERENCES_KEPT {
             differences.pop_first();
         }
         let cell = differences.entry(sent.revision).or_default().clone();
         drop(differences);
-        self.messages(cell.get_or_init(|| Difference::between(&sent.table, &self.table)))
+        let difference = cell.get_or_init(|| Difference::between(&sent.table, &self.table));
+        self.messages(difference, node, &sent.table.local_to(node))
     }
 
     /// For an agent that has named its table by its digests.
-    pub(super) fn catching_up(&self, digests: &Digests) -> Vec<wire::Down> {
+    pub(super) fn catching_up(&self, digests: &Digests, node: &str) -> Vec<wire::Down> {
         let buckets = self.buckets.get_or_init(|| Buckets::of(&self.table));
-        self.messages(&buckets.catching_up(digests))
+        self.messages(
+            &buckets.catching_up(digests),
+            node,
+            &LocalEndpoints::default(),
+        )
     }
 
-    fn messages(&self, difference: &Difference) -> Vec<wire::Down> {
-        let messages = difference.messages(self.revision.0);
-        messages.map(|facts| down(Message::Facts(facts))).collect()
+    fn messages(
+        &self,
+        difference: &Difference,
+        node: &str,
+        sent: &LocalEndpoints,
+    ) -> Vec<wire::Down> {
+        let messages = difference.messages(self.revision.0).map(|mut facts| {
+            if !facts.more {
+                (facts.entries).extend(self.table.local_to(node).change_from(sent));
+            }
+            down(Message::Facts(facts))
+        });
+        messages.collect()
     }
 
     /// For an agent that takes no differences: each changed service whole.

@@ -1,5 +1,6 @@
 //! The loop itself.
 
+mod flood;
 mod prebinding;
 mod writing;
 
@@ -8,13 +9,15 @@ use crate::echoes::Echoes;
 use crate::events::Events;
 use crate::heartbeats::Heartbeats;
 use crate::limits::{
-    BYTES_IN_FLIGHT, COMPACTION_PERIOD, FULL_PASS, HISTORY_KEPT, PLACEMENTS_PER_PROPOSAL,
-    PLANS_PER_TURN, PROPOSALS_IN_FLIGHT, REASONS_PAUSE, TRACES, WRITES_PER_TURN,
+    BACKLOG_PAUSE, BACKLOG_WRITES_PER_TURN, BYTES_IN_FLIGHT, COMPACTION_PERIOD, FULL_PASS,
+    HISTORY_KEPT, PLACEMENTS_PER_PROPOSAL, PLANS_PER_TURN, PROPOSALS_IN_FLIGHT, REASONS_PAUSE,
+    TRACES, WRITES_PER_TURN,
 };
 use crate::metrics;
 use crate::pacing::{self, Pacing};
 use crate::placing::{Batch, Joined, Placed, SCHEDULER, Untold};
 use crate::queue::{Next, Queue, Turn, Work};
+use crate::window::Window;
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::{Revision, Term};
@@ -165,6 +168,7 @@ struct Leading<'a> {
     began: Instant,
     queue: Queue,
     pacing: Pacing,
+    window: Window,
     echoes: Echoes,
     scheduling: Scheduling,
     heartbeats: Heartbeats,
@@ -198,6 +202,7 @@ impl<'a> Leading<'a> {
             began: Instant::now(),
             queue: Queue::default(),
             pacing: Pacing::default(),
+            window: Window::default(),
             echoes: Echoes::default(),
             scheduling: Scheduling::new(&view, owner.world.entropy().u64()),
             heartbeats: Heartbeats::new(owner.liveness.clone(), owner.world.clone()),
@@ -252,6 +257,9 @@ impl<'a> Leading<'a> {
                 }
                 continue;
             }
+            if self.window.is_backlogged() && self.queue.len() == 0 {
+                tokio::time::sleep(BACKLOG_PAUSE).await;
+            }
             let due = self.due(Instant::now());
             tokio::select! {
                 sets = watch.next() => match sets {
@@ -281,7 +289,12 @@ impl<'a> Leading<'a> {
         // Without room, the end of a proposal comes first.
         let tells = self.has_room() && !self.untold.is_empty();
         let tells_at = tells.then_some(self.tells_at);
-        match self.queue.next_due().into_iter().chain(tells_at).min() {
+        let admits_at = self.window.due().filter(|_| self.has_room());
+        match [self.queue.next_due(), tells_at, admits_at]
+            .into_iter()
+            .flatten()
+            .min()
+        {
             Some(due) => self.began + due,
             None => now + FULL_PASS,
         }
@@ -312,6 +325,7 @@ impl<'a> Leading<'a> {
             for change in &set.changes {
                 self.scheduling.observe_in(&view, change);
                 self.heartbeats.observe(change);
+                self.window.observe(change, &view);
                 self.ceiling.observe(&view, change);
                 let waits = |pod: &Arc<Object>| pod.key.is::<Pod>() && pod.meta.node.is_none();
                 if change.after.as_ref().is_some_and(waits) {
@@ -356,11 +370,22 @@ impl<'a> Leading<'a> {
         }
         let survey = Survey::default();
         let mut writes = 0;
+        let most = match self.window.is_backlogged() {
+            true => BACKLOG_WRITES_PER_TURN,
+            false => WRITES_PER_TURN,
+        };
         for _ in 0..PLANS_PER_TURN {
-            if !self.has_room() || writes >= WRITES_PER_TURN {
+            if !self.has_room() || writes >= most {
                 break;
             }
-            let Some(next) = self.queue.pop() else { break };
+            let next = match self.next_admitted() {
+                Some(next) => next,
+                None => match self.queue.pop() {
+                    Some(next) if self.defers(&next, &view) => continue,
+                    Some(next) => next,
+                    None => break,
+                },
+            };
             writes += self.plan(next, &view, &survey);
         }
         metrics::waiting(self.queue.len());
@@ -383,16 +408,9 @@ impl<'a> Leading<'a> {
             work,
             successes,
             swept,
-            paced_since,
+            ..
         } = next;
         let controller = &self.owner.controllers[work.0];
-        if let Some(since) = paced_since
-            && let Some(due) = self.pacing.extended(since, self.now())
-            && controller.awaits_pods(view, &work.1)
-        {
-            self.queue.postpone(work, since, due);
-            return 0;
-        }
         let name = controller.name();
         let began = std::time::Instant::now();
         let span =

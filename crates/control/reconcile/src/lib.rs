@@ -25,5 +25,6 @@ mod queue;
 #[cfg(test)]
 mod signals;
 mod transaction;
+mod window;
 
 pub use driver::{Reconciler, Stop};

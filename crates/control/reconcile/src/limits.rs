@@ -111,3 +111,19 @@ pub(crate) const PACING_LONGEST: Duration = Duration::from_secs(3);
 
 /// The longest wait in a flood of a key whose pods are still starting. Most pods start within it.
 pub(crate) const PACING_STARTING: Duration = Duration::from_secs(20);
+
+/// Pods of new workloads that no node has reported yet. Pods can wait 2 s for a round, so this lets
+/// 2,000 start in a second.
+pub(crate) const WINDOW_PODS: usize = 4_096;
+
+/// The most that one workload counts, so that a single large one holds up no other.
+pub(crate) const WINDOW_SHARE_PODS: usize = 256;
+
+/// How long pods count that nobody reports, such as those that fit on no node.
+pub(crate) const WINDOW_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// How long the loop rests while workloads wait for the window. Its next proposals then share a sync.
+pub(crate) const BACKLOG_PAUSE: Duration = Duration::from_millis(40);
+
+/// [`WRITES_PER_TURN`] after such a rest: about as many pods as may be in flight.
+pub(crate) const BACKLOG_WRITES_PER_TURN: usize = 128;

@@ -21,6 +21,8 @@ pub(crate) struct Pacing {
     window_began: Duration,
     in_window: u32,
     in_last_window: u32,
+    /// While workloads wait, a flood goes on through a quiet second.
+    pub(crate) is_backlogged: bool,
 }
 
 impl Pacing {
@@ -32,7 +34,7 @@ impl Pacing {
     /// Whether many pods start at present.
     pub(crate) fn is_flood(&self, now: Duration) -> bool {
         let is_recent = now.saturating_sub(self.window_began) < 2 * PACING_WINDOW;
-        is_recent && self.in_last_window.max(self.in_window) >= PACING_FLOOR
+        self.is_backlogged || (is_recent && self.in_last_window.max(self.in_window) >= PACING_FLOOR)
     }
 
     /// Until when a key waits once more whose pods are still starting. It has waited from `since` on.
@@ -56,6 +58,9 @@ impl Pacing {
     }
 
     fn waited(&self, now: Duration) -> Option<Duration> {
+        if self.is_backlogged {
+            return Some(now + PACING_LONGEST);
+        }
         let excess = self.in_last_window.checked_sub(PACING_FLOOR)?;
         Some(now + PACING_LONGEST.min(PACING_PER_CHANGE * excess))
     }

@@ -13,7 +13,7 @@ use pontoon_api::name::NodeName;
 use pontoon_dns::resolv::ResolvConf;
 use pontoon_network::dataplane::{Dataplane, DataplaneError, ServiceKey};
 use pontoon_network::exposure::ServiceChange;
-use pontoon_services::{Name, PodId, Table};
+use pontoon_services::{LocalEndpoints, Name, PodId, Table};
 use pontoon_world::World;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -94,6 +94,8 @@ pub(crate) enum Standing {
 #[derive(Debug, Default)]
 struct State {
     table: Arc<Table>,
+    /// Those of the table that run here.
+    endpoints: LocalEndpoints,
     /// Each pod of this node. A removed one stays here, as unready, while a service names it.
     local: BTreeMap<PodId, Standing>,
     removed: BTreeSet<PodId>,
@@ -209,7 +211,7 @@ impl Services {
 
     fn touch(&self, state: &mut State, pod: PodId) {
         if !self.is_hollow {
-            for name in state.table.clone().services_of(pod) {
+            for (name, _) in state.endpoints.clone().services_of(pod) {
                 self.pass_on(state, name);
             }
         }
@@ -218,7 +220,9 @@ impl Services {
     /// Tells the name server of a service that has changed, and has the rules follow.
     fn pass_on(&self, state: &mut State, name: &Name) {
         match state.table.get(name) {
-            Some(known) => self.names.upsert(&known.object(), &state.adjusted(known)),
+            Some(known) => self
+                .names
+                .upsert(&known.object(), &state.adjusted(&self.node, name, known)),
             None => self.names.remove(name.namespace(), name.name()),
         }
         state.mark_dirty(key_of(name));
@@ -335,7 +339,8 @@ impl Services {
         let (mut upsert, mut gone, mut balancers) = (Vec::new(), Vec::new(), BTreeMap::new());
         for key in &keys {
             if let Some(known) = state.table.get(&name_of(key))
-                && let (service, slices) = (known.object(), state.adjusted(known))
+                && let (service, slices) =
+                    (known.object(), state.adjusted(node, &name_of(key), known))
                 && let Some(rule) = rule::of(node, key, &service, &slices)
             {
                 let exposure = balancer::exposure(node, &rule, &service, &slices);
@@ -358,20 +363,23 @@ impl State {
 
     /// Removed pods are remembered only while a service names them.
     fn forget_removed(&mut self) {
-        let is_unnamed = |pod: &PodId| self.table.services_of(*pod).next().is_none();
+        let is_unnamed = |pod: &PodId| self.endpoints.services_of(*pod).next().is_none();
         for pod in self.removed.extract_if(.., is_unnamed) {
             self.local.remove(&pod);
         }
     }
 
     /// The slices with what this node knows of its own pods.
-    fn adjusted(&self, known: &pontoon_services::Service) -> Vec<EndpointSlice> {
+    fn adjusted(
+        &self,
+        node: &NodeName,
+        name: &Name,
+        known: &pontoon_services::Service,
+    ) -> Vec<EndpointSlice> {
         let spec = known.object().spec;
         let unready_too = spec.and_then(|s| s.publish_not_ready_addresses) == Some(true);
-        known.expanded(|endpoint| {
-            let mut conditions = endpoint.conditions;
-            let standing = endpoint.pod.and_then(|pod| self.local.get(&pod));
-            if let Some(standing) = standing.filter(|_| !unready_too) {
+        (self.endpoints).expanded((name, known), node.as_str(), |pod, mut conditions| {
+            if let Some(standing) = self.local.get(&pod).filter(|_| !unready_too) {
                 // The cluster may have heard of a deletion first.
                 conditions.terminating |= *standing == Standing::Leaving;
                 conditions.ready = *standing == Standing::Ready && !conditions.terminating;

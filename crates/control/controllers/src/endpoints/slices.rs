@@ -57,6 +57,10 @@ impl Controller for EndpointSliceController {
         true
     }
 
+    fn has_no_pods(&self, view: &View, key: &Key) -> bool {
+        super::candidates(view, key).is_some_and(|mut pods| pods.next().is_none())
+    }
+
     fn awaits_pods(&self, view: &View, key: &Key) -> bool {
         super::awaits_pods(view, key)
     }

@@ -1,4 +1,6 @@
 #![allow(clippy::unwrap_used)]
+mod flood;
+
 use super::*;
 use crate::limits::EVENTS_BYTES;
 use pontoon_api::Revision;
@@ -61,9 +63,12 @@ struct Fixture {
 
 impl Fixture {
     async fn start() -> Self {
+        Self::with(vec![Box::new(Copier)]).await
+    }
+
+    async fn with(controllers: Vec<Box<dyn Controller>>) -> Self {
         let replica = Solo::new();
         let (stop, stopped) = watch::channel(false);
-        let controllers: Vec<Box<dyn Controller>> = vec![Box::new(Copier)];
         let reconciler = Reconciler::new(
             replica.clone(),
             controllers,

@@ -6,7 +6,7 @@
 use super::{Services, Standing, State};
 use crate::context::Context;
 use crate::limits::FAREWELL_MAX;
-use pontoon_services::{Endpoint, PodId};
+use pontoon_services::PodId;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -54,7 +54,7 @@ impl Services {
     pub(super) fn is_leaving(&self, uid: &str) -> bool {
         let (pod, state) = (PodId::of(uid), self.state.lock());
         state.local.get(&pod) == Some(&Standing::Leaving)
-            && state.table.services_of(pod).next().is_some()
+            && state.endpoints.services_of(pod).next().is_some()
     }
 
     /// Waits until the rules have every change so far.
@@ -83,12 +83,8 @@ impl Services {
 impl State {
     /// `None` while new connections may still go to the pod, as the servers say.
     fn left(&self, pod: PodId) -> Option<u64> {
-        let names = self.table.services_of(pod);
-        let services = names.filter_map(|name| self.table.get(name));
-        let serves = |it: &Endpoint| {
-            it.pod == Some(pod) && it.conditions.ready && !it.conditions.terminating
-        };
-        let is_served = services.flat_map(|it| it.endpoints()).any(serves);
+        let is_served =
+            (self.endpoints.services_of(pod)).any(|(_, it)| it.ready && !it.terminating);
         (!is_served).then_some(self.progress.revision)
     }
 }

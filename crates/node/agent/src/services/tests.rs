@@ -187,8 +187,11 @@ async fn the_next_agent_has_the_digests_and_finds_its_own_pods_in_what_came_as_a
     tokio::spawn(Arc::clone(&ledger).run());
     first.services.begin_session();
     let table = server.services.state.lock().table.clone();
-    for facts in Difference::catching_up(&first.services.digests(), &table).messages(1) {
-        let taken = (first.services).take_difference(&mut Incoming::default(), &facts, &ledger);
+    let mut incoming = Incoming::default();
+    for mut facts in Difference::catching_up(&first.services.digests(), &table).messages(1) {
+        let local = table.local_to("n1").change_from(&incoming.local());
+        facts.entries.extend(local.filter(|_| !facts.more));
+        let taken = (first.services).take_difference(&mut incoming, &facts, &ledger);
         taken.unwrap();
     }
     first.services.synced(&ledger, 1);

@@ -2,7 +2,7 @@
 
 use super::Services;
 use crate::ledger::{Ledger, ServiceEntry};
-use pontoon_services::{DifferenceError, Digests, Incoming, Name, Service, Table};
+use pontoon_services::{DifferenceError, Digests, Incoming, LocalEndpoints, Name, Service, Table};
 use pontoon_wire::node::v1::{Facts, ServiceUpdate};
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
@@ -28,7 +28,8 @@ impl Services {
         }
         if !entries.is_empty() {
             self.state.lock().replace = true;
-            self.adopt(Arc::new(table), None, 0);
+            let local = table.local_to(self.node.as_str());
+            self.adopt((Arc::new(table), local), None, 0);
         }
         self.names.restored();
     }
@@ -55,7 +56,7 @@ impl Services {
     ) -> Result<(), DifferenceError> {
         self.state.lock().named = None;
         if let Some(table) = incoming.take(&self.table(), facts)? {
-            self.adopt(table, Some(ledger), facts.revision);
+            self.adopt((table, incoming.local()), Some(ledger), facts.revision);
         }
         Ok(())
     }
@@ -72,10 +73,12 @@ impl Services {
         };
         let mut table = self.table();
         Arc::make_mut(&mut table).set(&name, service);
+        let mut local = self.state.lock().endpoints.clone();
+        local.replace(&name, &table.local_to(self.node.as_str()));
         if let Some(named) = &mut self.state.lock().named {
             named.insert(name);
         }
-        self.adopt(table, Some(ledger), update.revision);
+        self.adopt((table, local), Some(ledger), update.revision);
     }
 
     /// The node has every service that existed at `revision`: others are gone, and so are rules of
@@ -87,7 +90,8 @@ impl Services {
             for (name, _) in known.iter().filter(|(name, _)| !named.contains(name)) {
                 Arc::make_mut(&mut table).set(name, None);
             }
-            self.adopt(table, Some(ledger), revision);
+            let local = table.local_to(self.node.as_str());
+            self.adopt((table, local), Some(ledger), revision);
         }
         self.names.synced();
         let mut state = self.state.lock();
@@ -100,15 +104,24 @@ impl Services {
     }
 
     /// Goes on with another table, which is the server's at `revision`.
-    fn adopt(&self, table: Arc<Table>, ledger: Option<&Ledger>, revision: u64) {
+    fn adopt(
+        &self,
+        (table, local): (Arc<Table>, LocalEndpoints),
+        ledger: Option<&Ledger>,
+        revision: u64,
+    ) {
         let mut state = self.state.lock();
         let before = std::mem::replace(&mut state.table, table.clone());
+        let local_before = std::mem::replace(&mut state.endpoints, local.clone());
         state.forget_removed();
         if !self.is_hollow {
-            for name in table.changed_since(&before) {
+            let changed = table
+                .changed_since(&before)
+                .chain(local.changed_since(&local_before));
+            for name in BTreeSet::from_iter(changed) {
                 self.pass_on(&mut state, name);
                 if let Some(ledger) = ledger {
-                    keep(ledger, name, table.get(name));
+                    keep(ledger, name, table.get(name), (self.node.as_str(), &local));
                 }
             }
         }
@@ -116,14 +129,19 @@ impl Services {
     }
 }
 
-fn keep(ledger: &Ledger, name: &Name, service: Option<&Arc<Service>>) {
+fn keep(
+    ledger: &Ledger,
+    name: &Name,
+    service: Option<&Arc<Service>>,
+    (node, local): (&str, &LocalEndpoints),
+) {
     fn raw(object: &impl Serialize) -> Box<RawValue> {
         to_raw_value(object).expect("Kubernetes' types can always be written")
     }
     let Some(service) = service else {
         return ledger.remove_service(name.namespace(), name.name());
     };
-    let slices = service.expanded(|endpoint| endpoint.conditions);
+    let slices = local.expanded((name, service), node, |_, conditions| conditions);
     let entry = ServiceEntry {
         service: raw(&service.object()),
         slices: slices.iter().map(raw).collect(),
