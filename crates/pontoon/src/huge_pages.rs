@@ -1,5 +1,6 @@
 //! Transparent huge pages. A small process touches little of each, and an idle server holds a third
-//! more with them. A large one has fewer page faults and TLB misses with them.
+//! more with them. A large one has fewer TLB misses with them. So it gets them only for memory that it
+//! already uses.
 
 use nix::libc;
 use std::ops::Range;
@@ -11,8 +12,15 @@ const LARGE_KILOBYTES: usize = 256 << 10;
 /// The allocator reserves its heap in pieces of 1 GiB. Stacks and the C library's heaps are smaller.
 const HEAP_BYTES: usize = 512 << 20;
 
-/// How often the size is read. The heap grows by less than one piece in this time.
+/// How often the heap is looked at.
 const PERIOD: Duration = Duration::from_secs(2);
+
+/// The sizes on x86-64, and on most arm64 machines. With larger pages, no range counts as used.
+const PAGE_BYTES: usize = 4 << 10;
+const HUGE_PAGE_BYTES: usize = 2 << 20;
+
+/// The pages of a range that may be unused when it becomes a huge page: one in 64.
+const UNUSED_PAGES: usize = 8;
 
 /// Whether this process, and those that it starts, may get them.
 pub(crate) fn allow(allowed: bool) {
@@ -27,9 +35,16 @@ pub(crate) async fn use_when_large() {
     while !is_large(&read("/proc/self/status")) {
         tokio::time::sleep(PERIOD).await;
     }
-    allow(true);
-    loop {
-        heaps(&read("/proc/self/maps")).for_each(advise);
+    while !read("/sys/kernel/mm/transparent_hugepage/enabled").contains("[never]") {
+        let pass = move || {
+            allow(true);
+            heaps(&read("/proc/self/maps"))
+                .flat_map(used_ranges)
+                .for_each(collapse);
+            allow(false);
+        };
+        // It fails only when the runtime shuts down.
+        let _ = tokio::task::spawn_blocking(pass).await;
         tokio::time::sleep(PERIOD).await;
     }
 }
@@ -53,12 +68,26 @@ fn heaps(maps: &str) -> impl Iterator<Item = Range<usize>> {
     anonymous.filter(|range| range.len() >= HEAP_BYTES)
 }
 
+/// The start of each aligned range of a huge page's size that is nearly all resident.
 #[allow(unsafe_code)]
-fn advise(heap: Range<usize>) {
-    let start = std::ptr::without_provenance_mut(heap.start);
+fn used_ranges(heap: Range<usize>) -> impl Iterator<Item = usize> {
+    let numbers = heap.start.div_ceil(HUGE_PAGE_BYTES)..heap.end / HUGE_PAGE_BYTES;
+    numbers.map(|it| it * HUGE_PAGE_BYTES).filter(|start| {
+        let mut pages = [0_u8; HUGE_PAGE_BYTES / PAGE_BYTES];
+        let start = std::ptr::without_provenance_mut(*start);
+        // SAFETY: the kernel writes one byte for each page, and Linux has no smaller pages.
+        let result = unsafe { libc::mincore(start, HUGE_PAGE_BYTES, pages.as_mut_ptr()) };
+        result == 0 && pages.iter().filter(|it| **it & 1 == 0).count() <= UNUSED_PAGES
+    })
+}
+
+/// It needs Linux 6.1, and does nothing to a huge page.
+#[allow(unsafe_code)]
+fn collapse(start: usize) {
+    let start = std::ptr::without_provenance_mut(start);
     // SAFETY: this advice changes neither content nor protection, whatever is mapped there by now.
-    if unsafe { libc::madvise(start, heap.len(), libc::MADV_HUGEPAGE) } != 0 {
-        tracing::trace!(error = %std::io::Error::last_os_error(), "the heap gets no huge pages");
+    if unsafe { libc::madvise(start, HUGE_PAGE_BYTES, libc::MADV_COLLAPSE) } != 0 {
+        tracing::trace!(error = %std::io::Error::last_os_error(), "the heap gets no huge page");
     }
 }
 

@@ -146,3 +146,7 @@ pub(crate) const MEET_PERIOD: Duration = Duration::from_secs(2);
 /// How long a server with a majority tells that its recovery was given up: the command that waits for
 /// it has heard by then.
 pub(crate) const GIVEN_UP_TOLD: Duration = Duration::from_mins(1);
+
+/// How long a thread without work stays. Idle threads take turns, so ten jobs in a second would keep a
+/// hundred alive with Tokio's ten seconds.
+pub(crate) const IDLE_THREAD: Duration = Duration::from_millis(200);

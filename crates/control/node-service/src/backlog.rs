@@ -25,12 +25,12 @@ pub(super) struct Waiting {
 /// The session's end.
 pub(super) struct Backlog {
     room: Arc<Semaphore>,
-    waiting: mpsc::UnboundedSender<Waiting>,
+    waiting: mpsc::UnboundedSender<Box<Waiting>>,
 }
 
 impl Backlog {
     /// With the end that [`Inner::write_backlog`] takes.
-    pub(super) fn new() -> (Self, mpsc::UnboundedReceiver<Waiting>) {
+    pub(super) fn new() -> (Self, mpsc::UnboundedReceiver<Box<Waiting>>) {
         // Each message holds some of `room` until it is written, which bounds the channel.
         let (waiting, receiver) = mpsc::unbounded_channel();
         let room = Arc::new(Semaphore::new(BACKLOG_BYTES as usize));
@@ -45,11 +45,11 @@ impl Backlog {
         let bytes = u32::try_from(bytes).map_or(BACKLOG_BYTES, |it| it.min(BACKLOG_BYTES));
         // Nobody closes the semaphore, and the session ends when its writer does.
         if let Ok(_room) = self.room.clone().acquire_many_owned(bytes).await {
-            let _ = self.waiting.send(Waiting {
+            let _ = self.waiting.send(Box::new(Waiting {
                 reports,
                 events,
                 _room,
-            });
+            }));
         }
     }
 }
@@ -59,8 +59,8 @@ impl Inner {
     pub(super) async fn write_backlog(
         self: &Arc<Self>,
         node: &str,
-        mut backlog: mpsc::UnboundedReceiver<Waiting>,
-        sender: &mpsc::Sender<Result<wire::Down, Status>>,
+        mut backlog: mpsc::UnboundedReceiver<Box<Waiting>>,
+        sender: &mpsc::Sender<Result<Box<wire::Down>, Status>>,
     ) -> Result<(), Status> {
         while let Some(mut all) = backlog.recv().await {
             let turn = self.writing_sessions.acquire().await;
@@ -75,7 +75,7 @@ impl Inner {
             drop(turn);
             for PodReport { sequence, .. } in all.reports {
                 let ack = down(Message::StatusAck(wire::StatusAck { sequence }));
-                let sent = sender.send(Ok(ack)).await;
+                let sent = sender.send(Ok(ack.into())).await;
                 sent.map_err(|_| Status::cancelled("the agent went"))?;
             }
         }

@@ -133,7 +133,7 @@ struct Inner {
 /// A node's session, as others reach it.
 #[derive(Clone)]
 struct Handle {
-    down: mpsc::Sender<Result<wire::Down, tonic::Status>>,
+    down: mpsc::Sender<Result<Box<wire::Down>, tonic::Status>>,
     ended: CancellationToken,
 }
 

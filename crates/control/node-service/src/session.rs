@@ -10,6 +10,7 @@ use super::{Handle, Inner, NodeService, down};
 use crate::limits::{HEARTBEAT, SESSION_MESSAGES, TUNNEL_OPEN, VOLUME_ORDER_PERIOD};
 use crate::metrics::OpenSession;
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use pontoon_administration::accounts::OfPod;
 use pontoon_identity::Identity;
 use pontoon_services::Digests;
@@ -27,7 +28,8 @@ use tonic::{Request, Response, Status, Streaming};
 use wire::down::Message as Down;
 use wire::up::Message as Up;
 
-type Sender = mpsc::Sender<Result<wire::Down, Status>>;
+type Receiver = mpsc::Receiver<Result<Box<wire::Down>, Status>>;
+type Sender = mpsc::Sender<Result<Box<wire::Down>, Status>>;
 
 /// What an agent said when it began its session.
 struct Told {
@@ -62,15 +64,19 @@ fn node_of<T>(request: &Request<T>) -> Result<String, Status> {
     Ok(node.as_str().to_owned())
 }
 
-#[tonic::async_trait]
-impl Nodes for NodeService {
-    type SessionStream = ReceiverStream<Result<wire::Down, Status>>;
-    type TunnelStream = ReceiverStream<Result<wire::TunnelFrame, Status>>;
-
-    async fn session(
+impl NodeService {
+    /// As [`Nodes::session`], with boxed messages: a channel keeps room for some dozens, in each session.
+    ///
+    /// # Errors
+    /// When the caller is no node, its Hello is wrong, or its Node cannot be written.
+    pub fn open_session(
         &self,
         request: Request<Streaming<wire::Up>>,
-    ) -> Result<Response<Self::SessionStream>, Status> {
+    ) -> BoxFuture<'_, Result<Receiver, Status>> {
+        Box::pin(self.greet(request))
+    }
+
+    async fn greet(&self, request: Request<Streaming<wire::Up>>) -> Result<Receiver, Status> {
         let node = node_of(&request)?;
         let source = request.extensions().get::<super::Source>().copied();
         let digests = request.metadata().get_bin(SERVICE_DIGESTS).map(|sent| {
@@ -107,7 +113,7 @@ impl Nodes for NodeService {
         let (sender, receiver) = mpsc::channel(SESSION_MESSAGES);
         let welcome = self.inner.welcome(pod_cidr);
         sender
-            .send(Ok(down(Down::Welcome(welcome))))
+            .send(Ok(down(Down::Welcome(welcome)).into()))
             .await
             .map_err(|_| Status::cancelled("the agent went"))?;
         let conditions = sent["status"]["conditions"].to_string();
@@ -124,6 +130,26 @@ impl Nodes for NodeService {
         };
         let agent = self.inner.clone().run(node, up, sender, agent);
         tokio::spawn(agent);
+        Ok(receiver)
+    }
+}
+
+#[tonic::async_trait]
+impl Nodes for NodeService {
+    type SessionStream = ReceiverStream<Result<wire::Down, Status>>;
+    type TunnelStream = ReceiverStream<Result<wire::TunnelFrame, Status>>;
+
+    async fn session(
+        &self,
+        request: Request<Streaming<wire::Up>>,
+    ) -> Result<Response<Self::SessionStream>, Status> {
+        let mut messages = self.open_session(request).await?;
+        let (sender, receiver) = mpsc::channel(1);
+        tokio::spawn(async move {
+            while let Some(message) = messages.recv().await
+                && sender.send(message.map(|it| *it)).await.is_ok()
+            {}
+        });
         Ok(Response::new(ReceiverStream::new(receiver)))
     }
 
@@ -300,7 +326,7 @@ impl Inner {
         let mut repeat = tokio::time::interval(VOLUME_ORDER_PERIOD);
         loop {
             for message in messages {
-                let sent = sender.send(Ok(message)).await;
+                let sent = sender.send(Ok(message.into())).await;
                 sent.map_err(|_| Status::cancelled("the agent went"))?;
             }
             let repeats = tokio::select! {

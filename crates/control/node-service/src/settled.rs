@@ -76,7 +76,7 @@ impl Inner {
     pub(super) fn await_nodes(
         self: &Arc<Self>,
         revision: u64,
-        sender: mpsc::Sender<Result<wire::Down, Status>>,
+        sender: mpsc::Sender<Result<Box<wire::Down>, Status>>,
     ) {
         let inner = Arc::clone(self);
         tokio::spawn(async move {
@@ -89,7 +89,7 @@ impl Inner {
             {
                 let answer = Down::NodesSettled(wire::NodesSettled { revision });
                 // The agent may have gone.
-                let _ = sender.send(Ok(down(answer))).await;
+                let _ = sender.send(Ok(down(answer).into())).await;
             }
         });
     }

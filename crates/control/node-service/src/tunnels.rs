@@ -139,7 +139,7 @@ impl Inner {
             request: Some(request),
         }));
         let ends = async {
-            session.down.send(Ok(message)).await.ok()?;
+            session.down.send(Ok(message.into())).await.ok()?;
             opening.await.ok()
         };
         let ends = tokio::time::timeout(TUNNEL_OPEN, ends).await;

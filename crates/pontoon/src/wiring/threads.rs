@@ -1,5 +1,6 @@
 //! Runtimes for the work that grows with a cluster. Requests and Raft do not queue behind it (ADR 39).
 
+use crate::limits::IDLE_THREAD;
 use anyhow::Context as _;
 use tokio::runtime::{Builder, Handle, Runtime};
 
@@ -45,6 +46,8 @@ pub(super) fn builder() -> Builder {
     builder.thread_stack_size(pontoon_api::limits::DECODE_STACK_BYTES);
     // Beyond 256 ready tasks, the oldest go to the global queue. By default they starve there.
     builder.global_queue_interval(3);
+    // Workers move to other threads when they block, and each thread keeps a heap while it lives.
+    builder.thread_keep_alive(IDLE_THREAD);
     builder.enable_all();
     builder
 }

@@ -12,7 +12,7 @@ use hyper::body::Frame;
 use pontoon_node_service::NodeService;
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::codec::Codec;
-use pontoon_wire::node::v1::{Down, Up, down, nodes_server::Nodes};
+use pontoon_wire::node::v1::{Down, Up, down};
 use prost::Message as _;
 use std::time::Duration;
 use tokio::sync::mpsc::Receiver;
@@ -33,9 +33,9 @@ pub(super) async fn answer(nodes: &NodeService, request: Request<Body>) -> Respo
     let decoder = Codec::<Down, Up>::default().decoder();
     let request =
         request.map(|body| Streaming::new_request(decoder, body, None, Some(MAX_MESSAGE_BYTES)));
-    match Nodes::session(nodes, tonic::Request::from_http(request)).await {
-        Ok(session) => {
-            let (messages, nodes) = (session.into_inner().into_inner(), nodes.clone());
+    match nodes.open_session(tonic::Request::from_http(request)).await {
+        Ok(messages) => {
+            let nodes = nodes.clone();
             let mut response = Response::new(body(messages, move || nodes.ack_delay()));
             response
                 .headers_mut()
@@ -47,7 +47,7 @@ pub(super) async fn answer(nodes: &NodeService, request: Request<Body>) -> Respo
 }
 
 fn body(
-    mut messages: Receiver<Result<Down, Status>>,
+    mut messages: Receiver<Result<Box<Down>, Status>>,
     ack_delay: impl Fn() -> Duration + Send + 'static,
 ) -> Body {
     Body::new(StreamBody::new(async_stream::stream! {
@@ -68,15 +68,15 @@ fn body(
 /// The messages that wait, and the status that ends the stream if it is among them. Acknowledgements
 /// wait up to `ack_delay` for another message.
 async fn batch(
-    first: Result<Down, Status>,
-    rest: &mut Receiver<Result<Down, Status>>,
+    first: Result<Box<Down>, Status>,
+    rest: &mut Receiver<Result<Box<Down>, Status>>,
     ack_delay: Duration,
 ) -> (Bytes, Option<Status>) {
     let (mut bytes, mut next) = (Vec::new(), Some(first));
     let mut deadline = (!ack_delay.is_zero()).then(|| Instant::now() + ack_delay);
     while let Some(message) = next {
         let is_ack = |it: &Down| matches!(it.message, Some(down::Message::StatusAck(_)));
-        deadline = deadline.filter(|_| message.as_ref().is_ok_and(is_ack));
+        deadline = deadline.filter(|_| message.as_deref().is_ok_and(is_ack));
         if let Err(status) = message.and_then(|message| append(&message, &mut bytes)) {
             return (bytes.into(), Some(status));
         }
@@ -113,7 +113,7 @@ mod tests {
         let (sender, receiver) = tokio::sync::mpsc::channel(8);
         let send = |it: &down::Message| {
             let message = Some(it.clone());
-            sender.try_send(Ok(Down { message })).unwrap();
+            sender.try_send(Ok(Down { message }.into())).unwrap();
         };
         let delay = Duration::from_secs(3);
         let (mut body, began) = (body(receiver, move || delay), Instant::now());
@@ -143,7 +143,7 @@ mod tests {
             let all = messages
                 .iter()
                 .cloned()
-                .map(Ok)
+                .map(|it| Ok(it.into()))
                 .chain(end.map(Status::aborted).map(Err));
             all.for_each(move |it| sender.try_send(it).unwrap());
             let decoder = Codec::<Up, Down>::default().decoder();
