@@ -31,8 +31,9 @@ async fn deployments_beyond_the_window_start_later_and_a_service_without_pods_is
             .await;
     }
     let sets = |view: &View| view.count("replicasets.apps", None);
-    fixture.until(|view| sets(view) >= fitting).await;
-    assert!(began.elapsed() < WINDOW_TIMEOUT);
+    // Paused time passes only when the loop has nothing left to do.
+    tokio::time::sleep(WINDOW_TIMEOUT / 8).await;
+    assert_eq!(sets(&fixture.replica.view()), fitting);
     let service =
         json!({"apiVersion": "v1", "kind": "Service", "spec": {"selector": {"app": "none"}}});
     fixture.put("services", "default", "s", service).await;
