@@ -4,6 +4,8 @@ use crate::{fields, node, routing};
 use serde_json::Value;
 use std::collections::HashMap;
 
+pub(crate) const TEMPLATE_LABELS: &str = "/spec/template/metadata/labels";
+
 /// What objects are looked up by.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Key {
@@ -13,6 +15,8 @@ pub(crate) enum Key {
     Within(String),
     /// A namespace, a label and its value.
     Label(String, String, String),
+    /// The same, of the pods that a workload makes.
+    TemplateLabel(String, String, String),
     /// Events by the namespace and name of their object.
     About(String, String),
     /// Nodes whose pods may not reach services.
@@ -57,6 +61,13 @@ fn keys(object: &Value) -> Vec<Key> {
     keys.extend(
         labels.map(|(key, value)| Key::Label(namespace(), key.into(), fields::plain(value))),
     );
+    for (key, value) in fields::entries(object, TEMPLATE_LABELS) {
+        keys.push(Key::TemplateLabel(
+            namespace(),
+            key.into(),
+            fields::plain(value),
+        ));
+    }
     match fields::text(object, "/kind") {
         "Event" => {
             let of = |field| fields::plain(&object["involvedObject"][field]);

@@ -45,8 +45,13 @@ pub(crate) fn story(look: &Look<'_>, service: &Value) -> Story {
         return Story::unknown("exists.");
     };
     let endpoints = slices.iter().flat_map(|it| fields::list(it, "/endpoints"));
-    let (ready, waiting): (Vec<&Value>, Vec<&Value>) =
+    let (mut ready, mut waiting): (Vec<&Value>, Vec<&Value>) =
         endpoints.partition(|it| it["conditions"]["ready"] != false);
+    // An address can be in several slices.
+    let mut seen = BTreeSet::new();
+    for endpoints in [&mut ready, &mut waiting] {
+        endpoints.retain(|&it| it["addresses"][0].as_str().is_none_or(|it| seen.insert(it)));
+    }
     let pods = workload::pods_of(look, service);
     if ready.is_empty() {
         return deserted(look, service, pods);
@@ -96,6 +101,13 @@ fn deserted(look: &Look<'_>, service: &Value, pods: Option<Vec<&Value>>) -> Stor
         return story;
     };
     if pods.is_empty() {
+        if let Some(owner) = workload::with_template_for(look, service) {
+            let (kind, name) = (fields::text(owner, "/kind"), fields::name(owner));
+            let story = story.because(format!(
+                "It selects the pods of {kind} {name}, which has none."
+            ));
+            return story.next(verb("why", owner));
+        }
         let labels: Vec<String> = selector
             .iter()
             .map(|(key, value)| format!("{key}={}", fields::plain(value)))

@@ -1,6 +1,7 @@
 //! Workloads whose pods keep running: how many pods they lack, and why.
 
 use crate::{
+    collection::{Key, TEMPLATE_LABELS},
     fields,
     limits::NAMED_COUNT,
     look::{Look, NODES, PODS},
@@ -25,6 +26,10 @@ pub(crate) fn deployment(look: &Look<'_>, deployment: &Value) -> Story {
                 .because("Nothing is rolled out until it is resumed.")
                 .next(verb("rollout resume", deployment))
         }
+        Ok(_) if fields::integer(deployment, "/status/observedGeneration").is_none() => Story::ill(
+            "has not begun its first rollout.",
+        )
+        .because("While thousands of other new pods start, new Deployments wait for their turn."),
         Ok(Progressed::Waiting(text)) => rolling(&text),
         Err(_) => {
             let story = Story::ill("is stuck: its rollout made no progress within its deadline.");
@@ -131,6 +136,29 @@ pub(crate) fn pods_of<'a>(look: &Look<'a>, owner: &Value) -> Option<Vec<&'a Valu
     }
     pods.sort_by_key(|it| pod::has_ended(it));
     Some(pods)
+}
+
+/// A workload whose pods a service would select.
+pub(crate) fn with_template_for<'a>(look: &Look<'a>, service: &Value) -> Option<&'a Value> {
+    // A workload that may not be read says nothing about the service's health.
+    let quiet = Look::new(look.pass);
+    let namespace = fields::namespace(service);
+    let selector = fields::entries(service, "/spec/selector");
+    let kinds = ["Deployment", "StatefulSet", "DaemonSet"];
+    let lists = kinds.map(|kind| quiet.all(("apps/v1", kind), namespace, ""));
+    lists.into_iter().flatten().find_map(|list| {
+        let with_label = selector.iter().map(|&(label, value)| {
+            list.by(&Key::TemplateLabel(
+                namespace.into(),
+                label.into(),
+                fields::plain(value),
+            ))
+        });
+        with_label.min_by_key(ExactSizeIterator::len)?.find(|it| {
+            let labels = fields::entries(it, TEMPLATE_LABELS);
+            selector.iter().all(|wanted| labels.contains(wanted))
+        })
+    })
 }
 
 /// Adds those of the pods that are ill, in short.
