@@ -44,6 +44,10 @@ pub const TUNNEL_ENDS: &str = "pontoon-tunnel-ends";
 /// The metadata of a `Session` call with the digests of the node's services: see `services.proto`.
 pub const SERVICE_DIGESTS: &str = "pontoon-services-2-bin";
 
+/// The metadata of a `Session` call with the digest of the node's routes, and the topic of the answers:
+/// see `NodeRoutes` in `node.proto`.
+pub const POD_ROUTES: &str = "pontoon-pod-routes";
+
 /// In a tunnel to a node, kubelet's port leads to the pages of the agent, in plain HTTP.
 pub const AGENT_PORT: u32 = 10_250;
 

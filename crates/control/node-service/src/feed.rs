@@ -21,7 +21,7 @@ use wire::down::Message;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Capabilities {
     /// It wants to know where other nodes' pods are.
-    pub(super) routes: bool,
+    pub(super) routes: Option<pod_routes::Encoding>,
     /// It fills the tokens of service accounts into volumes.
     pub(super) tokens: bool,
     pub(super) encryption: Standing,
@@ -146,10 +146,10 @@ impl NodeFeed {
             let urls = urls.clone();
             messages.push(down(Message::Servers(wire::Servers { urls })));
         }
-        if self.capabilities.routes {
-            let sent = sent.map(|sent| &sent.routes);
-            let update = pod_routes::update(sent, &self.round.routes, &self.node);
-            messages.extend(update.map(|update| down(Message::Nodes(update))));
+        if let Some(encoding) = self.capabilities.routes {
+            let sent = sent.map(|sent| &*sent.routes);
+            let update = self.round.routes.message(sent, &self.node, encoding);
+            messages.extend(update.map(down));
         }
         messages
     }

@@ -162,3 +162,6 @@ pub(crate) const REPORT_PAUSE: Duration = Duration::from_millis(50);
 
 /// Sessions that send news before the runtime looks at its sockets again: a few milliseconds of work.
 pub(crate) const SENDING_SESSIONS: usize = 16;
+
+/// The differences to one table that are kept. Nearly all sessions come from the table before it.
+pub(crate) const DIFFERENCES_KEPT: usize = 16;

@@ -1,6 +1,7 @@
 //! The services that nodes get: one table for all sessions, and each difference encoded once.
 
 use super::down;
+use crate::limits::DIFFERENCES_KEPT;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
@@ -18,9 +19,6 @@ use std::sync::{Arc, OnceLock};
 pub(super) const SERVICES: &str = k8s_openapi::api::core::v1::Service::RESOURCE;
 pub(super) const SLICES: &str = EndpointSlice::RESOURCE;
 const SERVICE_LABEL: &str = "kubernetes.io/service-name";
-
-/// The differences to one table that are kept. Nearly all sessions come from the table before it.
-const DIFFERENCES_KEPT: usize = 16;
 
 /// The services of one round.
 #[derive(Default)]

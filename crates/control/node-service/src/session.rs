@@ -85,6 +85,7 @@ impl NodeService {
             digests.map(Box::new).ok_or_else(unreadable)
         });
         let digests = digests.transpose()?;
+        let routes = crate::pod_routes::Encoding::of(request.metadata());
         let mut up = request.into_inner();
         let hello = tokio::time::timeout(TUNNEL_OPEN, up.message())
             .await
@@ -120,7 +121,7 @@ impl NodeService {
         let agent = Told {
             conditions: conditions.into(),
             capabilities: Capabilities {
-                routes: hello.routes,
+                routes: hello.routes.then_some(routes),
                 tokens: hello.tokens,
                 encryption,
             },

@@ -5,7 +5,8 @@ use crate::ledger::Ledger;
 use crate::limits::{RULES_RETRY_FIRST, RULES_RETRY_MAX};
 use parking_lot::Mutex;
 use pontoon_network::dataplane::{Dataplane, RemoteNode};
-use pontoon_wire::node::v1::NodeRoutes;
+use pontoon_wire::node::v1::{Facts, NodeRoutes};
+use prost::Message as _;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::{Notify, watch};
@@ -14,6 +15,8 @@ use tokio::sync::{Notify, watch};
 #[derive(Debug, Default)]
 pub(crate) struct Nodes {
     known: Mutex<BTreeMap<String, RemoteNode>>,
+    /// What a server called these routes, if it did.
+    digest: Mutex<Option<u64>>,
     changed: Notify,
     /// Wakes who looks after the network: a new node may be reached without a tunnel.
     connected: Notify,
@@ -30,8 +33,29 @@ impl Nodes {
         self.changed.notify_one();
     }
 
+    pub(crate) fn digest(&self) -> Option<u64> {
+        *self.digest.lock()
+    }
+
+    /// Takes a change that a server has encoded for all nodes, `own` among them.
+    pub(crate) fn take_shared(
+        &self,
+        facts: &Facts,
+        own: &str,
+        ledger: &Ledger,
+    ) -> Result<(), prost::DecodeError> {
+        for entry in &facts.entries {
+            let mut update = NodeRoutes::decode(&*entry.value)?;
+            update.nodes.retain(|route| route.name != own);
+            self.update(&update, ledger);
+        }
+        *self.digest.lock() = Some(facts.revision);
+        Ok(())
+    }
+
     /// Takes what a server says, and keeps it.
     pub(crate) fn update(&self, update: &NodeRoutes, ledger: &Ledger) {
+        *self.digest.lock() = None;
         let mut known = self.known.lock();
         if update.all {
             known.clear();
@@ -143,6 +167,23 @@ mod tests {
         assert_eq!(names(&nodes), ["b", "c"]);
         nodes.update(&all, &ledger);
         assert_eq!(names(&nodes), ["a", "b"]);
+    }
+
+    #[test]
+    fn shared_routes_lose_the_own_node_and_an_older_server_voids_their_digest() {
+        let (nodes, ledger) = (Nodes::default(), Ledger::blank());
+        let mut all = NodeRoutes::default();
+        (all.nodes).extend(["a", "b"].map(|name| route(name, "10.0.0.1", "10.244.0.0/24")));
+        let (key, value) = (String::new(), all.encode_to_vec().into());
+        let facts = Facts {
+            entries: vec![pontoon_wire::node::v1::Fact { key, value }],
+            revision: 7,
+            ..Facts::default()
+        };
+        nodes.take_shared(&facts, "a", &ledger).unwrap();
+        assert_eq!((names(&nodes), nodes.digest()), (vec!["b".into()], Some(7)));
+        nodes.update(&all, &ledger);
+        assert_eq!(nodes.digest(), None);
     }
 
     #[test]

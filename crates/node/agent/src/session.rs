@@ -23,7 +23,7 @@ use pontoon_identity::authority::generations::Announcement;
 use pontoon_services::{DifferenceError, Incoming};
 use pontoon_wire::node::v1::nodes_client::NodesClient;
 use pontoon_wire::node::v1::{AwaitNodes, Down, Heartbeat, Hello, Settled, Up, Welcome, down, up};
-use pontoon_wire::{MAX_MESSAGE_BYTES, SERVICE_DIGESTS};
+use pontoon_wire::{MAX_MESSAGE_BYTES, POD_ROUTES, SERVICE_DIGESTS};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -106,6 +106,8 @@ enum SessionError {
     Lost,
     #[error("the cluster gives the node another range of pod addresses")]
     OtherRange,
+    #[error("the routes to other nodes cannot be read")]
+    Routes(#[source] prost::DecodeError),
     #[error(transparent)]
     Services(#[from] DifferenceError),
 }
@@ -175,6 +177,9 @@ impl Session {
         let mut request = tonic::Request::new(ReceiverStream::new(requests));
         let digests = MetadataValue::from_bytes(&self.context.services.digests().encode());
         request.metadata_mut().insert_bin(SERVICE_DIGESTS, digests);
+        let routes = self.context.nodes.digest();
+        let routes = routes.map_or(MetadataValue::from_static(""), MetadataValue::from);
+        request.metadata_mut().insert(POD_ROUTES, routes);
         let answer = client.session(request);
         let answer = tokio::time::timeout(WELCOME_TIMEOUT, answer).await;
         let mut down = answer.map_err(|_| SessionError::Silent)??.into_inner();
@@ -258,6 +263,8 @@ impl Session {
         up: mpsc::WeakSender<Up>,
     ) -> SessionError {
         let Context {
+            node,
+            nodes,
             services,
             ledger,
             options,
@@ -271,6 +278,13 @@ impl Session {
                 })) if facts.topic == pontoon_services::TOPIC => {
                     if let Err(error) = services.take_difference(&mut incoming, &facts, ledger) {
                         return error.into();
+                    }
+                }
+                Ok(Some(Down {
+                    message: Some(down::Message::Facts(facts)),
+                })) if facts.topic == POD_ROUTES => {
+                    if let Err(error) = nodes.take_shared(&facts, node.as_str(), ledger) {
+                        return SessionError::Routes(error);
                     }
                 }
                 Ok(Some(message)) => self.take(message, lines, &up).await,

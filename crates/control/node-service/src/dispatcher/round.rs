@@ -14,7 +14,7 @@ use std::sync::Arc;
 pub(crate) struct Round {
     /// Where every server is reached. Empty in a cluster that keeps no members.
     pub(crate) servers: Vec<String>,
-    pub(crate) routes: Routes,
+    pub(crate) routes: Arc<Routes>,
     pub(crate) services: Arc<Published>,
 }
 
@@ -77,13 +77,10 @@ impl Pending {
     }
 
     pub(super) fn into_round(self, last: &Round, view: &View) -> Round {
-        let mut routes = last.routes.clone();
-        for key in self.nodes {
-            match view.get(&key).and_then(|node| pod_routes::of(view, node)) {
-                Some(route) => routes.insert(key.name, route),
-                None => routes.remove(&key.name),
-            };
-        }
+        let routes = last.routes.next(self.nodes.into_iter().map(|key| {
+            let route = view.get(&key).and_then(|node| pod_routes::of(view, node));
+            (key.name, route)
+        }));
         let present = members(view).into_iter().map(|(_, member)| member);
         let present = present.filter(|it| it.wish != Wish::Removed && !it.api_address.is_empty());
         let servers = present.map(|member| format!("https://{}", member.api_address));

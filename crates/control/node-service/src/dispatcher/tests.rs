@@ -64,7 +64,7 @@ impl Cluster {
 
     async fn connect(&self, name: &str, topics: &[String], services: Arc<Table>) -> (Node, String) {
         let capabilities = Capabilities {
-            routes: false,
+            routes: None,
             tokens: true,
             encryption: Standing::Follows,
         };
