@@ -449,3 +449,58 @@
   metadata: {name: share}
   spec: {hard: {pods: "100", cpu: "100"}, scopes: [NotTerminating], scopeSelector: {matchExpressions: [{scopeName: PriorityClass, operator: In, values: [high]}]}}
   status: {hard: {pods: "100"}, used: {pods: "1"}}
+- apiVersion: resource.k8s.io/v1
+  kind: DeviceClass
+  metadata: {name: gpu}
+  spec:
+    selectors: &of-devices [{cel: {expression: 'device.driver == "gpu.example.com"'}}]
+    config: [{opaque: &opaque {driver: gpu.example.com, parameters: {mode: fast}}}]
+    extendedResourceName: example.com/gpu
+- apiVersion: resource.k8s.io/v1
+  kind: ResourceSlice
+  metadata: {name: local}
+  spec:
+    driver: gpu.example.com
+    nodeName: one
+    pool: {name: one, generation: 1, resourceSliceCount: 2}
+    devices:
+    - name: first
+      attributes: {model: {string: a}, firmware: {version: 1.2.3-rc.1+b}}
+      allowMultipleAllocations: true
+      capacity:
+        memory: {value: "80", requestPolicy: {default: "4", validRange: {min: "2", max: "40", step: "2"}}}
+        cores: {value: "8", requestPolicy: {default: "1", validValues: ["1", "2"]}}
+      consumesCounters: [{counterSet: card, counters: {memory: {value: 1Gi}}}]
+      taints: [{key: hot, value: very, effect: NoSchedule, timeAdded: "2026-01-01T00:00:00Z"}]
+      bindingConditions: [Attached]
+      bindingFailureConditions: [Failed]
+- apiVersion: resource.k8s.io/v1
+  kind: ResourceSlice
+  metadata: {name: counters}
+  spec:
+    driver: gpu.example.com
+    nodeSelector: {nodeSelectorTerms: [{matchExpressions: [{key: rack, operator: In, values: [a]}]}]}
+    pool: {name: rack/a, generation: 1, resourceSliceCount: 2}
+    sharedCounters: [{name: card, counters: {memory: {value: 8Gi}}}]
+- apiVersion: resource.k8s.io/v1
+  kind: ResourceClaim
+  metadata: {name: cards}
+  spec:
+    devices:
+      requests:
+      - {name: main, exactly: {deviceClassName: gpu, count: 2, selectors: *of-devices, tolerations: [{key: hot, value: very, effect: NoSchedule}]}}
+      - {name: spare, firstAvailable: [{name: any, deviceClassName: gpu, allocationMode: All, capacity: {requests: {memory: "4"}}}]}
+      constraints: [{requests: [main, spare/any], matchAttribute: gpu.example.com/model}]
+      config: [{requests: [main], opaque: *opaque}]
+  status:
+    allocation:
+      devices:
+        results: [{request: main, driver: gpu.example.com, pool: two, device: first}]
+        config: [{source: FromClaim, requests: [main], opaque: *opaque}]
+      nodeSelector: {nodeSelectorTerms: [{matchFields: [{key: metadata.name, operator: In, values: [two]}]}]}
+    reservedFor: [{apiGroup: example.com, resource: users, name: one, uid: u}]
+    devices: [{driver: gpu.example.com, pool: two, device: first, data: {a: b}, networkData: {interfaceName: net1, ips: [10.9.8.7/24]}}]
+- apiVersion: resource.k8s.io/v1
+  kind: ResourceClaimTemplate
+  metadata: {name: card}
+  spec: {metadata: {labels: {app: web}}, spec: {devices: {requests: [{name: main, exactly: {deviceClassName: gpu}}]}}}

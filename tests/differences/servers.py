@@ -20,6 +20,7 @@ GATES = """
 ContainerRestartRules DeploymentReplicaSetTerminatingReplicas EnvFiles HPAConfigurableTolerance
 HostnameOverride ImageVolume MutableCSINodeAllocatableCount RelaxedServiceNameValidation
 ResourceHealthStatus StrictIPCIDRValidation
+DRAConsumableCapacity DRADeviceBindingConditions DRADeviceTaints DRAExtendedResource DRAPartitionableDevices
 """
 
 # Off in both. Kubernetes then drops fields that Pontoon keeps and checks.

@@ -18,6 +18,7 @@ mod classes;
 pub mod cluster_defaults;
 mod configured;
 mod critical;
+mod devices;
 pub mod encryption;
 mod host_image;
 mod lifecycle;
@@ -62,6 +63,7 @@ const MUTATIONS: &[Mutation] = &[
     crate::access::certificates::mutate,
     // The default storage class.
     claims::mutate,
+    devices::mutate,
     encryption::mutate,
     cluster_defaults::mutate,
 ];
@@ -83,6 +85,7 @@ const VALIDATIONS: &[Validation] = &[
     crate::access::certificates::validate,
     // Growth that a storage class does not allow.
     claims::validate,
+    devices::validate,
     cluster_defaults::validate,
     restart_period::validate,
     traffic::validate,

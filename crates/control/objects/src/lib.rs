@@ -24,6 +24,7 @@ mod catalogue;
 pub mod certificates;
 mod choices;
 mod compat;
+pub mod devices;
 pub mod disruption;
 mod error;
 pub mod fields;

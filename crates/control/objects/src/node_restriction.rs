@@ -14,8 +14,10 @@ use addresses::Claimant;
 use k8s_openapi::Resource as _;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Node, PersistentVolumeClaim, Pod};
+use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceSlice};
 use k8s_openapi::api::storage::v1::CSINode;
 use pontoon_api::Resource as _;
+use pontoon_api::device_claim;
 use pontoon_state::View;
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -71,6 +73,11 @@ pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
         ("", Node::RESOURCE) => of_node(review, node, new),
         ("", Pod::RESOURCE) => of_pod(review, node, new),
         ("", PersistentVolumeClaim::RESOURCE) => of_claim(review, new),
+        (ResourceSlice::GROUP, ResourceSlice::URL_PATH_SEGMENT) => {
+            let slice = review.old_as::<ResourceSlice>()?.or(review.new_as()?);
+            let owner = slice.and_then(|it| it.spec.node_name.as_deref());
+            (owner != Some(node)).then(|| "may write only slices with its own nodeName".to_owned())
+        }
         _ => None,
     };
     objection.map_or(Ok(()), |why| {
@@ -83,6 +90,24 @@ pub(crate) fn validate(review: &Review<'_>, object: Option<&Value>) -> Result<()
 pub fn has_pod(view: &View, node: &str, namespace: &str, name: &str) -> bool {
     let pod = view.of::<Pod>().find(namespace, name);
     pod.is_some_and(|pod| pod.meta().node.as_deref() == Some(node))
+}
+
+/// Whether a ResourceSlice names this node.
+pub(crate) fn has_slice(view: &View, node: &str, name: &str) -> bool {
+    let slice = view.of::<ResourceSlice>().find("", name);
+    slice
+        .and_then(|it| it.content().ok()?.spec.node_name)
+        .is_some_and(|it| it == node)
+}
+
+/// Whether a ResourceClaim is reserved for a pod of this node.
+pub(crate) fn has_consumer(view: &View, node: &str, namespace: &str, name: &str) -> bool {
+    let claim = view
+        .of::<ResourceClaim>()
+        .find(namespace, name)
+        .and_then(|it| it.content().ok());
+    let mut consumers = claim.iter().flat_map(device_claim::consumers);
+    consumers.any(|it| device_claim::is_pod(it) && has_pod(view, node, namespace, &it.name))
 }
 
 fn of_node(review: &Review<'_>, node: &str, new: &Value) -> Option<String> {

@@ -3,6 +3,7 @@
 //! A [`Draft`] is a pure function of a view and a [`Request`]. It ends in a transaction, in a
 //! refusal, or in questions for webhooks. The [`Writer`](crate::Writer) does the rest.
 
+mod allocation;
 mod create;
 mod inherited;
 mod managed;
@@ -15,12 +16,14 @@ mod shortcuts;
 mod status;
 mod versions;
 
+use crate::devices::Usage;
 use crate::fields::Recorded;
 use crate::history::Recording;
 use crate::json::{encoded_to_fit, items, meta_mut, meta_text, set_condition};
 use crate::quota::{self, Charges};
 use crate::services::ServiceAddresses;
 use crate::{Operation, Origin, Question, Request, Review, Target, VerbError};
+use k8s_openapi::api::resource::v1::ResourceClaim;
 use pontoon_api::deletion::{self, Deletion};
 use pontoon_api::{Admitted, Body, Part, Validated};
 use pontoon_state::encoding::Encoded;
@@ -83,6 +86,7 @@ pub struct Draft<'a> {
     /// The writes so far. Callers may add preconditions and records of the cluster.
     pub transaction: Transaction,
     charges: Charges,
+    devices: Option<Box<Usage>>,
     recording: Recording,
     questions: Vec<Question>,
     steps: usize,
@@ -129,6 +133,7 @@ impl<'a> Draft<'a> {
             request,
             transaction,
             charges: Charges::default(),
+            devices: None,
             recording: Recording::default(),
             questions: Vec::new(),
             steps: 0,
@@ -269,6 +274,9 @@ impl<'a> Draft<'a> {
         mut object: Value,
     ) -> Result<Drafted, VerbError> {
         let key = current.object.key.clone();
+        if key.is::<ResourceClaim>() {
+            self.guard_allocation(target, current, &mut object)?;
+        }
         let effect = if deletion::is_released(target.kind.built_in_name(), &object) {
             self.remove(current.object);
             Effect::Removed

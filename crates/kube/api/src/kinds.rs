@@ -16,6 +16,7 @@ mod cron_job;
 mod csi;
 mod daemon_set;
 mod deployment;
+mod devices;
 mod disruption_budget;
 pub mod duration;
 mod endpoint_slice;
@@ -126,6 +127,10 @@ static ALL: &[&dyn Kind] = &[
     &Typed::<endpoint_slice::EndpointSlices>::new(),
     &Typed::<flow_schema::FlowSchemas>::new(),
     &Typed::<priority_level::PriorityLevels>::new(),
+    &Typed::<devices::Classes>::new(),
+    &Typed::<devices::Claims>::new(),
+    &Typed::<devices::ClaimTemplates>::new(),
+    &Typed::<devices::Slices>::new(),
 ];
 
 /// Every built-in kind, in discovery order.

@@ -24,6 +24,7 @@ mod body;
 pub mod claim;
 pub mod decode;
 pub mod deletion;
+pub mod device_claim;
 pub mod flow_control;
 pub mod forecast;
 pub mod jsonpath;

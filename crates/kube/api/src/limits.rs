@@ -91,6 +91,15 @@ pub const DECODE_STACK_BYTES: usize = 8 << 20;
 /// item takes some hundred bytes of memory. The largest object of real life has a tenth of this.
 pub const PROTOBUF_VALUES: usize = 250_000;
 
+/// Devices in the allocation of one ResourceClaim, as in Kubernetes.
+pub const CLAIM_DEVICES: usize = 32;
+
+/// Configurations in the allocation of one ResourceClaim, as in Kubernetes.
+pub const CLAIM_CONFIGS: usize = 64;
+
+/// Pods that share one ResourceClaim, as in Kubernetes.
+pub const CLAIM_CONSUMERS: usize = 256;
+
 /// Deepest nesting of a JSONPath template: far more than anyone writes, and safe on any stack.
 pub const TEMPLATE_DEPTH: usize = 32;
 

@@ -29,6 +29,9 @@ impl<'a> Bindings<'a> {
 
     /// Binds JSON whose OpenAPI schema says what is a double, a time, a duration, bytes, or a
     /// list without order.
+    ///
+    /// Two extensions describe devices. `x-cel-type` makes a string a `quantity` or a `semver`.
+    /// `x-cel-missing` is what a map gives for a key that it lacks.
     pub fn typed(self, name: &'a str, value: &'a Value, schema: &'a Value) -> Self {
         self.with(name, Val::json(value, schema))
     }

@@ -46,7 +46,8 @@ impl Budget {
         self.pay(bytes / 10)
     }
 
-    pub(crate) fn left(&self) -> u64 {
+    /// The units that are not spent.
+    pub fn left(&self) -> u64 {
         self.left
     }
 }

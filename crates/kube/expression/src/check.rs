@@ -117,6 +117,7 @@ impl<'e, 's> Checker<'e, 's> {
 
     fn each(&mut self, each: &'e Loop) -> Found<'s> {
         let (variables, rounds) = match self.type_of(&each.over)? {
+            value if each.kind == LoopKind::Bind => ([value, self.variable("cel")?], 1),
             Type::List(item, most) if each.names.len() == 1 => ([*item, Type::Any], most),
             Type::List(item, most) => ([Type::Int, *item], most),
             Type::Map(value, most) => ([Type::Any, *value], most),
@@ -139,6 +140,7 @@ impl<'e, 's> Checker<'e, 's> {
         let result = match each.kind {
             LoopKind::All | LoopKind::Exists | LoopKind::ExistsOne => self.condition(body),
             LoopKind::Filter => self.condition(body).map(|_| Type::List(item, rounds)),
+            LoopKind::Bind => self.type_of(body),
             LoopKind::ToList => self
                 .type_of(body)
                 .map(|_| Type::List(Box::new(Type::Any), rounds)),

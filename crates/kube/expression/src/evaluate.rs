@@ -166,6 +166,9 @@ impl<'a> Evaluator<'a, '_> {
 
     fn each(&mut self, each: &'a Loop) -> Outcome<'a> {
         let over = self.value(&each.over)?;
+        if each.kind == LoopKind::Bind {
+            return self.with(each, &[over.clone(), over], &each.body);
+        }
         if matches!(each.kind, LoopKind::OptMap | LoopKind::OptFlatMap) {
             let Some(value) = over.as_optional()? else {
                 return Ok(over);
@@ -281,6 +284,7 @@ fn select<'a>(
     presence: Presence,
     part: impl Fn(&Val<'a>) -> Result<Option<Val<'a>>, EvalError>,
 ) -> Result<Option<Val<'a>>, EvalError> {
+    let part = |of: &Val<'a>| part(of).map(|found| found.or_else(|| of.missing()));
     let found = match (of, presence) {
         (Val::Optional(None), _) => None,
         (Val::Optional(Some(of)), _) => part(of)?,

@@ -197,6 +197,18 @@ impl<'s> Parser<'s> {
     }
 
     fn method(&mut self, of: Expr, name: &str, mut arguments: Vec<Expr>) -> Parsed {
+        if name == "bind" && matches!(&of, Expr::Name(space) if space == "cel") {
+            let Ok([Expr::Name(variable), over, body]) = <[Expr; 3]>::try_from(arguments) else {
+                return Err(self.error("cel.bind() takes a name, its value and an expression"));
+            };
+            return Ok(Expr::Loop(Box::new(Loop {
+                kind: LoopKind::Bind,
+                over,
+                names: vec![variable],
+                filter: None,
+                body,
+            })));
+        }
         if let Some((kind, variables)) = LoopKind::find(name, arguments.len()) {
             let names = arguments.drain(..variables).map(|variable| match variable {
                 Expr::Name(variable) => Ok(variable),

@@ -66,6 +66,8 @@ pub(crate) enum LoopKind {
     SortBy,
     OptMap,
     OptFlatMap,
+    /// `cel.bind(name, value, body)`. It passes the check only where `cel` is declared.
+    Bind,
 }
 
 impl Expr {

@@ -88,7 +88,11 @@ impl<'a> Val<'a> {
                 Some("date-time" | "date") => Self::Formatted(text, "timestamp"),
                 Some("duration") => Self::Formatted(text, "duration"),
                 Some("byte") => Self::Formatted(text, "base64.decode"),
-                _ => Self::string(text.as_str()),
+                _ => match schema["x-cel-type"].as_str() {
+                    Some("quantity") => Self::Formatted(text, "quantity"),
+                    Some("semver") => Self::Formatted(text, "semver"),
+                    _ => Self::string(text.as_str()),
+                },
             },
             Value::Array(items) => Self::Array(items, schema),
             Value::Object(fields) => Self::Object(fields, schema),
@@ -211,6 +215,14 @@ impl<'a> Val<'a> {
         let (name, value) = fields.get_key_value(name).or_else(unescaped)?;
         let is_absent = value.is_null() && schema["properties"].is_object();
         (!is_absent).then(|| Self::json(value, field_schema(schema, name)))
+    }
+
+    /// What a map gives for a key that it lacks, if its schema says so.
+    pub fn missing(&self) -> Option<Self> {
+        let Self::Object(_, schema) = self else {
+            return None;
+        };
+        Some(Self::json(schema.get("x-cel-missing")?, &Value::Null))
     }
 
     pub fn as_bool(&self) -> Result<bool, EvalError> {

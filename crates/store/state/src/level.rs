@@ -19,7 +19,7 @@ use crate::records::{self, Member, Record as _, Wish};
 use crate::{Precondition, View};
 
 /// This program's level.
-pub const LEVEL: u32 = 7;
+pub const LEVEL: u32 = 8;
 
 /// The level from which on a transaction may have
 /// [`TRANSACTION_WRITES`](crate::limits::TRANSACTION_WRITES).
@@ -44,6 +44,9 @@ pub const TENANTS: u32 = 6;
 /// The level from which on commands and versions are compressed, and the history names the version
 /// that each change replaces.
 pub const COMPRESSION: u32 = 7;
+
+/// The level from which on the store has the kinds of dynamic resource allocation.
+pub const DEVICES: u32 = 8;
 
 /// A program is too old for a cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

@@ -7,15 +7,23 @@ use k8s_openapi::api::core::v1::{
     ConfigMap, Event, PersistentVolumeClaim, Pod, ReplicationController, ResourceQuota, Secret,
     Service,
 };
+use k8s_openapi::api::resource::v1::ResourceClaim;
 use pontoon_api::Resource as _;
+use pontoon_api::device_claim;
+use pontoon_api::limits::CLAIM_DEVICES;
 use pontoon_api::quantity::Quantity;
+use serde::Deserialize as _;
 use serde_json::Value;
 
 /// What stands between a storage class and a resource in the name of a limit for that class.
 const OF_CLASS: &str = ".storageclass.storage.k8s.io/";
 
+/// What follows a device class in the name of a limit for its devices.
+const DEVICES: &str = ".deviceclass.resource.k8s.io/devices";
+
 /// Resources whose objects use more than their number.
-pub(super) const WEIGHED: [&str; 3] = [
+pub(super) const WEIGHED: [&str; 4] = [
+    ResourceClaim::RESOURCE,
     Pod::RESOURCE,
     Service::RESOURCE,
     PersistentVolumeClaim::RESOURCE,
@@ -42,6 +50,7 @@ pub(super) fn resource_of(name: &str) -> Option<&str> {
     match name.strip_prefix("count/") {
         Some(Event::RESOURCE | "events.events.k8s.io") => None,
         Some(resource) => Some(resource),
+        None if name.ends_with(DEVICES) => Some(ResourceClaim::RESOURCE),
         None if PLAIN.contains(&name) => Some(name),
         None if name == "requests.storage" || name.contains(OF_CLASS) => {
             Some(PersistentVolumeClaim::RESOURCE)
@@ -66,6 +75,7 @@ pub(super) fn of(resource: &str, object: &Value) -> Amounts {
         Pod::RESOURCE => pod(object, &mut usage),
         Service::RESOURCE => service(&object["spec"], &mut usage),
         PersistentVolumeClaim::RESOURCE => claim(object, &mut usage),
+        ResourceClaim::RESOURCE => devices(object, &mut usage),
         _ => {}
     }
     if PLAIN.contains(&resource) {
@@ -119,6 +129,19 @@ fn claim(claim: &Value, usage: &mut Amounts) {
             format!("{class}{OF_CLASS}{}", PersistentVolumeClaim::RESOURCE),
             ONE,
         );
+    }
+}
+
+/// The most that a claim can get of each class.
+fn devices(claim: &Value, usage: &mut Amounts) {
+    let claim = ResourceClaim::deserialize(claim);
+    for request in claim.iter().flat_map(|it| device_claim::requests(&it.spec)) {
+        let mut most = Amounts::new();
+        for (_, it) in device_claim::alternatives(request) {
+            let count = Quantity::from_units(it.count.unwrap_or(CLAIM_DEVICES as i64));
+            amounts::raise(&mut most, [(it.device_class_name + DEVICES, count)].into());
+        }
+        amounts::add(usage, &most);
     }
 }
 

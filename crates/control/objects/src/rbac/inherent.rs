@@ -7,6 +7,7 @@ use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::{Endpoints, Namespace, Node, Pod, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::node::v1::RuntimeClass;
+use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceSlice};
 use pontoon_api::Resource as _;
 use pontoon_state::View;
 
@@ -71,6 +72,14 @@ fn node_may(view: &View, node: &str, request: &Request<'_>) -> bool {
             }
             ("", Pod::RESOURCE) => reads && request.node == node,
             (Lease::GROUP, Lease::URL_PATH_SEGMENT) => own && namespace == "kube-node-lease",
+            (ResourceClaim::GROUP, ResourceClaim::URL_PATH_SEGMENT) => {
+                verb == "get" && node_restriction::has_consumer(view, node, namespace, name)
+            }
+            (ResourceSlice::GROUP, ResourceSlice::URL_PATH_SEGMENT) => match verb {
+                "create" => true,
+                "list" | "watch" | "deletecollection" => request.node == node,
+                _ => node_restriction::has_slice(view, node, name),
+            },
             (certificates::GROUP, certificates::PLURAL) => reads || verb == "create",
             ("", Service::RESOURCE | Endpoints::RESOURCE | Namespace::RESOURCE)
             | (EndpointSlice::GROUP, EndpointSlice::URL_PATH_SEGMENT)

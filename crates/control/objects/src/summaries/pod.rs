@@ -66,6 +66,8 @@ pub struct PodSummary {
     pub claims: Box<[Box<str>]>,
     /// Whether one of them is made from a template of the pod.
     pub has_ephemeral_volume: bool,
+    /// Whether it asks for devices in `spec.resourceClaims`.
+    pub has_resource_claims: bool,
     /// Whether a container takes a port of its node.
     pub has_host_port: bool,
     /// Whether a container has `image: host`, in the spec or still in its status.
@@ -111,6 +113,7 @@ struct Spec<'a> {
     ephemeral_containers: Option<Vec<Container<'a>>>,
     readiness_gates: Option<Vec<Gate>>,
     volumes: Option<Vec<Volume>>,
+    resource_claims: Option<IgnoredAny>,
 }
 
 #[derive(Deserialize, Default)]
@@ -253,6 +256,7 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
         is_resizing,
         claims: claims.collect(),
         has_ephemeral_volume,
+        has_resource_claims: spec.resource_claims.is_some(),
         has_host_port,
         has_host_image,
         address: status.pod_ip.filter(|address| !address.is_empty()),

@@ -9,7 +9,11 @@ const REASON_BYTES: usize = 1024;
 const MESSAGE_BYTES: usize = 32 << 10;
 
 pub(super) fn validate(conditions: &[Condition], errors: &mut Errors) {
-    let (field, mut seen) = (Path::new("status.conditions"), BTreeSet::new());
+    validate_at(conditions, &Path::new("status.conditions"), errors);
+}
+
+pub(super) fn validate_at(conditions: &[Condition], field: &Path<'_>, errors: &mut Errors) {
+    let mut seen = BTreeSet::new();
     for (index, condition) in conditions.iter().enumerate() {
         let (path, name) = (field.index(index), &condition.type_);
         validation::each(

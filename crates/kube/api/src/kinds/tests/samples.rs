@@ -176,6 +176,22 @@ pub(super) fn samples() -> Vec<(&'static str, Value)> {
             "leases",
             json!({"spec": {"holderIdentity": "h", "renewTime": "2026-01-01T00:00:00.000001Z"}}),
         ),
+        (
+            "deviceclasses",
+            json!({"spec": {"selectors": [{"cel": {"expression": "true"}}]}}),
+        ),
+        (
+            "resourceclaims",
+            json!({"spec": {"devices": {"requests": [{"name": "r", "exactly": {"deviceClassName": "c"}}]}}}),
+        ),
+        ("resourceclaimtemplates", json!({})),
+        (
+            "resourceslices",
+            json!({"spec": {
+                "driver": "d", "pool": {"name": "p", "resourceSliceCount": 1}, "nodeName": "n",
+                "devices": [{"name": "a", "attributes": {"v": {"version": "1.0.0"}}, "capacity": {"m": {"value": "1Gi"}}}],
+            }}),
+        ),
         ("runtimeclasses", json!({"handler": "process"})),
         (
             "endpointslices",

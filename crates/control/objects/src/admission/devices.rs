@@ -1,0 +1,198 @@
+//! The rules of `resource.k8s.io` that need more than the object: the time, CEL, the namespace, and
+//! the writer's roles. Kubernetes has them in its strategies, so a refusal is a 422.
+
+use crate::devices::{ADMIN_ACCESS, Selector};
+use crate::json::timestamp;
+use crate::rbac::{Access, Request};
+use crate::{Origin, Review, Stop};
+use k8s_openapi::Resource as _;
+use k8s_openapi::api::core::v1::Namespace;
+use k8s_openapi::api::resource::v1::{
+    AllocatedDeviceStatus, DeviceClass, DeviceSelector, ResourceClaim, ResourceClaimSpec,
+    ResourceClaimTemplate, ResourceSlice,
+};
+use pontoon_api::device_claim::{allocation, consumers, requests, results};
+use pontoon_api::kind::Refusal;
+use pontoon_api::validation::{Errors, Path};
+use pontoon_api::{Body, FieldError};
+use pontoon_state::Key;
+use serde::Deserialize as _;
+use serde_json::Value;
+use std::collections::BTreeSet;
+
+/// Where a token says on which node its pod runs.
+const NODE: &str = "authentication.kubernetes.io/node-name";
+
+/// A taint without a time begins at this moment.
+pub(super) fn mutate(review: &Review<'_>, body: &mut Body) -> Result<(), Stop> {
+    if review.writes_kind::<ResourceSlice>() {
+        let devices = objects_at(body.to_mut(), "/spec/devices");
+        for taint in devices.flat_map(|it| objects_at(it, "/taints")) {
+            if taint.get("timeAdded").is_none() {
+                taint["timeAdded"] = timestamp(review.now).into();
+            }
+        }
+    }
+    Ok(())
+}
+
+pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Stop> {
+    if review.target.descriptor().group != ResourceClaim::GROUP {
+        return Ok(());
+    }
+    let mut errors = Errors::new();
+    if let Some(class) = review.new_as::<DeviceClass>()? {
+        let (new, old) = (&class.spec.selectors, review.old_as::<DeviceClass>()?);
+        if old.is_none_or(|it| it.spec.selectors != *new) {
+            selectors(new.as_deref(), &Path::new("spec"), &mut errors);
+        }
+    } else if let Some([old, new]) = review.update_of::<ResourceClaim>()? {
+        let given = results(allocation(new).filter(|_| allocation(old).is_none()));
+        let index = given.iter().position(|it| it.admin_access == Some(true));
+        errors.extend(admin_access(
+            review,
+            "status.allocation.devices.results",
+            index,
+        ));
+        if review.request.origin == Origin::Client {
+            rights(review, old, new, &mut errors);
+        }
+    } else if let Some(claim) = review.new_as::<ResourceClaim>()? {
+        spec(review, &claim.spec, "spec.devices.requests", &mut errors);
+    } else if let (Some(it), None) = (review.new_as::<ResourceClaimTemplate>()?, review.old) {
+        spec(
+            review,
+            &it.spec.spec,
+            "spec.spec.devices.requests",
+            &mut errors,
+        );
+    }
+    if errors.is_empty() {
+        return Ok(());
+    }
+    Err(review.target.refused(Refusal::Invalid(errors)).into())
+}
+
+fn objects_at<'a>(parent: &'a mut Value, pointer: &str) -> impl Iterator<Item = &'a mut Value> {
+    let list = parent.pointer_mut(pointer).and_then(Value::as_array_mut);
+    list.into_iter().flatten().filter(|it| it.is_object())
+}
+
+fn spec(review: &Review<'_>, spec: &ResourceClaimSpec, field: &str, errors: &mut Errors) {
+    let (field, mut admin) = (Path::new(field), None);
+    for (index, request) in requests(spec).iter().enumerate() {
+        let path = field.index(index);
+        if let Some(it) = &request.exactly {
+            selectors(it.selectors.as_deref(), &path.child("exactly"), errors);
+            admin = admin.or((it.admin_access == Some(true)).then_some(index));
+        }
+        for (index, it) in request.first_available.iter().flatten().enumerate() {
+            selectors(
+                it.selectors.as_deref(),
+                &path.child("firstAvailable").index(index),
+                errors,
+            );
+        }
+    }
+    // Kubernetes names this field for templates too.
+    errors.extend(admin_access(review, "spec.devices.requests", admin));
+}
+
+fn selectors(all: Option<&[DeviceSelector]>, parent: &Path<'_>, errors: &mut Errors) {
+    let field = parent.child("selectors");
+    for (index, selector) in all.into_iter().flatten().enumerate() {
+        if let Some(cel) = &selector.cel
+            && let Err(why) = Selector::compile(&cel.expression)
+        {
+            errors.push(FieldError::invalid(
+                &field.index(index).child("cel.expression"),
+                &cel.expression,
+                why,
+            ));
+        }
+    }
+}
+
+/// `index` is that of the entry of `list` which asks for admin access.
+fn admin_access(review: &Review<'_>, list: &str, index: Option<usize>) -> Option<FieldError> {
+    let (index, name) = (index?, &review.target.namespace);
+    // The same apply may bring the namespace.
+    let label = || {
+        let namespace = Namespace::deserialize(review.find(&Key::of::<Namespace>("", name))?);
+        namespace.ok()?.metadata.labels?.remove(ADMIN_ACCESS)
+    };
+    (label().as_deref() != Some("true")).then(|| {
+        let detail = format!(
+            "admin access to devices requires the `{ADMIN_ACCESS}: true` label on the namespace"
+        );
+        FieldError::forbidden(&Path::new(list).index(index).child("adminAccess"), detail)
+    })
+}
+
+/// Schedulers and drivers both write the status, and each needs a right to its part.
+fn rights(review: &Review<'_>, old: &ResourceClaim, new: &ResourceClaim, errors: &mut Errors) {
+    let may = |prefix: &str, subresource: &str, namespace: &str, name: &str| {
+        ["update", "patch"].iter().any(|verb| {
+            let verb = format!("{prefix}{verb}");
+            let request = Request {
+                subresource,
+                namespace,
+                name,
+                ..Request::of(&verb, review.target)
+            };
+            Access::of(review.view).allows(review.user, &request)
+        })
+    };
+    if (allocation(old), consumers(old)) != (allocation(new), consumers(new))
+        && !may("", "binding", "", "")
+    {
+        let detail = "a change of allocation or reservedFor needs `update` or `patch` on resourceclaims/binding in the whole cluster";
+        errors.push(FieldError::forbidden(
+            &Path::new("status.allocation"),
+            detail,
+        ));
+    }
+    if allocation(new).is_none() {
+        return;
+    }
+    let (was, is) = (reports(old), reports(new));
+    let changed = was
+        .iter()
+        .chain(is)
+        .filter(|it| was.contains(it) != is.contains(it));
+    let is_local = review.user.name.starts_with("system:serviceaccount:")
+        && only_node(new).is_some_and(|it| review.user.extra.get(NODE) == Some(it));
+    for driver in changed.map(|it| &it.driver).collect::<BTreeSet<_>>() {
+        let may = |prefix| may(prefix, "driver", &review.target.namespace, driver);
+        if !(may("arbitrary-node:") || (is_local && may("associated-node:"))) {
+            let detail = format!(
+                "a change needs `arbitrary-node:update`, or on the claim's node \
+                 `associated-node:update`, on resourceclaims/driver with the name {driver}"
+            );
+            errors.push(FieldError::forbidden(&Path::new("status.devices"), detail));
+        }
+    }
+}
+
+fn reports(claim: &ResourceClaim) -> &[AllocatedDeviceStatus] {
+    claim
+        .status
+        .as_ref()
+        .and_then(|it| it.devices.as_deref())
+        .unwrap_or_default()
+}
+
+/// The node that an allocation is tied to, as a list of one name.
+fn only_node(claim: &ResourceClaim) -> Option<&Vec<String>> {
+    let [term] = &allocation(claim)?
+        .node_selector
+        .as_ref()?
+        .node_selector_terms[..]
+    else {
+        return None;
+    };
+    match (term.match_fields.as_deref()?, &term.match_expressions) {
+        ([field], None) if field.operator == "In" => field.values.as_ref(),
+        _ => None,
+    }
+}
