@@ -2,6 +2,8 @@
 //! descriptions in Cloudflare's Go library, which is generated from the API's specification.
 #![allow(clippy::unwrap_used)]
 
+mod order;
+
 use crate::authority::tests::settings;
 use crate::dns::Update;
 use crate::limits::{ANSWER_BYTES, REQUEST_TIMEOUT};
