@@ -17,6 +17,7 @@
 )]
 
 mod difference;
+mod hints;
 pub mod limits;
 mod local;
 mod service;
@@ -26,6 +27,7 @@ mod table;
 mod tests;
 
 pub use difference::{Buckets, Difference, DifferenceError, Incoming, SharedTables, TOPIC};
+pub use hints::{ZONE_LABEL, ZONE_TOPIC};
 pub use local::LocalEndpoints;
 pub use service::{Name, Service, Spec};
 pub use slice::{Conditions, PodId, Slice};

@@ -1,5 +1,6 @@
 //! An EndpointSlice with only what nodes need of it.
 
+use crate::hints::{Hints, Scope};
 use k8s_openapi::api::core::v1::ObjectReference;
 use k8s_openapi::api::discovery::v1::{self as api, EndpointSlice};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -50,10 +51,11 @@ pub(crate) struct Endpoint {
 /// What most endpoints do not have.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Rare {
-    hostname: String,
-    more_addresses: Vec<IpAddr>,
+    hostname: Box<str>,
+    more_addresses: Box<[IpAddr]>,
     /// Only after [`Slice::with_nodes`].
-    node: String,
+    node: Box<str>,
+    hints: Hints,
 }
 
 /// Where an endpoint runs. Only that node is told.
@@ -79,8 +81,9 @@ impl Placement {
             .and_then(|it| it.uid.as_deref());
         let addresses = endpoint.addresses.iter().filter_map(|it| it.parse().ok());
         let hostname = endpoint.hostname.as_deref().unwrap_or_default();
+        let hints = endpoint.hints.as_ref().map(Hints::of).unwrap_or_default();
         Some(Self {
-            endpoint: Endpoint::new(addresses, conditions, "", hostname)?,
+            endpoint: Endpoint::new(addresses, conditions, "", hostname, hints)?,
             pod: uid.map(PodId::of),
             node: endpoint.node_name.as_deref().unwrap_or_default().into(),
         })
@@ -94,12 +97,14 @@ impl Endpoint {
         conditions: Conditions,
         node: &str,
         hostname: &str,
+        hints: Hints,
     ) -> Option<Self> {
         let address = addresses.next()?;
         let rare = Rare {
-            hostname: hostname.to_owned(),
+            hostname: hostname.into(),
             more_addresses: addresses.collect(),
-            node: node.to_owned(),
+            node: node.into(),
+            hints,
         };
         Some(Self {
             address,
@@ -135,6 +140,7 @@ impl Endpoint {
                 terminating: Some(conditions.terminating),
             }),
             hostname: Some(self.hostname().to_owned()).filter(|name| !name.is_empty()),
+            hints: self.rare.as_ref().and_then(|rare| rare.hints.expanded()),
             node_name: (!node.is_empty()).then(|| node.to_owned()),
             target_ref: pod.map(|PodId(id)| ObjectReference {
                 uid: Some(format!("{WRITTEN_ID}{id}")),
@@ -149,6 +155,7 @@ impl Endpoint {
             IpAddr::V4(address) => address.octets().to_vec().into(),
             IpAddr::V6(address) => address.octets().to_vec().into(),
         };
+        let hints = |scope| self.rare.iter().flat_map(move |it| it.hints.names(scope));
         wire::SliceEndpoint {
             addresses: self.addresses().map(octets).collect(),
             ready: self.conditions.ready,
@@ -157,6 +164,8 @@ impl Endpoint {
             pod: 0,
             node: self.node().to_owned(),
             hostname: self.hostname().to_owned(),
+            for_zones: hints(Scope::Zone).collect(),
+            for_nodes: hints(Scope::Node).collect(),
         }
     }
 
@@ -170,7 +179,8 @@ impl Endpoint {
             serving: sent.serving,
             terminating: sent.terminating,
         };
-        Self::new(addresses, conditions, &sent.node, &sent.hostname)
+        let hints = Hints::new(&sent.for_zones, &sent.for_nodes);
+        Self::new(addresses, conditions, &sent.node, &sent.hostname, hints)
     }
 }
 
@@ -204,7 +214,11 @@ impl Slice {
     pub(crate) fn with_nodes(&self) -> Self {
         let mut placements = self.placements.to_vec();
         for it in placements.iter_mut().filter(|it| !it.node.is_empty()) {
-            it.endpoint.rare.get_or_insert_default().node = it.node.to_string();
+            it.endpoint
+                .rare
+                .get_or_insert_default()
+                .node
+                .clone_from(&it.node);
         }
         Self::placed(self.ports.to_vec(), placements)
     }

@@ -15,6 +15,8 @@ fn endpoint(pod: u32, ready: bool) -> Value {
     if pod == 3 {
         endpoint["hostname"] = json!("three");
         endpoint["addresses"] = json!(["fd00::3", "fd00::4"]);
+        endpoint["hints"] =
+            json!({"forZones": [{"name": "a"}, {"name": "b"}], "forNodes": [{"name": "node-3"}]});
     }
     endpoint
 }
@@ -223,4 +225,17 @@ fn a_service_that_is_written_out_and_read_again_has_its_digest() {
     object["metadata"]["resourceVersion"] = json!("7");
     let slices = slices.iter().map(String::as_bytes);
     assert!(Service::read(object.to_string().as_bytes(), slices).unwrap() == first);
+}
+
+#[test]
+fn hints_reach_nodes_and_an_endpoint_without_them_is_its_address_and_a_flag() {
+    let (empty, mut server) = (Table::default(), Table::default());
+    let service = service(&name(0), 80, &[ready(2..4)]);
+    let plain = service.slices()[0].1.endpoints()[0].encode();
+    assert_eq!(prost::Message::encoded_len(&plain), 8);
+    server.set(&name(0), Some(service));
+    let known = content(&applied(&empty, &Difference::between(&empty, &server)).unwrap());
+    let endpoints = known[0].2[0].endpoints.as_ref().unwrap();
+    assert_eq!(endpoints[0].hints, None);
+    assert_eq!(json!(endpoints[1].hints), endpoint(3, true)["hints"]);
 }

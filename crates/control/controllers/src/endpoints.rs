@@ -4,6 +4,7 @@
 //! without a selector are left to whoever writes their endpoints; what they write as Endpoints is
 //! mirrored into slices.
 
+mod hints;
 mod legacy;
 mod members;
 mod mirror;

@@ -50,6 +50,7 @@ mod tunnels;
 mod unreadable;
 mod usage;
 mod volumes;
+mod zone;
 
 use parking_lot::Mutex;
 use pontoon_administration::accounts::Accounts;

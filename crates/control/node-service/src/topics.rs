@@ -38,7 +38,7 @@ pub(super) struct Kind {
 }
 
 /// All but network policies, which come to a session as a [`Snapshot`].
-pub(super) static KINDS: [Kind; 7] = [
+pub(super) static KINDS: [Kind; 8] = [
     super::authorities::KIND,
     super::backups::KIND,
     super::encryption::KIND,
@@ -46,6 +46,7 @@ pub(super) static KINDS: [Kind; 7] = [
     super::ingress::EXTERNAL_NAMES,
     super::ingress::KIND,
     super::volumes::topic::KIND,
+    super::zone::KIND,
 ];
 
 impl Inner {

@@ -147,6 +147,7 @@ impl Agent {
         }
         let mut tasks = JoinSet::new();
         tasks.spawn(Arc::clone(&context.ledger).run());
+        context.services.follow_zone(&context.topics, &mut tasks);
         crate::services::outside::start(&context, &mut tasks);
         tasks.spawn(Arc::clone(&context.topics).run());
         let (dataplane, world) = (Arc::clone(&context.dataplane), context.world.clone());
@@ -238,7 +239,11 @@ impl Agent {
     }
 }
 
-fn context(config: Config, ledger: Arc<Ledger>, options: Options) -> Result<Context, StartError> {
+pub(crate) fn context(
+    config: Config,
+    ledger: Arc<Ledger>,
+    options: Options,
+) -> Result<Context, StartError> {
     let first = config.runtimes.first().ok_or(StartError::NoRuntime)?;
     let default_handler = first.handler().to_owned();
     let mut runtimes: BTreeMap<String, Arc<dyn Runtime>> = BTreeMap::new();

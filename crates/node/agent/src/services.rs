@@ -24,9 +24,11 @@ use tokio::sync::{Notify, watch};
 mod balancer;
 mod farewell;
 pub(crate) mod follower;
+mod hints;
 pub(crate) mod outside;
 mod rule;
 mod updates;
+mod zone;
 
 use balancer::Balancer;
 use farewell::Progress;
@@ -96,6 +98,8 @@ struct State {
     table: Arc<Table>,
     /// Those of the table that run here.
     endpoints: LocalEndpoints,
+    /// By the label of the Node.
+    zone: Option<String>,
     /// Each pod of this node. A removed one stays here, as unready, while a service names it.
     local: BTreeMap<PodId, Standing>,
     removed: BTreeSet<PodId>,
@@ -341,7 +345,7 @@ impl Services {
             if let Some(known) = state.table.get(&name_of(key))
                 && let (service, slices) =
                     (known.object(), state.adjusted(node, &name_of(key), known))
-                && let Some(rule) = rule::of(node, key, &service, &slices)
+                && let Some(rule) = rule::of(node, state.zone.as_deref(), key, &service, &slices)
             {
                 let exposure = balancer::exposure(node, &rule, &service, &slices);
                 upsert.push((rule, exposure));

@@ -1,7 +1,7 @@
 //! EndpointSlices: a service's members in slices of at most a hundred.
 
 use super::members::{Member, MemberPort, members};
-use super::{selector, wake_services, wake_services_of_node};
+use super::{hints, selector, wake_services, wake_services_of_node};
 use crate::controller::{Context, Controller, Intent, Plan, PlanError};
 use crate::ownership::OwnerOf;
 use k8s_openapi::api::core::v1::{Node, Service};
@@ -285,7 +285,10 @@ fn body(
         "ports": ports.iter().map(port).collect::<Vec<_>>(),
     });
     let namespace = &owner.object.key.namespace;
-    slice["endpoints"] = members.iter().map(|it| endpoint(it, namespace)).collect();
+    slice["endpoints"] = members
+        .iter()
+        .map(|it| endpoint(service, it, namespace))
+        .collect();
     Ok(slice)
 }
 
@@ -297,7 +300,7 @@ fn port(port: &MemberPort) -> Value {
     value
 }
 
-fn endpoint(member: &Member, namespace: &str) -> Value {
+fn endpoint(service: &Service, member: &Member, namespace: &str) -> Value {
     let mut value = json!({
         "addresses": [member.address],
         "conditions": {"ready": member.ready, "serving": member.serving, "terminating": member.terminating},
@@ -308,6 +311,9 @@ fn endpoint(member: &Member, namespace: &str) -> Value {
     }
     if let Some(zone) = &member.zone {
         value["zone"] = (&**zone).into();
+    }
+    if let Some(hints) = hints::of(service, member) {
+        value["hints"] = json!(hints);
     }
     if let Some(hostname) = &member.hostname {
         value["hostname"] = hostname.as_str().into();

@@ -36,6 +36,34 @@ fn a_service_made_again_has_slices_of_its_own_before_the_old_ones_are_collected(
     );
 }
 
+#[test]
+fn ready_endpoints_have_the_hints_of_the_traffic_distribution() {
+    let (zones, nodes) = (json!([{"name": "west"}]), json!([{"name": "n"}]));
+    let (west, nowhere) = (&json!({"topology.kubernetes.io/zone": "west"}), &json!({}));
+    let (by_zone, by_node) = (&json!({"forZones": zones}), &json!({"forNodes": nodes}));
+    let (both, none) = (&json!({"forZones": zones, "forNodes": nodes}), &json!(null));
+    for (distribution, mode, labels, ready, hints) in [
+        (None, "", west, "True", none),
+        (Some("PreferClose"), "", west, "True", by_zone),
+        (Some("PreferSameZone"), "Disabled", west, "True", by_zone),
+        (Some("PreferSameZone"), "Auto", west, "True", none),
+        (Some("PreferSameZone"), "", nowhere, "True", none),
+        (Some("PreferSameNode"), "", west, "True", both),
+        (Some("PreferSameNode"), "", nowhere, "True", by_node),
+        (Some("PreferSameNode"), "", west, "False", none),
+    ] {
+        let (mut service, mut pod) = (service("one", json!({"app": "web"})), pod());
+        service["spec"]["trafficDistribution"] = json!(distribution);
+        service["metadata"]["annotations"] = json!({"service.kubernetes.io/topology-mode": mode});
+        pod["status"]["conditions"][0]["status"] = json!(ready);
+        let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "n", "labels": labels}});
+        let world = World::of([service, pod, node]);
+        let plan = world.plan(&EndpointSliceController, "services/default/web");
+        let found = &written(&plan, 0)["endpoints"][0]["hints"];
+        assert_eq!(found, hints, "{distribution:?} {mode} {labels} {ready}");
+    }
+}
+
 fn endpoints(address: &str) -> Value {
     let mut endpoints = object("v1", "Endpoints", "web", json!({}));
     endpoints["subsets"] = json!([{"addresses": [{"ip": address}], "notReadyAddresses": [{"ip": "fd00::1"}], "ports": [{"port": 5432}]}]);

@@ -154,6 +154,23 @@ async fn a_change_wakes_only_the_sessions_that_it_concerns() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_node_is_told_its_own_zone() {
+    let (cluster, topics) = (Cluster::new(), [pontoon_services::ZONE_TOPIC.to_owned()]);
+    let (mut node, _) = cluster.connect("a", &topics, Arc::default()).await;
+    let west = json!({pontoon_services::ZONE_LABEL: "west"});
+    for (name, labels, told) in [
+        ("b", &west, ""),
+        ("a", &west, "zone=1"),
+        ("a", &json!({}), "zone=0"),
+    ] {
+        let object = encoded(&json!({"metadata": {"name": name, "labels": labels}})).unwrap();
+        cluster.write(Write::Put(Key::new("nodes", "", name), object));
+        cluster.settle().await;
+        assert_eq!(node.told().unwrap_or_default(), told);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn sessions_share_the_bytes_of_a_round_and_a_slow_one_gets_one_larger_difference() {
     let cluster = Cluster::new();
     let (mut a, mut b) = (cluster.node("a").await, cluster.node("b").await);

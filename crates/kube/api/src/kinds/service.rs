@@ -15,7 +15,7 @@ mod rules;
 mod table;
 
 /// Fields of a service's spec that Pontoon accepts and does not act on.
-const WITHOUT_EFFECT: &[&str] = &["externalIPs", "trafficDistribution"];
+const WITHOUT_EFFECT: &[&str] = &["externalIPs"];
 
 pub(super) struct Services;
 

@@ -1,5 +1,6 @@
 //! The data plane's rule for a service. Pure.
 
+use super::hints;
 use k8s_openapi::api::core::v1::{Service, ServicePort as ApiPort};
 use k8s_openapi::api::discovery::v1::{Endpoint as ApiEndpoint, EndpointSlice};
 use pontoon_api::name::NodeName;
@@ -15,6 +16,7 @@ const AFFINITY_DEFAULT_SECONDS: u64 = 10_800;
 /// `None` for a service without an address of its own: headless and ExternalName ones are the name server's affair.
 pub(super) fn of(
     node: &NodeName,
+    zone: Option<&str>,
     key: &ServiceKey,
     service: &Service,
     slices: &[EndpointSlice],
@@ -46,11 +48,18 @@ pub(super) fn of(
         Some("Local") => InternalTraffic::Local,
         _ => InternalTraffic::Cluster,
     };
-    let ports = spec.ports.iter().flatten();
+    let ports = spec.ports.iter().flatten().filter_map(|it| {
+        let mut port = port(node, it, slices)?;
+        let ready = listed(node, (&port.name, port.protocol), slices, is_ready);
+        if let Some(preferred) = hints::preferred(node, zone, spec, ready) {
+            port.endpoints = distinct(preferred);
+        }
+        Some(port)
+    });
     Some(ServiceRule {
         key: key.clone(),
         cluster_ips,
-        ports: ports.filter_map(|p| port(node, p, slices)).collect(),
+        ports: ports.collect(),
         affinity,
         internal_traffic,
     })
@@ -92,28 +101,38 @@ pub(super) fn port(
 /// Where the port of this name and protocol leads, with those endpoints that `serve`.
 pub(super) fn endpoints(
     node: &NodeName,
-    (name, wanted): (&str, Protocol),
+    port: (&str, Protocol),
     slices: &[EndpointSlice],
     serve: fn(&ApiEndpoint) -> bool,
 ) -> Vec<Endpoint> {
-    let mut endpoints = Vec::new();
-    for slice in slices {
+    distinct(listed(node, port, slices, serve).map(|it| it.0).collect())
+}
+
+/// As [`endpoints`], each with its entry in a slice.
+fn listed<'a>(
+    node: &'a NodeName,
+    (name, wanted): (&'a str, Protocol),
+    slices: &'a [EndpointSlice],
+    serve: fn(&ApiEndpoint) -> bool,
+) -> impl Iterator<Item = (Endpoint, &'a ApiEndpoint)> + Clone {
+    slices.iter().flat_map(move |slice| {
         let target = slice.ports.iter().flatten().find(|p| {
             p.name.as_deref().unwrap_or_default() == name
                 && protocol(p.protocol.as_deref()) == Some(wanted)
         });
-        let Some(target) = target.and_then(|p| u16::try_from(p.port?).ok()) else {
-            continue;
-        };
-        let serving = slice.endpoints.iter().flatten().filter(|e| serve(e));
-        endpoints.extend(serving.filter_map(|e| {
-            let ip: IpAddr = e.addresses.first()?.parse().ok()?;
-            Some(Endpoint {
-                address: SocketAddr::new(ip, target),
+        let target = target.and_then(|p| u16::try_from(p.port?).ok());
+        let serving = slice.endpoints.iter().flatten().filter(move |e| serve(e));
+        serving.filter_map(move |e| {
+            let endpoint = Endpoint {
+                address: SocketAddr::new(e.addresses.first()?.parse().ok()?, target?),
                 local: e.node_name.as_deref() == Some(node.as_str()),
-            })
-        }));
-    }
+            };
+            Some((endpoint, e))
+        })
+    })
+}
+
+fn distinct(mut endpoints: Vec<Endpoint>) -> Vec<Endpoint> {
     endpoints.sort_unstable();
     endpoints.dedup();
     endpoints

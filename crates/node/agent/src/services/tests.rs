@@ -217,3 +217,63 @@ async fn a_change_that_needs_no_new_rule_is_settled_too() {
         assert!(reached.is_ok_and(|it| it.is_ok()), "{revision}");
     }
 }
+
+/// Pod `uN` runs on node `nN` at 10.1.0.N. Each word is `CONDITION:ZONE:NODE`, with the hints.
+fn hinted(words: &str) -> Vec<EndpointSlice> {
+    let endpoints = (1..).zip(words.split(' ')).map(|(number, word)| {
+        let parts: Vec<_> = word.split(':').collect();
+        let [zones, nodes] = [parts[1], parts[2]].map(|it| (!it.is_empty()).then(|| json!([{"name": it}])));
+        let endpoint = json!({
+            "addresses": [format!("10.1.0.{number}")], "nodeName": format!("n{number}"),
+            "targetRef": {"uid": format!("u{number}")}, "hints": {"forZones": zones, "forNodes": nodes},
+            "conditions": {"ready": parts[0] == "up", "serving": parts[0] != "down", "terminating": parts[0] == "ends"},
+        });
+        serde_json::from_value(endpoint).unwrap()
+    });
+    let mut slices = slices(true);
+    slices[0].endpoints = Some(endpoints.collect());
+    slices
+}
+
+/// The numbers of the pods of [`hinted`] that the rule has.
+async fn pods_in_use(stage: &Stage) -> String {
+    let endpoints = stage.await_endpoints().await;
+    endpoints.iter().map(|it| &it[7..8]).collect()
+}
+
+#[tokio::test]
+async fn hints_count_if_all_ready_endpoints_have_them_and_one_is_for_this_node() {
+    for (zone, policy, endpoints, used) in [
+        (Some("a"), "Cluster", "up:a: up:a: up:b:", "12"),
+        (Some("c"), "Cluster", "up:a: up:a: up:b:", "123"),
+        (None, "Cluster", "up:a: up:a: up:b:", "123"),
+        (Some("a"), "Cluster", "up:a: up:: up:b:", "123"),
+        (Some("a"), "Cluster", "up:a: down:: up:b:", "1"),
+        (Some("a"), "Cluster", "ends:a: up:b: up:c:", "23"),
+        (Some("a"), "Cluster", "ends:a: ends:b: down:a:", "12"),
+        (Some("a"), "Cluster", "up:a:n1 up:a:n2 up:b:n3", "1"),
+        (Some("a"), "Cluster", "down:a:n1 up:a:n2 up:b:n3", "2"),
+        (Some("a"), "Cluster", "up:a:n1 up:a: up:b:n3", "12"),
+        (None, "Cluster", "up::n2 up::n1 up::n3", "2"),
+        (Some("a"), "Local", "up:b: up:a: up:b:", "12"),
+    ] {
+        let (stage, mut service) = (Stage::new(), service("None"));
+        service.spec.as_mut().unwrap().internal_traffic_policy = Some(policy.into());
+        stage.upsert(service, hinted(endpoints), 1);
+        stage.await_endpoints().await;
+        stage.services.set_zone(zone.map(str::to_owned));
+        assert_eq!(pods_in_use(&stage).await, used, "{zone:?} {endpoints}");
+    }
+}
+
+#[tokio::test]
+async fn a_local_pod_that_is_ahead_of_the_cluster_does_not_switch_hints_off() {
+    let (stage, mut service) = (Stage::new(), service("None"));
+    service.spec.as_mut().unwrap().traffic_distribution = Some("PreferSameNode".into());
+    stage.services.set_zone(Some("a".into()));
+    stage.upsert(service, hinted("down:: up:a:n2 up:b:n3"), 1);
+    stage.services.set_standing("u1", Standing::Ready);
+    assert_eq!(pods_in_use(&stage).await, "1");
+    stage.services.set_standing("u1", Standing::Leaving);
+    assert_eq!(pods_in_use(&stage).await, "2");
+}
