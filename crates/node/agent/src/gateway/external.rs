@@ -157,3 +157,6 @@ fn is_private_to_node(address: IpAddr) -> bool {
         IpAddr::V6(it) => it.is_loopback() || it.is_unspecified() || it.is_unicast_link_local(),
     }
 }
+
+#[cfg(test)]
+mod tests;
