@@ -7,6 +7,7 @@ use crate::cron_job::CronJobController;
 use crate::daemon_set::DaemonSetController;
 use crate::definitions::DefinitionController;
 use crate::deployment::DeploymentController;
+use crate::devices;
 use crate::disruption_budgets::DisruptionController;
 use crate::endpoints::{EndpointSliceController, EndpointsController, MirrorController};
 use crate::event_expiry::EventExpiry;
@@ -80,6 +81,9 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(volumes::EphemeralClaims),
         Box::new(volumes::LocalClass),
         Box::new(volumes::AttributesProtection),
+        Box::new(devices::PodClaims),
+        Box::new(devices::ClaimRelease),
+        Box::new(devices::TaintEviction),
         Box::new(LoadBalancers),
         Box::new(GarbageCollector),
         Box::new(DefinitionController),

@@ -30,6 +30,7 @@ pub mod cron_job;
 pub mod daemon_set;
 pub mod definitions;
 pub mod deployment;
+mod devices;
 pub mod disruption_budgets;
 pub mod endpoints;
 pub mod event_expiry;

@@ -12,6 +12,31 @@ pub const DELETED_DATA_KEPT_SECONDS: i64 = 24 * 3_600;
 /// Pods placed in one scheduling round.
 pub const PODS_PER_ROUND: usize = 2_048;
 
+/// Pods with resource claims that a round places. One transaction has them all.
+pub(crate) const ALLOCATIONS_PER_ROUND: usize = 64;
+
+/// Resource claims of one pod. They are written in one transaction.
+pub(crate) const CLAIMS_PER_POD: usize = 32;
+
+/// Devices that are allocated for one pod. The search recurses for each.
+pub(crate) const DEVICES_PER_POD: usize = 256;
+
+/// Devices that the search tries on one node. Combinations grow exponentially, and other nodes must
+/// get their turn.
+pub(crate) const DEVICE_TRIES_PER_NODE: usize = 10_000;
+
+/// The work of one pod's search on all nodes, in steps of an expression. The control loop waits for it.
+pub(crate) const DEVICE_STEPS_PER_POD: usize = 4_000_000;
+
+/// The work after which a round leaves further pods with resource claims to the next.
+pub(crate) const DEVICE_STEPS_PER_ROUND: usize = 500_000;
+
+/// Compiled device selectors that the scheduler keeps. A cluster has a few for each class.
+pub(crate) const DEVICE_SELECTORS_KEPT: usize = 256;
+
+/// Their results that it keeps: ten selectors for 50,000 devices.
+pub(crate) const DEVICE_VERDICTS_KEPT: usize = 500_000;
+
 /// When a ReplicaSet whose pods are not admitted tries again: what they lack may be made after them.
 pub const ADMISSION_RETRY: Duration = Duration::from_secs(10);
 

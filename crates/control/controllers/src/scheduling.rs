@@ -6,6 +6,7 @@ mod preemption;
 mod replicas;
 
 use crate::controller::Intent;
+use crate::devices::placing::Allocator;
 use crate::limits::PODS_PER_ROUND;
 use crate::volumes::placing::Claimants;
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Service};
@@ -35,6 +36,7 @@ pub struct Scheduling {
     cluster: Cluster,
     queue: Queue,
     claimants: Claimants,
+    allocator: Allocator,
     preemption: preemption::Preemption,
     last: Option<Box<Replica>>,
 }
@@ -47,6 +49,7 @@ impl Scheduling {
             cluster: Cluster::new(seed),
             queue: Queue::new(),
             claimants: Claimants::default(),
+            allocator: Allocator::default(),
             preemption: preemption::Preemption::default(),
             last: None,
         };
@@ -69,6 +72,7 @@ impl Scheduling {
     /// Takes in a change.
     pub fn observe(&mut self, change: &Change) {
         self.claimants.observe(change);
+        self.allocator.observe(change, &mut self.queue);
         if self.is_own_binding(change) {
             return;
         }
@@ -124,6 +128,7 @@ impl Scheduling {
         if !self.claimants.set_pod(key, pod) {
             self.queue.set_pod(pod);
         }
+        self.allocator.set_pod(key, pod, &mut self.queue);
         self.note_priority(key.path(), pod);
         let wake = self.cluster.set_pod(pod);
         self.queue.wake(wake);
@@ -216,6 +221,7 @@ impl Scheduling {
     pub fn retry_all(&mut self) {
         self.queue.wake(Wake::ALL);
         self.claimants.wake_all();
+        self.allocator.retry_all(&mut self.queue);
     }
 
     /// Whether a round would do anything.
@@ -251,6 +257,7 @@ impl Scheduling {
         };
         let mut placements = decisions.into_iter().filter_map(placement).collect();
         self.claimants.hold_back(&mut placements, &self.cluster);
+        self.allocator.hold_back(&mut placements);
         placements
     }
 
@@ -258,6 +265,38 @@ impl Scheduling {
     pub fn read_claims(&mut self, view: &View) {
         self.claimants
             .resolve(view, &mut self.cluster, &mut self.queue);
+        self.allocator.begin(view, &self.cluster, &mut self.queue);
+    }
+
+    /// Has `build` make one transaction of the round's pods with resource claims. It comes after each
+    /// round and its [`Scheduling::preempt`]. If it gives one, [`Scheduling::allocation_ended`] must
+    /// follow.
+    pub fn allocation<T>(
+        &mut self,
+        build: impl FnOnce(Vec<Intent>) -> Result<T, String>,
+    ) -> Option<T> {
+        let writes = self.allocator.finish(&mut self.queue)?;
+        let built = writes.map_err(|error| error.to_string()).and_then(build);
+        built
+            .map_err(|why| self.take_back_allocation(Some(&why)))
+            .ok()
+    }
+
+    /// The transaction is committed and its changes are observed, or it will never be committed.
+    pub fn allocation_ended(&mut self, is_committed: bool) {
+        if is_committed {
+            self.allocator.ended(None, &mut self.queue);
+        } else {
+            self.take_back_allocation(None);
+        }
+    }
+
+    fn take_back_allocation(&mut self, unwritable: Option<&str>) {
+        for (key, uid) in self.allocator.ended(unwritable, &mut self.queue) {
+            self.refused(&key, &uid);
+        }
+        // Other pods may have been refused the devices.
+        self.allocator.wake_all(&mut self.queue);
     }
 
     /// A pod that a round has chosen a node for, and the writes that get it volumes there. If they
@@ -282,7 +321,7 @@ impl Scheduling {
 }
 
 /// The key of a pod from its path, `namespace/name`.
-fn key(path: &str) -> Key {
+pub(crate) fn key(path: &str) -> Key {
     let (namespace, name) = path.split_once('/').unwrap_or(("", path));
     Key::of::<Pod>(namespace, name)
 }

@@ -145,6 +145,8 @@ enum Purpose {
     Refusal(Work),
     /// Placements, which are taken back when refused.
     Place(Vec<Placed>),
+    /// Bindings with their devices, and their events. The copy is for an outcome that stays unknown.
+    Allocate(Box<Transaction>, Vec<EventNote>),
     /// The volumes of this pod, on the node that was chosen for it.
     Reserve(pontoon_state::Key),
     /// Evictions that make room for a pod, and their events.
@@ -367,6 +369,7 @@ impl<'a> Leading<'a> {
             self.scheduling.read_claims(&view);
             self.place();
             self.preempt(&view);
+            self.allocate(&view);
         }
         let survey = Survey::default();
         let mut writes = 0;
@@ -619,6 +622,9 @@ impl<'a> Leading<'a> {
             Purpose::Aside => {}
             Purpose::Reserve(_) if matches!(result, Ok(Outcome::Committed { .. })) => {}
             Purpose::Reserve(pod) => self.scheduling.unreserved(&pod),
+            Purpose::Allocate(transaction, events) => {
+                self.allocation_ended(*transaction, events, &result)
+            }
             Purpose::Preempt(pod, events) => match result {
                 Ok(Outcome::Committed { .. }) => events
                     .into_iter()

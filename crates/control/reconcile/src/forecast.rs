@@ -207,6 +207,12 @@ impl<'a> Trial<'a> {
         for (_, plan) in self.scheduling.preempt(&self.view, self.world.now()) {
             self.carry_out(plan.writes);
         }
+        if let Some((transaction, _)) =
+            crate::allocating::build(&mut self.scheduling, TERM, &self.view, &self.world)
+        {
+            let is_committed = self.submit(transaction).is_some();
+            self.scheduling.allocation_ended(is_committed);
+        }
     }
 
     fn propose_placement(&mut self, placement: &Placement) {

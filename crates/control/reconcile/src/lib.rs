@@ -11,6 +11,7 @@
 //!   planned;
 //! - when a plan panics or cannot be written, only its own key waits, with back-off.
 
+mod allocating;
 mod ceiling;
 mod driver;
 mod echoes;

@@ -5,6 +5,7 @@
 //! nothing is found by looking again later.
 #![allow(clippy::unwrap_used)]
 
+mod devices;
 mod name_server;
 mod notes;
 mod traffic;

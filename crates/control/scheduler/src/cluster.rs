@@ -313,6 +313,12 @@ impl Cluster {
         }
     }
 
+    /// The nodes with their labels.
+    pub fn node_labels(&self) -> impl Iterator<Item = (&NodeName, &BTreeMap<String, String>)> {
+        let live = self.nodes.iter().filter(|it| it.live);
+        live.map(|it| (&it.name, &it.description.labels))
+    }
+
     /// The node a pod is counted on, if it is.
     #[must_use]
     pub fn node_of(&self, key: &str) -> Option<&NodeName> {

@@ -42,6 +42,8 @@ pub enum Rule {
     Spread,
     /// Required pod affinity and anti-affinity, the pod's own and that of others.
     PodAffinity,
+    /// The devices of the pod's resource claims, which the caller searches.
+    Devices,
 }
 
 impl Rule {
@@ -58,6 +60,7 @@ impl Rule {
             Self::Resources => "NodeResourcesFit",
             Self::Spread => "PodTopologySpread",
             Self::PodAffinity => "InterPodAffinity",
+            Self::Devices => "DynamicResources",
         }
     }
 
@@ -72,7 +75,7 @@ impl Rule {
         Wake::NODE_ADDED
             | match self {
                 Self::Unschedulable | Self::Taints => Wake::NODE_TAINTS,
-                Self::Affinity | Self::Volumes => Wake::NODE_LABELS,
+                Self::Affinity | Self::Volumes | Self::Devices => Wake::NODE_LABELS,
                 Self::Runtime => Wake::NODE_RUNTIMES | Wake::RUNTIME_CLASS,
                 Self::Ports => Wake::POD_REMOVED,
                 Self::Resources => Wake::POD_REMOVED | Wake::NODE_RESOURCES,

@@ -3,7 +3,7 @@
 //! [`Cluster`] knows the free resources of each node. It takes whole objects (nodes, pods, runtime
 //! classes, services) in any order. [`schedule`] places waiting pods on it. Each placement counts
 //! at once, so the next pod sees it. The rules are those of the default profile of kube-scheduler.
-//! [`unsupported`] names the fields of a pod that have no effect.
+//! [`schedule_judged`] lets the caller add a rule, by which pods get their devices.
 //!
 //! For each change of the store, a driver passes nodes, pods, runtime classes and services to the
 //! [`Cluster`], and pods also to the [`Queue`]. It passes the returned [`Wake`] to [`Queue::wake`].
@@ -32,6 +32,7 @@
 )]
 
 pub mod cluster;
+mod compat;
 pub mod explain;
 mod filter;
 pub mod invariant;
@@ -54,6 +55,7 @@ pub mod wake;
 pub use cluster::Cluster;
 pub use explain::Explanation;
 pub use pending::{PendingPod, is_pending, unsupported};
+pub use place::judged::{Judge, schedule_judged};
 pub use place::{Decision, schedule};
 pub use queue::Queue;
 pub use shape::tolerates;

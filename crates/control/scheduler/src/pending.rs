@@ -6,6 +6,8 @@ use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::PodUid;
 use std::sync::Arc;
 
+pub use crate::compat::unsupported;
+
 /// The scheduler names that are ours; Kubernetes fills in the first.
 pub const SCHEDULER_NAMES: [&str; 2] = ["default-scheduler", "pontoon-scheduler"];
 
@@ -91,20 +93,4 @@ pub fn is_pending(pod: &Pod) -> bool {
         && spec.node_name.as_deref().is_none_or(str::is_empty)
         && pod.metadata.deletion_timestamp.is_none()
         && !matches!(phase, Some("Succeeded" | "Failed"))
-}
-
-/// The fields of a pod that placement does not honour, in words, for a warning to its author.
-#[must_use]
-pub fn unsupported(pod: &Pod) -> Vec<String> {
-    let mut found = Vec::new();
-    let Some(spec) = &pod.spec else {
-        return found;
-    };
-    for (at, claim) in spec.resource_claims.iter().flatten().enumerate() {
-        let name = &claim.name;
-        found.push(format!(
-            "spec.resourceClaims[{at}]: dynamic resource allocation is not honoured ({name})"
-        ));
-    }
-    found
 }

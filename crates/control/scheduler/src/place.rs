@@ -8,6 +8,7 @@
 pub(crate) mod among;
 pub(crate) mod class;
 pub(crate) mod counters;
+pub(crate) mod judged;
 
 use crate::cluster::Cluster;
 use crate::explain::Explanation;

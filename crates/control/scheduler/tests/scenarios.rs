@@ -10,7 +10,7 @@
 
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Service};
 use k8s_openapi::api::node::v1::RuntimeClass;
-use pontoon_scheduler::{Cluster, Decision, Wake, invariant, schedule, unsupported};
+use pontoon_scheduler::{Cluster, Decision, Wake, invariant, schedule};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -153,12 +153,8 @@ impl Script {
                 woke(self.cluster.set_service(&service))
             }
             "pod" => {
-                let pod = pod(name, rest);
-                let warnings = unsupported(&pod)
-                    .into_iter()
-                    .fold(String::new(), |text, one| text + &one + "\n");
-                self.waiting.push(pod);
-                warnings
+                self.waiting.push(pod(name, rest));
+                String::new()
             }
             "bound" => {
                 let (node, rest) = rest.split_once(' ').unwrap_or((rest, ""));

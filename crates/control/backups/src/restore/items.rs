@@ -14,6 +14,7 @@ use k8s_openapi::api::core::v1::{
     ServiceAccount,
 };
 use k8s_openapi::api::discovery::v1::EndpointSlice;
+use k8s_openapi::api::resource::v1::ResourceClaim;
 use pontoon_api::Resource as _;
 use pontoon_api::volume;
 use pontoon_objects::summaries::PodSummary;
@@ -25,7 +26,8 @@ use serde_json::Value;
 use std::collections::{BTreeMap, HashMap};
 
 /// Kinds that their controller makes again.
-const MADE_AGAIN: [&str; 5] = [
+const MADE_AGAIN: [&str; 6] = [
+    ResourceClaim::RESOURCE,
     Pod::RESOURCE,
     ReplicaSet::RESOURCE,
     Job::RESOURCE,

@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::{Node, Pod};
 use pontoon_api::Part;
 use pontoon_api::Resource as _;
 use pontoon_objects::disruption::Budget;
-use pontoon_scheduler::{Decision, PendingPod, Wake, is_pending, schedule};
+use pontoon_scheduler::{Decision, PendingPod, Wake, is_pending};
 use pontoon_state::{Key, Object, View};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -63,11 +63,18 @@ impl Scheduling {
                 continue;
             };
             searches += 1;
+            // Nobody is displaced for a device.
+            let possible = self.allocator.nodes(&self.cluster, &pending);
             let rooms = view
                 .list(Node::RESOURCE, None)
+                .filter(|node| {
+                    possible
+                        .as_ref()
+                        .is_none_or(|it| it.contains(&*node.key.name))
+                })
                 .filter_map(|node| self.room(view, &pending, &node.key.name, &mut allowed));
             let Some(mut room) = rooms.take(PREEMPTION_NODES).min_by_key(|room| room.cost) else {
-                hopeless.push(pending);
+                hopeless.extend(possible.is_none().then_some(pending));
                 continue;
             };
             let mut plan = evictions(pod, &room, now);
@@ -125,19 +132,27 @@ impl Scheduling {
         let mut decisions = Vec::new();
         for pod in &preemptors {
             self.cluster.unreserve(pod.key());
-            decisions.extend(schedule(&mut self.cluster, std::slice::from_ref(pod)));
+            decisions.extend(
+                self.allocator
+                    .schedule(&mut self.cluster, std::slice::from_ref(pod)),
+            );
             let (node, leaving) = &self.preemption.reserved[&**pod.key()];
             if self.cluster.node_of(pod.key()).is_none()
                 && self.cluster.victims(pod, node, leaving, &[]).is_some()
+                && self
+                    .allocator
+                    .nodes(&self.cluster, pod)
+                    .is_none_or(|it| it.contains(&**node))
             {
                 self.cluster.reserve(pod, node);
             } else {
                 self.unreserve(pod.key());
             }
         }
-        decisions.extend(schedule(&mut self.cluster, &batch));
+        decisions.extend(self.allocator.schedule(&mut self.cluster, &batch));
         let unplaced = preemptors.into_iter().chain(batch).filter(|pod| {
             pod.priority() > self.preemption.lowest
+                && !self.allocator.is_deferred(pod)
                 && self.cluster.node_of(pod.key()).is_none()
                 && !self.preemption.reserved.contains_key(&**pod.key())
         });

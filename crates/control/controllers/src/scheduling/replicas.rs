@@ -48,7 +48,11 @@ impl Replica {
 
 /// Whether placement reads nothing of a pod's status, and keeps no copy of the pod.
 fn is_plain(meta: &Meta, summary: &PodSummary) -> bool {
-    !meta.deleting && !summary.is_terminal() && !summary.is_resizing && summary.claims.is_empty()
+    !meta.deleting
+        && !summary.is_terminal()
+        && !summary.is_resizing
+        && summary.claims.is_empty()
+        && !summary.has_resource_claims
 }
 
 #[cfg(test)]

@@ -487,3 +487,30 @@ async fn what_repeats_is_one_event_with_a_count_and_an_object_has_few() {
     assert!(told.contains(&combined), "{told:?}");
     fixture.finish().await;
 }
+
+#[tokio::test]
+async fn an_allocation_whose_answer_was_lost_is_proposed_again() {
+    let fixture = Fixture::start().await;
+    fixture.stop.send(true).unwrap();
+    fixture.put("nodes", "", "n", node("n", "1")).await;
+    let claim = json!({"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim"});
+    fixture
+        .put("resourceclaims.resource.k8s.io", "default", "c", claim)
+        .await;
+    let mut pod = pod();
+    pod["spec"]["resourceClaims"] = json!([{"name": "c", "resourceClaimName": "c"}]);
+    fixture.put("pods", "default", "p", pod).await;
+    let (replica, world) = (&fixture.replica, World::real());
+    let reconciler = Reconciler::new(replica.clone(), Vec::new(), Arc::new(Always), world.clone());
+    let events = Events::start(replica.clone(), world.clone());
+    let (mut leading, view) = (Leading::new(&reconciler, &events, Term(1)), replica.view());
+    leading.scheduling.read_claims(&view);
+    leading.place();
+    let (transaction, notes) =
+        crate::allocating::build(&mut leading.scheduling, Term(1), &view, &world).unwrap();
+    let lost = Err(ProposeError::Indeterminate("a connection broke".into()));
+    leading.allocation_ended(transaction, notes, &lost);
+    assert!(!leading.scheduling.has_work(), "it keeps its room");
+    fixture.until(|view| bound(view).len() == 1).await;
+    fixture.finish().await;
+}

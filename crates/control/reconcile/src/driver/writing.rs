@@ -3,13 +3,14 @@
 use super::{Leading, Purpose};
 use crate::limits::PLANS_ASKING;
 use crate::metrics;
+use crate::placing::SCHEDULER;
 use crate::queue::{Turn, Work};
 use crate::transaction::{self, Built};
 use futures::FutureExt as _;
 use pontoon_controllers::node_health::Survey;
 use pontoon_controllers::{Context, EventNote, Plan, Requeue};
 use pontoon_objects::{Stop, VerbError};
-use pontoon_state::View;
+use pontoon_state::{Outcome, ProposeError, Transaction, View};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
@@ -86,6 +87,39 @@ impl Leading<'_> {
                 // The reservation stays, because another search would end in the same way.
                 Err(error) => tracing::warn!(%error, %pod, "a preemption cannot be written"),
             }
+        }
+    }
+
+    pub(super) fn allocate(&mut self, view: &View) {
+        let built =
+            crate::allocating::build(&mut self.scheduling, self.term, view, &self.owner.world);
+        if let Some((transaction, events)) = built {
+            self.propose(
+                Purpose::Allocate(transaction.clone().into(), events),
+                transaction,
+            );
+        }
+    }
+
+    pub(super) fn allocation_ended(
+        &mut self,
+        transaction: Transaction,
+        events: Vec<EventNote>,
+        result: &Result<Outcome, ProposeError>,
+    ) {
+        match result {
+            // The pods keep their room until it is known. Only one of the two copies can commit.
+            Err(ProposeError::Indeterminate(_)) => self.propose(
+                Purpose::Allocate(transaction.clone().into(), events),
+                transaction,
+            ),
+            Ok(Outcome::Committed { .. }) => {
+                events
+                    .into_iter()
+                    .for_each(|note| self.events.note(SCHEDULER, note));
+                self.scheduling.allocation_ended(true);
+            }
+            _ => self.scheduling.allocation_ended(false),
         }
     }
 

@@ -64,7 +64,7 @@ impl Cluster {
     }
 
     /// Lets time pass, and wakes the keys that asked for it.
-    fn pass(&mut self, seconds: u64) {
+    pub(super) fn pass(&mut self, seconds: u64) {
         self.clock.advance(Duration::from_secs(seconds));
         let now = self.world.now();
         self.woken.extend(
