@@ -470,7 +470,6 @@
       capacity:
         memory: {value: "80", requestPolicy: {default: "4", validRange: {min: "2", max: "40", step: "2"}}}
         cores: {value: "8", requestPolicy: {default: "1", validValues: ["1", "2"]}}
-      consumesCounters: [{counterSet: card, counters: {memory: {value: 1Gi}}}]
       taints: [{key: hot, value: very, effect: NoSchedule, timeAdded: "2026-01-01T00:00:00Z"}]
       bindingConditions: [Attached]
       bindingFailureConditions: [Failed]
@@ -485,7 +484,9 @@
 - apiVersion: resource.k8s.io/v1
   kind: ResourceClaim
   metadata: {name: cards}
-  spec:
+  # Kubernetes 1.34 validates the immutable spec again in an update, and 1.36 does not. The template varies it.
+  vary: [status]
+  spec: &cards
     devices:
       requests:
       - {name: main, exactly: {deviceClassName: gpu, count: 2, selectors: *of-devices, tolerations: [{key: hot, value: very, effect: NoSchedule}]}}
@@ -503,4 +504,4 @@
 - apiVersion: resource.k8s.io/v1
   kind: ResourceClaimTemplate
   metadata: {name: card}
-  spec: {metadata: {labels: {app: web}}, spec: {devices: {requests: [{name: main, exactly: {deviceClassName: gpu}}]}}}
+  spec: {metadata: {labels: {app: web}}, spec: *cards}
