@@ -118,7 +118,10 @@ fn a_pod_displaces_others_only_where_its_devices_are_free() {
     );
     let displaced = |rack: &mut Rack| {
         rack.run();
-        ["a", "b"].map(|it| rack.cluster.says(&format!("pods/default/{it}"), "Preempt"))
+        ["a", "b"].map(|it| {
+            rack.cluster
+                .says(&format!("pods/default/{it}"), "Preempted")
+        })
     };
     assert_eq!(displaced(&mut rack), [false, false]);
     rack.offer("b", json!([{"name": "x"}]));
