@@ -28,6 +28,10 @@ pub(crate) fn held_by_pod(pod: &Value, side: &str) -> Amounts {
     for said in lists.iter().flat_map(|list| items(&pod["status"][list])) {
         statuses.entry(said["name"].as_str()).or_insert(said);
     }
+    // The spec has no name. It stands for the pod as a whole.
+    if pod["spec"]["resources"].is_object() {
+        statuses.insert(None, &pod["status"]);
+    }
     at_one_time(pod, |part| {
         let mut amounts = read(&part["resources"][side]);
         if let Some(said) = statuses.get(&part["name"].as_str()) {

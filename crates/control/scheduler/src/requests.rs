@@ -103,7 +103,7 @@ impl Requests {
 }
 
 /// During a resize a container takes the most of what it asks for, was granted, and runs with.
-/// What the node can never grant does not count.
+/// What the node can never grant does not count. The same holds for the pod as a whole.
 fn held<'a>(spec: &'a PodSpec, status: Option<&PodStatus>) -> Cow<'a, PodSpec> {
     let mut held = Cow::Borrowed(spec);
     let Some(status) = status else { return held };
@@ -146,6 +146,18 @@ fn held<'a>(spec: &'a PodSpec, status: Option<&PodStatus>) -> Cow<'a, PodSpec> {
             let requests = &mut container.resources.get_or_insert_default().requests;
             requests.insert(BTreeMap::new()).extend(amounts);
         }
+    }
+    if let (Some(asked), Some(actual)) = (pod::whole(spec), &status.resources)
+        && asked.requests != actual.requests
+    {
+        let mut most = pod::requested(Some(actual));
+        if !is_infeasible {
+            pod::raise(&mut most, pod::requested(Some(asked)));
+        }
+        let most = most
+            .into_iter()
+            .map(|(name, it)| (name, Quantity(it.to_string())));
+        held.to_mut().resources.get_or_insert_default().requests = Some(most.collect());
     }
     held
 }

@@ -125,5 +125,11 @@ fn a_pod_keeps_its_room_until_its_resize_is_done() {
         }});
         let requests = Requests::of(&serde_json::from_value(pod).unwrap(), None);
         assert_eq!(requests.amounts.get("cpu"), counted);
+        let whole = json!({"spec": {"containers": [], "resources": {"requests": {"cpu": asked}}}, "status": {
+            "resources": {"requests": {"cpu": "2"}},
+            "conditions": [{"type": "PodResizePending", "reason": reason}],
+        }});
+        let requests = Requests::of(&serde_json::from_value(whole).unwrap(), None);
+        assert_eq!(requests.amounts.get("cpu"), counted);
     }
 }

@@ -98,7 +98,17 @@ pub fn requested(resources: Option<&ResourceRequirements>) -> Amounts {
     amounts(resources.and_then(|resources| resources.requests.as_ref()))
 }
 
-fn limited(resources: Option<&ResourceRequirements>) -> Amounts {
+/// What a pod asks for as a whole, if it names any amount there (KEP-2837).
+#[must_use]
+pub fn whole(spec: &PodSpec) -> Option<&ResourceRequirements> {
+    let whole = spec.resources.as_ref()?;
+    let mut lists = whole.requests.iter().chain(&whole.limits);
+    lists.any(|list| !list.is_empty()).then_some(whole)
+}
+
+/// The limits of a container, or of a pod as a whole.
+#[must_use]
+pub fn limited(resources: Option<&ResourceRequirements>) -> Amounts {
     amounts(resources.and_then(|resources| resources.limits.as_ref()))
 }
 
@@ -122,12 +132,14 @@ pub fn limits(spec: &PodSpec) -> Amounts {
     all
 }
 
-/// `Guaranteed`, `Burstable` or `BestEffort`, from cpu and memory of every container.
+/// `Guaranteed`, `Burstable` or `BestEffort`, from cpu and memory of the pod as a whole, or else of
+/// every container.
 #[must_use]
 pub fn qos_class(spec: &PodSpec) -> &'static str {
     let (mut any, mut guaranteed) = (false, true);
+    let whole = whole(spec);
     for container in (spec.containers.iter()).chain(spec.init_containers.iter().flatten()) {
-        let sides = [requested, limited].map(|side| side(container.resources.as_ref()));
+        let sides = [requested, limited].map(|side| side(whole.or(container.resources.as_ref())));
         for name in ["cpu", "memory"] {
             let [request, limit] = (sides.each_ref())
                 .map(|amounts| amounts.get(name).filter(|amount| !amount.is_zero()));

@@ -5,6 +5,7 @@ use crate::environment::{self, ConfigError, Facts};
 use crate::privileges;
 use crate::volumes;
 use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
+use pontoon_api::pod::{Amounts, demand, limited, requested};
 use pontoon_api::quantity::Quantity;
 use pontoon_lifecycle::qos;
 use pontoon_runtime::{ContainerSpec, ImageUser, PullPolicy, ResourceLimits, RunAs};
@@ -51,9 +52,26 @@ fn amount(
     (!quantity.is_zero()).then_some(quantity)
 }
 
-/// A container's bounds. A request that is not set is the limit.
-pub(crate) fn limits(container: &Container) -> ResourceLimits {
-    let requirements = container.resources.as_ref();
+/// What a pod asks for as a whole.
+pub(crate) fn whole(pod: &Pod) -> Option<&ResourceRequirements> {
+    pontoon_api::pod::whole(pod.spec.as_ref()?)
+}
+
+/// A container's bounds, within those of its pod. Programs size their heaps and pools by what their
+/// own control group says.
+pub(crate) fn limits(pod: &Pod, container: &Container) -> ResourceLimits {
+    let (own, whole) = (bounds(container.resources.as_ref()), bounds(whole(pod)));
+    let least = |own: Option<u64>, whole: Option<u64>| own.into_iter().chain(whole).min();
+    ResourceLimits {
+        cpu_request_millis: own.cpu_request_millis.or(whole.cpu_limit_millis),
+        cpu_limit_millis: least(own.cpu_limit_millis, whole.cpu_limit_millis),
+        memory_limit_bytes: least(own.memory_limit_bytes, whole.memory_limit_bytes),
+        pids_limit: None,
+    }
+}
+
+/// A request that is not set is the limit.
+fn bounds(requirements: Option<&ResourceRequirements>) -> ResourceLimits {
     let millis = |q: Quantity| u64::try_from(q.millis()).ok();
     let bytes = |q: Quantity| u64::try_from(q.units()).ok();
     let cpu_limit = amount(requirements, true, "cpu").and_then(millis);
@@ -67,8 +85,54 @@ pub(crate) fn limits(container: &Container) -> ResourceLimits {
     }
 }
 
-/// The pod's bounds: sums over its containers, where each has one.
+/// The pod's bounds: its own with the overhead, or else those of its containers.
 pub(crate) fn pod_limits(pod: &Pod) -> ResourceLimits {
+    let (sums, own) = (sums(pod), bounds(whole(pod)));
+    let overhead = bounds(Some(&ResourceRequirements {
+        limits: pod.spec.as_ref().and_then(|spec| spec.overhead.clone()),
+        ..ResourceRequirements::default()
+    }));
+    let pick = |of: fn(&ResourceLimits) -> Option<u64>| match of(&own) {
+        Some(own) => Some(own.saturating_add(of(&overhead).unwrap_or(0))),
+        None => of(&sums),
+    };
+    ResourceLimits {
+        cpu_request_millis: pick(|it| it.cpu_request_millis),
+        cpu_limit_millis: pick(|it| it.cpu_limit_millis),
+        memory_limit_bytes: pick(|it| it.memory_limit_bytes),
+        pids_limit: None,
+    }
+}
+
+/// Whether the containers together could pass the pod's own limits, each within its [`limits`].
+pub(crate) fn shares_limits(pod: &Pod) -> bool {
+    let Some((spec, whole)) = pod.spec.as_ref().zip(whole(pod)) else {
+        return false;
+    };
+    let mut most = limited(Some(whole));
+    most.retain(|name, it| matches!(&**name, "cpu" | "memory") && !it.is_zero());
+    let own = |container: &Container| {
+        let within = most.iter().map(|(name, most)| {
+            let own = amount(container.resources.as_ref(), true, name);
+            (name.clone(), own.unwrap_or(*most).min(*most))
+        });
+        within.collect()
+    };
+    let together = demand(spec, own, Amounts::new());
+    together.iter().any(|(name, sum)| *sum > most[name])
+}
+
+/// Each container's part of the memory that only the pod as a whole requests, in bytes.
+fn spare_memory(pod: &Pod) -> Option<i64> {
+    let (spec, all) = (pod.spec.as_ref()?, amount(whole(pod), false, "memory")?);
+    let asked = demand(spec, |it| requested(it.resources.as_ref()), Amounts::new());
+    let spare = all.minus(asked.get("memory").unwrap_or(&Quantity::ZERO));
+    let count = spec.containers.len() + spec.init_containers.iter().flatten().count();
+    spare.units().max(0).checked_div(count.try_into().ok()?)
+}
+
+/// Sums over a pod's containers, where each has a bound.
+fn sums(pod: &Pod) -> ResourceLimits {
     let spec = pod.spec.as_ref();
     let containers: Vec<&Container> = spec.iter().flat_map(|s| &s.containers).collect();
     let sidecars: Vec<&Container> = spec
@@ -76,7 +140,11 @@ pub(crate) fn pod_limits(pod: &Pod) -> ResourceLimits {
         .flat_map(|s| s.init_containers.iter().flatten())
         .filter(|c| c.restart_policy.as_deref() == Some("Always"))
         .collect();
-    let own: Vec<ResourceLimits> = containers.into_iter().chain(sidecars).map(limits).collect();
+    let own: Vec<ResourceLimits> = containers
+        .into_iter()
+        .chain(sidecars)
+        .map(|it| bounds(it.resources.as_ref()))
+        .collect();
     let sum = |of: fn(&ResourceLimits) -> Option<u64>| -> Option<u64> {
         own.iter()
             .map(of)
@@ -101,6 +169,7 @@ pub(crate) fn oom_score_adj(pod: &Pod, container: &Container, memory_capacity: i
         _ => {
             let requirements = container.resources.as_ref();
             let request = amount(requirements, false, "memory").map_or(0, |q| q.units());
+            let request = request.saturating_add(spare_memory(pod).unwrap_or(0));
             let share = i128::from(request) * 1000 / i128::from(memory_capacity.max(1));
             let score = 1000 - i32::try_from(share).unwrap_or(1000);
             score.clamp(3, 999)
@@ -247,7 +316,7 @@ pub(crate) fn spec(
             .filter(|path| !path.is_empty())
             .map(PathBuf::from),
         mounts,
-        limits: limits(container),
+        limits: limits(facts.pod, container),
         oom_score_adj: oom_score_adj(facts.pod, container, memory_capacity),
         tty: container.tty.unwrap_or(false),
         stdin: container.stdin.unwrap_or(false),
@@ -292,7 +361,7 @@ mod tests {
             {"name": "a", "resources": {"limits": {"cpu": "500m", "memory": "64Mi"}}},
             {"name": "b", "resources": {"requests": {"cpu": "1"}, "limits": {"memory": "1Gi"}}}]}));
         let containers = &pod.spec.as_ref().unwrap().containers;
-        let first = limits(&containers[0]);
+        let first = limits(&pod, &containers[0]);
         assert_eq!(
             (first.cpu_request_millis, first.cpu_limit_millis),
             (Some(500), Some(500))
@@ -375,5 +444,24 @@ mod tests {
         let in_the_nodes = pod(json!({"containers": [], "hostNetwork": true, "hostname": "db-0"}));
         let node = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
         assert_eq!(hostname(&in_the_nodes), node.trim());
+    }
+
+    #[test]
+    fn the_limits_of_a_whole_pod_bound_it_and_each_container() {
+        let memory = |amount| json!({"requests": {"memory": amount}, "limits": {"memory": amount}});
+        let with = |second: serde_json::Value| {
+            pod(
+                json!({"resources": memory("400"), "overhead": {"memory": "7"}, "initContainers": [{"name": "i"}],
+                "containers": [{"name": "a", "resources": memory("100")}, {"name": "b", "resources": second}]}),
+            )
+        };
+        let pod = with(json!({}));
+        let containers = &pod.spec.as_ref().unwrap().containers;
+        assert_eq!(pod_limits(&pod).memory_limit_bytes, Some(407));
+        for (container, (limit, score)) in containers.iter().zip([(100, 800), (400, 900)]) {
+            assert_eq!(limits(&pod, container).memory_limit_bytes, Some(limit));
+            assert_eq!(oom_score_adj(&pod, container, 1000), score);
+        }
+        assert!(shares_limits(&pod) && !shares_limits(&with(memory("300"))));
     }
 }

@@ -297,6 +297,8 @@ impl Driver {
         })?;
         let sandbox = self.sandbox.lock().clone();
         let sandbox = sandbox.ok_or_else(|| refused("the sandbox is gone".to_owned()))?;
+        let limited = self.check_shared_limits(&sandbox, &current.pod);
+        limited.map_err(refused)?;
         let services = self.context.services.linked_to(&current.pod);
         let pod_ips = self.view.place.read().ips.clone();
         let wanted = &*spec;

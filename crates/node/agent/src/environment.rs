@@ -335,7 +335,8 @@ impl Facts<'_> {
         Ok(((nanos + divisor - 1) / divisor).to_string())
     }
 
-    /// A request or limit in billionths; a limit that is not set is the node's allocatable.
+    /// A request or limit in billionths; a limit that is not set is the pod's, or else the node's
+    /// allocatable.
     fn amount(&self, container: &Container, resource: &str) -> Result<i128, ConfigError> {
         let (list, name) = resource.split_once('.').unwrap_or(("", resource));
         let requirements = container.resources.as_ref();
@@ -357,7 +358,11 @@ impl Facts<'_> {
             return Ok(quantity.nanos());
         }
         let is_limit = resource.starts_with("limits.");
+        let of_pod = pontoon_api::pod::limited(crate::container::whole(self.pod)).remove(name);
         match name {
+            "cpu" | "memory" if let Some(limit) = of_pod.filter(|it| is_limit && !it.is_zero()) => {
+                Ok(limit.nanos())
+            }
             "cpu" if is_limit => Ok(Quantity::from_millis(self.node_cpu_millis).nanos()),
             "memory" if is_limit => Ok(Quantity::from_bytes(self.node_memory_bytes).nanos()),
             "cpu" | "memory" | "ephemeral-storage" => Ok(0),

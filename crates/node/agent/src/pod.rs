@@ -12,9 +12,9 @@ use crate::view::{PodView, Stage};
 use crate::volumes::tokens;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
-use pontoon_lifecycle::resize::{Sizes, sizes};
 use pontoon_lifecycle::{Action, Exit, Input, Machine, Phase};
 use pontoon_runtime::{ContainerState, ContainerStatus, SandboxId};
+use resize::{Amounts, sizes};
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -92,7 +92,7 @@ pub(crate) struct PodTask {
     early: BTreeMap<(String, u32), Exit>,
     assigned_at: Duration,
     /// What the pod asks for while the node has no room for it.
-    wanted: Option<Sizes>,
+    wanted: Option<Amounts>,
     shutdown: Option<oneshot::Sender<()>>,
     was_ready: bool,
     phase: Phase,

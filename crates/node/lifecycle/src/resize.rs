@@ -32,7 +32,20 @@ pub(crate) struct Resize {
     /// Why the last attempt failed.
     pub(crate) failure: Option<String>,
     due: Option<Timestamp>,
-    writing: Option<Sizes>,
+    writing: Option<(Sizes, Whole)>,
+    /// The amounts that hold for the pod as a whole.
+    pub(crate) whole: Whole,
+}
+
+/// A pod's own `spec.resources`. Few pods have any.
+pub type Whole = Option<Box<ResourceRequirements>>;
+
+/// That of a pod.
+#[must_use]
+pub fn whole(pod: &Pod) -> Whole {
+    pontoon_api::pod::whole(pod.spec.as_ref()?)
+        .cloned()
+        .map(Box::new)
 }
 
 /// Those of a pod.
@@ -80,7 +93,8 @@ impl Machine {
     /// the containers that run, and answer with [`Input::Resized`](crate::Input::Resized).
     pub fn poll_resize(&mut self, now: Timestamp) -> Option<&Pod> {
         self.resize_due().filter(|at| *at <= now)?;
-        (self.resize.due, self.resize.writing) = (None, Some(sizes(&self.pod)));
+        self.resize.due = None;
+        self.resize.writing = Some((sizes(&self.pod), whole(&self.pod)));
         Some(&self.pod)
     }
 
@@ -94,7 +108,7 @@ impl Machine {
     }
 
     pub(crate) fn resized(&mut self, failure: Option<String>, now: Timestamp) {
-        let Some(written) = self.resize.writing.take() else {
+        let Some((written, whole)) = self.resize.writing.take() else {
             return;
         };
         self.resize.failure = failure.map(cut);
@@ -103,6 +117,7 @@ impl Machine {
             self.event(EventType::Warning, "ResizeError", message, None);
             return;
         }
+        self.resize.whole = whole;
         for (slot, size) in self.slots.iter_mut().zip(written) {
             slot.resources = size;
         }
@@ -151,8 +166,16 @@ impl Machine {
             reason: said.reason.clone().unwrap_or_default(),
             message: said.message.clone().unwrap_or_default(),
         });
+        // An agent of an earlier version made its sandbox without these limits, and reported none.
+        self.resize.whole = match self.pod.status.as_ref().filter(|_| self.has_sandbox()) {
+            Some(status) => status.resources.clone().map(Box::new),
+            None => whole(&self.pod),
+        };
         let mut both = self.slots.iter().zip(sizes(&self.pod));
-        if said(IN_PROGRESS).is_some() || both.any(|(slot, size)| slot.resources != size) {
+        if said(IN_PROGRESS).is_some()
+            || self.resize.whole != whole(&self.pod)
+            || both.any(|(slot, size)| slot.resources != size)
+        {
             self.resize.begin(now);
         }
     }

@@ -9,7 +9,9 @@ use k8s_openapi::api::core::v1::{
     ContainerState, ContainerStateRunning, ContainerStateTerminated, ContainerStateWaiting,
     ContainerStatus, HostIP, PodIP, PodStatus,
 };
+use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use std::collections::BTreeMap;
 
 fn time(at: Timestamp) -> Option<Time> {
     Some(Time(whole(at)))
@@ -123,6 +125,18 @@ impl Machine {
         (!statuses.is_empty()).then_some(statuses)
     }
 
+    /// Only for a pod with `spec.resources`, so that the statuses of others stay small.
+    fn allocated_as_whole(&self) -> Option<BTreeMap<String, Quantity>> {
+        let spec = self.pod.spec.as_ref()?;
+        pontoon_api::pod::whole(spec)?;
+        let requests = pontoon_api::pod::requests(spec).into_iter();
+        Some(
+            requests
+                .map(|(name, it)| (name, Quantity(it.to_string())))
+                .collect(),
+        )
+    }
+
     /// The status as it is at the time of day `now`.
     pub(crate) fn status(&self, now: Timestamp) -> PodStatus {
         let facts = conditions::Facts {
@@ -158,6 +172,8 @@ impl Machine {
                 .then(|| host.into_iter().map(|ip| HostIP { ip }).collect()),
             start_time: time(self.start_time),
             qos_class: Some(qos::class(&self.pod)),
+            resources: self.resize.whole.as_deref().cloned(),
+            allocated_resources: self.allocated_as_whole(),
             observed_generation: self.pod.metadata.generation,
             nominated_node_name: given.and_then(|status| status.nominated_node_name.clone()),
             ..PodStatus::default()

@@ -299,8 +299,15 @@ impl Meter<'_> {
     }
 }
 
-/// What the containers and sidecars of a pod request, or one of them.
+/// What a pod requests as a whole, or else its containers and sidecars, or one of them.
 fn request(pod: &Pod, resource: &str, only: Option<&str>) -> Result<i128, Missing> {
+    if let (Some(spec), None) = (&pod.spec, only)
+        && !pontoon_api::pod::requested(spec.resources.as_ref()).is_empty()
+    {
+        let request = pontoon_api::pod::requests(spec).remove(resource);
+        let missing = || failed(format!("a pod has no resources.requests.{resource}"));
+        return request.map(|it| it.millis().into()).ok_or_else(missing);
+    }
     let containers = pod.spec.iter().flat_map(|spec| {
         let init = spec.init_containers.iter().flatten();
         spec.containers
@@ -343,5 +350,22 @@ fn is_starting(pod: &Pod, report: &Report, now: Timestamp) -> bool {
             || report.at.as_second() < changed + i64::from(report.window_millis / 1000)
     } else {
         !pod::is_ready(pod) && changed < started + INITIAL_READINESS
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+
+    #[test]
+    fn the_request_of_a_whole_pod_counts_unless_the_metric_names_a_container() {
+        let asking = |cpu| json!({"requests": {"cpu": cpu}});
+        let containers = json!([{"name": "a", "resources": asking("1")}, {"name": "b"}]);
+        let pod = json!({"spec": {"resources": asking("3"), "containers": containers}});
+        let pod = pontoon_api::decode::typed(&pod).unwrap();
+        assert_eq!(request(&pod, "cpu", None).ok(), Some(3_000));
+        assert_eq!(request(&pod, "cpu", Some("a")).ok(), Some(1_000));
+        assert_eq!(request(&pod, "memory", None).ok(), None);
     }
 }

@@ -111,6 +111,7 @@ struct Spec<'a> {
     containers: Option<Vec<Container<'a>>>,
     init_containers: Option<Vec<Container<'a>>>,
     ephemeral_containers: Option<Vec<Container<'a>>>,
+    resources: Option<Resources<'a>>,
     readiness_gates: Option<Vec<Gate>>,
     volumes: Option<Vec<Volume>>,
     resource_claims: Option<IgnoredAny>,
@@ -179,6 +180,7 @@ struct Status<'a> {
     #[serde(borrow)]
     container_statuses: Option<Vec<ContainerStatus<'a>>>,
     init_container_statuses: Option<Vec<ContainerStatus<'a>>>,
+    resources: Option<Resources<'a>>,
     phase: Option<Phase>,
     #[serde(rename = "podIP")]
     pod_ip: Option<Box<str>>,
@@ -298,6 +300,11 @@ fn has_host_port(spec: &Spec<'_>) -> bool {
 }
 
 fn is_resizing(spec: &Spec<'_>, status: &Status<'_>) -> bool {
+    if let (Some(asked), Some(said)) = (&spec.resources, &status.resources)
+        && asked.requests != said.requests
+    {
+        return true;
+    }
     let containers = [&spec.init_containers, &spec.containers]
         .into_iter()
         .flatten()

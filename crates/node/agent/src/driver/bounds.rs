@@ -1,4 +1,4 @@
-//! Limits that are not in a container's `resources`: processes and disk IO.
+//! Limits that are not in a container's `resources`: those of the whole pod, processes and disk IO.
 
 use super::Driver;
 use crate::limits::POD_PIDS_SHARE;
@@ -6,7 +6,7 @@ use crate::{container, machine};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::quantity::Quantity;
 use pontoon_runtime::cgroup::DiskIo;
-use pontoon_runtime::{Capability, ResourceLimits};
+use pontoon_runtime::{Capability, ResourceLimits, SandboxId};
 
 impl Driver {
     pub(super) fn sandbox_limits(&self, pod: &Pod) -> ResourceLimits {
@@ -17,6 +17,23 @@ impl Driver {
         let set = self.context.options.housekeeping.pod_pids;
         limits.pids_limit = set.or_else(usual).filter(|most| *most > 0);
         limits
+    }
+
+    /// Refuses limits that the containers share where the runtime limits only each by itself.
+    pub(super) fn check_shared_limits(&self, sandbox: &SandboxId, pod: &Pod) -> Result<(), String> {
+        let runtime = &self.view.runtime;
+        if container::shares_limits(pod)
+            && runtime.uses_files()
+            && runtime.capabilities().has(Capability::MemoryLimit)
+            && runtime.sandbox_group(sandbox).is_none()
+        {
+            return Err(format!(
+                "spec.resources.limits cannot be enforced: the runtime {} has no control group for a whole pod; \
+                 give the containers limits whose sum fits, or use runtimeClassName: process",
+                runtime.handler()
+            ));
+        }
+        Ok(())
     }
 
     /// Brings running containers to the limits in the pod's annotations. It is repeated, because

@@ -5,8 +5,20 @@ use crate::driver::Answer;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_lifecycle::Input;
-use pontoon_lifecycle::resize::{set_sizes, sizes};
+use pontoon_lifecycle::resize::{self, Sizes, Whole};
 use std::sync::Arc;
+
+/// The amounts of a pod's containers, and its own.
+pub(super) type Amounts = (Sizes, Whole);
+
+pub(super) fn sizes(pod: &Pod) -> Amounts {
+    (resize::sizes(pod), resize::whole(pod))
+}
+
+fn set_sizes(pod: &mut Pod, (sizes, whole): Amounts) {
+    resize::set_sizes(pod, sizes);
+    pod.spec.get_or_insert_default().resources = whole.map(|it| *it);
+}
 
 impl PodTask {
     /// Asks for room for an updated pod. Without it, the pod gets back the amounts that it had.

@@ -206,7 +206,7 @@ async fn of_container(driver: &Driver, status: ContainerStatus) -> Option<Contai
         .and_then(|it| it.pods.get(&status.pod_uid)?.get(&status.name));
     reading.nanocores = reported.map(|it| it.nanocores);
     let pod = driver.snapshot().pod;
-    let limits = container::limits(&*Driver::container_spec(&pod, &status.name)?);
+    let limits = container::limits(&pod, &*Driver::container_spec(&pod, &status.name)?);
     Some(ContainerUse {
         status,
         started_at,

@@ -6,7 +6,7 @@ use crate::action::{Action, EventType};
 use crate::input::{Exit, Input, ProbeKind, ProbeOutcome, StartFailure};
 use crate::limits::{CONFIG_RETRY, PULL_ERROR_SHOWN, STOP_RETRY};
 use crate::probe::Verdict;
-use crate::resize::sizes;
+use crate::resize::{self, sizes};
 use crate::restart::{later, longest_wait};
 use crate::slot::{Run, Stopping};
 use jiff::Timestamp;
@@ -130,7 +130,7 @@ impl Machine {
         if pod.metadata.uid != self.pod.metadata.uid {
             return;
         }
-        if sizes(&pod) != sizes(&self.pod) {
+        if sizes(&pod) != sizes(&self.pod) || resize::whole(&pod) != resize::whole(&self.pod) {
             self.resize.begin(now);
         }
         if longest_wait(&pod) < longest_wait(&self.pod) {

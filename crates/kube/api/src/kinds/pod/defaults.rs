@@ -29,6 +29,7 @@ pub(in crate::kinds) fn pod(pod: &mut Pod) {
             host_ports(container);
         }
     }
+    super::resources::whole::default(spec);
     if let Some(status) = &mut pod.status {
         addresses(status);
     }

@@ -1,4 +1,4 @@
-//! Resizing: the amounts of cpu and memory that a pod's containers have may change while it runs.
+//! Resizing: the amounts of cpu and memory that a pod and its containers have may change while it runs.
 
 use crate::pod::qos_class;
 use crate::validation::{Errors, FieldError, Path};
@@ -44,6 +44,7 @@ pub(super) fn validate(new: &PodSpec, old: &PodSpec, errors: &mut Errors) {
         let value = qos_class(old);
         errors.push(FieldError::invalid(&path, value, detail));
     }
+    super::resources::whole::validate_resize(new, old, errors);
     let init = |spec: &PodSpec| spec.init_containers.clone().unwrap_or_default();
     let (new_init, old_init) = (init(new), init(old));
     let lists = [
@@ -68,7 +69,6 @@ pub(super) fn validate(new: &PodSpec, old: &PodSpec, errors: &mut Errors) {
             removed(new, old, &path.child("resources"), errors);
         }
     }
-    let before = errors.len();
     for (new, old) in new.containers.iter().zip(&old.containers) {
         if !only_resized(new, old) {
             let detail = "only cpu and memory resources are mutable";
@@ -83,10 +83,6 @@ pub(super) fn validate(new: &PodSpec, old: &PodSpec, errors: &mut Errors) {
             let detail = "only cpu and memory resources for sidecar containers are mutable";
             errors.push(FieldError::forbidden(&path, detail));
         }
-    }
-    if errors.len() == before && new.resources != old.resources {
-        let detail = "pod-level resources are immutable";
-        errors.push(FieldError::forbidden(&path.child("resources"), detail));
     }
 }
 

@@ -1,5 +1,7 @@
 //! Requests and limits of containers.
 
+pub(super) mod whole;
+
 use crate::quantity::Quantity;
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::ResourceRequirements;
@@ -61,15 +63,26 @@ pub(in crate::kinds) fn is_extended(name: &str) -> bool {
 
 /// Finds what is wrong with a container's resources.
 pub(super) fn validate(resources: &ResourceRequirements, path: &Path<'_>, errors: &mut Errors) {
+    requirements(resources, container_name, path, errors);
+}
+
+fn requirements(
+    resources: &ResourceRequirements,
+    check_name: fn(&str, &Path<'_>, &mut Errors),
+    path: &Path<'_>,
+    errors: &mut Errors,
+) {
     let none = Resources::new();
     let limits = resources.limits.as_ref().unwrap_or(&none);
     let requests = resources.requests.as_ref().unwrap_or(&none);
     let field = path.child("limits");
     for (name, quantity) in limits {
+        check_name(name, &field.key(name), errors);
         resource(name, quantity, &field.key(name), errors);
     }
     let field = path.child("requests");
     for (name, quantity) in requests {
+        check_name(name, &field.key(name), errors);
         resource(name, quantity, &field.key(name), errors);
         request_against_limit(name, quantity, limits.get(name), path, errors);
     }
@@ -142,7 +155,6 @@ pub(in crate::kinds) fn container_name(name: &str, field: &Path<'_>, errors: &mu
 }
 
 fn resource(name: &str, quantity: &resource::Quantity, field: &Path<'_>, errors: &mut Errors) {
-    container_name(name, field, errors);
     self::quantity(name, quantity, field, errors);
     let value = amount(quantity);
     if let Some(size) = name.strip_prefix(HUGE_PAGES) {

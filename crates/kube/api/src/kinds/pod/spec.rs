@@ -49,6 +49,7 @@ pub(in crate::kinds) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut E
         let field = path.child("preemptionPolicy");
         one_of(Some(policy), &known, &field, errors);
     }
+    resources::whole::validate(spec, path, errors);
     if let Some(overhead) = &spec.overhead {
         resources::overhead(overhead, &path.child("overhead"), errors);
     }

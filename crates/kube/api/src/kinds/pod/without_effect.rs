@@ -4,7 +4,6 @@
 pub(in crate::kinds) const WITHOUT_EFFECT: &[&str] = &[
     "os.name=windows",
     "resourceClaims",
-    "resources",
     "schedulingGroup",
     "setHostnameAsFQDN",
     "securityContext.seLinuxOptions",
