@@ -121,10 +121,15 @@ impl ContainerdRuntime {
         let library = ContainerdLibrary::new(daemon.clone(), config.snapshotter.clone());
         let library = Arc::new(library);
         let inner = Arc::new(Inner {
-            capabilities: probe::capabilities(&cgroups, "containerd's snapshots").with(
-                pontoon_runtime::Protection::RecursiveReadOnly,
-                pontoon_runtime::Support::Yes("runc".to_owned()),
-            ),
+            capabilities: probe::capabilities(&cgroups, "containerd's snapshots")
+                .with(
+                    pontoon_runtime::Protection::RecursiveReadOnly,
+                    pontoon_runtime::Support::Yes("runc".to_owned()),
+                )
+                .with(
+                    pontoon_runtime::Protection::DeviceEdits,
+                    pontoon_runtime::Support::Yes("runc".to_owned()),
+                ),
             images: Images::new(library.clone(), config.images.clone()),
             library,
             cgroups,

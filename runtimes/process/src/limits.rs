@@ -70,3 +70,9 @@ pub const ATTACH_QUEUE_BYTES: usize = 4 * ATTACH_FRAME_BYTES;
 /// How long those who are attached may take for the last output of a program that has ended, in
 /// seconds.
 pub const ATTACH_FAREWELL_SECONDS: u64 = 10;
+
+/// How much of a hook's standard error goes into the message of its failure, in bytes.
+pub const HOOK_WORDS_BYTES: usize = 1024;
+
+/// Pause between two looks at a hook that runs, in milliseconds. Most take a few.
+pub const HOOK_PAUSE_MILLIS: u64 = 2;

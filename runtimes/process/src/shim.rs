@@ -22,6 +22,7 @@ mod exec;
 mod execute;
 mod family;
 mod guests;
+mod hooks;
 mod host;
 mod mounts;
 mod namespaces;

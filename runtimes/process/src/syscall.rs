@@ -101,6 +101,10 @@ pub(crate) enum Restriction<'a> {
     ReadOnly,
     /// Its device files do nothing.
     NoDevices,
+    /// Its programs gain no rights.
+    NoSetId,
+    /// Its files cannot be executed.
+    NoExecution,
     /// Later mounts do not reach it.
     Private,
     /// The owners of its files are those of this user namespace: root's files belong to its root.
@@ -112,6 +116,8 @@ pub(crate) fn restrict(tree: BorrowedFd<'_>, restriction: Restriction<'_>) -> Re
     let (attr_set, propagation, users) = match restriction {
         Restriction::ReadOnly => (libc::MOUNT_ATTR_RDONLY, 0, 0),
         Restriction::NoDevices => (libc::MOUNT_ATTR_NODEV, 0, 0),
+        Restriction::NoSetId => (libc::MOUNT_ATTR_NOSUID, 0, 0),
+        Restriction::NoExecution => (libc::MOUNT_ATTR_NOEXEC, 0, 0),
         Restriction::Private => (0, libc::MS_PRIVATE, 0),
         Restriction::OwnersOf(users) => (libc::MOUNT_ATTR_IDMAP, 0, users.as_raw_fd()),
     };

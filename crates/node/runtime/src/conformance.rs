@@ -9,6 +9,7 @@ pub mod attach;
 pub mod attempts;
 pub mod case;
 pub mod devices;
+pub mod edits;
 pub mod exec;
 pub mod images;
 pub mod kernel;
@@ -68,6 +69,8 @@ macro_rules! conformance_suite {
                 a_numeric_user_is_never_a_name;
             devices: a_device_that_a_container_makes_does_not_open, a_read_only_device_refuses_writes,
                 the_nodes_device_files_cannot_be_changed, a_volume_at_dev_is_left_as_it_is;
+            edits: hooks_run_in_order_and_reach_the_root, a_hook_that_fails_or_hangs_ends_the_start,
+                a_device_file_has_its_owner_and_a_mount_its_options;
             kernel: control_groups_are_read_only_and_show_the_limits, the_kernels_settings_are_read_only_or_hidden;
             profiles: a_seccomp_profile_of_the_node_holds, a_container_waits_for_its_seccomp_profile,
                 a_program_of_32_bits_runs_under_the_default_profile, apparmor_confines_unless_the_pod_says_otherwise,

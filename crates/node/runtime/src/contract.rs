@@ -12,6 +12,7 @@ use crate::error::RuntimeError;
 
 pub mod capabilities;
 pub mod device;
+pub mod edits;
 pub mod exec;
 pub mod id;
 pub mod image;

@@ -40,6 +40,7 @@ pub mod tree;
 pub use contract::Runtime;
 pub use contract::capabilities::{Capabilities, Capability, Support};
 pub use contract::device::Device;
+pub use contract::edits::{DeviceEdits, Hook, Ownership, Stage};
 pub use contract::exec::{ExecExit, ExecInput, ExecOutput, ExecSession, ExecSpec, TerminalSize};
 pub use contract::id::{ContainerId, SandboxId};
 pub use contract::image::{ImageRequest, ImageStatus, ImageUser, StoredImage};

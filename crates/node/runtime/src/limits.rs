@@ -71,3 +71,6 @@ pub const DRAIN_PAUSE: std::time::Duration = std::time::Duration::from_millis(20
 
 /// Pause between two attempts to remove a control group whose last process is being reaped.
 pub const CGROUP_REMOVE_PAUSE: std::time::Duration = std::time::Duration::from_millis(4);
+
+/// The longest run of a device's hook. Runtimes give a whole start 30 s or more.
+pub const HOOK_SECONDS: u32 = 20;

@@ -17,6 +17,7 @@ use std::path::{Path, PathBuf};
 pub mod apparmor;
 pub mod capabilities;
 pub mod devices;
+mod edits;
 pub mod mounts;
 pub mod seccomp;
 
@@ -123,6 +124,7 @@ pub fn describe(
         .set_process(Some(process(spec, account, around, held)?))
         .set_mounts(Some(mounts::all(spec, options, around)?))
         .set_linux(Some(linux(spec, options, around, held)?));
+    edits::apply(&mut description, spec, &options.edits, account);
     Ok(description)
 }
 

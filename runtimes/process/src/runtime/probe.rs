@@ -134,12 +134,21 @@ pub(super) fn capabilities(
             Support::Yes("control groups or /proc".to_owned()),
         ),
     ])
+    .with(Protection::DeviceEdits, device_edits())
     .with(Protection::AppArmor, apparmor::support())
     .with(Protection::UserNamespace, user_namespace(report))
     .with(
         Protection::RecursiveReadOnly,
         namespace(&report.mount_namespace, "mount", "volumes can be written"),
     )
+}
+
+fn device_edits() -> Support {
+    if nix::unistd::geteuid().is_root() && crate::procfs::in_first_user_namespace() {
+        Support::Yes("the shim".to_owned())
+    } else {
+        Support::No("the agent does not run as root".to_owned())
+    }
 }
 
 fn user_namespace(report: &ProbeReport) -> Support {

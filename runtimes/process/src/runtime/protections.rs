@@ -4,7 +4,7 @@
 use oci_spec::runtime::LinuxSeccomp;
 use pontoon_runtime::oci::capabilities::{self, CapabilitySet};
 use pontoon_runtime::oci::{apparmor, seccomp};
-use pontoon_runtime::{ContainerSpec, RuntimeError, Seccomp, StartOptions};
+use pontoon_runtime::{ContainerSpec, RuntimeError, Seccomp, Stage, StartOptions};
 
 use super::{Inner, unavailable, users};
 use crate::layout::SandboxDirectory;
@@ -40,6 +40,17 @@ pub(super) fn of(
         _ if privileges.read_only_root && !inner.isolation.mount => Some(
             "readOnlyRootFilesystem cannot be enforced: the agent may not make mount namespaces",
         ),
+        // libcontainer would run this program of the image before the last rights are dropped.
+        _ if options
+            .edits
+            .hooks
+            .iter()
+            .any(|it| it.stage == Stage::StartContainer) =>
+        {
+            Some(
+                "a device has a startContainer hook, which the runtime process does not run; use containerd",
+            )
+        }
         _ => None,
     };
     if let Some(message) = refusal.map(str::to_owned) {

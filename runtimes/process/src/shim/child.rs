@@ -40,6 +40,8 @@ enum Message {
     Born(Birth),
     /// The master comes with it.
     Terminal,
+    /// The child waits for the answer: the number of the program, or 0 if it must not go on.
+    Paused,
     Failed(StartFailure),
 }
 
@@ -53,6 +55,17 @@ struct Birth {
 /// Runs `work` in a child, which ends with it. Returns when the program has been executed.
 pub(super) fn spawn(
     work: impl FnOnce(&Link) -> Result<(), StartFailure>,
+) -> Result<Child, StartFailure> {
+    spawn_with(work, &|_| Ok(()))
+}
+
+/// What the parent does at a child's [`Link::pause`], given the program's number on the node.
+type Interlude<'a> = &'a dyn Fn(i32) -> Result<(), StartFailure>;
+
+/// As [`spawn`], for a child that may pause.
+pub(super) fn spawn_with(
+    work: impl FnOnce(&Link) -> Result<(), StartFailure>,
+    interlude: Interlude<'_>,
 ) -> Result<Child, StartFailure> {
     let (kind, flags) = (SockType::SeqPacket, SockFlag::SOCK_CLOEXEC);
     let (ours, theirs) = socketpair(AddressFamily::Unix, kind, None, flags).step("socket")?;
@@ -69,7 +82,7 @@ pub(super) fn spawn(
         }
     };
     drop(theirs);
-    let (birth, terminal, failure) = listen(&ours);
+    let (birth, terminal, failure) = listen(&ours, interlude);
     let sibling = birth.filter(|birth| birth.is_sibling);
     let pid = sibling.map_or(first, |birth| Pid::from_raw(birth.pid));
     if pid != first {
@@ -91,7 +104,10 @@ pub(super) fn spawn(
 }
 
 /// Reads to the end. Of several failures the first is the cause of the others.
-fn listen(socket: &OwnedFd) -> (Option<Birth>, Option<OwnedFd>, Option<StartFailure>) {
+fn listen(
+    socket: &OwnedFd,
+    interlude: Interlude<'_>,
+) -> (Option<Birth>, Option<OwnedFd>, Option<StartFailure>) {
     let (mut birth, mut terminal, mut failure) = (None, None, None);
     let mut buffer = [0; PIPE_READ_BYTES];
     loop {
@@ -103,6 +119,13 @@ fn listen(socket: &OwnedFd) -> (Option<Birth>, Option<OwnedFd>, Option<StartFail
         match message {
             Ok(Message::Born(born)) => birth = Some(born),
             Ok(Message::Terminal) => terminal = file,
+            Ok(Message::Paused) => {
+                let pid = birth.map_or(0, |born: Birth| born.pid);
+                failure = failure.or_else(|| interlude(pid).err());
+                let answer = if failure.is_none() { pid } else { 0 };
+                // A child that is gone closes the socket.
+                let _ = nix::unistd::write(socket, &answer.to_ne_bytes());
+            }
             Ok(Message::Failed(cause)) => failure = failure.or(Some(cause)),
             Err(error) => failure = failure.or(Some(StartFailure::preparation("start", error))),
         }
@@ -140,6 +163,17 @@ impl Link {
             is_sibling: true,
         }));
         Ok(())
+    }
+
+    /// Waits for the parent's [`Interlude`]. Returns the program's number on the node.
+    pub(super) fn pause(&self) -> Result<i32, StartFailure> {
+        self.tell(&Message::Paused);
+        let mut answer = [0; 4];
+        nix::unistd::read(self, &mut answer).step("socket")?;
+        match i32::from_ne_bytes(answer) {
+            0 => Err(StartFailure::preparation("start", "the shim gave it up")),
+            pid => Ok(pid),
+        }
     }
 
     /// Gives the parent the master of the program's terminal.

@@ -10,6 +10,7 @@
 use nix::mount::MsFlags;
 use nix::sched::{CloneFlags, unshare};
 use oci_spec::runtime::{Process, Spec};
+use pontoon_runtime::Stage;
 use pontoon_runtime::oci::mounts::{OF_KERNEL, make_declared};
 use pontoon_runtime::oci::{self, ROOTFS};
 use pontoon_runtime::runc::volumes::account;
@@ -28,7 +29,7 @@ pub(super) use root::join_layers;
 
 use super::child::Link;
 use super::host::Command;
-use super::{execute, mounts, namespaces};
+use super::{execute, hooks, mounts, namespaces};
 use crate::layout::{self, ContainerDirectory, Durability};
 use crate::plan::{FirstProcess, ImagePlan, LaunchPlan, ProcessIdentity, StartFailure, Step};
 use crate::{procfs, syscall};
@@ -62,7 +63,16 @@ pub(super) fn start(
     }
     let mounts = procfs::mounts_of("self").step("/proc")?;
     link.sibling(mounts, || init.create(&description, &root, link))?;
-    init.before_pivot(|| volumes::attach(&root, volumes, plan, process_of(&description)?))
+    init.before_pivot(|| {
+        volumes::attach(&root, volumes, plan, process_of(&description)?)?;
+        if plan.options.edits.hooks.is_empty() {
+            return Ok(());
+        }
+        let pid = link.pause()?;
+        // Hooks rely on runc's working directory.
+        std::env::set_current_dir(&root).step("the image's root")?;
+        hooks::run(directory, plan, Stage::CreateContainer, pid).step("createContainer hook")
+    })
 }
 
 /// Starts a command beside the container's program, in a child of the caller.
@@ -130,7 +140,11 @@ fn describe(
     if let Some(users) = &plan.users {
         hand_over(&declared, users.first).step("VOLUME")?;
     }
-    let description = description::of(directory, plan, &account, declared)?;
+    let mut description = description::of(directory, plan, &account, declared)?;
+    if let Some(root) = description.root_mut() {
+        // Hooks look for it from the directory of config.json.
+        root.set_path(directory.root().join(ROOTFS));
+    }
     layout::write_record(
         &directory.description(),
         &description,

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use nix::sched::{CloneFlags, unshare};
 use nix::sys::signal::{SigSet, SigmaskHow, Signal, sigprocmask};
 use nix::unistd::{ForkResult, fork, setsid};
-use pontoon_runtime::{Exit, ExitReason};
+use pontoon_runtime::{Exit, ExitReason, Stage};
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::PathBuf;
@@ -12,7 +12,7 @@ use std::process::ExitCode;
 
 use super::streams::ShimEnds;
 use super::supervise::Supervisor;
-use super::{child, container, host, warnings};
+use super::{child, container, hooks, host, warnings};
 use crate::layout::{self, ContainerDirectory, Durability};
 use crate::plan::{LaunchPlan, ProcessIdentity, Report, StartFailure, StartedRecord, Step};
 use crate::{procfs, syscall};
@@ -80,13 +80,21 @@ fn supervise(directory: &ContainerDirectory, plan: LaunchPlan) -> ExitCode {
         Err(failure) => {
             let exit = never_ran(&failure);
             record_exit(directory, &exit);
+            clean_up(directory, &plan);
             report(&Report::Failed(failure));
             return ExitCode::SUCCESS;
         }
     };
     record_exit(directory, &exit);
+    clean_up(directory, &plan);
     drop(lock);
     ExitCode::SUCCESS
+}
+
+fn clean_up(directory: &ContainerDirectory, plan: &LaunchPlan) {
+    if let Err(error) = hooks::run(directory, plan, Stage::Poststop, 0) {
+        eprintln!("poststop hook: {error}");
+    }
 }
 
 /// Takes the attempt, once and for all; `None` when another has it or had it.
@@ -117,25 +125,32 @@ fn start(
     // Blocked before the fork, so that no death goes unnoticed; the program unblocks them again.
     let mask = SigSet::from_iter([Signal::SIGCHLD, Signal::SIGTERM, Signal::SIGUSR1]);
     sigprocmask(SigmaskHow::SIG_BLOCK, Some(&mask), None).step("signals")?;
-    let child = child::spawn(move |link| {
+    let work = move |link: &child::Link| {
         streams.connect().step("streams")?;
         match &plan.image {
             Some(image) => container::start(directory, plan, image, link),
             None => host::start(directory, plan, link),
         }
+    };
+    let run_hooks = |stage, pid| hooks::run(directory, plan, stage, pid);
+    let child = child::spawn_with(work, &|pid| {
+        run_hooks(Stage::CreateRuntime, pid).step("createRuntime hook")
     })?;
     if let Some(master) = child.terminal {
         ends.keep_terminal(master, &plan.spec).step("terminal")?;
     }
     ends.welcome_guests(&directory.attach(), plan.spec.stdin_once)
         .step("attach")?;
-    let started = StartedRecord {
+    let mut started = StartedRecord {
         started_at: Timestamp::now(),
         // A program that has ended already has left its record in /proc, because it is not reaped
         // yet.
         program: ProcessIdentity::of(child.on_node).step("program")?,
         warnings: warnings::unheeded(plan, child.on_node),
     };
+    if let Err(error) = run_hooks(Stage::Poststart, child.on_node) {
+        started.warnings.push(format!("poststart hook: {error}"));
+    }
     layout::write_record(&directory.started(), &started, Durability::UntilReboot)
         .step("started.json")?;
     let supervisor = Supervisor::new(child.pid, child.mounts, ends, mask, plan).step("signals")?;

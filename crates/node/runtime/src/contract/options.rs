@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
+use super::edits::DeviceEdits;
 use super::id::ContainerId;
 use super::protections::AppArmor;
 
@@ -41,6 +42,8 @@ pub struct StartOptions {
     pub own_users: bool,
     /// Whether nothing of /proc and /sys is hidden: `procMount: Unmasked`.
     pub unmasked_proc: bool,
+    /// What its devices need. Only a container of an image can have any.
+    pub edits: DeviceEdits,
 }
 
 impl Propagation {

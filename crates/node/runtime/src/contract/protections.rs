@@ -17,6 +17,8 @@ pub enum Protection {
     AppArmor,
     /// `recursiveReadOnly`: the mounts below a read-only volume are read-only too.
     RecursiveReadOnly,
+    /// [`DeviceEdits`](crate::DeviceEdits) are carried out, or the start is refused.
+    DeviceEdits,
 }
 
 /// The AppArmor profile of a container.

@@ -4,7 +4,7 @@ use nix::sys::stat::{major, minor};
 use oci_spec::runtime::{LinuxDevice, LinuxDeviceCgroup, LinuxDeviceType};
 use std::fs;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::ContainerSpec;
 
@@ -58,6 +58,14 @@ pub fn rules(spec: &ContainerSpec) -> Vec<LinuxDeviceCgroup> {
     });
     let rules = [all].into_iter().chain(making).chain(usual);
     rules.chain(granted).collect()
+}
+
+/// The file of a device in the node's /dev. `kind` is `c` or `b`.
+#[must_use]
+pub fn find(kind: &str, major: i64, minor: i64) -> Option<PathBuf> {
+    let is_it =
+        |it: &LinuxDevice| (it.typ().as_str(), it.major(), it.minor()) == (kind, major, minor);
+    Some(of_node().into_iter().find(is_it)?.path().clone())
 }
 
 /// The node's devices, which a privileged container has.

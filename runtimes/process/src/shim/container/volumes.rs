@@ -102,11 +102,15 @@ fn detach(
     let source = mount.source().as_deref().unwrap_or(Path::new(""));
     let tree = copy.map_or_else(|| syscall::clone_tree(source), Ok)?;
     let restrict = |restriction| syscall::restrict(tree.as_fd(), restriction);
-    if has(mount, "ro") {
-        restrict(Restriction::ReadOnly)?;
-    }
-    if has(mount, "rprivate") {
-        restrict(Restriction::Private)?;
+    for (option, restriction) in [
+        ("ro", Restriction::ReadOnly),
+        ("rprivate", Restriction::Private),
+        ("nosuid", Restriction::NoSetId),
+        ("noexec", Restriction::NoExecution),
+    ] {
+        if has(mount, option) {
+            restrict(restriction)?;
+        }
     }
     // A second guard behind the control group. The node's own devices are there to be opened.
     let is_of_dev = source.starts_with("/dev") && !source.starts_with("/dev/shm");
