@@ -1,5 +1,6 @@
 //! A pod breaks a limit, and its neighbour does not notice.
 
+mod claims;
 mod devices;
 mod faults;
 mod pressure;

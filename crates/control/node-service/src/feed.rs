@@ -5,7 +5,7 @@ use super::dispatcher::{News, Round, Subscription};
 use super::encryption::Standing;
 use super::services::Published;
 use super::topics::Topics;
-use super::{down, pod_routes, references, volumes};
+use super::{down, pod_routes, references, reservations, volumes};
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::admission;
@@ -24,6 +24,8 @@ pub(super) struct Capabilities {
     pub(super) routes: Option<pod_routes::Encoding>,
     /// It fills the tokens of service accounts into volumes.
     pub(super) tokens: bool,
+    /// It prepares the ResourceClaims of pods.
+    pub(super) claims: bool,
     pub(super) encryption: Standing,
 }
 
@@ -166,6 +168,12 @@ impl NodeFeed {
             if !self.capabilities.tokens && admission::without_tokens(&mut value) {
                 json = value.to_string().into();
             }
+        }
+        if !self.capabilities.claims {
+            let held = reservations::for_old_agent(json);
+            json = held
+                .inspect_err(|error| tracing::error!(%error, "a pod is not sent to its node"))
+                .ok()?;
         }
         let volumes: Vec<Key> = keys
             .iter()

@@ -5,7 +5,8 @@
 //! port-forward go through tunnels that the agent opens when its session says so.
 //!
 //! Invariants:
-//! - a session writes only to its own Node and CSINode, and to the pods, claims and volumes on it;
+//! - a session writes only to its own Node and CSINode, and to the pods, claims, volumes and
+//!   ResourceSlices on it;
 //! - a node has one session on a server: a newer one ends the older;
 //! - liveness is soft state: heartbeats are not written, and reach the leader from whichever server
 //!   has the session;
@@ -38,6 +39,7 @@ mod pools;
 mod references;
 mod relay;
 mod reports;
+mod reservations;
 mod resources;
 mod services;
 mod session;

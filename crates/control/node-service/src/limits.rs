@@ -165,3 +165,6 @@ pub(crate) const SENDING_SESSIONS: usize = 16;
 
 /// The differences to one table that are kept. Nearly all sessions come from the table before it.
 pub(crate) const DIFFERENCES_KEPT: usize = 16;
+
+/// Slices of a driver that one transaction deletes. Most drivers have one or two on a node.
+pub const SLICES_PER_TRANSACTION: usize = 64;

@@ -123,6 +123,10 @@ impl NodeService {
             capabilities: Capabilities {
                 routes: hello.routes.then_some(routes),
                 tokens: hello.tokens,
+                claims: hello
+                    .topics
+                    .iter()
+                    .any(|it| it == pontoon_api::reservations::TOPIC),
                 encryption,
             },
             settles: hello.settles,

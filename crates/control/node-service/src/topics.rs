@@ -55,6 +55,9 @@ impl Inner {
         match note.topic.as_str() {
             "devices" => Ok(self.count_devices(node, &note.body).await?),
             AUTHORITIES => self.take_trust_note(node, &note.body).await,
+            pontoon_api::reservations::TOPIC => {
+                Ok(Box::pin(self.take_claim_note(node, &note.body)).await?)
+            }
             "paths" => self.take_paths(node, &note.body).await,
             pontoon_policy::encryption::TOPIC => Ok(self.take_key(node, &note.body).await?),
             "clock" => self.compare_clocks(node, &note.body).await,

@@ -39,6 +39,7 @@ pub mod pool;
 pub mod pretty;
 pub mod quantity;
 pub mod recorder;
+pub mod reservations;
 mod resource;
 pub mod reviews;
 pub mod revision;

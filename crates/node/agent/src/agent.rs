@@ -288,6 +288,7 @@ pub(crate) fn context(
         pulls: crate::driver::pulls::Pulls::default(),
         trash: crate::trash::Trash::new(&config.directory),
         devices: devices.transpose()?,
+        claims: crate::devices::claims::open(&config.directory, &options)?,
         node: config.node,
         world: config.world,
         directory: config.directory,

@@ -59,6 +59,8 @@ pub(crate) struct Context {
     pub(crate) trash: Arc<Trash>,
     /// `None` on a node without plugins.
     pub(crate) devices: Option<Arc<Devices>>,
+    /// `None` on a node without plugins.
+    pub(crate) claims: Option<pontoon_devices::claims::Claims>,
     pub(crate) names: Arc<dyn Names>,
     /// The connection of the session, while there is one.
     pub(crate) line: watch::Sender<Option<Connection>>,

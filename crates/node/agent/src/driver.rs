@@ -57,6 +57,8 @@ pub(crate) struct Driver {
     volumes_turn: tokio::sync::Mutex<bool>,
     /// Held while volumes are mounted in kubelet's directory.
     publishing: tokio::sync::Mutex<()>,
+    /// Held while a server is asked for the pod's ResourceClaims.
+    pub(crate) reserving: tokio::sync::Mutex<()>,
     /// Attempts whose `preStop` hook has begun: it runs once, however often a stop is asked for.
     hooked: Mutex<BTreeSet<(String, u32)>>,
     renewals: Mutex<volumes::tokens::Renewals>,
@@ -98,6 +100,7 @@ impl Driver {
             nfs_turn: Arc::default(),
             volumes_turn: tokio::sync::Mutex::new(false),
             publishing: tokio::sync::Mutex::default(),
+            reserving: tokio::sync::Mutex::default(),
             hooked: Mutex::default(),
             renewals: Mutex::default(),
             image_users: Mutex::default(),
@@ -309,29 +312,18 @@ impl Driver {
             .await
             .map_err(refused)?;
         let options = nfs::may_hang(&current, || self.start_options(&current, wanted));
-        let options = options.map_err(refused)?;
+        let mut options = options.map_err(refused)?;
         let spec = nfs::may_hang(&current, || {
             self.runtime_spec(&current, wanted, attempt, &pod_ips, &services)
         });
         let mut spec = spec.map_err(|error| StartFailure::Config {
             message: error.message,
         })?;
-        let given = crate::devices::give(&self.context, &current.pod, wanted, &mut spec);
+        let given = self.give_devices(&current.pod, wanted, &mut spec, &mut options);
         given.await.map_err(refused)?;
         let shown = self.show_termination_file(wanted, &mut spec);
         shown.map_err(|error| refused(format!("termination message file: {error}")))?;
-        if let Some(folder) = spec.log_path.parent()
-            && self.view.runtime.uses_files()
-        {
-            let made = published_logs::ensure(&self.view.logs).await;
-            let made = made.and(tokio::fs::create_dir_all(folder).await);
-            made.map_err(|error| refused(format!("log directory: {error}")))?;
-            let linked = published_logs::link(&self.view.logs, &self.view.pod, container, attempt);
-            if let Err(error) = linked.await {
-                let message = format!("log collectors will not find the log: {error}");
-                self.warn("LogsNotPublished", message, Some(container));
-            }
-        }
+        self.make_log_directory(&spec).await.map_err(refused)?;
         let pins = sub_paths::Pins::of(&self.volumes_directory(), wanted, attempt);
         let pinned = nfs::may_hang(&current, || pins.hold(&mut spec.mounts));
         pinned.map_err(|error| refused(format!("subPath: {error}")))?;
@@ -348,6 +340,26 @@ impl Driver {
             Ok(status) => Ok(status),
             Err(error) => Err(self.start_failure(container, attempt, &error).await),
         }
+    }
+
+    async fn make_log_directory(
+        &self,
+        spec: &pontoon_runtime::ContainerSpec,
+    ) -> Result<(), String> {
+        let (container, attempt) = (&*spec.name, spec.attempt);
+        if let Some(folder) = spec.log_path.parent()
+            && self.view.runtime.uses_files()
+        {
+            let made = published_logs::ensure(&self.view.logs).await;
+            let made = made.and(tokio::fs::create_dir_all(folder).await);
+            made.map_err(|error| format!("log directory: {error}"))?;
+            let linked = published_logs::link(&self.view.logs, &self.view.pod, container, attempt);
+            if let Err(error) = linked.await {
+                let message = format!("log collectors will not find the log: {error}");
+                self.warn("LogsNotPublished", message, Some(container));
+            }
+        }
+        Ok(())
     }
 
     /// Mounts the file for termination messages, if the runtime can mount files and no volume is at

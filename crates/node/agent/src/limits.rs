@@ -486,3 +486,13 @@ pub const BACKUP_ANNOTATION_TIMEOUT_MAX: Duration = Duration::from_secs(3600);
 
 /// Pods that the hollow nodes of a process take before the runtime looks at its sockets again.
 pub(crate) const HOLLOW_TURNS_COUNT: usize = 4;
+
+/// How long a DRA driver may be away before its slices go, as with kubelet. An update takes less.
+pub const DRA_DRIVER_GRACE: Duration = Duration::from_secs(30);
+
+/// Pause between two looks at the DRA drivers of a node that has any, and at claims that removed
+/// pods have left.
+pub const DRA_LOOK_PERIOD: Duration = Duration::from_secs(5);
+
+/// Longest wait for a server's answer about ResourceClaims. A new leader takes a few seconds.
+pub const DRA_NOTE_TIMEOUT: Duration = Duration::from_secs(15);

@@ -211,7 +211,11 @@ impl Session {
             routes: self.context.dataplane.routes_to_nodes(),
             settles: true,
             tokens: true,
-            topics: self.context.topics.names(),
+            topics: [
+                self.context.topics.names(),
+                vec![pontoon_api::reservations::TOPIC.to_owned()],
+            ]
+            .concat(),
         }
     }
 

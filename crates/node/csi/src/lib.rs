@@ -8,7 +8,7 @@ pub mod notes;
 mod plugin;
 
 pub use call::CallError;
-pub use plugin::{Plugin, PodMount, Usage, answer_registration};
+pub use plugin::{Introduction, Plugin, PodMount, Usage, answer_registration};
 
 #[allow(clippy::all, unused_qualifications, reason = "generated")]
 mod messages {

@@ -21,6 +21,20 @@ pub struct Plugin {
     abilities: Vec<Ability>,
 }
 
+/// What a socket in `plugins_registry` says of its plugin.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Introduction {
+    /// Such as `CSIPlugin`.
+    pub kind: String,
+    /// The driver's name.
+    pub name: String,
+    /// The driver's own socket.
+    pub endpoint: PathBuf,
+    /// The versions of its protocol.
+    pub versions: Vec<String>,
+}
+
 /// Where a volume is mounted for one pod.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct PodMount {
@@ -62,20 +76,43 @@ async fn ask<A: Message + Default + 'static>(
     answer.map_err(|error| error.to_string())
 }
 
+impl Introduction {
+    /// Asks a socket for it.
+    ///
+    /// # Errors
+    /// Why it gives none, in words that begin with `GetInfo`.
+    pub async fn of(socket: &Path) -> Result<Self, String> {
+        let info: PluginInfo = ask(socket, "/pluginregistration.Registration/GetInfo").await?;
+        Ok(Self {
+            endpoint: match info.endpoint.trim_start_matches("unix://") {
+                "" => socket.to_owned(),
+                path => path.into(),
+            },
+            kind: info.r#type,
+            name: info.name,
+            versions: info.supported_versions,
+        })
+    }
+}
+
 impl Plugin {
     /// Asks a socket in `plugins_registry` for its driver, and the driver for the node.
     ///
     /// # Errors
     /// Why there is no usable driver, in words.
     pub async fn greet(socket: &Path) -> Result<Self, String> {
-        let info: PluginInfo = ask(socket, "/pluginregistration.Registration/GetInfo").await?;
-        if info.r#type != "CSIPlugin" {
+        Self::introduced(Introduction::of(socket).await?).await
+    }
+
+    /// The second half of [`Plugin::greet`], with its errors.
+    pub async fn introduced(info: Introduction) -> Result<Self, String> {
+        if info.kind != "CSIPlugin" {
             return Err(format!(
-                "only plugins of type CSIPlugin register here, not {:?}",
-                info.r#type
+                "plugins of type {:?} cannot register here",
+                info.kind
             ));
         }
-        let versions = &info.supported_versions;
+        let (versions, endpoint) = (&info.versions, &info.endpoint);
         if !versions
             .iter()
             .any(|it| it.trim_start_matches('v').starts_with("1."))
@@ -84,10 +121,6 @@ impl Plugin {
                 "the driver has CSI versions {versions:?}; the node needs 1.x"
             ));
         }
-        let endpoint = match info.endpoint.trim_start_matches("unix://") {
-            "" => socket,
-            path => Path::new(path),
-        };
         let node: NodeGetInfoResponse = ask(endpoint, "/csi.v1.Node/NodeGetInfo").await?;
         let can: NodeGetCapabilitiesResponse =
             ask(endpoint, "/csi.v1.Node/NodeGetCapabilities").await?;

@@ -33,6 +33,9 @@ pub struct Grant {
     pub env: BTreeMap<String, String>,
     /// Device files and other files of the node.
     pub mounts: Vec<Mount>,
+    /// Names of [CDI](crate::cdi) devices.
+    #[serde(default)]
+    pub cdi: Vec<String>,
 }
 
 /// The grants of one pod and one resource, by container.
@@ -191,11 +194,6 @@ impl Plugin {
             .into_inner();
         let setup = answer.containers.into_iter().next();
         let setup = setup.ok_or_else(|| wrong("it answered for no container"))?;
-        if !setup.cdi.is_empty() && setup.files.is_empty() {
-            return Err(wrong(
-                "CDI devices are not supported; set it to pass device files",
-            ));
-        }
         let files = setup.files.into_iter().map(|it| {
             (
                 it.host_path,
@@ -226,6 +224,7 @@ impl Plugin {
             is_init,
             env: setup.env,
             mounts,
+            cdi: setup.cdi.into_iter().map(|it| it.name).collect(),
         })
     }
 }

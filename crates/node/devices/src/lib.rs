@@ -1,9 +1,12 @@
 //! Device plugins. They register at kubelet's socket and list their devices; containers get them.
+//! DRA drivers prepare [`claims`] instead. Both can describe devices by [`cdi`].
 //!
 //! Invariant: no two pods have one device. A pod's devices are written into its directory before a
 //! container gets them, and they are free when the agent has removed that directory.
 
 mod allocation;
+pub mod cdi;
+pub mod claims;
 mod limits;
 mod plugin;
 mod socket;
@@ -11,6 +14,9 @@ mod socket;
 #[allow(missing_docs, clippy::all, unused_qualifications, dead_code)]
 mod proto {
     tonic::include_proto!("v1beta1");
+    pub mod dra {
+        tonic::include_proto!("k8s.io.kubelet.pkg.apis.dra.v1");
+    }
 }
 
 use pontoon_runtime::records;

@@ -176,6 +176,9 @@ impl Machine {
             allocated_resources: self.allocated_as_whole(),
             observed_generation: self.pod.metadata.generation,
             nominated_node_name: given.and_then(|status| status.nominated_node_name.clone()),
+            // The next agent finds the pod with this status, and must know of the claim.
+            extended_resource_claim_status: given
+                .and_then(|it| it.extended_resource_claim_status.clone()),
             ..PodStatus::default()
         }
     }

@@ -66,6 +66,7 @@ impl Cluster {
         let capabilities = Capabilities {
             routes: None,
             tokens: true,
+            claims: true,
             encryption: Standing::Follows,
         };
         let (topics, revision) = (Topics::new(name, topics), self.store.view().revision());

@@ -1,4 +1,4 @@
-//! Finds drivers by their sockets in `plugins_registry`, and tells a server what the node has.
+//! Finds CSI and DRA drivers by their sockets in `plugins_registry`, and tells a server of the former.
 
 use super::records::{Record, Records};
 use super::{blocking, paths, tell};
@@ -7,7 +7,8 @@ use crate::limits::{CSI_REFRESH_PERIOD, CSI_RETRY_FIRST};
 use crate::logs::changes::Changes;
 use futures::future::join_all;
 use pontoon_csi::notes::{Note, Pairs};
-use pontoon_csi::{Plugin, answer_registration};
+use pontoon_csi::{Introduction, Plugin, answer_registration};
+use pontoon_devices::claims;
 use std::collections::BTreeMap;
 use std::io;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
@@ -21,12 +22,18 @@ struct Socket {
     path: PathBuf,
 }
 
+#[derive(Clone)]
+enum Driver {
+    Csi(Arc<Plugin>),
+    Dra(claims::Driver),
+}
+
 /// The driver of each socket, or why it has none.
-type Known = BTreeMap<Socket, Result<Arc<Plugin>, String>>;
+type Known = BTreeMap<Socket, Result<Driver, String>>;
 
 pub(super) async fn run(context: Arc<Context>, root: PathBuf) {
     if let Err(error) = watch(&context, &root).await {
-        tracing::warn!(directory = %root.display(), %error, "CSI drivers cannot register on this node");
+        tracing::warn!(directory = %root.display(), %error, "CSI and DRA drivers cannot register on this node");
     }
 }
 
@@ -68,15 +75,19 @@ async fn look(context: &Context, directory: &Path, known: &mut Known) -> io::Res
     known.retain(|socket, _| new.contains(socket));
     new.retain(|socket| known.get(socket).is_none_or(Result::is_err));
     let before = known.clone();
-    let greeted = join_all(new.iter().map(|socket| Plugin::greet(&socket.path))).await;
-    known.extend(
-        new.into_iter()
-            .zip(greeted.into_iter().map(|it| it.map(Arc::new))),
-    );
+    let greeted = join_all(new.iter().map(|socket| greet(&socket.path))).await;
+    known.extend(new.into_iter().zip(greeted));
+    if let Some(claims) = &context.claims {
+        let drivers = known.values().filter_map(|state| match state {
+            Ok(Driver::Dra(driver)) => Some(driver.clone()),
+            _ => None,
+        });
+        claims.drivers.send_replace(drivers.collect());
+    }
     // Without a server the drivers are accepted for now, so that volumes can be unmounted.
     let refusals = report(context, known).await;
     for state in known.values_mut() {
-        if let (Ok(plugin), Ok(refusals)) = (&*state, &refusals)
+        if let (Ok(Driver::Csi(plugin)), Ok(refusals)) = (&*state, &refusals)
             && let Some(why) = refusals.get(&plugin.registration.name)
         {
             *state = Err(why.clone());
@@ -91,8 +102,8 @@ async fn look(context: &Context, directory: &Path, known: &mut Known) -> io::Res
         {
             let path = socket.path.display();
             match refusal {
-                None => tracing::info!(%path, "a CSI driver is registered"),
-                Some(why) => tracing::warn!(%path, why, "a CSI driver is not registered"),
+                None => tracing::info!(%path, "a driver is registered"),
+                Some(why) => tracing::warn!(%path, why, "a driver is not registered"),
             }
             // A registrar exits when it is refused. One that did not listen yet is only asked again.
             if refusal.is_none_or(|why| !why.starts_with("GetInfo")) {
@@ -103,11 +114,22 @@ async fn look(context: &Context, directory: &Path, known: &mut Known) -> io::Res
     refusals.map(drop)
 }
 
+async fn greet(socket: &Path) -> Result<Driver, String> {
+    let it = Introduction::of(socket).await?;
+    Ok(match &*it.kind {
+        "DRAPlugin" => Driver::Dra(claims::Driver::new(it.name, it.endpoint, &it.versions)?),
+        _ => Driver::Csi(Arc::new(Plugin::introduced(it).await?)),
+    })
+}
+
 fn by_name(known: &Known) -> BTreeMap<String, Arc<Plugin>> {
     known
         .values()
         .flatten()
-        .map(|it| (it.registration.name.clone(), Arc::clone(it)))
+        .filter_map(|driver| match driver {
+            Driver::Csi(it) => Some((it.registration.name.clone(), Arc::clone(it))),
+            Driver::Dra(_) => None,
+        })
         .collect()
 }
 

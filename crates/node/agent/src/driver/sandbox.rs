@@ -254,7 +254,7 @@ impl Driver {
         }
     }
 
-    /// Frees the pod's network and volumes.
+    /// Frees the pod's network, volumes and devices.
     async fn free(&self) -> Result<(), String> {
         if let Some(ip) = self.own_ip() {
             self.context.names.pod_left(ip);
@@ -273,7 +273,7 @@ impl Driver {
             let released = tokio::task::spawn_blocking(move || local.release_unused()).await;
             released.map_err(|panicked| panicked.to_string())?;
         }
-        Ok(())
+        self.release_claims().await
     }
 
     /// The pod does not wait for their removal.

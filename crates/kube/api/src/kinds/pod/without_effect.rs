@@ -3,13 +3,11 @@
 /// Patterns below a pod's spec, in a pod or in a template.
 pub(in crate::kinds) const WITHOUT_EFFECT: &[&str] = &[
     "os.name=windows",
-    "resourceClaims",
     "schedulingGroup",
     "setHostnameAsFQDN",
     "securityContext.seLinuxOptions",
     "securityContext.windowsOptions",
     "containers[].lifecycle.stopSignal",
-    "containers[].resources.claims",
     "containers[].securityContext.seLinuxOptions",
     "containers[].securityContext.windowsOptions",
     "volumes[].awsElasticBlockStore",
