@@ -154,6 +154,17 @@ ask("DELETE", rival)
 wait(lambda: send("GET", f"{SERVICES}/v2.example.com").status == 404)
 Extension.broken = False
 
+# An extension that starts before its APIService exists learns how to recognize the servers.
+TOLD = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication"
+ask("POST", "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/rolebindings", {
+    "metadata": {"name": "sea"},
+    "roleRef": {"kind": "Role", "name": "extension-apiserver-authentication-reader"},
+    "subjects": [{"kind": "ServiceAccount", "namespace": "default", "name": "sea"}]})
+wait(lambda: send("GET", TOLD).status == 200)
+
+# The APIService alone is enough too.
+ask("DELETE", "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system/rolebindings/sea")
+ask("DELETE", TOLD)
 SEA, FISH = f"{SERVICES}/v1.sea.example.com", "/apis/sea.example.com/v1/fish?limit=1"
 ask("POST", SERVICES, {"metadata": {"name": "v1.sea.example.com"}, "spec": {
     "group": "sea.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
@@ -161,19 +172,22 @@ ask("POST", SERVICES, {"metadata": {"name": "v1.sea.example.com"}, "spec": {
     "insecureSkipTLSVerify": True}})
 wait(lambda: reasons(SEA) == ["ServiceNotFound"])
 ask("GET", FISH, code=503)
-told = ask("GET", "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication")
+told = ask("GET", TOLD)
 tls.load_verify_locations(cadata=told["data"]["requestheader-client-ca-file"])
 tls.verify_mode = ssl.CERT_REQUIRED
 ask("POST", "/api/v1/namespaces/default/services",
     {"metadata": {"name": "sea"}, "spec": {"type": "ExternalName", "externalName": "localhost"}})
+
+# Whoever has an answer finds the extension available and in discovery.
 ask("GET", FISH)
+assert reasons(SEA) == ["Passed"]
+aggregated = {"Accept": "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"}
+group = ask("GET", "/apis", headers=aggregated)["items"][-1]
+assert group["versions"][0]["resources"][0]["responseKind"]["kind"] == "Fish", group
 ask("PATCH", SEA, {"spec": {"insecureSkipTLSVerify": None, "caBundle": bundle}})
 wait(lambda: reasons(SEA) == ["Passed"])
 seen = ask("GET", FISH, headers={"X-Remote-User": "somebody-else"})
 assert (seen["users"], seen["path"]) == (["pontoon-admin"], FISH), seen
 assert seen["peer"] == [[["commonName", "front-proxy-client"]]], seen
 ask("GET", FISH, code=403, headers={"Impersonate-User": "stranger"})
-aggregated = {"Accept": "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"}
-group = ask("GET", "/apis", headers=aggregated)["items"][-1]
-assert group["versions"][0]["resources"][0]["responseKind"]["kind"] == "Fish", group
 print("done")

@@ -396,6 +396,12 @@ pub const EXTENSION_WAIT: Duration = Duration::from_secs(60);
 /// How often each extension API server is asked for its resources, and how long it may take.
 pub const EXTENSION_CHECK: Duration = Duration::from_secs(5);
 
+/// How long an extension's first answer waits for its check: the pause before one, and the check.
+pub(crate) const EXTENSION_ANNOUNCEMENT: Duration = EXTENSION_CHECK.saturating_mul(2);
+
+/// How often that answer looks for the check's result. A look reads only memory.
+pub(crate) const EXTENSION_ANNOUNCEMENT_POLL: Duration = Duration::from_millis(50);
+
 /// Extension API servers that are checked at once. Clusters have a handful.
 pub const EXTENSION_CHECKS_AT_ONCE: usize = 32;
 

@@ -28,6 +28,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
+use tokio::sync::OnceCell;
 
 type Failure = Box<dyn Error + Send + Sync>;
 
@@ -38,6 +39,9 @@ pub(super) struct Extension {
     version: String,
     /// The cluster has this group and version built in, and keeps serving it.
     is_built_in: bool,
+    /// Set when an answer has waited for the announcement. Later ones do not wait, even if it
+    /// never came.
+    has_waited: OnceCell<()>,
 }
 
 /// By the name of the APIService.
@@ -62,6 +66,7 @@ fn extensions(server: &ApiServer) -> Arc<Extensions> {
                     group: group.into(),
                     version: version.into(),
                     is_built_in,
+                    has_waited: OnceCell::new(),
                 };
                 Some((stored.key.name.clone(), Arc::new(extension)))
             });
@@ -125,6 +130,10 @@ pub(super) async fn answer(
                 extension.version, extension.group
             ))
         })?;
+    if response.status().is_success() {
+        let announced = || availability::announced(server, &asked.path);
+        extension.has_waited.get_or_init(announced).await;
+    }
     *response.headers_mut() = proxy::passed_on(std::mem::take(response.headers_mut()));
     let stopping = server.stopping.clone();
     let end = async move {

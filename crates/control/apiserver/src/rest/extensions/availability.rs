@@ -1,10 +1,11 @@
 //! Every server asks the extensions for their resources, for its own discovery. The leader also
 //! writes the condition `Available`, and publishes how extensions recognize the cluster's servers.
 
-use super::{Extension, Extensions, Failure, extensions};
+use super::{Extension, Extensions, Failure, extensions, find};
 use crate::authenticate::administrator;
 use crate::limits::{
-    DEFINITION_POLL, EXTENSION_CHECK, EXTENSION_CHECKS_AT_ONCE, EXTENSION_DISCOVERY_BYTES,
+    DEFINITION_POLL, EXTENSION_ANNOUNCEMENT, EXTENSION_ANNOUNCEMENT_POLL, EXTENSION_CHECK,
+    EXTENSION_CHECKS_AT_ONCE, EXTENSION_DISCOVERY_BYTES,
 };
 use crate::outbound::Destination;
 use crate::request::Target;
@@ -13,18 +14,24 @@ use crate::server::ApiServer;
 use axum::body::Body;
 use futures::future::join_all;
 use k8s_openapi::api::core::v1::Service;
+use k8s_openapi::api::rbac::v1::RoleBinding;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::APIResourceList;
-use pontoon_api::{Part, kinds};
+use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::APIService;
+use pontoon_api::{Part, Resource as _, kinds};
 use pontoon_identity::authority::front_proxy;
 use pontoon_objects::json::{items, meta_text, set_condition, timestamp};
 use pontoon_objects::{Origin, Request, Start, User};
 use pontoon_state::Key;
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tokio::time::{Instant, sleep, timeout};
 
 /// The ConfigMap in `kube-system` that the library of extension API servers reads.
 const AUTHENTICATION: &str = "extension-apiserver-authentication";
+
+/// The Role in `kube-system` that allows reading it.
+const READER: &str = "extension-apiserver-authentication-reader";
 
 /// The resources of an extension, or a reason and a message.
 type Checked = Result<Vec<Value>, (&'static str, String)>;
@@ -33,11 +40,14 @@ type Checked = Result<Vec<Value>, (&'static str, String)>;
 pub(crate) async fn keep(server: Arc<ApiServer>) {
     let rounds = async {
         loop {
-            let known = extensions(&server);
+            let (known, had_reader) = (extensions(&server), has_reader(&server));
             round(&server, &known).await;
             let next = Instant::now() + EXTENSION_CHECK;
             sleep(DEFINITION_POLL).await;
-            while Instant::now() < next && Arc::ptr_eq(&known, &extensions(&server)) {
+            while Instant::now() < next
+                && Arc::ptr_eq(&known, &extensions(&server))
+                && had_reader == has_reader(&server)
+            {
                 sleep(DEFINITION_POLL).await;
             }
         }
@@ -45,9 +55,45 @@ pub(crate) async fn keep(server: Arc<ApiServer>) {
     server.stopping.run_until_cancelled(Box::pin(rounds)).await;
 }
 
+/// Waits until the extension of a path is `Available` and in this server's discovery. Clients rely
+/// on both once they have an answer from it.
+pub(super) async fn announced(server: &ApiServer, path: &str) {
+    let end = Instant::now() + EXTENSION_ANNOUNCEMENT;
+    while Instant::now() < end && find(server, path).is_some_and(|now| !is_announced(server, &now))
+    {
+        sleep(EXTENSION_ANNOUNCEMENT_POLL).await;
+    }
+}
+
+fn is_announced(server: &ApiServer, extension: &Extension) -> bool {
+    let name = (extension.group.clone(), extension.version.clone());
+    let is_listed = matches!(server.discovery.remote.lock().get(&name), Some(Some(_)));
+    let service = APIService::deserialize(&extension.object).ok();
+    let conditions = service.and_then(|service| service.status?.conditions);
+    let mut conditions = conditions.iter().flatten();
+    is_listed && conditions.any(|found| found.type_ == "Available" && found.status == "True")
+}
+
+/// Whether a service account has the role to read the ConfigMap. An extension reads it when it
+/// starts, which may be long before its APIService exists.
+fn has_reader(server: &ApiServer) -> bool {
+    struct HasReader(bool);
+    let view = server.verbs.replica.view();
+    let found = view.derived(&[RoleBinding::RESOURCE], |view, _| {
+        let mut subjects = view
+            .list(RoleBinding::RESOURCE, Some("kube-system"))
+            .filter_map(|stored| RoleBinding::deserialize(stored.value().ok()?).ok())
+            .filter(|binding| binding.role_ref.name == READER)
+            .flat_map(|binding| binding.subjects.unwrap_or_default());
+        HasReader(subjects.any(|subject| subject.kind == "ServiceAccount"))
+    });
+    found.0
+}
+
 async fn round(server: &ApiServer, known: &Extensions) {
     let all: Vec<_> = known.0.values().cloned().collect();
-    let leads = !all.is_empty() && server.verbs.replica.leadership().ready;
+    let is_needed = !all.is_empty() || has_reader(server);
+    let leads = is_needed && server.verbs.replica.leadership().ready;
     if leads && let Err(error) = publish(server).await {
         tracing::warn!(%error, "cannot write the ConfigMap {AUTHENTICATION}");
     }
