@@ -10,6 +10,7 @@ mod housekeeping;
 mod options;
 mod power;
 mod replaced;
+mod runtime_aliases;
 
 use crate::config::Config;
 use crate::exposition::Exposition;
@@ -414,6 +415,9 @@ async fn hollow(
     HUGE_PAGES.call_once(|| drop(tokio::spawn(crate::huge_pages::use_when_large())));
     let mut options = pontoon_agent::Options::default();
     options.hollow_tables = Some(TABLES.clone());
+    options
+        .runtime_aliases
+        .clone_from(&ground.agent.runtime_aliases);
     let config = pontoon_agent::Config {
         node: ground.node.clone(),
         directory: directory.join("agent"),

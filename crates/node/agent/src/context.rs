@@ -98,7 +98,17 @@ impl Context {
                     .map(|name| (name, Arc::clone(runtime))),
             );
         }
+        for (alias, name) in &self.options.runtime_aliases {
+            if let Some(runtime) = self.runtimes.get(name) {
+                all.insert(alias.clone(), Arc::clone(runtime));
+            }
+        }
         all
+    }
+
+    /// The runtime's name for an alias, and any other handler as it is.
+    pub(crate) fn resolve_alias<'a>(&'a self, handler: &'a String) -> &'a String {
+        self.options.runtime_aliases.get(handler).unwrap_or(handler)
     }
 
     /// Where a pod's volumes and files are.

@@ -1,6 +1,7 @@
 //! Settings that an agent can do without. The defaults touch nothing outside its own directory.
 
 use crate::housekeeping::Housekeeping;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// Start with `Options::default()` and set what differs.
@@ -12,6 +13,8 @@ pub struct Options {
     pub unsafe_sysctls: Vec<String>,
     /// The node runs no container with `image: host`.
     pub refuses_host_image: bool,
+    /// More handlers for RuntimeClasses, each with the name of the runtime that it stands for.
+    pub runtime_aliases: BTreeMap<String, String>,
     /// The cluster's ranges of services and of pods. With them, the node reports when a network of
     /// the machine overlaps one.
     pub ranges: Option<(ipnet::Ipv4Net, ipnet::Ipv4Net)>,

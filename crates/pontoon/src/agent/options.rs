@@ -11,6 +11,9 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+/// What `--runtime` can name.
+pub(super) const RUNTIMES: [&str; 4] = ["process", "containerd", "docker", "hollow"];
+
 /// What runs the node's pods.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum RuntimeChoice {
@@ -85,7 +88,7 @@ pub(crate) fn arguments() -> Vec<Arg> {
             "RUNTIME[,RUNTIME]",
             "The runtimes for pods. A pod chooses one with a RuntimeClass, or gets the first. hollow only simulates pods",
         )
-        .value_parser(["process", "containerd", "docker", "hollow"])
+        .value_parser(RUNTIMES)
         .value_delimiter(',')
         .default_value("process")
         .env("PONTOON_RUNTIME"),
@@ -161,6 +164,7 @@ pub(crate) fn arguments() -> Vec<Arg> {
         .default_value("on")
         .env("PONTOON_KUBELET_PORT"),
     ];
+    flags.push(super::runtime_aliases::argument());
     flags.push(super::host_image::argument());
     flags.extend(super::housekeeping::arguments());
     flags.extend(crate::gateway::arguments());
@@ -227,6 +231,7 @@ fn agent(matches: &ArgMatches) -> anyhow::Result<pontoon_agent::Options> {
     let mut options = pontoon_agent::Options::default();
     let allowed = matches.get_many::<String>("allowed-unsafe-sysctls");
     options.unsafe_sysctls = allowed.into_iter().flatten().cloned().collect();
+    options.runtime_aliases = super::runtime_aliases::read(matches)?;
     options.refuses_host_image = super::host_image::is_off(matches);
     options.housekeeping = super::housekeeping::read(matches);
     options.log_root = directory("container-logs", "/var/log")?;

@@ -55,7 +55,8 @@ impl Driver {
         let Some(class) = spec.and_then(|spec| spec.runtime_class_name.as_ref()) else {
             return Ok(None);
         };
-        match current.references.handlers.get(class) {
+        let named = current.references.handlers.get(class);
+        match named.map(|handler| self.context.resolve_alias(handler)) {
             Some(handler) => Ok((handler != runtime.handler()).then(|| handler.clone())),
             None if runtime.other_handlers().is_empty() => Ok(None),
             None => Err(format!("RuntimeClass {class:?} not found")),

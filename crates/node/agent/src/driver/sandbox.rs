@@ -116,7 +116,8 @@ impl Driver {
     fn handler_problem(&self, pod: &Pod) -> Option<String> {
         let class = pod.spec.as_ref()?.runtime_class_name.as_ref()?;
         let references = self.snapshot().references;
-        match references.handlers.get(class) {
+        let named = references.handlers.get(class);
+        match named.map(|handler| self.context.resolve_alias(handler)) {
             Some(handler) if self.view.runtime.other_handlers().contains(handler) => None,
             None => Some(format!("RuntimeClass \"{class}\" not found")),
             Some(handler) if !self.context.runtimes.contains_key(handler) => {

@@ -4,6 +4,7 @@
 mod clock;
 mod host_image;
 mod pulls;
+mod runtime_aliases;
 mod stage;
 mod tokens;
 mod upkeep;
