@@ -11,8 +11,9 @@ use k8s_openapi::api::core::v1::{
     Toleration as ApiToleration, TopologySpreadConstraint, WeightedPodAffinityTerm,
 };
 use k8s_openapi::api::node::v1::RuntimeClass;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use pontoon_api::pod::is_sidecar;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 
@@ -250,6 +251,8 @@ pub struct Shape {
     /// The uid of the controller that owns the pod.
     pub(crate) owner: Option<String>,
     pub(crate) requests: Requests,
+    /// Whether `requests` has the overhead that admission wrote into the pod.
+    has_overhead: bool,
     pub(crate) ports: Vec<HostPort>,
     pub(crate) constraint: Arc<NodeConstraint>,
     /// Preferred node affinity: weight and term.
@@ -279,6 +282,7 @@ impl Shape {
         Self {
             owner,
             requests: Requests::of(pod, class.map(|class| &class.overhead)),
+            has_overhead: spec.overhead.is_some(),
             ports: host_ports(spec),
             constraint: Arc::new(constraint(spec, &affinity, class)),
             preferred: preferred(affinity.node_affinity.as_ref()),
@@ -294,7 +298,9 @@ impl Shape {
     /// The shape of a pod that was read before its class existed.
     pub(crate) fn with_class(&self, class: &RuntimeRequirement) -> Self {
         let mut shape = self.clone();
-        shape.requests.add_overhead(&class.overhead);
+        if !self.has_overhead {
+            shape.requests.add_overhead(&class.overhead);
+        }
         shape.constraint = Arc::new(NodeConstraint::clone(&self.constraint).with_class(class));
         shape
     }
@@ -387,7 +393,11 @@ impl Spread {
         let mut selector = Selector::new(constraint.label_selector.as_ref());
         narrow(
             &mut selector,
-            constraint.match_label_keys.as_ref(),
+            unmerged(
+                constraint.match_label_keys.as_deref(),
+                constraint.label_selector.as_ref(),
+                "In",
+            ),
             labels,
             Requirement::equals,
         );
@@ -408,17 +418,36 @@ type Asks = fn(&str, &str) -> Requirement;
 
 /// Asks for the pod's own values of some label keys as well, or for other ones (KEP-3243,
 /// KEP-3633).
-fn narrow(
+fn narrow<'a>(
     selector: &mut Option<Selector>,
-    keys: Option<&Vec<String>>,
+    keys: impl Iterator<Item = &'a String>,
     labels: &BTreeMap<String, String>,
     requirement: Asks,
 ) {
-    for key in keys.into_iter().flatten() {
+    for key in keys {
         if let (Some(selector), Some(value)) = (selector.as_mut(), labels.get(key)) {
             selector.and(requirement(key, value));
         }
     }
+}
+
+/// The keys that the API has not written into the selector, as in a template or an old pod. What it
+/// has written holds also when the pod's label changes.
+fn unmerged<'a>(
+    keys: Option<&'a [String]>,
+    selector: Option<&'a LabelSelector>,
+    operator: &str,
+) -> impl Iterator<Item = &'a String> {
+    let all = keys
+        .and(selector)
+        .into_iter()
+        .flat_map(|it| it.match_expressions.iter().flatten());
+    let merged =
+        all.filter(|it| it.operator == operator && matches!(it.values.as_deref(), Some([_])));
+    let merged: BTreeSet<_> = merged.map(|it| &it.key).collect();
+    keys.into_iter()
+        .flatten()
+        .filter(move |key| !merged.contains(key))
 }
 
 fn pod_term(term: &PodAffinityTerm, namespace: &str, labels: &BTreeMap<String, String>) -> PodTerm {
@@ -430,11 +459,12 @@ fn pod_term(term: &PodAffinityTerm, namespace: &str, labels: &BTreeMap<String, S
     let namespace_selector = Selector::new(term.namespace_selector.as_ref());
     let every_namespace = namespace_selector.as_ref().is_some_and(Selector::is_empty);
     let mut selector = Selector::new(term.label_selector.as_ref());
-    for (keys, requirement) in [
-        (&term.match_label_keys, Requirement::equals as Asks),
-        (&term.mismatch_label_keys, Requirement::differs),
+    for (keys, operator, requirement) in [
+        (&term.match_label_keys, "In", Requirement::equals as Asks),
+        (&term.mismatch_label_keys, "NotIn", Requirement::differs),
     ] {
-        narrow(&mut selector, keys.as_ref(), labels, requirement);
+        let keys = unmerged(keys.as_deref(), term.label_selector.as_ref(), operator);
+        narrow(&mut selector, keys, labels, requirement);
     }
     PodTerm {
         topology: term.topology_key.clone(),

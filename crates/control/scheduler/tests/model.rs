@@ -151,7 +151,7 @@ fn node_object(at: usize, node: &ModelNode) -> Node {
     let handlers = if node.handler {
         json!([{"name": "special"}])
     } else {
-        json!([])
+        json!([{"name": "plain"}])
     };
     serde_json::from_value(json!({
         "metadata": {"name": node_name(at), "labels": labels},

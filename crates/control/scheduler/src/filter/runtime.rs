@@ -15,7 +15,11 @@ fn refuses_image(constraint: &NodeConstraint, node: &NodeEntry) -> bool {
 fn has_handler(constraint: &NodeConstraint, node: &NodeEntry) -> bool {
     match &constraint.handler {
         Handler::Default => true,
-        Handler::Named(handler) => node.description.handlers.contains(handler),
+        // A node of another program may list none. Then only the class's selector decides.
+        Handler::Named(handler) => {
+            let handlers = &node.description.handlers;
+            handlers.is_empty() || handlers.contains(handler)
+        }
         Handler::UnknownClass(_) => false,
     }
 }
