@@ -36,7 +36,6 @@ mod pod_routes;
 mod pod_status;
 mod policies;
 mod pools;
-mod references;
 mod relay;
 mod reports;
 mod reservations;

@@ -36,6 +36,7 @@ pub mod notes;
 pub mod pools;
 pub mod quota;
 pub mod rbac;
+pub mod references;
 mod request;
 pub mod respond;
 pub mod routing;

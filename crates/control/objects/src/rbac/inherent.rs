@@ -1,15 +1,16 @@
 //! Rights that need no role: those of administrators, of nodes, and of a pod to its own object.
 
 use super::Request;
-use crate::{User, certificates, node_restriction};
+use crate::{User, certificates, node_restriction, references};
 use k8s_openapi::Resource as _;
 use k8s_openapi::api::coordination::v1::Lease;
-use k8s_openapi::api::core::v1::{Endpoints, Namespace, Node, Pod, Service};
+use k8s_openapi::api::core::v1::{ConfigMap, Endpoints, Namespace, Node, Pod, Secret, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::node::v1::RuntimeClass;
 use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceSlice};
+use k8s_openapi::api::storage::v1::{CSIDriver, CSINode};
 use pontoon_api::Resource as _;
-use pontoon_state::View;
+use pontoon_state::{Key, View};
 
 /// Where a token says which pod has it.
 pub(crate) const POD: &str = "authentication.kubernetes.io/pod-name";
@@ -52,8 +53,8 @@ fn is_own_pod(user: &User, request: &Request<'_>) -> bool {
     })
 }
 
-/// A node reads its pods and what services are made of, and writes its own Node and Lease. Secrets
-/// come with its assignments, never by asking.
+/// A node reads its pods, what they name and what services are made of, and writes its own Node and
+/// Lease.
 fn node_may(view: &View, node: &str, request: &Request<'_>) -> bool {
     let Request {
         verb,
@@ -84,6 +85,25 @@ fn node_may(view: &View, node: &str, request: &Request<'_>) -> bool {
             ("", Service::RESOURCE | Endpoints::RESOURCE | Namespace::RESOURCE)
             | (EndpointSlice::GROUP, EndpointSlice::URL_PATH_SEGMENT)
             | (RuntimeClass::GROUP, RuntimeClass::URL_PATH_SEGMENT) => reads,
-            _ => false,
+            (CSIDriver::GROUP, CSIDriver::URL_PATH_SEGMENT) => reads,
+            (CSINode::GROUP, CSINode::URL_PATH_SEGMENT) => own && verb == "get",
+            ("", Secret::RESOURCE | ConfigMap::RESOURCE) => reads && is_needed(view, node, request),
+            _ => verb == "get" && is_needed(view, node, request),
         }
+}
+
+/// Whether the request is for one object that the node's session would bring it for a pod.
+fn is_needed(view: &View, node: &str, request: &Request<'_>) -> bool {
+    if request.name.is_empty() || !request.subresource.is_empty() {
+        return false;
+    }
+    let resource = match request.group {
+        "" => request.resource.to_owned(),
+        group => format!("{}.{group}", request.resource),
+    };
+    let wanted = Key::new(&resource, request.namespace, request.name);
+    let pods = view.of::<Pod>().on_node(node);
+    pods.filter(|pod| wanted.namespace.is_empty() || pod.key().namespace == wanted.namespace)
+        .flat_map(|pod| references::of(&pod.object()).unwrap_or_default())
+        .any(|key| key == wanted || references::volume_of(view, &key).as_ref() == Some(&wanted))
 }

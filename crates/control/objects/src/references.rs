@@ -70,7 +70,10 @@ struct ClaimSpec {
 }
 
 /// ConfigMaps, Secrets, claims, the ServiceAccount and the RuntimeClass that a pod names.
-pub(super) fn of(pod: &Object) -> Result<BTreeSet<Key>, DecodeError> {
+///
+/// # Errors
+/// The pod cannot be read.
+pub fn of(pod: &Object) -> Result<BTreeSet<Key>, DecodeError> {
     let spec = pod.select::<Holder<PodSpec>>()?.spec;
     let mut keys = BTreeSet::new();
     let mut add = |resource: &str, name: Option<String>| {
@@ -126,7 +129,8 @@ pub(super) fn of(pod: &Object) -> Result<BTreeSet<Key>, DecodeError> {
 }
 
 /// The volume that an object names, if it is a claim.
-pub(super) fn volume_of(view: &View, key: &Key) -> Option<Key> {
+#[must_use]
+pub fn volume_of(view: &View, key: &Key) -> Option<Key> {
     let claim = (&*key.resource == CLAIMS).then(|| view.get(key))??;
     let claim = claim.decode::<Holder<ClaimSpec>>().ok()?;
     Some(Key::new(VOLUMES, "", &claim.spec.volume_name?))
