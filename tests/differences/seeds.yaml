@@ -167,6 +167,23 @@
     - {name: h, ephemeral: {volumeClaimTemplate: {metadata: {labels: {app: web}}, spec: &claim {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}}}
     - {name: i, image: {reference: data}}
 - apiVersion: v1
+  kind: Pod
+  metadata:
+    name: annotated
+    annotations:
+      container.apparmor.security.beta.kubernetes.io/main: localhost/profile
+      container.seccomp.security.alpha.kubernetes.io/main: runtime/default
+      seccomp.security.alpha.kubernetes.io/pod: localhost/profile.json
+      controller.kubernetes.io/pod-deletion-cost: "5"
+  vary: [metadata.annotations, spec.securityContext.seccompProfile, status.containerStatuses.0.user, status.containerStatuses.0.allocatedResourcesStatus]
+  spec:
+    <<: *idle
+    securityContext: {seccompProfile: {type: Localhost, localhostProfile: profile.json}}
+    containers: [{name: main, image: app, resources: {limits: {example.com/gpu: "1"}}}]
+  status:
+    qosClass: BestEffort
+    containerStatuses: [{name: main, image: app, imageID: id, ready: true, restartCount: 1, user: {linux: {uid: 1, gid: 1}}, allocatedResourcesStatus: [{name: example.com/gpu, resources: [{resourceID: a, health: Healthy}]}]}]
+- apiVersion: v1
   kind: PodTemplate
   metadata: {name: web}
   vary: [metadata, template.metadata, template.spec.restartPolicy, template.spec.ephemeralContainers, template.spec.containers.0.image]
@@ -295,6 +312,7 @@
   addressType: IPv4
   ports: [{name: http, port: 80}]
   endpoints: [{addresses: [192.0.2.1], hints: {forZones: [{name: a}], forNodes: [{name: n1}]}}]
+- {apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {name: named}, addressType: FQDN, endpoints: [{addresses: [example.com]}], vary: [endpoints.0.addresses]}
 - apiVersion: networking.k8s.io/v1
   kind: Ingress
   metadata: {name: web}
@@ -360,6 +378,14 @@
 - {apiVersion: v1, kind: Event, metadata: {name: old}, involvedObject: &pod {kind: Pod, namespace: seeds, name: plain}, reason: Seen, message: text, type: Normal}
 - {apiVersion: events.k8s.io/v1, kind: Event, metadata: {name: new}, regarding: *pod, eventTime: "2090-01-01T00:00:00.000000Z", reportingController: example.com/c, reportingInstance: c1, action: Look, reason: Seen, type: Normal}
 
+- apiVersion: certificates.k8s.io/v1
+  kind: CertificateSigningRequest
+  metadata: {name: client}
+  spec:
+    signerName: example.com/signer
+    usages: [client auth]
+    request: LS0tLS1CRUdJTiBDRVJUSUZJQ0FURSBSRVFVRVNULS0tLS0KTUlHTE1EOENBUUF3RERFS01BZ0dBMVVFQXd3QllUQXFNQVVHQXl0bGNBTWhBSU53ZGZaaTViN1AyT0dsbndKUwpxZTJydjhHZTl4TjcreUtndURBejgwMDVvQUF3QlFZREsyVndBMEVBTFB2Y3pNaGY4TjNBNVN4ZFZGRUJ1OWpZClVaaFN4NGlBWk5ZUnZYMUVLS1lpbDE2bkdiREM0aEZYMXVHMFlJaDJHMXdRSURpRVZaMTZObmZ1elZ2cEN3PT0KLS0tLS1FTkQgQ0VSVElGSUNBVEUgUkVRVUVTVC0tLS0tCg==
+  status: {conditions: *conditions}
 - {apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: reader}, rules: [{apiGroups: [apps], resources: [deployments], verbs: [get]}]}
 - {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: reader}, rules: [{nonResourceURLs: [/metrics], verbs: [get]}]}
 - {apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: sum}, aggregationRule: {clusterRoleSelectors: [*selector]}, vary: [aggregationRule]}
@@ -389,6 +415,7 @@
   kind: APIService
   metadata: {name: v1.extra.example.com}
   spec: {group: extra.example.com, version: v1, groupPriorityMinimum: 100, versionPriority: 10, service: {namespace: team, name: extra, port: 443}}
+  status: {conditions: *conditions}
 - apiVersion: apiextensions.k8s.io/v1
   kind: CustomResourceDefinition
   metadata: {name: widgets.example.com}
@@ -436,6 +463,7 @@
     variables: [{name: size, expression: "1"}]
     validations: [{expression: "true", message: text}]
     auditAnnotations: [{key: note, valueExpression: "'text'"}]
+  status: {conditions: *standard, typeChecking: {expressionWarnings: [{fieldRef: spec, warning: text}]}}
 - apiVersion: admissionregistration.k8s.io/v1
   kind: ValidatingAdmissionPolicyBinding
   metadata: {name: rule}

@@ -44,7 +44,7 @@ const TOKEN_PATH: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const TOKEN_SECONDS: i64 = 3_607;
 
 /// Marks pods that a node runs by itself. They cannot have what only a server gives.
-const MIRROR: &str = "kubernetes.io/config.mirror";
+pub(crate) const MIRROR: &str = "kubernetes.io/config.mirror";
 
 /// Admits a pod of `namespace` for its service account: it pulls images as the account does, and
 /// gets the account's token in a volume unless the pod or the account does not want it. `find`
@@ -226,10 +226,10 @@ pub fn create_with(
         priority_class(name.as_deref()).as_ref(),
     )?;
     overhead(spec, class.as_ref())?;
+    default_tolerations(spec);
     if let Some(class) = &class {
         scheduling(spec, &class["scheduling"])?;
     }
-    default_tolerations(spec);
     Ok(())
 }
 
@@ -575,7 +575,7 @@ mod tests {
             .iter()
             .map(|toleration| toleration["key"].as_str().unwrap())
             .collect();
-        assert_eq!(keys, ["vm", TAINTS[0], TAINTS[1]]);
+        assert_eq!(keys, [TAINTS[1], "vm", TAINTS[0]]);
         assert!(
             refused(
                 named(json!({"overhead": {"memory": "1Gi"}})),

@@ -24,6 +24,7 @@ mod endpoints;
 mod event;
 mod events_v1;
 mod flow_schema;
+mod in_tree;
 mod ingress;
 mod ingress_class;
 mod ip_address;
@@ -69,6 +70,7 @@ mod registry_tests;
 #[cfg(test)]
 mod tests;
 
+pub use namespace::added_finalizers;
 pub use pod::reported::{read_pod_status, reported_pod_status};
 
 static ALL: &[&dyn Kind] = &[

@@ -14,6 +14,9 @@ pub const MATCH_CONDITIONS: usize = 64;
 /// Audit annotations of one policy, as in Kubernetes.
 pub const AUDIT_ANNOTATIONS: usize = 20;
 
+/// The expression of one audit annotation, as in Kubernetes.
+pub(crate) const AUDIT_EXPRESSION_BYTES: usize = 5 << 10;
+
 /// All annotations of an object together: Kubernetes' `TotalAnnotationSizeLimitB`.
 pub const ANNOTATIONS_BYTES: usize = 256 << 10;
 

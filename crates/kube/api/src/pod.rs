@@ -144,7 +144,8 @@ pub fn qos_class(spec: &PodSpec) -> &'static str {
             let [request, limit] = (sides.each_ref())
                 .map(|amounts| amounts.get(name).filter(|amount| !amount.is_zero()));
             any |= request.is_some() || limit.is_some();
-            guaranteed &= limit.is_some() && request.is_none_or(|request| Some(request) == limit);
+            // A request that is left out is the limit. One of zero is not.
+            guaranteed &= limit.is_some() && (request == limit || !sides[0].contains_key(name));
         }
     }
     match (any, guaranteed) {
@@ -163,6 +164,16 @@ mod tests {
     fn container(cpu: &str, is_sidecar: bool) -> Value {
         let resources = json!({"requests": {"cpu": cpu}, "limits": {"cpu": cpu}});
         json!({"resources": resources, "restartPolicy": is_sidecar.then_some("Always")})
+    }
+
+    #[test]
+    fn a_request_of_zero_guarantees_nothing() {
+        let resources = json!({"requests": {"cpu": "0"}, "limits": {"cpu": "1", "memory": "1Gi"}});
+        let spec = json!({"containers": [{"resources": resources}]});
+        assert_eq!(
+            qos_class(&crate::decode::typed(&spec).unwrap()),
+            "Burstable"
+        );
     }
 
     #[test]

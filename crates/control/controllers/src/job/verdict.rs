@@ -73,6 +73,10 @@ impl Run<'_> {
             return;
         }
         self.set_condition(step, (last, "True"), &reason, &message);
+        // A Job can finish while it is suspended, and then has no time of its start.
+        if self.spec.completions != Some(0) || self.spec.suspend != Some(true) {
+            self.status.start_time.get_or_insert(time(step.now));
+        }
         if is_success {
             // The clock may have gone back since the start.
             self.status.completion_time = self.status.start_time.clone().max(Some(time(step.now)));

@@ -225,3 +225,13 @@ fn a_run_is_active_in_the_status_that_has_its_time() {
         json!([{"apiVersion": "batch/v1", "kind": "Job", "namespace": "default", "name": job["metadata"]["name"]}])
     );
 }
+
+#[test]
+fn a_job_that_finishes_as_it_is_suspended_has_a_start_time() {
+    let world = ended(&started(json!({})), &[], 0, 1);
+    let world = world.changed("jobs.batch", |job| job["spec"]["suspend"] = json!(true));
+    let world = world.settled(&JobController, JOB);
+    for time in ["startTime", "completionTime"] {
+        assert!(world.get(JOB)["status"][time].is_string(), "{time}");
+    }
+}

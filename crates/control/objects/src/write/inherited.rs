@@ -41,11 +41,13 @@ pub(super) fn is_same(own: &FieldError, controllers: &FieldError) -> bool {
     let inner = TEMPLATES
         .iter()
         .find_map(|it| controllers.field.strip_prefix(it));
+    // The path of a template's annotations lacks this step.
+    let field = own.field.strip_prefix("metadata.").unwrap_or(&own.field);
     own.message == controllers.message
         && inner.is_some_and(|inner| {
             [inner, &controllers.field]
                 .map(names)
-                .contains(&names(&own.field))
+                .contains(&names(field))
         })
 }
 
@@ -61,7 +63,9 @@ mod tests {
         let source = |name, path| json!({"configMap": {"name": name, "items": [{"key": "k", "path": path}]}});
         let volume = json!({"name": "v", "projected": {"sources": [source("a", "same"), source("b", second_path)]}});
         let spec = json!({"containers": [{"name": "c", "image": "i"}], "volumes": [volume], "restartPolicy": restart});
-        json!({"metadata": {"labels": {"a": "b"}}, "spec": spec})
+        let container = if second_path == "same" { "absent" } else { "c" };
+        let profile = format!("container.apparmor.security.beta.kubernetes.io/{container}");
+        json!({"metadata": {"labels": {"a": "b"}, "annotations": {profile: "unconfined"}}, "spec": spec})
     }
 
     fn object(kind: &str, path: &str) -> Value {
@@ -77,7 +81,8 @@ mod tests {
             ),
             _ => ("apps/v1", set),
         };
-        json!({"apiVersion": version, "kind": kind, "metadata": {"namespace": "n", "name": "w", "uid": "u"}, "spec": spec})
+        let annotations = &template(path, "")["metadata"]["annotations"];
+        json!({"apiVersion": version, "kind": kind, "metadata": {"namespace": "n", "name": "w", "uid": "u", "annotations": annotations}, "spec": spec})
     }
 
     fn is_created(owner: &Value, mut body: Value, origin: Origin) -> bool {

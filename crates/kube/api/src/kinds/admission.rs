@@ -151,6 +151,21 @@ impl Definition for ValidatingPolicies {
         policies::cells
     );
 
+    const STATUS_KEEPS_METADATA: bool = true;
+
+    fn validate_status(object: &Self::Object, errors: &mut Errors) {
+        let Some(status) = &object.status else { return };
+        super::conditions::validate(status.conditions.as_deref().unwrap_or_default(), errors);
+        let checked = json!(status.type_checking);
+        for warning in Cursor::new(&checked, "status.typeChecking")
+            .at("expressionWarnings")
+            .items()
+        {
+            warning.at("warning").require(errors);
+            warning.at("fieldRef").require(errors);
+        }
+    }
+
     fn prepare_create(object: &mut Self::Object) {
         object.status = Some(v1::ValidatingAdmissionPolicyStatus::default());
     }

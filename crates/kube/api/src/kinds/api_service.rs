@@ -1,8 +1,9 @@
 //! APIService: who serves a group and version, the cluster itself or a service in it.
 
 use super::duration::age;
+use super::storage::choice;
 use super::typed::Definition;
-use crate::kind::{Column, Descriptor, Part, Scope, Subresource, Verb};
+use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource, Verb};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration::v1::{
@@ -33,6 +34,11 @@ static DESCRIPTOR: Descriptor = Descriptor {
 
 impl Definition for ApiServices {
     type Object = APIService;
+    const STATUS_KEEPS_METADATA: bool = true;
+    const BEHAVIOUR: Behaviour = Behaviour {
+        needs_version: true,
+        ..Behaviour::USUAL
+    };
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
     const FINALIZER_DOMAINS: bool = false;
@@ -79,6 +85,13 @@ impl Definition for ApiServices {
             spec.version.as_deref().unwrap_or(""),
         );
         let name = format!("{version}.{group}");
+        if let Some(prefix) = &object.metadata.generate_name {
+            errors.push(FieldError::invalid(
+                &Path::new("metadata.generateName"),
+                prefix,
+                "the name follows from the spec",
+            ));
+        }
         if object.metadata.name.as_ref() != Some(&name) {
             let detail = format!("must be spec.version and spec.group: {name:?}");
             errors.push(FieldError::invalid(
@@ -119,6 +132,22 @@ impl Definition for ApiServices {
             }
         }
         service(spec, &path, errors);
+    }
+
+    fn validate_status(object: &APIService, errors: &mut Errors) {
+        let conditions = object
+            .status
+            .iter()
+            .flat_map(|it| it.conditions.iter().flatten());
+        let (list, known) = (Path::new("status.conditions"), ["False", "True", "Unknown"]);
+        for (index, it) in conditions.enumerate() {
+            choice(
+                Some(&it.status),
+                &known,
+                &list.index(index).child("status"),
+                errors,
+            );
+        }
     }
 
     fn warnings(object: &APIService) -> Vec<String> {

@@ -8,6 +8,8 @@ use std::collections::BTreeSet;
 const REASON_BYTES: usize = 1024;
 const MESSAGE_BYTES: usize = 32 << 10;
 
+const ZERO_TIME_SECONDS: i64 = -62_135_596_800;
+
 pub(super) fn validate(conditions: &[Condition], errors: &mut Errors) {
     validate_at(conditions, &Path::new("status.conditions"), errors);
 }
@@ -35,6 +37,10 @@ pub(super) fn validate_at(conditions: &[Condition], field: &Path<'_>, errors: &m
         }
         let generation = condition.observed_generation.unwrap_or(0);
         validation::non_negative(errors, &path.child("observedGeneration"), generation);
+        // The reader gives Go's zero time, in the year 1, for one that is left out.
+        if condition.last_transition_time.0.as_second() == ZERO_TIME_SECONDS {
+            errors.push(FieldError::required(&path.child("lastTransitionTime"), ""));
+        }
         reason(&condition.reason, &path.child("reason"), errors);
         if condition.message.len() > MESSAGE_BYTES {
             errors.push(FieldError::too_long(&path.child("message"), MESSAGE_BYTES));

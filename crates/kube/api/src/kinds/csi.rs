@@ -1,7 +1,7 @@
 //! The records that CSI drivers keep: CSIDriver, CSINode, CSIStorageCapacity and VolumeAttachment.
 
 use super::duration::age;
-use super::pod::{defaults::set, resources};
+use super::pod::{defaults::set_absent, resources};
 use super::typed::{Definition, spec_and_status};
 use super::{label_selector, storage};
 use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource};
@@ -24,6 +24,10 @@ const BEHAVIOUR: Behaviour = Behaviour {
 /// The longest id of a node, from the CSI specification.
 const NODE_ID_BYTES: usize = 256;
 
+/// Kubernetes' limits on the status of an attachment.
+const ATTACHMENT_BYTES: usize = 256 << 10;
+const ERROR_BYTES: usize = 1024;
+
 const fn flag(name: &'static str, description: &'static str) -> Column {
     Column {
         kind: "boolean",
@@ -33,6 +37,7 @@ const fn flag(name: &'static str, description: &'static str) -> Column {
 
 impl Definition for Drivers {
     type Object = CSIDriver;
+    const GENERATION: bool = true;
 
     const DESCRIPTOR: &'static Descriptor = &Descriptor {
         kind: "CSIDriver",
@@ -59,9 +64,18 @@ impl Definition for Drivers {
         spec.storage_capacity.get_or_insert(false);
         spec.requires_republish.get_or_insert(false);
         spec.se_linux_mount.get_or_insert(false);
-        set(&mut spec.fs_group_policy, "ReadWriteOnceWithFSType");
+        set_absent(&mut spec.fs_group_policy, "ReadWriteOnceWithFSType");
         spec.volume_lifecycle_modes
             .get_or_insert_with(|| vec!["Persistent".to_owned()]);
+    }
+
+    /// Kubernetes begins to count with the first change.
+    fn prepare_create(object: &mut CSIDriver) {
+        object.metadata.generation = None;
+    }
+
+    fn spec_changed(new: &CSIDriver, old: &CSIDriver) -> bool {
+        new.spec != old.spec
     }
 
     fn validate(object: &CSIDriver, errors: &mut Errors) {
@@ -90,6 +104,13 @@ impl Definition for Drivers {
                     detail,
                 ));
             }
+        }
+        if spec.service_account_token_in_secrets.is_some() && spec.token_requests.is_none() {
+            errors.push(FieldError::invalid(
+                &path.child("serviceAccountTokenInSecrets"),
+                spec.service_account_token_in_secrets,
+                "needs tokenRequests",
+            ));
         }
         for mode in spec.volume_lifecycle_modes.iter().flatten() {
             let field = path.child("volumeLifecycleModes");
@@ -276,6 +297,7 @@ impl Definition for Capacities {
 
 impl Definition for Attachments {
     type Object = VolumeAttachment;
+    const STATUS_KEEPS_METADATA: bool = true;
 
     const DESCRIPTOR: &'static Descriptor = &Descriptor {
         kind: "VolumeAttachment",
@@ -299,8 +321,42 @@ impl Definition for Attachments {
 
     spec_and_status!();
 
-    /// An update cannot change the spec.
-    fn validate_create(object: &VolumeAttachment, errors: &mut Errors) {
+    fn validate_status(object: &VolumeAttachment, errors: &mut Errors) {
+        let Some(status) = &object.status else { return };
+        let entries = status.attachment_metadata.iter().flatten();
+        if entries
+            .map(|(key, value)| key.len() + value.len())
+            .sum::<usize>()
+            > ATTACHMENT_BYTES
+        {
+            errors.push(FieldError::too_long(
+                &Path::new("status.attachmentMetadata"),
+                ATTACHMENT_BYTES,
+            ));
+        }
+        for (name, error) in [
+            ("status.attachError", &status.attach_error),
+            ("status.detachError", &status.detach_error),
+        ] {
+            let (path, Some(error)) = (Path::new(name), error) else {
+                continue;
+            };
+            if error
+                .message
+                .as_ref()
+                .is_some_and(|it| it.len() > ERROR_BYTES)
+            {
+                errors.push(FieldError::too_long(&path.child("message"), ERROR_BYTES));
+            }
+            validation::non_negative(
+                errors,
+                &path.child("errorCode"),
+                error.error_code.unwrap_or(0).into(),
+            );
+        }
+    }
+
+    fn validate(object: &VolumeAttachment, errors: &mut Errors) {
         let (spec, path) = (&object.spec, Path::new("spec"));
         storage::driver_name(&spec.attacher, &path.child("attacher"), errors);
         let field = path.child("source");

@@ -127,6 +127,10 @@ impl Definition for DaemonSets {
     }
 
     fn validate_update(new: &DaemonSet, old: &DaemonSet, _part: Part, errors: &mut Errors) {
+        workload::collisions(
+            [new, old].map(|it| it.status.as_ref()?.collision_count),
+            errors,
+        );
         if let (Some(new), Some(old)) = (&new.spec, &old.spec) {
             validation::immutable(
                 errors,

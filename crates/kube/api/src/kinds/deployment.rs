@@ -134,6 +134,10 @@ impl Definition for Deployments {
     }
 
     fn validate_update(new: &Deployment, old: &Deployment, part: Part, errors: &mut Errors) {
+        workload::collisions(
+            [new, old].map(|it| it.status.as_ref()?.collision_count),
+            errors,
+        );
         let (Some(new), Some(old), Part::Main) = (&new.spec, &old.spec, part) else {
             return;
         };

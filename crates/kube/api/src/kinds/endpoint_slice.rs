@@ -54,6 +54,8 @@ impl Definition for EndpointSlices {
         object.endpoints.get_or_insert_default();
         for endpoint in object.endpoints.iter_mut().flatten() {
             endpoint.conditions.get_or_insert_default();
+            // Only the version v1beta1 could write it.
+            endpoint.deprecated_topology = None;
         }
         for port in object.ports.iter_mut().flatten() {
             port.name.get_or_insert_default();
@@ -64,6 +66,7 @@ impl Definition for EndpointSlices {
     fn spec_changed(new: &EndpointSlice, old: &EndpointSlice) -> bool {
         (&new.address_type, &new.endpoints, &new.ports)
             != (&old.address_type, &old.endpoints, &old.ports)
+            || new.metadata.labels != old.metadata.labels
     }
 
     fn validate(object: &EndpointSlice, errors: &mut Errors) {
@@ -219,7 +222,15 @@ fn hints(hints: &EndpointHints, path: &Path<'_>, errors: &mut Errors) {
 fn address(text: &str, family: &str, list: &Path<'_>, item: &Path<'_>, errors: &mut Errors) {
     if !matches!(family, "IPv4" | "IPv6") {
         if family == "FQDN" {
-            validation::each(errors, item, text, format::dns_subdomain(text));
+            let name = text.strip_suffix('.').unwrap_or(text);
+            let mut problems = format::dns_subdomain(name);
+            if problems.is_empty()
+                && (!name.contains('.') || name.split('.').any(|it| it.len() > format::LABEL_BYTES))
+            {
+                problems
+                    .push("must have two or more labels, of at most 63 characters each".to_owned());
+            }
+            validation::each(errors, item, text, problems);
         }
         return;
     }

@@ -6,6 +6,7 @@ use crate::kind::{Behaviour, Column, Descriptor, Scope, Verb};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Event;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::MicroTime;
 use serde_json::Value;
 
 /// Most bytes of the instance that reports, the action and the reason, and of the message.
@@ -74,13 +75,7 @@ impl Definition for Events {
     fn validate(object: &Event, errors: &mut Errors) {
         let involved = object.involved_object.namespace.as_deref().unwrap_or("");
         let own = object.metadata.namespace.as_deref().unwrap_or("");
-        // Events about what lives in no namespace are kept in the default one.
-        let fits = if object.event_time.is_none() {
-            involved == own || (involved.is_empty() && own == "default")
-        } else {
-            !involved.is_empty() || matches!(own, "default" | "kube-system")
-        };
-        if !fits {
+        if !fits_namespace(involved, own, object.event_time.as_ref()) {
             let path = Path::new("involvedObject");
             let field = path.child("namespace");
             let detail = "does not match event.namespace";
@@ -143,6 +138,14 @@ impl Definition for Events {
             count.into(),
             text(&object.metadata.name).into(),
         ]
+    }
+}
+
+/// Events about what lives in no namespace are kept in the default one.
+pub(super) fn fits_namespace(involved: &str, own: &str, time: Option<&MicroTime>) -> bool {
+    match time {
+        None => involved == own || (involved.is_empty() && own == "default"),
+        Some(_) => !involved.is_empty() || matches!(own, "default" | "kube-system"),
     }
 }
 

@@ -98,12 +98,16 @@ impl Definition for EventsV1 {
             .and_then(|regarding| regarding.namespace.as_deref())
             .unwrap_or("");
         let own = object.metadata.namespace.as_deref().unwrap_or("");
-        if regarding.is_empty() && !matches!(own, "default" | "kube-system") {
+        if !event::fits_namespace(regarding, own, object.event_time.as_ref()) {
             errors.push(FieldError::invalid(
                 &Path::new("involvedObject").child("namespace"),
                 regarding,
                 "does not match event.namespace",
             ));
+        }
+        // An event that was written through the core group need not have the rest.
+        if object.event_time.is_none() {
+            return;
         }
         let controller = object.reporting_controller.as_deref().unwrap_or("");
         let path = Path::new("reportingController");

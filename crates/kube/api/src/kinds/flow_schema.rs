@@ -59,6 +59,7 @@ const VERBS: [&str; 9] = [
 
 impl Definition for FlowSchemas {
     type Object = FlowSchema;
+    const STATUS_KEEPS_METADATA: bool = true;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
     const BEHAVIOUR: Behaviour = BEHAVIOUR;

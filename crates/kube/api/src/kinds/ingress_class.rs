@@ -9,6 +9,9 @@ use jiff::Timestamp;
 use k8s_openapi::api::networking::v1::IngressClass;
 use serde_json::Value;
 
+/// Kubernetes' limit.
+const CONTROLLER_BYTES: usize = 250;
+
 pub(super) struct IngressClasses;
 
 static DESCRIPTOR: Descriptor = Descriptor {
@@ -50,16 +53,15 @@ impl Definition for IngressClasses {
         let Some(spec) = &object.spec else { return };
         let field = Path::new("spec.controller");
         let controller = spec.controller.as_deref().unwrap_or_default();
-        match controller.split_once('/') {
-            Some((domain, rest)) if !rest.is_empty() => {
-                validation::each(errors, &field, domain, format::dns_subdomain(domain))
-            }
-            _ if controller.is_empty() => errors.push(FieldError::required(&field, "")),
-            _ => errors.push(FieldError::invalid(
+        match controller.len() {
+            0 => errors.push(FieldError::required(&field, "")),
+            1..=CONTROLLER_BYTES => validation::each(
+                errors,
                 &field,
                 controller,
-                "must be a domain and a path, such as example.com/ingress",
-            )),
+                format::domain_and_path(controller),
+            ),
+            _ => errors.push(FieldError::too_long(&field, CONTROLLER_BYTES)),
         }
         let Some(parameters) = &spec.parameters else {
             return;

@@ -67,13 +67,13 @@ impl Definition for Jobs {
             .get_or_insert(spec.backoff_limit_per_index.map_or(6, |_| i32::MAX));
         spec.suspend.get_or_insert(false);
         spec.manual_selector.get_or_insert(false);
-        pod::defaults::set(&mut spec.completion_mode, "NonIndexed");
+        pod::defaults::set_absent(&mut spec.completion_mode, "NonIndexed");
         let replaces = if spec.pod_failure_policy.is_some() {
             "Failed"
         } else {
             "TerminatingOrFailed"
         };
-        pod::defaults::set(&mut spec.pod_replacement_policy, replaces);
+        pod::defaults::set_absent(&mut spec.pod_replacement_policy, replaces);
     }
 
     fn prepare_create(object: &mut Job) {
@@ -109,7 +109,10 @@ impl Definition for Jobs {
         spec::validate(spec, &path, errors);
         let field = path.child("selector");
         match &spec.selector {
-            None => errors.push(FieldError::required(&field, "")),
+            None => errors.extend([
+                FieldError::required(&field, ""),
+                workload::unselected(&spec.template),
+            ]),
             Some(selector) => {
                 label_selector::validate(selector, &field, errors);
                 workload::selects(selector, &spec.template, errors);

@@ -63,6 +63,7 @@ impl Definition for LimitRanges {
             }
             of_type(item, &path, errors);
             bounds(item, &path, errors);
+            exact_defaults(item, &path.child("defaultRequest"), errors);
         }
     }
 
@@ -126,7 +127,11 @@ fn bounds(item: &LimitRangeItem, path: &Path<'_>, errors: &mut Errors) {
     let ratio = ("maxLimitRequestRatio", &item.max_limit_request_ratio);
     for (field, list) in [max, min, limit, request, ratio] {
         for (name, _) in list.iter().flatten() {
-            resources::name(name, &path.child(field).key(name), errors);
+            let check = match item.type_.as_str() {
+                "Pod" | "Container" => resources::container_name,
+                _ => resources::name,
+            };
+            check(name, &path.child(field).key(name), errors);
         }
     }
     // The smaller, the larger, and the one that an error names.
@@ -172,6 +177,19 @@ fn bounds(item: &LimitRangeItem, path: &Path<'_>, errors: &mut Errors) {
                 &path.child(ratio.0).key(name),
                 given,
                 detail,
+            ));
+        }
+    }
+}
+
+fn exact_defaults(item: &LimitRangeItem, field: &Path<'_>, errors: &mut Errors) {
+    for (name, request) in item.default_request.iter().flatten() {
+        let limit = item.default.as_ref().and_then(|it| it.get(name));
+        if resources::is_exact(name) && limit.is_some_and(|it| amount(it) != amount(request)) {
+            errors.push(FieldError::invalid(
+                &field.key(name),
+                request,
+                "must equal the default limit for this resource",
             ));
         }
     }

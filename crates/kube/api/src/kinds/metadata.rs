@@ -14,6 +14,7 @@ pub(super) fn prepare_create(metadata: &mut ObjectMeta, generation: bool) {
     metadata.self_link = None;
     metadata.resource_version = None;
     metadata.generation = generation.then_some(1);
+    drop_repeated_owners(metadata);
 }
 
 /// Carries over identity and what only the server sets. `resourceVersion` is the current one, so
@@ -42,6 +43,25 @@ pub(super) fn prepare_update(metadata: &mut ObjectMeta, old: &ObjectMeta) {
     }
     metadata.self_link = None;
     metadata.resource_version.clone_from(&old.resource_version);
+    drop_repeated_owners(metadata);
+}
+
+/// Takes from `old` all that an author may change.
+pub(super) fn keep(metadata: &mut ObjectMeta, old: &ObjectMeta) {
+    metadata.labels.clone_from(&old.labels);
+    metadata.annotations.clone_from(&old.annotations);
+    metadata.finalizers.clone_from(&old.finalizers);
+    metadata.owner_references.clone_from(&old.owner_references);
+}
+
+fn drop_repeated_owners(metadata: &mut ObjectMeta) {
+    if let Some(owners) = metadata.owner_references.as_mut().filter(|it| it.len() > 1) {
+        let mut seen = BTreeSet::new();
+        owners.retain(|it| {
+            let names = [&it.api_version, &it.kind, &it.name, &it.uid].map(String::clone);
+            seen.insert((names, it.controller, it.block_owner_deletion))
+        });
+    }
 }
 
 /// Finds what is wrong with an object's metadata.

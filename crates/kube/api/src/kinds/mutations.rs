@@ -29,11 +29,16 @@ fn answer(seed: &Value, case: &Value) -> BTreeSet<String> {
         patch::apply(name, object, &operation, PatchType::Json).unwrap()
     };
     let mut stored = kind.create(seed.clone()).unwrap().object;
+    if let Some(before) = case.get("stored") {
+        stored = patch::apply(name, &stored, before, PatchType::Merge).unwrap();
+    }
     let result = match case["verb"].as_str().unwrap() {
         "create" => kind.create(changed(&seed)),
         "update" => kind.update(changed(&stored), &stored, Part::Main),
         _ => {
-            stored["status"] = seed["status"].clone();
+            if case.get("stored").is_none() {
+                stored["status"] = seed["status"].clone();
+            }
             kind.update(changed(&stored), &stored, Part::Status)
         }
     };
@@ -44,11 +49,10 @@ fn answer(seed: &Value, case: &Value) -> BTreeSet<String> {
     }
 }
 
-#[test]
-fn a_changed_field_is_judged_as_in_kubernetes() {
+fn judge(cases: &str) {
     let seeds = decode::yaml(SEEDS.as_bytes()).unwrap().value;
     let mut wrong = Vec::new();
-    for line in include_str!("../../testdata/mutations.jsonl").lines() {
+    for line in cases.lines() {
         let case: Value = serde_json::from_str(line).unwrap();
         let (kind, name) = case["seed"].as_str().unwrap().split_once('/').unwrap();
         let mut seeds = seeds.as_array().unwrap().iter();
@@ -59,4 +63,14 @@ fn a_changed_field_is_judged_as_in_kubernetes() {
         }
     }
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
+#[test]
+fn a_changed_field_is_judged_as_in_kubernetes() {
+    judge(include_str!("../../testdata/mutations.jsonl"));
+}
+
+#[test]
+fn a_change_is_judged_by_what_is_stored() {
+    judge(include_str!("../../testdata/stored.jsonl"));
 }

@@ -8,6 +8,7 @@ use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Namespace, NamespaceStatus};
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// Names the namespace in its own labels, so that selectors can choose it by name (KEP-2161).
 const NAME_LABEL: &str = "kubernetes.io/metadata.name";
@@ -95,8 +96,7 @@ impl Definition for Namespaces {
             .iter()
             .flat_map(|it| it.finalizers.iter().flatten())
         {
-            validation::each(errors, &field, name, format::qualified_name(name));
-            metadata::finalizer_domain(name, &field, errors);
+            finalizer(name, &field, errors);
         }
     }
 
@@ -131,4 +131,20 @@ impl Definition for Namespaces {
             age(&object.metadata, now),
         ]
     }
+}
+
+/// Finds what is wrong with the finalizers that a write to a namespace's `finalize` adds.
+#[must_use]
+pub fn added_finalizers(new: &[&str], old: &[&str]) -> Errors {
+    let (list, mut errors) = (Path::new("spec.finalizers"), Errors::new());
+    let old: BTreeSet<_> = old.iter().collect();
+    for (index, name) in new.iter().enumerate().filter(|(_, it)| !old.contains(it)) {
+        finalizer(name, &list.index(index), &mut errors);
+    }
+    errors
+}
+
+fn finalizer(name: &str, field: &Path<'_>, errors: &mut Errors) {
+    validation::each(errors, field, name, format::qualified_name(name));
+    metadata::finalizer_domain(name, field, errors);
 }

@@ -159,17 +159,19 @@ fn peer(peer: &NetworkPolicyPeer, path: &Path<'_>, errors: &mut Errors) {
             label_selector::validate(selector, &path.child(name), errors);
         }
     }
+    if let Some(addresses) = &peer.ip_block {
+        block(addresses, &path.child("ipBlock"), errors);
+    }
     match (
         &peer.ip_block,
         peer.pod_selector.is_some() || peer.namespace_selector.is_some(),
     ) {
-        (None, true) => {}
+        (None, true) | (Some(_), false) => {}
         (None, false) => errors.push(FieldError::required(path, "must specify a peer")),
         (Some(_), true) => errors.push(FieldError::forbidden(
             path,
             "may not specify both ipBlock and another peer",
         )),
-        (Some(addresses), false) => block(addresses, &path.child("ipBlock"), errors),
     }
 }
 

@@ -1,10 +1,13 @@
 //! PersistentVolume: a piece of storage that outlives pods.
 
 use super::duration::age;
-use super::pod::{defaults::set, placement, resources, volumes};
-use super::storage;
+use super::pod::{
+    defaults::{set, set_absent},
+    placement, resources, volumes,
+};
 use super::typed::Definition;
 use super::without_effect::Patterns;
+use super::{in_tree, storage};
 use crate::kind::{Behaviour, Column, Descriptor, Part, Subresource};
 use crate::quantity::Quantity;
 use crate::validation::{self, Errors, FieldError, Path, format};
@@ -83,7 +86,7 @@ impl Definition for PersistentVolumes {
     fn default(object: &mut PersistentVolume) {
         let spec = object.spec.get_or_insert_default();
         set(&mut spec.persistent_volume_reclaim_policy, "Retain");
-        set(&mut spec.volume_mode, "Filesystem");
+        set_absent(&mut spec.volume_mode, "Filesystem");
         spec.storage_class_name.take_if(|name| name.is_empty());
         if let Some(source) = &mut spec.host_path {
             source.type_.get_or_insert_default();
@@ -107,6 +110,13 @@ impl Definition for PersistentVolumes {
         match part {
             Part::Status => object.spec.clone_from(&old.spec),
             _ => object.status.clone_from(&old.status),
+        }
+        if let (Some(new), Some(old)) = (&mut object.status, &old.status)
+            && new.phase == old.phase
+            && new.last_phase_transition_time.is_none()
+        {
+            new.last_phase_transition_time
+                .clone_from(&old.last_phase_transition_time);
         }
     }
 
@@ -146,6 +156,12 @@ impl Definition for PersistentVolumes {
         );
         let class = spec.volume_attributes_class_name.as_deref();
         storage::optional_name(class, &path.child("volumeAttributesClassName"), errors);
+        if class == Some("") {
+            errors.push(FieldError::required(
+                &path.child("volumeAttributesClassName"),
+                "may not be empty",
+            ));
+        }
         if class.is_some() && spec.csi.is_none() {
             let detail = "has to be specified when using volumeAttributesClassName";
             errors.push(FieldError::required(&path.child("csi"), detail));
@@ -285,8 +301,38 @@ fn source(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
     }
     for (more, _) in sources.iter().skip(1) {
         let detail = "may not specify more than 1 volume type";
+        let more = if *more == "cephfs" { "cephFS" } else { more };
         errors.push(FieldError::forbidden(&path.child(more), detail));
     }
+    let Some((first, _)) = sources.first() else {
+        return;
+    };
+    // What is wrong inside the others does not matter: they must go.
+    let mut found = Errors::new();
+    inside_sources(spec, path, &mut found);
+    errors.extend(
+        found
+            .into_iter()
+            .filter(|it| in_tree::is_inside(it, first, path)),
+    );
+    if *first == "local" && spec.node_affinity.is_none() {
+        let detail = "Local volume requires node affinity";
+        errors.push(FieldError::required(&path.child("nodeAffinity"), detail));
+    }
+    let is_root =
+        |text: &str| text.starts_with('/') && text.split('/').all(|it| matches!(it, "" | "."));
+    if spec.host_path.as_ref().is_some_and(|it| is_root(&it.path))
+        && spec.persistent_volume_reclaim_policy.as_deref() == Some("Recycle")
+    {
+        errors.push(FieldError::forbidden(
+            &path.child("persistentVolumeReclaimPolicy"),
+            "may not be Recycle for the hostPath /",
+        ));
+    }
+}
+
+fn inside_sources(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
+    in_tree::required!(spec, path, errors);
     if let Some(source) = &spec.host_path {
         let kind = source.type_.as_deref().unwrap_or("");
         volumes::host_path(&source.path, kind, &path.child("hostPath"), errors);
@@ -296,10 +342,6 @@ fn source(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
     }
     if let Some(source) = &spec.local {
         volumes::host_path(&source.path, "", &path.child("local"), errors);
-        if spec.node_affinity.is_none() {
-            let detail = "Local volume requires node affinity";
-            errors.push(FieldError::required(&path.child("nodeAffinity"), detail));
-        }
     }
     if let Some(source) = &spec.csi {
         storage::driver_name(&source.driver, &path.child("csi.driver"), errors);

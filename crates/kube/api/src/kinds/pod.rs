@@ -9,11 +9,14 @@ use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde_json::Value;
 
+pub(super) mod annotations;
 mod claims;
+mod container_statuses;
 mod containers;
 pub(super) mod defaults;
 mod env;
 mod ephemeral;
+mod label_keys;
 pub(super) mod placement;
 mod probes;
 mod projected;
@@ -104,6 +107,8 @@ impl Definition for Pods {
             conditions: gated.then(|| vec![gated_condition(&object.metadata)]),
             ..Default::default()
         });
+        label_keys::merge(object);
+        annotations::fill_app_armor(object);
     }
 
     fn prepare_update(object: &mut Pod, old: &Pod, part: Part) {
@@ -152,12 +157,18 @@ impl Definition for Pods {
         let spec = object.spec.as_ref().unwrap_or(&empty);
         spec::validate(spec, &path, errors);
         spec::validate_pod(spec, &path, errors);
-        deletion_cost(&object.metadata, errors);
+        if let Some(all) = &object.metadata.annotations {
+            annotations::validate(all, spec, &Path::new("metadata.annotations"), errors);
+        }
     }
 
     fn validate_create(object: &Pod, errors: &mut Errors) {
         let Some(spec) = &object.spec else { return };
         let path = Path::new("spec");
+        volumes::own_claims(object.metadata.name.as_deref().unwrap_or(""), spec, errors);
+        if let Some(all) = &object.metadata.annotations {
+            annotations::agree(all, spec, &path, errors);
+        }
         let given = |list: Option<usize>| list.is_some_and(|length| length > 0);
         if given(spec.ephemeral_containers.as_ref().map(Vec::len)) {
             let field = path.child("ephemeralContainers");
@@ -171,6 +182,7 @@ impl Definition for Pods {
 
     fn validate_status(object: &Pod, errors: &mut Errors) {
         status::validate(object, errors);
+        container_statuses::validate(object, errors);
     }
 
     fn warnings(object: &Pod) -> Vec<String> {
@@ -182,6 +194,7 @@ impl Definition for Pods {
         let empty = PodSpec::default();
         let new_spec = new.spec.as_ref().unwrap_or(&empty);
         let old_spec = old.spec.as_ref().unwrap_or(&empty);
+        annotations::validate_update(new, old, errors);
         match part {
             Part::Main => update::validate(new_spec, old_spec, errors),
             Part::Status => status::validate_update(new, old, errors),
@@ -222,23 +235,6 @@ fn gated_condition(metadata: &ObjectMeta) -> PodCondition {
 fn keep_metadata(object: &mut Pod, old: &Pod) {
     object.status.clone_from(&old.status);
     object.metadata = old.metadata.clone();
-}
-
-/// Checks the annotation that says which pods of a set are missed least: a 32-bit integer in its
-/// plain form.
-fn deletion_cost(metadata: &ObjectMeta, errors: &mut Errors) {
-    const COST: &str = "controller.kubernetes.io/pod-deletion-cost";
-    let annotations = metadata.annotations.as_ref();
-    let Some(cost) = annotations.and_then(|annotations| annotations.get(COST)) else {
-        return;
-    };
-    let is_plain = |number: i32| number.to_string() == *cost;
-    if !cost.parse().is_ok_and(is_plain) {
-        let path = Path::new("metadata");
-        let path = path.child("annotations");
-        let detail = "must be a 32bit integer";
-        errors.push(FieldError::invalid(&path.key(COST), cost, detail));
-    }
 }
 
 #[cfg(test)]

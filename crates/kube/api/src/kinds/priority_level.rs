@@ -46,6 +46,7 @@ const HASH_BITS: f64 = 60.0;
 
 impl Definition for PriorityLevels {
     type Object = Level;
+    const STATUS_KEEPS_METADATA: bool = true;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
     const BEHAVIOUR: Behaviour = BEHAVIOUR;

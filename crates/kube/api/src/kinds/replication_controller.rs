@@ -70,12 +70,16 @@ impl Definition for ReplicationControllers {
         if spec.selector.is_none() {
             errors.push(FieldError::required(&path.child("selector"), ""));
         }
-        let selector = LabelSelector {
-            match_labels: spec.selector.clone(),
-            match_expressions: None,
-        };
+        // This selector is plain labels, which are valid if the template has them.
+        if let (Some(selector), Some(template)) = (&spec.selector, &spec.template)
+            && selector.iter().any(|(key, value)| {
+                workload::labels(template).and_then(|it| it.get(key)) != Some(value)
+            })
+        {
+            errors.push(workload::unselected(template));
+        }
         workload::lasting_template(
-            &selector,
+            &LabelSelector::default(),
             spec.template.as_ref(),
             "ReplicationController",
             errors,

@@ -99,6 +99,7 @@ impl Definition for ResourceQuotas {
                 .and_then(|spec| spec.scopes.clone())
                 .unwrap_or_default();
             scopes.sort();
+            scopes.dedup();
             scopes
         });
         validation::immutable(errors, &Path::new("spec.scopes"), &new, &old);

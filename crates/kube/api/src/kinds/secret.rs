@@ -9,7 +9,9 @@ use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
+use serde::de::IgnoredAny;
 use serde_json::Value;
+use std::collections::BTreeMap;
 
 pub(super) struct Secrets;
 
@@ -142,11 +144,14 @@ fn by_type(object: &Secret, path: &Path<'_>, errors: &mut Errors) {
 fn json(value: Option<&ByteString>, field: &Path<'_>, errors: &mut Errors) {
     match value {
         None => errors.push(FieldError::required(field, "")),
-        Some(bytes) if serde_json::from_slice::<serde::de::IgnoredAny>(&bytes.0).is_err() => {
+        Some(bytes)
+            if serde_json::from_slice::<Option<BTreeMap<String, IgnoredAny>>>(&bytes.0)
+                .is_err() =>
+        {
             errors.push(FieldError::invalid(
                 field,
                 "<secret contents redacted>",
-                "must be valid JSON",
+                "must be valid JSON, and an object",
             ));
         }
         Some(_) => {}

@@ -5,7 +5,7 @@ use super::typed::Definition;
 use super::without_effect::Patterns;
 use crate::kind::{Behaviour, Column, Descriptor, Scope, Subresource, Verb};
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::ServiceAccount;
+use k8s_openapi::api::core::v1::{ObjectReference, ServiceAccount};
 use serde_json::Value;
 
 pub(super) struct ServiceAccounts;
@@ -39,6 +39,16 @@ impl Definition for ServiceAccounts {
         ..Behaviour::ORIGINAL
     };
     const WITHOUT_EFFECT: &'static [Patterns] = &[("", &["imagePullSecrets"])];
+
+    /// Only the name of a secret counts.
+    fn default(object: &mut ServiceAccount) {
+        for secret in object.secrets.iter_mut().flatten() {
+            *secret = ObjectReference {
+                name: secret.name.take(),
+                ..Default::default()
+            };
+        }
+    }
 
     fn cells(object: &ServiceAccount, now: Timestamp) -> Vec<Value> {
         vec![

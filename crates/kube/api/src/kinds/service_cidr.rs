@@ -30,6 +30,7 @@ static DESCRIPTOR: Descriptor = Descriptor {
 
 impl Definition for ServiceCidrs {
     type Object = ServiceCIDR;
+    const STATUS_KEEPS_METADATA: bool = true;
 
     const DESCRIPTOR: &'static Descriptor = &DESCRIPTOR;
 

@@ -194,6 +194,10 @@ impl Definition for StatefulSets {
     }
 
     fn validate_update(new: &StatefulSet, old: &StatefulSet, _part: Part, errors: &mut Errors) {
+        workload::collisions(
+            [new, old].map(|it| it.status.as_ref()?.collision_count),
+            errors,
+        );
         let (Some(new), Some(old)) = (&new.spec, &old.spec) else {
             return;
         };

@@ -1,7 +1,7 @@
 //! StorageClass and VolumeAttributesClass: who makes a volume, and with which parameters.
 
 use super::duration::age;
-use super::pod::defaults::set;
+use super::pod::defaults::{set, set_absent};
 use super::storage;
 use super::typed::Definition;
 use super::without_effect::Patterns;
@@ -44,7 +44,7 @@ impl Definition for StorageClasses {
 
     fn default(object: &mut StorageClass) {
         set(&mut object.reclaim_policy, "Delete");
-        set(&mut object.volume_binding_mode, "Immediate");
+        set_absent(&mut object.volume_binding_mode, "Immediate");
         object
             .parameters
             .take_if(|parameters| parameters.is_empty());

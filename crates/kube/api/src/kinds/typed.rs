@@ -38,6 +38,8 @@ pub(super) trait Definition: Sized + 'static {
     const GENERATION: bool = false;
     /// Whether finalizers need a domain.
     const FINALIZER_DOMAINS: bool = true;
+    /// Whether a write of the status leaves labels, annotations, finalizers and owners as they are.
+    const STATUS_KEEPS_METADATA: bool = false;
     /// The names [`Definition::fields`] gives.
     const FIELDS: &'static [&'static str] = &[];
 
@@ -307,8 +309,8 @@ impl<D: Definition> Kind for Typed<D> {
             return Err(Refusal::Invalid(conflicts));
         }
         let mut errors = Self::mistakes(&object, Part::Main);
-        errors.retain(|error| !forgives(error));
         D::validate_create(&object, &mut errors);
+        errors.retain(|error| !forgives(error));
         Ok(Validated {
             admitted: Self::admit(&object, true, errors)?,
             new: Some(Decoded::new(object)),
@@ -327,6 +329,9 @@ impl<D: Definition> Kind for Typed<D> {
         // Some defaults may have come after the object was stored.
         D::default(&mut old);
         metadata::prepare_update(object.metadata_mut(), old.metadata());
+        if D::STATUS_KEEPS_METADATA && part == Part::Status {
+            metadata::keep(object.metadata_mut(), old.metadata());
+        }
         D::default(&mut object);
         D::prepare_update(&mut object, &old, part);
         if part == Part::Main {

@@ -166,6 +166,19 @@ impl Definition for VolumeClaims {
                 "field can not be less than status.capacity",
             ));
         }
+        let class = &spec.volume_attributes_class_name;
+        if *class != before.volume_attributes_class_name
+            && class.as_deref().is_none_or(str::is_empty)
+            && old
+                .status
+                .as_ref()
+                .is_some_and(|it| it.current_volume_attributes_class_name.is_some())
+        {
+            errors.push(FieldError::forbidden(
+                &Path::new("spec.volumeAttributesClassName"),
+                "cannot be removed once the volume has such a class",
+            ));
+        }
         let field = Path::new("volumeMode");
         validation::immutable(errors, &field, &spec.volume_mode, &before.volume_mode);
     }

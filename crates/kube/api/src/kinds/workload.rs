@@ -1,6 +1,6 @@
 //! What the kinds that make pods share: names, columns, a selector, a template, and their cells.
 
-use super::pod::{spec, warnings};
+use super::pod::{annotations, spec, warnings};
 use super::{label_selector, metadata};
 use crate::kind::{Column, Descriptor, Scope, Verb};
 use crate::validation::{self, Errors, FieldError, Path, format};
@@ -56,13 +56,17 @@ pub(super) fn selector(selector: &LabelSelector, what: &str, errors: &mut Errors
 pub(super) fn selects(selector: &LabelSelector, template: &PodTemplateSpec, errors: &mut Errors) {
     let labels = labels(template).cloned().unwrap_or_default();
     if label_selector::matches(selector, &labels) == Some(false) {
-        let detail = "`selector` does not match template `labels`";
-        errors.push(FieldError::invalid(
-            &Path::new("spec.template.metadata.labels"),
-            labels,
-            detail,
-        ));
+        errors.push(unselected(template));
     }
+}
+
+/// The error of a template that its selector does not select.
+pub(super) fn unselected(template: &PodTemplateSpec) -> FieldError {
+    let (labels, detail) = (
+        labels(template).cloned().unwrap_or_default(),
+        "`selector` does not match template `labels`",
+    );
+    FieldError::invalid(&Path::new("spec.template.metadata.labels"), labels, detail)
 }
 
 /// Checks the template of a kind whose pods run until they are deleted.
@@ -115,6 +119,14 @@ pub(super) fn template(template: &PodTemplateSpec, path: &Path<'_>, errors: &mut
     }
     let empty = PodSpec::default();
     let pod = template.spec.as_ref().unwrap_or(&empty);
+    if let Some(all) = template
+        .metadata
+        .as_ref()
+        .and_then(|it| it.annotations.as_ref())
+    {
+        annotations::validate(all, pod, &path.child("annotations"), errors);
+        annotations::agree(all, pod, &path.child("spec"), errors);
+    }
     let path = path.child("spec");
     spec::validate(pod, &path, errors);
     let ephemeral = pod.ephemeral_containers.as_ref();
@@ -169,6 +181,17 @@ pub(super) fn counters(
         generation.unwrap_or(0),
     );
     non_negative(&path, others, errors);
+}
+
+/// The count goes into the names of revisions, so a lower one would repeat a collision.
+pub(super) fn collisions([new, old]: [Option<i32>; 2], errors: &mut Errors) {
+    if new.unwrap_or(0) < old.unwrap_or(0) && old > Some(0) {
+        errors.push(FieldError::invalid(
+            &Path::new("status.collisionCount"),
+            new,
+            "cannot be decremented",
+        ));
+    }
 }
 
 /// What the author of a template should be told.

@@ -14,6 +14,7 @@ use pontoon_api::{FieldError, KindRef};
 use pontoon_expression::{Bindings, Budget, CompileError, EvalError, Program, Type};
 use pontoon_state::View;
 use serde_json::{Map, Value, json};
+use std::collections::BTreeSet;
 
 pub(super) const VARIABLES: [&str; 7] = [
     "object",
@@ -24,6 +25,10 @@ pub(super) const VARIABLES: [&str; 7] = [
     "variables",
     "params",
 ];
+
+/// The fields of `request`.
+const REQUEST: &str = "dryRun kind name namespace operation options requestKind requestResource \
+    requestSubResource resource subResource uid userInfo";
 
 pub(super) struct Expression {
     pub(super) source: String,
@@ -91,29 +96,50 @@ pub(super) fn validate(review: &Review<'_>, object: &Value) -> Result<(), Stop> 
     {
         return Ok(());
     }
-    let names = items(&object["spec"]["variables"])
-        .map(|variable| (text(&variable["name"]).to_owned(), json!({})));
-    let variables = json!({"properties": names.collect::<Map<_, _>>()});
-    let declared = VARIABLES.into_iter().filter_map(|name| match name {
-        "params" if object["spec"]["paramKind"].is_null() => None,
-        "variables" => Some((name, Type::Object(&variables))),
-        _ => Some((name, Type::Any)),
-    });
-    let declared: Vec<_> = declared.collect();
-    let errors = written(object).into_iter().filter_map(|found| {
-        let mistake = found.check(&declared).err()?;
-        Some(FieldError::invalid(
-            &Path::new(&found.path),
-            found.source,
-            mistake,
-        ))
-    });
-    let errors: Vec<_> = errors.collect();
+    let mut errors = mistakes(object);
+    if let Some(old) = review.old.filter(|_| !errors.is_empty()) {
+        // The message quotes the expression. One that is stored may stay.
+        let known: BTreeSet<_> = mistakes(old).into_iter().map(|it| it.message).collect();
+        errors.retain(|it| !known.contains(&it.message));
+    }
     if errors.is_empty() {
         Ok(())
     } else {
         Err(review.target.refused(Refusal::Invalid(errors)).into())
     }
+}
+
+/// An expression sees the variables before it. Match conditions come before all of them.
+fn mistakes(object: &Value) -> Vec<FieldError> {
+    let mut names = items(&object["spec"]["variables"]).map(|it| text(&it["name"]));
+    let (mut variables, mut errors) = (json!({"properties": {}}), Vec::new());
+    let request = REQUEST.split(' ').map(|name| (name.to_owned(), json!({})));
+    let request = json!({"properties": request.collect::<Map<_, _>>()});
+    for found in written(object) {
+        let declared = VARIABLES.into_iter().filter_map(|name| match name {
+            "params" if object["spec"]["paramKind"].is_null() => None,
+            "authorizer" if found.path.ends_with("messageExpression") => None,
+            "request" => Some((name, Type::Object(&request))),
+            "variables" => Some((name, Type::Object(&variables))),
+            _ => Some((name, Type::Any)),
+        });
+        if let Err(mistake) = found
+            .check(&declared.collect::<Vec<_>>())
+            .and_then(|()| found.check_bare_field())
+        {
+            errors.push(FieldError::invalid(
+                &Path::new(&found.path),
+                found.source,
+                mistake,
+            ));
+        }
+        if found.path.starts_with("spec.variables")
+            && let Some(name) = names.next()
+        {
+            variables["properties"][name] = json!({});
+        }
+    }
+    errors
 }
 
 /// The `expressionWarnings` of a ValidatingAdmissionPolicy: what its expressions get wrong about
@@ -152,6 +178,20 @@ pub fn type_warnings(view: &View, policy: &Value) -> Vec<Value> {
 }
 
 impl Written<'_> {
+    /// A field of an object has no known type, so it cannot be a result by itself.
+    fn check_bare_field(&self) -> Result<(), String> {
+        let mut steps = self.source.trim().split('.');
+        let is_field = matches!(steps.next(), Some("object" | "oldObject" | "params"))
+            && steps.all(|it| it.chars().all(|c| c.is_ascii_alphanumeric() || c == '_'));
+        match self.result {
+            Type::Bool if is_field => Err("must evaluate to bool, not to dyn; add == true".into()),
+            Type::String if is_field => {
+                Err("must evaluate to string, not to dyn; use string()".into())
+            }
+            _ => Ok(()),
+        }
+    }
+
     fn check(&self, declared: &[(&str, Type<'_>)]) -> Result<(), String> {
         let checked = Program::compile(self.source).and_then(|program| program.check(declared));
         let found = checked

@@ -294,7 +294,7 @@ fn a_policy_runs_for_each_parameter_that_its_author_may_read() {
     }
     let policy = json!({
         "paramKind": {"apiVersion": "v1", "kind": "ConfigMap"},
-        "validations": [{"expression": "false", "messageExpression": "params.metadata.name"}],
+        "validations": [{"expression": "false", "messageExpression": "string(params.metadata.name)"}],
     });
     let binding = json!({"validationActions": ["Warn"], "paramRef": {
         "selector": {"matchLabels": {"role": "rule"}}, "parameterNotFoundAction": "Deny",

@@ -5,6 +5,7 @@ use crate::kinds::label_selector;
 use crate::limits::MATCH_CONDITIONS;
 use crate::validation::{Errors, format};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 /// The names that lists of rules have in webhooks and in policies.
 const RULE_LISTS: [&str; 3] = ["rules", "resourceRules", "excludeResourceRules"];
@@ -79,4 +80,34 @@ fn rule(rule: &Cursor<'_>, errors: &mut Errors) {
     rule.at("scope")
         .require_one_of(&["*", "Cluster", "Namespaced"], errors);
     rule.at("resourceNames").distinct(None, errors);
+    for name in rule.at("resourceNames").items() {
+        errors.extend(
+            format::path_segment(name.text())
+                .iter()
+                .map(|it| name.invalid(it)),
+        );
+    }
+    covered_resources(&rule.at("resources"), errors);
+}
+
+/// Finds resources that a wildcard before them names already.
+fn covered_resources(list: &Cursor<'_>, errors: &mut Errors) {
+    let (mut seen, mut last_whole) = (BTreeSet::new(), "*");
+    for item in list.items().iter().filter(|it| it.is_set()) {
+        let Some((resource, part)) = item.text().split_once('/') else {
+            last_whole = item.text();
+            continue;
+        };
+        if seen.contains(&(resource, "*")) || seen.contains(&("*", part)) {
+            errors.push(item.invalid("a wildcard before it names it already"));
+        }
+        seen.insert((resource, part));
+    }
+    if list.has("*") && last_whole != "*" {
+        errors.push(
+            list.invalid(
+                "if '*' is present, must not specify other resources without subresources",
+            ),
+        );
+    }
 }

@@ -1,13 +1,20 @@
 //! The specs of admission policies and of their bindings.
 
 use super::{Cursor, Phase, fill, matching};
-use crate::limits::AUDIT_ANNOTATIONS;
+use crate::limits::{AUDIT_ANNOTATIONS, AUDIT_EXPRESSION_BYTES};
 use crate::validation::{Errors, FieldError, format};
 use serde_json::{Value, json};
+
+/// The words that CEL reserves.
+const RESERVED: &str = "as break const continue else false for function if import in let loop \
+    namespace null package return true var void while";
 
 const UNSET: &str = "<unset>";
 
 pub(super) fn default(spec: &mut Value, _: Phase) {
+    if spec.is_null() {
+        *spec = json!({});
+    }
     fill(spec, "failurePolicy", json!("Fail"));
     if let Some(constraints) = spec.get_mut("matchConstraints") {
         matching::default(constraints);
@@ -43,7 +50,8 @@ pub(super) fn validate(spec: &Cursor<'_>, phase: Phase, errors: &mut Errors) {
             && name
                 .text()
                 .chars()
-                .all(|c| c.is_ascii_alphanumeric() || c == '_');
+                .all(|c| c.is_ascii_alphanumeric() || c == '_')
+            && !RESERVED.split(' ').any(|it| it == name.text());
         if name.require(errors) && !is_identifier {
             errors.push(name.invalid("must be a valid CEL identifier"));
         }
@@ -88,6 +96,9 @@ pub(super) fn validate_binding(spec: &Cursor<'_>, phase: Phase, errors: &mut Err
     }
     if resources.is_set() {
         matching::validate(&resources, errors);
+    }
+    if phase == Phase::Mutating {
+        no_deletions(&resources, errors);
     }
     let actions = spec.at("validationActions");
     if phase == Phase::Validating && actions.require(errors) {
@@ -141,22 +152,31 @@ fn validations(spec: &Cursor<'_>, errors: &mut Errors) {
         if message.text().trim().contains(['\n', '\r']) {
             errors.push(message.invalid("must not contain line breaks"));
         }
-        if reason.is_set() {
+        if message.value.is_string() && !message.is_set() {
+            errors.push(message.invalid("must not be blank"));
+        }
+        if reason.value.is_string() {
             reason.require_one_of(&["Forbidden", "Invalid", "RequestEntityTooLarge"], errors);
         }
     }
     annotations.at_most(AUDIT_ANNOTATIONS, errors);
     annotations.distinct(Some("key"), errors);
     for annotation in annotations.items() {
-        annotation
-            .at("key")
-            .require_format(format::qualified_name, errors);
-        annotation.at("valueExpression").require(errors);
+        // The audit log puts the name of the policy before the key.
+        annotation.at("key").require_format(
+            |key| format::qualified_name(&format!("policy/{key}")),
+            errors,
+        );
+        let value = annotation.at("valueExpression");
+        if value.require(errors) && value.text().trim().len() > AUDIT_EXPRESSION_BYTES {
+            errors.push(FieldError::too_long(&value.path(), AUDIT_EXPRESSION_BYTES));
+        }
     }
 }
 
-fn mutations(spec: &Cursor<'_>, errors: &mut Errors) {
-    let rules = spec.at("matchConstraints").at("resourceRules");
+/// A deletion has nothing to mutate.
+fn no_deletions(matching: &Cursor<'_>, errors: &mut Errors) {
+    let rules = matching.at("resourceRules");
     if rules
         .items()
         .iter()
@@ -169,6 +189,10 @@ fn mutations(spec: &Cursor<'_>, errors: &mut Errors) {
             &choices,
         ));
     }
+}
+
+fn mutations(spec: &Cursor<'_>, errors: &mut Errors) {
+    no_deletions(&spec.at("matchConstraints"), errors);
     spec.at("mutations").require(errors);
     for mutation in spec.at("mutations").items() {
         let how = mutation.at("patchType");

@@ -20,9 +20,12 @@ pub fn client_config(config: &Value, path: &Path<'_>, errors: &mut Errors) {
         let (port, path) = (service.at("port"), service.at("path"));
         let problems = format::port_number(port.value.as_i64().unwrap_or(443));
         errors.extend(problems.iter().map(|problem| port.invalid(problem)));
-        if path.is_set() && !(path.text().starts_with('/') && is_plain(path.text())) {
-            errors
-                .push(path.invalid("must start with a '/', and have no spaces, query or fragment"));
+        let is_name = |it| format::dns_subdomain(it).is_empty();
+        let steps = path.text().strip_prefix('/');
+        if path.is_set() && !steps.is_some_and(|it| it.split_terminator('/').all(is_name)) {
+            errors.push(path.invalid(
+                "must start with a '/', and have only lowercase DNS names between its slashes",
+            ));
         }
     } else {
         let rest = url.text().strip_prefix("https://").unwrap_or("");

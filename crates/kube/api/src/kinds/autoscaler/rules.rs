@@ -48,7 +48,9 @@ pub(super) fn validate(spec: &HorizontalPodAutoscalerSpec, errors: &mut Errors) 
     let (target, field) = (&spec.scale_target_ref, path.child("scaleTargetRef"));
     reference(target, &field, errors);
     let version = target.api_version.as_deref().unwrap_or("");
-    if version.matches('/').count() != 1 && target.kind != "ReplicationController" {
+    if (version.matches('/').count() != 1 || version.starts_with('/'))
+        && target.kind != "ReplicationController"
+    {
         let detail = "apiVersion must specify API group";
         errors.push(FieldError::invalid(
             &field.child("apiVersion"),

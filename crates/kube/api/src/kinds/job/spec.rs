@@ -66,7 +66,7 @@ pub(in crate::kinds) fn validate(spec: &JobSpec, path: &Path<'_>, errors: &mut E
     );
     if batch::is_indexed(spec) {
         indexed(spec, path, errors);
-    } else {
+    } else if matches!(spec.completion_mode.as_deref(), None | Some("NonIndexed")) {
         for (name, value) in per_index.iter().filter(|(_, value)| value.is_some()) {
             errors.push(FieldError::invalid(&path.child(name), value, NEEDS_INDEXES));
         }
@@ -77,18 +77,7 @@ pub(in crate::kinds) fn validate(spec: &JobSpec, path: &Path<'_>, errors: &mut E
 }
 
 fn managed_by(manager: &str, field: &Path<'_>, errors: &mut Errors) {
-    let is_path = |(domain, rest): (&str, &str)| {
-        format::dns_subdomain(domain).is_empty()
-            && !rest.is_empty()
-            && rest.bytes().all(|byte| byte.is_ascii_graphic())
-    };
-    if !manager.split_once('/').is_some_and(is_path) {
-        errors.push(FieldError::invalid(
-            field,
-            manager,
-            "must be a domain-prefixed path (such as \"acme.io/foo\")",
-        ));
-    }
+    validation::each(errors, field, manager, format::domain_and_path(manager));
     if manager.len() > format::LABEL_BYTES {
         errors.push(FieldError::too_long(field, format::LABEL_BYTES));
     }

@@ -32,7 +32,7 @@ pub(super) fn validate(spec: &JobSpec, status: &JobStatus, errors: &mut Errors) 
             ));
         }
     }
-    if status.ready.unwrap_or(0) > status.active.unwrap_or(0).max(0) {
+    if status.ready > status.active.or(Some(0)) {
         errors.push(FieldError::invalid(
             &PATH.child("ready"),
             status.ready,
@@ -41,13 +41,51 @@ pub(super) fn validate(spec: &JobSpec, status: &JobStatus, errors: &mut Errors) 
     }
     conditions(status, errors);
     uncounted(status, errors);
+    if batch::finished(status).is_some() {
+        finished(spec, status, errors);
+    }
+    indexes(spec, status, errors);
+}
+
+fn finished(spec: &JobSpec, status: &JobStatus, errors: &mut Errors) {
+    let never_ran = spec.suspend == Some(true) && spec.completions == Some(0);
+    if status.start_time.is_none() && !never_ran {
+        errors.push(FieldError::required(
+            &PATH.child("startTime"),
+            "for a finished job",
+        ));
+    }
+    if let Some(pods) = &status.uncounted_terminated_pods
+        && (pods.succeeded.is_some() || pods.failed.is_some())
+    {
+        errors.push(FieldError::invalid(
+            &PATH.child("uncountedTerminatedPods"),
+            pods,
+            "must be empty for a finished job",
+        ));
+    }
+}
+
+fn indexes(spec: &JobSpec, status: &JobStatus, errors: &mut Errors) {
+    if status.failed_indexes.is_some() && spec.backoff_limit_per_index.is_none() {
+        errors.push(FieldError::invalid(
+            &PATH.child("failedIndexes"),
+            &status.failed_indexes,
+            "needs spec.backoffLimitPerIndex",
+        ));
+    }
     let completions = spec
         .completions
         .filter(|_| batch::is_indexed(spec))
         .unwrap_or(0);
     let lists = [
         ("completedIndexes", &status.completed_indexes),
-        ("failedIndexes", &status.failed_indexes),
+        (
+            "failedIndexes",
+            &spec
+                .backoff_limit_per_index
+                .and_then(|_| status.failed_indexes.clone()),
+        ),
     ];
     let [completed, failed] = lists.map(|(name, text)| {
         Indexes::parse(text.as_deref().unwrap_or_default(), completions)
@@ -88,6 +126,17 @@ fn uncounted(status: &JobStatus, errors: &mut Errors) {
 fn conditions(status: &JobStatus, errors: &mut Errors) {
     let has = |kind| holds(status, kind).is_some();
     let field = PATH.child("conditions");
+    for success in ["Complete", "SuccessCriteriaMet"] {
+        for failure in ["Failed", "FailureTarget"] {
+            if has(success) && has(failure) {
+                errors.push(FieldError::invalid(
+                    &field,
+                    failure,
+                    format!("cannot be true together with {success}"),
+                ));
+            }
+        }
+    }
     for (end, first) in [
         ("Complete", "SuccessCriteriaMet"),
         ("Failed", "FailureTarget"),
@@ -100,13 +149,7 @@ fn conditions(status: &JobStatus, errors: &mut Errors) {
             ));
         }
     }
-    if has("SuccessCriteriaMet") && has("FailureTarget") {
-        errors.push(FieldError::invalid(
-            &field,
-            "FailureTarget",
-            "cannot be true together with SuccessCriteriaMet",
-        ));
-    }
+
     let field = PATH.child("completionTime");
     match &status.completion_time {
         None if has("Complete") => errors.push(FieldError::required(&field, "for a Complete job")),
@@ -140,7 +183,11 @@ pub(super) fn validate_update(
         }
     }
     // An Indexed Job that shrinks loses the successes of its highest indexes.
-    let kept = old.succeeded.filter(|_| !batch::is_indexed(spec));
+    let completed = old.completed_indexes.as_deref().unwrap_or_default();
+    let may_have_shrunk = batch::is_indexed(spec)
+        && (spec.completions == spec.parallelism
+            || Indexes::parse(completed, spec.completions.unwrap_or(0)).is_err());
+    let kept = old.succeeded.filter(|_| !may_have_shrunk);
     for (name, new, old) in [
         ("failed", new.failed, old.failed),
         ("succeeded", new.succeeded, kept),
@@ -153,7 +200,7 @@ pub(super) fn validate_update(
             ));
         }
     }
-    if old.completion_time.is_some() {
+    if old.completion_time.is_some() && new.completion_time.is_some() {
         immutable(
             errors,
             &PATH.child("completionTime"),
@@ -161,7 +208,8 @@ pub(super) fn validate_update(
             &old.completion_time,
         );
     }
-    if old.start_time.is_some() && spec.suspend != Some(true) && holds(old, "Suspended").is_none() {
+    let resumes = holds(old, "Suspended").is_some() && holds(new, "Suspended").is_none();
+    if old.start_time.is_some() && spec.suspend != Some(true) && !resumes {
         immutable(
             errors,
             &PATH.child("startTime"),

@@ -13,15 +13,20 @@ const RESTART_RULES: usize = 20;
 const EXIT_CODES: usize = 255;
 
 /// Finds what is wrong with the containers of a pod.
-pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+pub(super) fn validate(
+    spec: &PodSpec,
+    volumes: &Volumes<'_>,
+    path: &Path<'_>,
+    errors: &mut Errors,
+) {
     let field = path.child("containers");
     if spec.containers.is_empty() {
         errors.push(FieldError::required(&field, ""));
     }
-    let (mut names, volumes) = (BTreeSet::new(), volumes::by_name(spec));
+    let mut names = BTreeSet::new();
     for (index, container) in spec.containers.iter().enumerate() {
         let path = field.index(index);
-        common(container, spec, &volumes, &path, errors);
+        common(container, spec, volumes, &path, errors);
         if !names.insert(container.name.as_str()) {
             errors.push(FieldError::duplicate(&path.child("name"), &container.name));
         }
@@ -32,7 +37,7 @@ pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("initContainers");
     for (index, container) in spec.init_containers.iter().flatten().enumerate() {
         let path = field.index(index);
-        common(container, spec, &volumes, &path, errors);
+        common(container, spec, volumes, &path, errors);
         restart(container, &path, errors);
         let fresh = container.name.is_empty() || names.insert(&container.name);
         if !fresh || (container.name.is_empty() && names.contains("")) {

@@ -92,6 +92,11 @@ pub(in crate::kinds) fn set(field: &mut Option<String>, value: &str) {
     }
 }
 
+/// The default of a field that is a pointer in Go: an empty text stays, and is refused.
+pub(in crate::kinds) fn set_absent(field: &mut Option<String>, value: &str) {
+    field.get_or_insert_with(|| value.to_owned());
+}
+
 fn container(container: &mut Container) {
     set(
         &mut container.termination_message_path,

@@ -331,11 +331,14 @@ pub(super) fn downward_file(
     errors: &mut Errors,
 ) {
     match (field, resource) {
-        (Some(_), Some(_)) => errors.push(FieldError::invalid(
-            path,
-            "resource",
-            "fieldRef and resourceFieldRef can not be specified simultaneously",
-        )),
+        (Some(field), Some(_)) => {
+            field_selector(field, FILE_FIELDS, &path.child("fieldRef"), errors);
+            errors.push(FieldError::invalid(
+                path,
+                "resource",
+                "fieldRef and resourceFieldRef can not be specified simultaneously",
+            ));
+        }
         (Some(field), None) => field_selector(field, FILE_FIELDS, &path.child("fieldRef"), errors),
         (None, Some(resource)) => {
             resource_selector(resource, true, &path.child("resourceFieldRef"), errors)

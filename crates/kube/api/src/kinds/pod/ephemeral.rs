@@ -1,7 +1,7 @@
 //! Ephemeral containers: added to a running pod to look into it, and never taken away.
 
 use super::containers;
-use super::volumes;
+use super::volumes::Volumes;
 use crate::validation::{Errors, FieldError, Path};
 use k8s_openapi::api::core::v1::{Container, EphemeralContainer, PodSpec};
 use std::collections::{BTreeMap, BTreeSet};
@@ -32,18 +32,23 @@ pub(super) fn as_container<T>(
 const NOT_HERE: &str = "cannot be set for an Ephemeral Container";
 
 /// Finds what is wrong with a pod's ephemeral containers.
-pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
+pub(super) fn validate(
+    spec: &PodSpec,
+    volumes: &Volumes<'_>,
+    path: &Path<'_>,
+    errors: &mut Errors,
+) {
     let field = path.child("ephemeralContainers");
     let all = spec.ephemeral_containers.as_deref().unwrap_or_default();
     let init = spec.init_containers.iter().flatten();
     let others = spec.containers.iter().chain(init);
     let others: BTreeSet<&str> = others.map(|other| &*other.name).collect();
-    let (mut names, volumes) = (others.clone(), volumes::by_name(spec));
+    let mut names = others.clone();
     for (index, ephemeral) in all.iter().enumerate() {
         let path = field.index(index);
         let name = ephemeral.name.as_str();
         as_container(&mut ephemeral.clone(), |container| {
-            containers::common(container, spec, &volumes, &path, errors);
+            containers::common(container, spec, volumes, &path, errors);
             containers::image(container, &path, errors);
         });
         if !names.insert(name) {

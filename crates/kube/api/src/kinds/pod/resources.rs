@@ -57,6 +57,11 @@ fn is_container_resource(name: &str) -> bool {
     matches!(name, "cpu" | "memory" | "ephemeral-storage") || name.starts_with(HUGE_PAGES)
 }
 
+/// Whether a request must equal its limit.
+pub(in crate::kinds) fn is_exact(name: &str) -> bool {
+    is_extended(name) || name.starts_with(HUGE_PAGES)
+}
+
 pub(in crate::kinds) fn is_extended(name: &str) -> bool {
     name.contains('/') && !name.contains("kubernetes.io/") && !name.starts_with("requests.")
 }
@@ -174,7 +179,7 @@ fn request_against_limit(
     path: &Path<'_>,
     errors: &mut Errors,
 ) {
-    let exact = is_extended(name) || name.starts_with(HUGE_PAGES);
+    let exact = is_exact(name);
     let Some(limit) = limit else {
         if exact {
             let detail = "Limit must be set for non overcommitable resources";

@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 const PROFILES: &[&str] = &["Localhost", "RuntimeDefault", "Unconfined"];
 
 /// User and group numbers Kubernetes accepts.
-fn identity(id: Option<i64>, field: &Path<'_>, errors: &mut Errors) {
+pub(super) fn identity(id: Option<i64>, field: &Path<'_>, errors: &mut Errors) {
     if id.is_some_and(|id| !(0..=i64::from(i32::MAX)).contains(&id)) {
         errors.push(FieldError::invalid(
             field,

@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 
 /// Finds what is wrong with a pod's spec, in a pod or in a template.
 pub(in crate::kinds) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
-    volumes::validate(spec, path, errors);
+    let volumes = volumes::validate(spec, path, errors);
     super::claims::validate(spec, path, errors);
-    containers::validate(spec, path, errors);
-    ephemeral::validate(spec, path, errors);
+    containers::validate(spec, &volumes, path, errors);
+    ephemeral::validate(spec, &volumes, path, errors);
     containers::host_network(spec, path, errors);
     let policies = ["Always", "Never", "OnFailure"];
     let field = path.child("restartPolicy");

@@ -41,7 +41,7 @@ pub(super) fn validate(spec: &PodSpec, new: &PodStatus, old: &PodStatus, errors:
     }
 }
 
-fn lists(status: &PodStatus) -> [(&'static str, &[ContainerStatus]); 3] {
+pub(super) fn lists(status: &PodStatus) -> [(&'static str, &[ContainerStatus]); 3] {
     [
         ("status.containerStatuses", &status.container_statuses),
         (

@@ -1,11 +1,11 @@
 //! Volumes and the mounts that use them.
 
 use super::{env, projected};
-use crate::kinds::{metadata, storage, volume_claim};
+use crate::kinds::{in_tree, metadata, storage, volume_claim};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use k8s_openapi::api::core::v1::{
     CSIVolumeSource, Container, DownwardAPIVolumeFile, KeyToPath, NFSVolumeSource, PodSpec, Volume,
-    VolumeDevice, VolumeMount,
+    VolumeMount,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,8 +46,8 @@ pub(super) fn sources(volume: &Volume) -> Vec<&'static str> {
         ("portworxVolume", volume.portworx_volume.is_some()),
         ("azureDisk", volume.azure_disk.is_some()),
         ("storageos", volume.storageos.is_some()),
-        ("scaleIO", volume.scale_io.is_some()),
         ("projected", volume.projected.is_some()),
+        ("scaleIO", volume.scale_io.is_some()),
         ("csi", volume.csi.is_some()),
         ("ephemeral", volume.ephemeral.is_some()),
         ("image", volume.image.is_some()),
@@ -62,15 +62,56 @@ pub(super) fn has_source(volume: &Volume) -> bool {
     !sources(volume).is_empty()
 }
 
-/// Finds what is wrong with a pod's volumes.
-pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
-    let field = path.child("volumes");
+/// Finds what is wrong with a pod's volumes. Gives those without a mistake, which can be mounted.
+pub(super) fn validate<'a>(spec: &'a PodSpec, path: &Path<'_>, errors: &mut Errors) -> Volumes<'a> {
+    let (field, mut valid) = (path.child("volumes"), Volumes::new());
     let mut names = BTreeSet::new();
     for (index, volume) in spec.volumes.iter().flatten().enumerate() {
-        let path = field.index(index);
+        let (path, before) = (field.index(index), errors.len());
         self::volume(volume, &path, errors);
         if !names.insert(volume.name.as_str()) {
             errors.push(FieldError::duplicate(&path.child("name"), &volume.name));
+        }
+        if errors.len() == before {
+            valid.insert(&volume.name, volume);
+        }
+    }
+    valid
+}
+
+/// Checks the claims that the ephemeral volumes of a pod with this name will get.
+pub(super) fn own_claims(pod: &str, spec: &PodSpec, errors: &mut Errors) {
+    if !(1..=format::SUBDOMAIN_BYTES).contains(&pod.len()) {
+        return;
+    }
+    let (field, mut own) = (Path::new("spec.volumes"), BTreeSet::new());
+    let volumes = || spec.volumes.iter().flatten().enumerate();
+    for (index, volume) in volumes().filter(|(_, it)| it.ephemeral.is_some()) {
+        let claim = format!("{pod}-{}", volume.name);
+        if claim.len() > format::SUBDOMAIN_BYTES {
+            let detail =
+                "together with the name of the pod, it is too long for the name of a claim";
+            errors.push(FieldError::invalid(
+                &field.index(index).child("name"),
+                &volume.name,
+                detail,
+            ));
+        }
+        own.insert(claim);
+    }
+    for (index, volume) in volumes() {
+        if let Some(source) = &volume.persistent_volume_claim
+            && own.contains(&source.claim_name)
+        {
+            let (path, detail) = (
+                field.index(index),
+                "is the claim of an ephemeral volume of this pod",
+            );
+            errors.push(FieldError::invalid(
+                &path.child("persistentVolumeClaim.claimName"),
+                &source.claim_name,
+                detail,
+            ));
         }
     }
 }
@@ -84,6 +125,12 @@ fn volume(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
     }
     let sources = sources(volume);
     for more in sources.iter().skip(1) {
+        // Kubernetes misspells this path.
+        let more = if *more == "downwardAPI" {
+            "downwarAPI"
+        } else {
+            more
+        };
         let detail = "may not specify more than 1 volume type";
         errors.push(FieldError::forbidden(&path.child(more), detail));
     }
@@ -91,8 +138,7 @@ fn volume(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
     let mut found = Errors::new();
     source(volume, path, &mut found);
     if let [first, _, ..] = sources[..] {
-        let first = path.child(first).to_string();
-        found.retain(|error| error.field.starts_with(&first));
+        found.retain(|error| in_tree::is_inside(error, first, path));
     }
     errors.extend(found);
 }
@@ -143,6 +189,17 @@ fn source(volume: &Volume, path: &Path<'_>, errors: &mut Errors) {
         projected::validate(source, &path.child("projected"), errors);
     }
     elsewhere(volume, path, errors);
+    in_tree::required!(volume, path, errors);
+    if let Some(source) = &volume.git_repo {
+        if source.repository.is_empty() {
+            errors.push(FieldError::required(&path.child("gitRepo.repository"), ""));
+        }
+        descending(
+            source.directory.as_deref().unwrap_or(""),
+            &path.child("gitRepo.directory"),
+            errors,
+        );
+    }
 }
 
 /// Volumes whose content comes from outside the cluster's objects.
@@ -354,16 +411,15 @@ pub(super) fn mounts(
         }
         options(mount, container, &field, errors);
     }
-    self::devices(devices, volumes, &path.child("volumeDevices"), errors);
+    self::devices(container, volumes, &path.child("volumeDevices"), errors);
 }
 
-/// The volumes of a pod by name. Of two with one name, the first counts. As in Kubernetes, one with
-/// several sources cannot be mounted.
+/// The volumes of a pod by name. Of two with one name, the first counts.
 pub(super) type Volumes<'a> = BTreeMap<&'a str, &'a Volume>;
 
 pub(super) fn by_name(spec: &PodSpec) -> Volumes<'_> {
     let volumes = spec.volumes.iter().flatten().rev();
-    let volumes = volumes.filter(|volume| sources(volume).len() < 2);
+
     volumes.map(|volume| (&*volume.name, volume)).collect()
 }
 
@@ -412,7 +468,13 @@ fn options(mount: &VolumeMount, container: &Container, path: &Path<'_>, errors: 
     }
 }
 
-fn devices(devices: &[VolumeDevice], volumes: &Volumes<'_>, path: &Path<'_>, errors: &mut Errors) {
+fn devices(container: &Container, volumes: &Volumes<'_>, path: &Path<'_>, errors: &mut Errors) {
+    let Some(devices) = &container.volume_devices else {
+        return;
+    };
+    let mounts = container.volume_mounts.iter().flatten();
+    let (mount_names, mount_paths): (BTreeSet<_>, BTreeSet<_>) =
+        mounts.map(|it| (&it.name, &it.mount_path)).unzip();
     let (mut names, mut places) = (BTreeSet::new(), BTreeSet::new());
     for (index, device) in devices.iter().enumerate() {
         let path = path.index(index);
@@ -432,6 +494,18 @@ fn devices(devices: &[VolumeDevice], volumes: &Volumes<'_>, path: &Path<'_>, err
                 errors.push(FieldError::invalid(&name, &device.name, detail));
             }
             Some(_) => {}
+        }
+        for (field, text, taken) in [
+            (&name, &device.name, &mount_names),
+            (&place, &device.device_path, &mount_paths),
+        ] {
+            if taken.contains(text) {
+                errors.push(FieldError::invalid(
+                    field,
+                    text,
+                    "must not already exist in volumeMounts",
+                ));
+            }
         }
         let text = device.device_path.as_str();
         if text.is_empty() {

@@ -1,18 +1,13 @@
 //! What is filled into services, and what an update keeps of what was allocated.
 
 use super::{has_cluster_ip, is_balanced, is_external, needs_health_check};
+use crate::kinds::pod::defaults::{set, set_absent};
 use k8s_openapi::api::core::v1::{Service, ServicePort, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a client stays with its pod: three hours.
 const AFFINITY_SECONDS: i32 = 10_800;
-
-fn set(field: &mut Option<String>, value: &str) {
-    if field.as_deref().unwrap_or("").is_empty() {
-        *field = Some(value.to_owned());
-    }
-}
 
 pub(super) fn service(spec: &mut ServiceSpec) {
     set(&mut spec.type_, "ClusterIP");
@@ -44,7 +39,10 @@ pub(super) fn service(spec: &mut ServiceSpec) {
         set(&mut spec.external_traffic_policy, "Cluster");
     }
     if has_cluster_ip(spec) {
-        set(&mut spec.internal_traffic_policy, "Cluster");
+        set_absent(&mut spec.internal_traffic_policy, "Cluster");
+    } else {
+        spec.internal_traffic_policy
+            .take_if(|it| matches!(it.as_str(), "Cluster" | "Local"));
     }
     if is_balanced(spec) {
         spec.allocate_load_balancer_node_ports.get_or_insert(true);

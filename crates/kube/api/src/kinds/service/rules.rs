@@ -251,6 +251,12 @@ fn policies(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
             "may only be set when `type` is 'LoadBalancer' and `externalTrafficPolicy` is 'Local'";
         errors.push(FieldError::invalid(&field, port, detail));
     }
+    if let Some(port @ ..0) = spec
+        .health_check_node_port
+        .filter(|_| needs_health_check(spec))
+    {
+        crate::kinds::ingress::port_number(port, &field, errors);
+    }
     for (name, text, known) in [
         (
             "internalTrafficPolicy",

@@ -1,0 +1,91 @@
+//! `matchLabelKeys` and `mismatchLabelKeys` of a new pod become requirements of their selectors.
+//! kube-scheduler reads only the selectors (KEP-3243, KEP-3633).
+
+use crate::validation::format::LABEL_BYTES;
+use k8s_openapi::api::core::v1::{Affinity, Pod, PodAffinityTerm};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) fn merge(pod: &mut Pod) {
+    let (Some(labels), Some(spec)) = (&pod.metadata.labels, &mut pod.spec) else {
+        return;
+    };
+    for it in spec.topology_spread_constraints.iter_mut().flatten() {
+        require(
+            it.label_selector.as_mut(),
+            it.match_label_keys.as_deref(),
+            "In",
+            labels,
+        );
+    }
+    for it in spec.affinity.iter_mut().flat_map(terms) {
+        for (keys, operator) in [
+            (&it.match_label_keys, "In"),
+            (&it.mismatch_label_keys, "NotIn"),
+        ] {
+            require(
+                it.label_selector.as_mut(),
+                keys.as_deref(),
+                operator,
+                labels,
+            );
+        }
+    }
+}
+
+fn terms(affinity: &mut Affinity) -> impl Iterator<Item = &mut PodAffinityTerm> {
+    let near = affinity.pod_affinity.iter_mut().map(|it| {
+        (
+            &mut it.required_during_scheduling_ignored_during_execution,
+            &mut it.preferred_during_scheduling_ignored_during_execution,
+        )
+    });
+    let apart = affinity.pod_anti_affinity.iter_mut().map(|it| {
+        (
+            &mut it.required_during_scheduling_ignored_during_execution,
+            &mut it.preferred_during_scheduling_ignored_during_execution,
+        )
+    });
+    near.chain(apart).flat_map(|(required, preferred)| {
+        let preferred = preferred
+            .iter_mut()
+            .flatten()
+            .map(|it| &mut it.pod_affinity_term);
+        required.iter_mut().flatten().chain(preferred)
+    })
+}
+
+fn require(
+    selector: Option<&mut LabelSelector>,
+    keys: Option<&[String]>,
+    operator: &str,
+    labels: &BTreeMap<String, String>,
+) {
+    let (Some(selector), Some(keys)) = (selector, keys) else {
+        return;
+    };
+    // A pod that is restored has them already.
+    let alike = selector
+        .match_expressions
+        .iter()
+        .flatten()
+        .filter(|it| it.operator == operator);
+    let mut known: BTreeSet<_> = alike
+        .map(|it| (it.key.clone(), it.values.clone()))
+        .collect();
+    for (key, value) in keys.iter().filter_map(|key| labels.get_key_value(key)) {
+        // Validation comes later, and a long value would be copied for each term.
+        let values = (value.len() <= LABEL_BYTES).then(|| vec![value.clone()]);
+        if values.is_some() && known.insert((key.clone(), values.clone())) {
+            let requirement = LabelSelectorRequirement {
+                key: key.clone(),
+                operator: operator.to_owned(),
+                values,
+            };
+            selector
+                .match_expressions
+                .get_or_insert_default()
+                .push(requirement);
+        }
+    }
+}
