@@ -6,8 +6,8 @@ use crate::garbage_collector::{has_finalizer, owner_key, without_finalizer};
 use crate::limits::PLAN_BYTES;
 use pontoon_api::Part;
 use pontoon_api::deletion::{CLEANUP, Options};
-use pontoon_custom::Definition;
 use pontoon_custom::definitions::RESOURCE;
+use pontoon_custom::{Definition, Names};
 use pontoon_objects::Catalogue;
 use pontoon_objects::json::{set_condition, timestamp};
 use pontoon_state::{Change, Key, Object, View};
@@ -112,11 +112,7 @@ fn status(
         .wanted
         .claims()
         .find(|(_, claim)| taken.contains(claim));
-    let accepted = if conflict.is_some() {
-        &definition.accepted
-    } else {
-        &definition.wanted
-    };
+    let accepted = granted(definition, &taken);
     let mut conditions = vec![
         match conflict {
             Some((reason, (_, name))) => condition(
@@ -163,7 +159,7 @@ fn status(
             .any(|found| is_same(found, wanted))
     });
     let mut plan = Plan::default();
-    if conditions.is_empty() && *accepted == definition.accepted {
+    if conditions.is_empty() && accepted == definition.accepted {
         return Ok(plan);
     }
     let mut value = object.value()?;
@@ -180,11 +176,10 @@ fn status(
     // Of two definitions that ask for one name at the same time, only one may get it.
     let wanted: BTreeSet<_> = definition.wanted.claims().map(|(_, claim)| claim).collect();
     let rivals = others.iter().filter(|other| {
-        conflict.is_none()
-            && other
-                .wanted
-                .claims()
-                .any(|(_, claim)| wanted.contains(&claim))
+        other
+            .wanted
+            .claims()
+            .any(|(_, claim)| wanted.contains(&claim))
     });
     plan.writes.extend(
         rivals
@@ -193,6 +188,28 @@ fn status(
             .map(Intent::Unchanged),
     );
     Ok(plan)
+}
+
+/// Each name that is free, and the present one in place of each other. Short names go together.
+fn granted(definition: &Definition, taken: &BTreeSet<(&str, &String)>) -> Names {
+    let (wanted, held) = (&definition.wanted, &definition.accepted);
+    let free = |set: &str, wanted: &String, held: &String| match taken.contains(&(set, wanted)) {
+        true => held.clone(),
+        false => wanted.clone(),
+    };
+    let has_rival = wanted
+        .short_names
+        .iter()
+        .any(|it| taken.contains(&("resource", it)));
+    let short = if has_rival { held } else { wanted };
+    Names {
+        plural: free("resource", &wanted.plural, &held.plural),
+        singular: free("resource", &wanted.singular, &held.singular),
+        short_names: short.short_names.clone(),
+        kind: free("kind", &wanted.kind, &held.kind),
+        list_kind: free("kind", &wanted.list_kind, &held.list_kind),
+        categories: wanted.categories.clone(),
+    }
 }
 
 fn condition(kind: &str, status: &str, reason: &str, message: &str) -> Value {

@@ -126,17 +126,19 @@ struct Subresources {
 impl Names {
     /// Each name with the reason that a conflict over it has. Kinds and resources have separate sets.
     pub fn claims(&self) -> impl Iterator<Item = (&'static str, (&'static str, &String))> {
-        let single = [
+        let kinds = [
             ("ListKindConflict", ("kind", &self.list_kind)),
             ("KindConflict", ("kind", &self.kind)),
+        ];
+        let short = self
+            .short_names
+            .iter()
+            .map(|name| ("ShortNamesConflict", ("resource", name)));
+        let long = [
             ("SingularConflict", ("resource", &self.singular)),
             ("PluralConflict", ("resource", &self.plural)),
         ];
-        single.into_iter().chain(
-            self.short_names
-                .iter()
-                .map(|name| ("ShortNamesConflict", ("resource", name))),
-        )
+        kinds.into_iter().chain(short).chain(long)
     }
 }
 

@@ -4,6 +4,7 @@
 
 mod expressions;
 mod keywords;
+mod restrictions;
 mod spec;
 mod structure;
 mod versions;

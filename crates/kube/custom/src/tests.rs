@@ -152,3 +152,23 @@ fn a_conversion_webhook_cannot_change_which_object_it_is() {
         assert!(answered(pointer, json!("other")).is_err(), "{pointer}");
     }
 }
+
+#[test]
+fn a_stored_definition_keeps_its_mistake_and_gets_no_other() {
+    const FIELDS: &str = "/spec/versions/0/schema/openAPIV3Schema/properties";
+    let faulty =
+        json!({"x-kubernetes-int-or-string": true, "x-kubernetes-preserve-unknown-fields": true});
+    refused(KIND.create(manifest(&faulty)), "must be false");
+    let mut stored = KIND
+        .create(manifest(&json!({"type": "string"})))
+        .unwrap()
+        .object;
+    stored["spec"]["versions"] = manifest(&faulty)["spec"]["versions"].take();
+    let with = |field: Value| {
+        let mut body = stored.clone();
+        body.pointer_mut(FIELDS).unwrap()["more"] = field;
+        KIND.update(body, &stored, Part::Main)
+    };
+    with(json!({"type": "string"})).unwrap();
+    refused(with(faulty), "properties[more]");
+}

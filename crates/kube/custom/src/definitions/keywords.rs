@@ -8,6 +8,8 @@ use serde_json::{Value, json};
 #[derive(Clone, Copy)]
 enum Shape {
     Text,
+    /// A text that counts also when it is empty.
+    Choice,
     /// A boolean that is left out when false.
     Flag,
     Boolean,
@@ -23,8 +25,8 @@ const SCHEMA: Shape = Shape::Record(of_schema);
 
 fn of_schema(keyword: &str, value: &Value) -> Option<Shape> {
     Some(match keyword {
-        "id" | "$schema" | "$ref" | "description" | "type" | "format" | "title" | "pattern"
-        | LIST_TYPE | MAP_TYPE => Shape::Text,
+        "id" | "$schema" | "description" | "type" | "format" | "title" | "pattern" => Shape::Text,
+        "$ref" | LIST_TYPE | MAP_TYPE => Shape::Choice,
         "exclusiveMaximum" | "exclusiveMinimum" | "uniqueItems" | "nullable" | EMBEDDED
         | INT_OR_STRING => Shape::Flag,
         PRESERVE => Shape::Boolean,
@@ -32,7 +34,7 @@ fn of_schema(keyword: &str, value: &Value) -> Option<Shape> {
         "maxLength" | "minLength" | "maxItems" | "minItems" | "maxProperties" | "minProperties" => {
             Shape::Integer
         }
-        "default" | "example" | "additionalItems" => Shape::Any,
+        "default" | "example" | "additionalItems" | "dependencies" => Shape::Any,
         "enum" => Shape::List(&Shape::Any),
         "required" | LIST_KEYS => Shape::List(&Shape::Text),
         "additionalProperties" if value.is_boolean() => Shape::Boolean,
@@ -40,7 +42,7 @@ fn of_schema(keyword: &str, value: &Value) -> Option<Shape> {
         "items" | "not" | "additionalProperties" => SCHEMA,
         "allOf" | "anyOf" | "oneOf" => Shape::List(&SCHEMA),
         "properties" => Shape::Map(&SCHEMA),
-        "patternProperties" | "definitions" | "dependencies" => Shape::Map(&Shape::Any),
+        "patternProperties" | "definitions" => Shape::Map(&Shape::Any),
         "externalDocs" => Shape::Map(&Shape::Text),
         RULES => Shape::List(&Shape::Record(of_rule)),
         _ => return None,
@@ -49,7 +51,8 @@ fn of_schema(keyword: &str, value: &Value) -> Option<Shape> {
 
 fn of_rule(keyword: &str, _: &Value) -> Option<Shape> {
     match keyword {
-        "rule" | "message" | "messageExpression" | "reason" | "fieldPath" => Some(Shape::Text),
+        "rule" | "message" | "messageExpression" | "fieldPath" => Some(Shape::Text),
+        "reason" => Some(Shape::Choice),
         "optionalOldSelf" => Some(Shape::Boolean),
         _ => None,
     }
@@ -72,7 +75,10 @@ fn read(
     unknown: &mut Vec<String>,
 ) -> Result<bool, String> {
     let wanted = match (shape, &mut *value) {
-        (Shape::Any, _) | (Shape::Boolean, Value::Bool(_)) | (Shape::Number, Value::Number(_)) => {
+        (Shape::Any, _)
+        | (Shape::Choice, Value::String(_))
+        | (Shape::Boolean, Value::Bool(_))
+        | (Shape::Number, Value::Number(_)) => {
             return Ok(true);
         }
         (Shape::Integer, Value::Number(number)) if number.is_i64() => return Ok(true),
@@ -107,7 +113,7 @@ fn read(
             keywords.retain(|_, value| !value.is_null());
             return Ok(true);
         }
-        (Shape::Text, _) => "a string",
+        (Shape::Text | Shape::Choice, _) => "a string",
         (Shape::Flag | Shape::Boolean, _) => "true or false",
         (Shape::Number, _) => "a number",
         (Shape::Integer, _) => "an integer",

@@ -1,6 +1,6 @@
 //! Validation of a definition's names, conversion and status.
 
-use super::{is_reserved, versions};
+use super::{is_reserved, restrictions, versions};
 use crate::conversion::REVIEW_VERSIONS;
 use crate::definition::holds;
 use crate::intern;
@@ -10,6 +10,7 @@ use crate::schema::{list, text};
 use pontoon_api::kinds::admission::client_config;
 use pontoon_api::validation::{self, Errors, FieldError, Path, format};
 use serde_json::Value;
+use std::collections::BTreeSet;
 
 /// The annotation that a definition in a group of Kubernetes' own needs (KEP-2337).
 const APPROVAL: &str = "api-approved.kubernetes.io";
@@ -72,9 +73,13 @@ pub(super) fn validate(object: &Value, old: Option<&Value>, errors: &mut Errors)
         let detail = "this server has no room for further names and columns; restart it";
         errors.push(FieldError::forbidden(&Path::new("spec"), detail));
     }
-    conversion(&spec["conversion"], errors);
+    let stored = old.map_or(&Value::Null, |old| &old["spec"]);
+    if spec["conversion"] != stored["conversion"] {
+        conversion(&spec["conversion"], errors);
+    }
     if is_short(&spec["versions"], &Path::new("spec.versions"), errors) {
         versions::validate(list(&spec["versions"]), errors);
+        restrictions::validate(list(&spec["versions"]), list(&stored["versions"]), errors);
         stored_versions(object, errors);
     }
 }
@@ -119,6 +124,13 @@ fn identity(object: &Value, errors: &mut Errors) {
             &Path::new("metadata.name"),
             name,
             "must be spec.names.plural+\".\"+spec.group",
+        ));
+    }
+    if let Some(prefix) = object["metadata"].get("generateName") {
+        errors.push(FieldError::invalid(
+            &Path::new("metadata.generateName"),
+            prefix,
+            "the name follows from the spec",
         ));
     }
     let path = Path::new("spec.group");
@@ -223,6 +235,9 @@ fn conversion(conversion: &Value, errors: &mut Errors) {
             _ => {}
         }
     }
+    if conversion["strategy"] != "Webhook" {
+        return;
+    }
     if !list(reviews.0).is_empty()
         && !list(reviews.0)
             .iter()
@@ -234,6 +249,12 @@ fn conversion(conversion: &Value, errors: &mut Errors) {
             "must include at least one of v1, v1beta1",
         ));
     }
+    let mut seen = BTreeSet::new();
+    for (index, version) in list(reviews.0).iter().map(text).enumerate().take(LISTED) {
+        let mut problems = format::dns1035_label(version);
+        problems.extend((!seen.insert(version)).then(|| "duplicate version".to_owned()));
+        validation::each(errors, &reviews.1.index(index), version, problems);
+    }
     if client.0.is_object() {
         client_config(client.0, &client.1, errors);
     }
@@ -241,6 +262,13 @@ fn conversion(conversion: &Value, errors: &mut Errors) {
 
 fn stored_versions(object: &Value, errors: &mut Errors) {
     let path = Path::new("status.storedVersions");
+    if list(&object["status"]["storedVersions"]).is_empty() {
+        errors.push(FieldError::invalid(
+            &path,
+            Value::Null,
+            "must have at least one stored version",
+        ));
+    }
     for (index, stored) in list(&object["status"]["storedVersions"]).iter().enumerate() {
         if !list(&object["spec"]["versions"])
             .iter()

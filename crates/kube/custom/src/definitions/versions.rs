@@ -53,6 +53,15 @@ pub(super) fn validate(versions: &[Value], errors: &mut Errors) {
             name,
             format::dns1035_label(name),
         );
+        if index == 0 && !name.is_empty() {
+            // Kubernetes' internal type has the first name twice.
+            validation::each(
+                errors,
+                &Path::new("spec.version"),
+                name,
+                format::dns1035_label(name),
+            );
+        }
         if let Some(warning) = version["deprecationWarning"].as_str()
             && (version["deprecated"] != true
                 || warning.len() > WARNING_BYTES
@@ -91,13 +100,13 @@ pub(super) fn validate(versions: &[Value], errors: &mut Errors) {
     }
 }
 
-fn schema(version: &Value) -> &Value {
+pub(super) fn schema(version: &Value) -> &Value {
     &version["schema"]["openAPIV3Schema"]
 }
 
 /// The versions in which to check a member, with its path. Kubernetes reports a member that all
 /// versions share once, as a member of `spec`.
-fn distinct<'a>(versions: &'a [Value], member: &str) -> Vec<(&'a Value, String)> {
+pub(super) fn distinct<'a>(versions: &'a [Value], member: &str) -> Vec<(&'a Value, String)> {
     match versions {
         [first, rest @ ..] if rest.iter().all(|other| other[member] == first[member]) => {
             vec![(
