@@ -12,6 +12,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_api::deletion::{Options, Propagation};
 use pontoon_api::{Part, Resource as _};
 use pontoon_state::{Change, Key, Object, View};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,9 +63,22 @@ impl Controller for NamespaceController {
         let resources = view.resources_in(&key.name);
         if resources.is_empty() {
             let spec = namespace.content::<Namespace>()?.spec;
-            let mut finalizers = spec.iter().flat_map(|it| it.finalizers.iter().flatten());
-            if namespace.meta.finalizers.is_empty() && finalizers.all(|it| it == "kubernetes") {
+            let finalizers = spec.and_then(|it| it.finalizers).unwrap_or_default();
+            let others: Vec<_> = finalizers.iter().filter(|it| *it != "kubernetes").collect();
+            if namespace.meta.finalizers.is_empty() && others.is_empty() {
                 plan.writes.push(Intent::Remove(namespace.clone()));
+            } else if others.len() < finalizers.len() {
+                let mut object = namespace.value()?;
+                object["spec"] = if others.is_empty() {
+                    json!({})
+                } else {
+                    json!({"finalizers": others})
+                };
+                plan.writes.push(Intent::Update {
+                    base: namespace.clone(),
+                    object,
+                    part: Part::Main,
+                });
             } else {
                 tell(&mut plan, view, namespace, &resources, context.now)?;
             }

@@ -85,7 +85,15 @@ pub(crate) fn step(draft: &mut Draft<'_>, intent: &Intent) -> Result<Key, Stop> 
                 draft.read(&target, base)?,
                 draft.presented(&target, object.clone())?,
             );
-            draft.update(&target, &current, body, *part)?
+            // The spec of a namespace changes only through `finalize`.
+            if target.is("", "namespaces")
+                && base.meta.deleting
+                && body["spec"] != current.value["spec"]
+            {
+                draft.amend(&target.part("finalize"), &current, body)?
+            } else {
+                draft.update(&target, &current, body, *part)?
+            }
         }
         Intent::Condition { base, condition } => {
             let (target, current) = stored(view, base)?;

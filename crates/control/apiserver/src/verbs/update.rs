@@ -5,6 +5,7 @@ use crate::audit;
 use crate::error::VerbError;
 use crate::request::{Caller, Target, Verb, WriteOptions, Written};
 use pontoon_api::decode::Document;
+use pontoon_api::kind::Refusal;
 use pontoon_api::{Body, FieldError, FieldErrorKind, Part};
 use pontoon_objects::json::items;
 use pontoon_objects::{Draft, Drafted, Start, Stop};
@@ -120,8 +121,18 @@ impl Verbs {
 fn finalize(draft: &mut Draft<'_>, target: &Target, sent: &Value) -> Result<Drafted, Stop> {
     let current = draft.current(target)?;
     check_version(target, sent, current.object)?;
+    let [new, old] = [sent, &current.value].map(|it| {
+        let names = items(&it["spec"]["finalizers"]);
+        names
+            .map(|name| name.as_str().unwrap_or(""))
+            .collect::<Vec<_>>()
+    });
+    let errors = pontoon_api::kinds::added_finalizers(&new, &old);
+    if !errors.is_empty() {
+        return Err(target.refused(Refusal::Invalid(errors)).into());
+    }
     let mut object = current.value.clone();
-    object["spec"]["finalizers"] = items(&sent["spec"]["finalizers"]).cloned().collect();
+    object["spec"]["finalizers"] = new.into();
     Ok(draft.amend(target, &current, object)?)
 }
 

@@ -22,6 +22,9 @@ fn inside(kind: &str, name: &str, metadata: Value) -> Value {
 fn an_empty_namespace_waits_for_the_finalizers_of_others_in_its_spec() {
     let mut held = going(0);
     held["spec"]["finalizers"] = json!(["example.com/hold", "kubernetes"]);
+    let writes = World::of([held.clone()]).writes(&NamespaceController, KEY);
+    assert_eq!(writes, ["update namespaces/going"]);
+    held["spec"]["finalizers"] = json!(["example.com/hold"]);
     let writes = World::of([held]).writes(&NamespaceController, KEY);
     assert_eq!(writes, [""; 0]);
 }
