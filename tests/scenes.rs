@@ -488,3 +488,8 @@ fn jobs_and_cron_jobs_are_as_in_kubernetes() {
 fn service_accounts_and_their_tokens_are_as_in_kubernetes() {
     play("accounts.yaml");
 }
+
+#[test]
+fn rules_beside_validation_are_as_in_kubernetes() {
+    play("strategies.yaml");
+}
