@@ -1,5 +1,6 @@
 //! Ingresses, Gateways and routes: whether they are served, and what is in the way.
 
+mod authentication;
 mod external_names;
 mod ports;
 
@@ -73,7 +74,7 @@ pub(crate) fn story(look: &Look<'_>, object: &Value) -> Story {
                 .next(verb("why", backend));
         }
     }
-    story
+    authentication::server(look, story, object)
 }
 
 fn failing(story: Story) -> Story {
