@@ -113,7 +113,10 @@ impl Definition for Pods {
 
     fn prepare_update(object: &mut Pod, old: &Pod, part: Part) {
         match part {
-            Part::Main => object.status.clone_from(&old.status),
+            Part::Main => {
+                object.status.clone_from(&old.status);
+                label_keys::keep(object, old);
+            }
             Part::Status => {
                 object.spec.clone_from(&old.spec);
                 let metadata = &mut object.metadata;

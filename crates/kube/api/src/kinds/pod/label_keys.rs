@@ -33,6 +33,39 @@ pub(super) fn merge(pod: &mut Pod) {
     }
 }
 
+/// A manifest that is applied again lacks the merged requirements. That is no change.
+pub(super) fn keep(pod: &mut Pod, old: &Pod) {
+    let (Some(spec), Some(old)) = (&mut pod.spec, &old.spec) else {
+        return;
+    };
+    let mut affinity = old.affinity.clone();
+    for it in affinity.iter_mut().flat_map(terms) {
+        for keys in [&it.match_label_keys, &it.mismatch_label_keys] {
+            unmerge(it.label_selector.as_mut(), keys.as_deref());
+        }
+    }
+    if spec.affinity == affinity {
+        spec.affinity.clone_from(&old.affinity);
+    }
+    let mut spread = old.topology_spread_constraints.clone();
+    for it in spread.iter_mut().flatten() {
+        unmerge(it.label_selector.as_mut(), it.match_label_keys.as_deref());
+    }
+    if spec.topology_spread_constraints == spread {
+        (spec.topology_spread_constraints).clone_from(&old.topology_spread_constraints);
+    }
+}
+
+fn unmerge(selector: Option<&mut LabelSelector>, keys: Option<&[String]>) {
+    if let (Some(selector), Some(keys)) = (selector, keys) {
+        let keys = BTreeSet::from_iter(keys);
+        selector.match_expressions.take_if(|all| {
+            all.retain(|it| !keys.contains(&it.key));
+            all.is_empty()
+        });
+    }
+}
+
 fn terms(affinity: &mut Affinity) -> impl Iterator<Item = &mut PodAffinityTerm> {
     let near = affinity.pod_affinity.iter_mut().map(|it| {
         (
@@ -87,5 +120,31 @@ fn require(
                 .get_or_insert_default()
                 .push(requirement);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn pod(app: &str) -> Pod {
+        let term =
+            json!({"labelSelector": {"matchLabels": {"app": app}}, "matchLabelKeys": ["version"]});
+        let apart = json!({"requiredDuringSchedulingIgnoredDuringExecution": [term]});
+        let spec =
+            json!({"topologySpreadConstraints": [term], "affinity": {"podAntiAffinity": apart}});
+        let pod = json!({"metadata": {"labels": {"version": "1"}}, "spec": spec});
+        serde_json::from_value(pod).expect("it is a pod")
+    }
+
+    #[test]
+    fn the_same_manifest_is_no_change_and_another_selector_is_one() {
+        let [mut stored, mut same, mut other] = ["web", "web", "db"].map(pod);
+        merge(&mut stored);
+        assert_ne!(same, stored);
+        keep(&mut same, &stored);
+        keep(&mut other, &stored);
+        assert_eq!((same, other), (stored, pod("db")));
     }
 }
