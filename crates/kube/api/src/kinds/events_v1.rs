@@ -291,9 +291,11 @@ mod tests {
         old["eventTime"] = Value::Null;
         old["type"] = "".into();
         old["deprecatedCount"] = 3.into();
-        old["action"] = "x".repeat(129).into();
         let refusal = kind().create(old).unwrap_err();
-        assert_eq!(fields(refusal), ["action", "eventTime", "type", "count"]);
+        assert_eq!(fields(refusal), ["eventTime", "type", "count"]);
+        let mut long = event();
+        long["action"] = "x".repeat(129).into();
+        assert_eq!(fields(kind().create(long).unwrap_err()), ["action"]);
     }
 
     #[test]
