@@ -26,7 +26,7 @@ pub(crate) fn deployment(look: &Look<'_>, deployment: &Value) -> Story {
                 .because("Nothing is rolled out until it is resumed.")
                 .next(verb("rollout resume", deployment))
         }
-        Ok(_) if fields::integer(deployment, "/status/observedGeneration").is_none() => Story::ill(
+        Ok(_) if fields::entries(deployment, "/status").is_empty() => Story::ill(
             "has not begun its first rollout.",
         )
         .because("While thousands of other new pods start, new Deployments wait for their turn."),
