@@ -195,7 +195,7 @@ impl Verbs {
             .then(|| next_token(revision, &page, remaining))
             .flatten();
         if let (Some(_), Source::View(view)) = (&next, &source) {
-            self.pages.keep(view, self.world.clock().monotonic());
+            self.pages.keep(view);
         }
         Ok(Listing {
             revision,
