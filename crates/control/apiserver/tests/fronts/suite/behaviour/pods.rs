@@ -71,7 +71,8 @@ pub async fn a_pods_classes_say_its_priority_and_overhead_or_refuse_it(stage: St
     assert_eq!(made["spec"]["priority"], 2_000_000_000);
     assert_eq!(made["spec"]["overhead"], json!({"memory": "64Mi"}));
     assert_eq!(made["spec"]["nodeSelector"], json!({"vm": "yes"}));
-    assert_eq!(made["spec"]["tolerations"][0]["key"], "vm");
+    // It follows the two default ones, as in Kubernetes.
+    assert_eq!(made["spec"]["tolerations"][2]["key"], "vm");
 
     for (member, value, expected) in [
         (
