@@ -30,5 +30,12 @@ async fn the_suite_passes_with_control_groups_of_version_2() {
     }
     // A case takes several seconds there. These modules depend least on the kernel, so they are left
     // to `make test-guest`.
-    pontoon_test_guest::run(&["start::", "logs::", "exec::", "attach::", "recovery::"]);
+    pontoon_test_guest::run(&[
+        "start::",
+        "logs::",
+        "exec::",
+        "attach::",
+        "recovery::",
+        "edits::",
+    ]);
 }

@@ -35,6 +35,6 @@ async fn the_suite_passes_with_control_groups_of_version_2() {
         return every_limit_is_enforced(Case::new(ProcessSubject::with_images().await).await).await;
     }
     pontoon_test_guest::run(&[
-        "start::", "logs::", "attach::", "paths::", "users::", "mounts::",
+        "start::", "logs::", "attach::", "paths::", "users::", "mounts::", "edits::",
     ]);
 }

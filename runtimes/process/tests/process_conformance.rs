@@ -38,7 +38,7 @@ async fn the_suite_passes_with_control_groups_of_version_2() {
         return reads_are_limited_and_counted("/dev/vda");
     }
     pontoon_test_guest::run(&[
-        "start::", "logs::", "attach::", "paths::", "users::", "mounts::",
+        "start::", "logs::", "attach::", "paths::", "users::", "mounts::", "edits::",
     ]);
 }
 
