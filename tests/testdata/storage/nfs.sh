@@ -55,9 +55,6 @@ prints old "$pontoon" exec reader -- cat /data/new
 says 'Read-only file system' exec reader -- touch /data/refused
 says ' /data nfs4 ro,.*noatime,vers=4.1' exec reader -- cat /proc/mounts
 
-say "Both are at kubelet's paths"
-prints $'old\nold' cat "$data"/kubelet/pods/*/volumes/kubernetes.io~nfs/{v,share}/old
-
 say "While the server hangs, a pod says so, others start, and pods with the share go"
 iptables-legacy --append INPUT --protocol tcp --dport 2049 --jump DROP
 pod waiting 1 "nfs: {$nfs}"
@@ -67,7 +64,6 @@ pod plain 1 'emptyDir: {}'
 ready plain
 run delete pod inline reader waiting --timeout=120s
 prints 1 sh -c 'ls "$0" | wc -l' "$data/node-1/agent/pods"
-prints 1 sh -c 'ls "$0" | wc -l' "$data/kubelet/pods"
 
 say "The share has all its files"
 iptables-legacy --flush INPUT

@@ -8,8 +8,7 @@
 //! - a link in `published/` of the pod's own directory is made before a mount, and stays as long as
 //!   that. It says what is this agent's, and what a driver's, a kubelet's or another agent's;
 //! - below the kubelet directory only mounts and empty directories are removed, and never a file;
-//! - a volume that is not mounted has no directory there, which a backup would take for its data;
-//! - no volume is opened, or asked for fresh attributes: the server of an NFS share may hang.
+//! - a volume that is not mounted has no directory there, which a backup would take for its data.
 
 use super::claims::{self, entries};
 use crate::limits::PUBLISHED_TURN_WAIT;
@@ -76,15 +75,14 @@ pub(crate) fn make(own: &Path, place: &Path, pod: &Pod, references: &References)
     made
 }
 
-/// Kubelet's path of a volume. `None` for one that it has none for, or that a driver mounts.
+/// Kubelet's path of a volume. `None` for one that it has none for, that a driver mounts, and
+/// for an NFS share, whose pod must be able to go while its server hangs.
 fn path_of(pod: &Pod, references: &References, volume: &Volume) -> Option<String> {
     if let Some(claim) = volume::claim_name(pod, volume) {
         let (_, found) = claims::bound(pod, references, volume, &claim).ok()?;
         let (name, spec) = (found.metadata.name.as_ref()?, found.spec.as_ref()?);
         return if local::is_local(found) {
             Some(format!("kubernetes.io~csi/{name}/mount"))
-        } else if spec.nfs.is_some() {
-            Some(format!("kubernetes.io~nfs/{name}"))
         } else {
             let is_local = spec.local.is_some();
             is_local.then(|| format!("kubernetes.io~local-volume/{name}"))
@@ -93,7 +91,6 @@ fn path_of(pod: &Pod, references: &References, volume: &Volume) -> Option<String
     let plugins = [
         ("empty-dir", volume.empty_dir.is_some()),
         ("configmap", volume.config_map.is_some()),
-        ("nfs", volume.nfs.is_some()),
         ("secret", volume.secret.is_some()),
         ("projected", volume.projected.is_some()),
         ("downward-api", volume.downward_api.is_some()),
