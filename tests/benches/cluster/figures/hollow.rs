@@ -13,8 +13,8 @@ use std::collections::HashSet;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-/// Twice the aim of the largest cluster.
-pub const PATIENCE: Duration = Duration::from_secs(600);
+/// Long enough that a slow machine gives a worse figure, and no failed run.
+pub const PATIENCE: Duration = Duration::from_secs(1800);
 
 /// Servers, and one process with all nodes.
 pub struct Hollow {
