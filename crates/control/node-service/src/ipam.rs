@@ -9,12 +9,19 @@ use pontoon_objects::VerbError;
 use pontoon_objects::json::encoded;
 use pontoon_objects::services::{RangeError, ServiceAddresses};
 use pontoon_state::{Key, Precondition, Transaction, View, Write};
+use serde::Deserialize;
 use serde_json::json;
 use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 /// Bits of a node's range: 254 pods, more than Kubernetes' 110.
 const NODE_PREFIX: u8 = 24;
+
+/// What is read of the claim on a range.
+#[derive(Deserialize)]
+struct Claim {
+    node: String,
+}
 
 /// The pods' network, cut into nodes' ranges.
 #[derive(Debug)]
@@ -83,7 +90,7 @@ impl PodRanges {
             let guard = match view.get(&key) {
                 None => Precondition::Absent(key.clone()),
                 Some(held) => {
-                    let owner = held.value()?["node"].as_str().unwrap_or("").to_owned();
+                    let owner = held.decode::<Claim>()?.node;
                     let alive = owner != node && view.get(&Key::of::<Node>("", &owner)).is_some();
                     if alive {
                         continue;
