@@ -30,7 +30,7 @@ impl Inner {
             let mut node = current.value.clone();
             let (mut entries, mut ids, mut refusals) = (Vec::new(), Pairs::new(), Pairs::new());
             for driver in drivers {
-                if let Some(why) = objection(draft.view, driver, &node) {
+                if let Some(why) = objection(draft.view, driver, name, &node) {
                     refusals.insert(driver.name.clone(), why);
                 } else if ids
                     .insert(driver.name.clone(), driver.node_id.clone())
@@ -100,8 +100,7 @@ fn entry(driver: &Registration) -> Value {
     entry
 }
 
-fn objection(view: &View, driver: &Registration, node: &Value) -> Option<String> {
-    let name = node["metadata"]["name"].as_str()?;
+fn objection(view: &View, driver: &Registration, name: &str, node: &Value) -> Option<String> {
     let target = csi_node(name);
     if let Err(refusal) = target.kind.create(listing(name, &[entry(driver)])) {
         return Some(target.refused(refusal).to_string());
