@@ -204,11 +204,10 @@ fn plan(
         (Some(0), None) => {}
         (Some(missing), None) => {
             let pod = workload::pod_of(&owner, &spec.template.clone().unwrap_or_default());
-            let pod = serde_json::to_value(pod)?;
             failure = refusal(view, &pod);
             if failure.is_none() {
                 let count = missing.min(workload::allowance(view, object, context));
-                std::iter::repeat_n(pod, count)
+                std::iter::repeat_n(serde_json::to_value(pod)?, count)
                     .for_each(|it| workload::create_encoded(&mut plan, object, it));
             }
         }
@@ -252,24 +251,25 @@ fn read(object: &Object) -> Result<(OwnerKind, ReplicaSet), PlanError> {
 
 /// Why the pod must wait for its service account or runtime class, if so. These often come a moment
 /// after the set, so their absence is no failure of the plan. Admission judges everything else.
-fn refusal(view: &View, pod: &Value) -> Option<String> {
+fn refusal(view: &View, pod: &Pod) -> Option<String> {
     let class = |name: &str| {
         let class = view.get(&Key::of::<RuntimeClass>("", name))?;
         class.value().ok()
     };
-    let namespace = pod["metadata"]["namespace"].as_str().unwrap_or_default();
+    let namespace = pod.metadata.namespace.as_deref().unwrap_or_default();
     let account = |name: &str| {
         let account = view.get(&Key::of::<ServiceAccount>(namespace, name))?;
         account.value().ok()
     };
+    let spec = pod.spec.as_ref();
     let mut tried = json!({"spec": {
-        "serviceAccountName": pod["spec"]["serviceAccountName"],
-        "runtimeClassName": pod["spec"]["runtimeClassName"],
+        "serviceAccountName": spec.and_then(|it| it.service_account_name.as_deref()),
+        "runtimeClassName": spec.and_then(|it| it.runtime_class_name.as_deref()),
     }});
     let refused = admission::service_account(&mut tried, namespace, None, account)
         .and_then(|()| admission::create(&mut tried, class))
         .err()?;
-    let name = pod["metadata"]["generateName"].as_str().unwrap_or_default();
+    let name = pod.metadata.generate_name.as_deref().unwrap_or_default();
     Some(format!("pods \"{name}\" is forbidden: {refused}"))
 }
 
