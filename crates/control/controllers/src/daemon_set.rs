@@ -84,7 +84,7 @@ fn decide(step: &mut Step<'_>) -> Result<(), PlanError> {
         step.plan.writes = claimed.writes;
         return Ok(());
     }
-    let Some(history) = History::of(step, &owner, &selector, &spec.template)? else {
+    let Some(history) = History::of(step, &owner, &metadata, &selector, &spec.template)? else {
         return Ok(());
     };
     let hash = history.newest.hash();

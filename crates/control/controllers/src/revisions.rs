@@ -10,6 +10,7 @@ use crate::ownership::{OwnerOf, claim};
 use crate::workload::Step;
 use k8s_openapi::api::apps::v1::ControllerRevision;
 use k8s_openapi::api::core::v1::PodTemplateSpec;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use pontoon_api::Resource as _;
 use pontoon_api::deletion::Options;
 use pontoon_api::selector::LabelSelector;
@@ -57,9 +58,11 @@ impl Revision {
 
 impl History {
     /// The history that ends with `template`. `None` when the step must first make it so.
+    /// `metadata` is the owner's.
     pub(crate) fn of(
         step: &mut Step<'_>,
         owner: &OwnerOf<'_>,
+        metadata: &ObjectMeta,
         selector: &LabelSelector,
         template: &PodTemplateSpec,
     ) -> Result<Option<Self>, PlanError> {
@@ -89,7 +92,9 @@ impl History {
             Some(again) => step.plan.edit(&again.object, |value| {
                 value["revision"] = highest.saturating_add(1).into()
             })?,
-            None if step.allowance > 0 => create(step, owner, template, highest.saturating_add(1))?,
+            None if step.allowance > 0 => {
+                create(step, owner, metadata, template, highest.saturating_add(1))?
+            }
             None => {}
         }
         Ok(None)
@@ -125,6 +130,7 @@ impl History {
 fn create(
     step: &mut Step<'_>,
     owner: &OwnerOf<'_>,
+    metadata: &ObjectMeta,
     template: &PodTemplateSpec,
     number: i64,
 ) -> Result<(), PlanError> {
@@ -157,10 +163,7 @@ fn create(
     if labels[label].is_null() {
         labels[label] = hash.into();
     }
-    let mut annotations = owner.object.value()?["metadata"]["annotations"]
-        .as_object()
-        .cloned()
-        .unwrap_or_default();
+    let mut annotations = metadata.annotations.clone().unwrap_or_default();
     annotations.remove("kubectl.kubernetes.io/last-applied-configuration");
     step.plan.writes.push(Intent::Create(json!({
         "apiVersion": "apps/v1",

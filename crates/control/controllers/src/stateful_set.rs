@@ -91,9 +91,9 @@ struct Set<'a> {
 
 fn decide(step: &mut Step<'_>) -> Result<(), PlanError> {
     let StatefulSet {
+        metadata,
         spec: Some(spec),
         status,
-        ..
     } = step.object.decode()?
     else {
         return Ok(());
@@ -110,7 +110,7 @@ fn decide(step: &mut Step<'_>) -> Result<(), PlanError> {
         step.plan.writes = claimed.writes;
         return Ok(());
     }
-    let Some(history) = History::of(step, &owner, &selector, &spec.template)? else {
+    let Some(history) = History::of(step, &owner, &metadata, &selector, &spec.template)? else {
         return Ok(());
     };
     let before = status.unwrap_or_default();
