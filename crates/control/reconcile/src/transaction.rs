@@ -1,12 +1,13 @@
 //! A plan as a transaction. Controllers write through the same [`Draft`] as clients.
 
+use k8s_openapi::api::networking::v1::ServiceCIDR;
 use pontoon_api::Term;
 use pontoon_controllers::Intent;
 use pontoon_objects::json::{meta_text, timestamp};
-use pontoon_objects::services::{ServiceAddresses, ranges::CIDRS};
+use pontoon_objects::services::ServiceAddresses;
 use pontoon_objects::write::Current;
 use pontoon_objects::{Catalogue, Draft, Origin, Request, Stop, Target, User, VerbError, traffic};
-use pontoon_state::{Key, Object, Transaction, View};
+use pontoon_state::{Key, Object, ObjectRef, Transaction, View};
 use pontoon_world::World;
 use serde_json::Value;
 
@@ -34,12 +35,8 @@ pub(crate) fn addresses(
     if !intents.iter().any(is_service) {
         return Ok(None);
     }
-    let range = view
-        .get(&Key::new(CIDRS, "", "kubernetes"))
-        .and_then(|cidr| {
-            ServiceAddresses::parse(cidr.value().ok()?["spec"]["cidrs"][0].as_str()?).ok()
-        });
-    range
+    view.read(&ObjectRef::<ServiceCIDR>::new("", "kubernetes"))?
+        .and_then(|cidr| ServiceAddresses::parse(cidr.spec?.cidrs?.first()?).ok())
         .map(Some)
         .ok_or_else(|| VerbError::Unavailable("the ServiceCIDR kubernetes is missing".into()))
 }
