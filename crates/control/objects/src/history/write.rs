@@ -4,7 +4,7 @@ use super::revive::{named_owner, revive};
 use super::{Deed, Step, Undo};
 use crate::json::meta_text;
 use crate::{Catalogue, Draft, Effect, Foreseen, Stop, Target, VerbError, fields};
-use k8s_openapi::api::core::v1::{Pod, Service};
+use k8s_openapi::api::core::v1::{PersistentVolume, Pod, Service};
 use pontoon_api::deletion::{Options, Propagation};
 use pontoon_api::volume::{CLAIMS, VOLUMES, local};
 use pontoon_api::{Part, Verb};
@@ -212,18 +212,17 @@ impl<'a> Reversal<'a> {
         let Some(object) = draft.view.get(&key) else {
             return Ok(None);
         };
-        let mut volume = object.value()?;
-        let reference = &volume["spec"]["claimRef"];
-        let is_its_own = ["namespace", "name"]
-            .iter()
-            .all(|it| reference[it] == claim["metadata"][it]);
-        if !is_its_own
-            || reference["uid"].is_null()
-            || self.undo.subjects.contains_key(&key)
-            || local::is_local(&object.decode()?)
-        {
+        let stored: PersistentVolume = object.content()?;
+        let reference = stored.spec.as_ref().and_then(|it| it.claim_ref.as_ref());
+        let was_its_own = reference.is_some_and(|it| {
+            it.namespace.as_deref() == Some(meta_text(claim, "namespace"))
+                && it.name.as_deref() == Some(meta_text(claim, "name"))
+                && it.uid.is_some()
+        });
+        if !was_its_own || self.undo.subjects.contains_key(&key) || local::is_local(&stored) {
             return Ok(None);
         }
+        let mut volume = object.value()?;
         let target = self.target(draft.view, &key, &volume)?;
         if (self.permit)(Verb::Patch, &target).is_err() {
             return Ok(Some(format!(
