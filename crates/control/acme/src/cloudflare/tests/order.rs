@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
 use tokio::process::{Child, Command};
 use tokio::sync::watch;
@@ -126,8 +126,13 @@ async fn pebble(directory: &Path, dns: SocketAddr) -> (Child, SocketAddr, String
         .kill_on_drop(true)
         .spawn()
         .expect("`make packages` installs pebble");
+    let deadline = Instant::now() + Duration::from_secs(30);
     while TcpStream::connect(address).await.is_err() {
         assert_eq!(child.try_wait().unwrap(), None, "pebble has ended");
+        assert!(
+            Instant::now() < deadline,
+            "pebble does not listen at {address}"
+        );
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     (child, address, own.cert.pem())
