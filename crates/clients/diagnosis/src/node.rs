@@ -10,6 +10,8 @@ use crate::{
     story::{Story, holds, said, verb},
 };
 use pontoon_api::kinds::duration::since;
+use pontoon_api::node_features::Features;
+use serde::Deserialize;
 use serde_json::Value;
 
 /// The conditions of a node's own tests, each with what it tests the way to.
@@ -240,7 +242,36 @@ pub(crate) fn under(look: &Look<'_>, mut story: Story, pod: &Value) -> Story {
             .because(format!("Its node {}", told(node, &fault)))
             .next(verb("why", node));
     }
+    outdated(story, node, pod)
+}
+
+/// Adds the fields of a pod that the agent of its node does not know.
+fn outdated(story: Story, node: &Value, pod: &Value) -> Story {
+    let declared = fields::list(node, "/status/declaredFeatures");
+    let lacking = Features::lacking(
+        fields::text(node, "/status/nodeInfo/kubeletVersion"),
+        fields::text(node, "/status/nodeInfo/containerRuntimeVersion"),
+        |name| declared.iter().any(|it| it.as_str() == Some(name)),
+    );
+    // A survey must not decode every pod.
+    if lacking.is_empty() {
+        return story;
+    }
+    let Ok(spec) = Deserialize::deserialize(&pod["spec"]) else {
+        return story;
+    };
+    let ignored = Features::used_by(&spec).intersection(lacking);
+    if ignored.is_empty() {
+        return story;
+    }
+    let name = fields::name(node);
     story
+        .but(format!(
+            "runs and is ready, but its node {name} ignores {ignored}."
+        ))
+        .because(format!(
+            "The agent of node {name} is too old for {ignored}. Upgrade it, then replace the pod."
+        ))
 }
 
 /// Such as `one is not ready: …`.

@@ -15,7 +15,7 @@ use pontoon_state::Key;
 use serde_json::{Value, json};
 
 /// What of `Node.status` is the agent's to say.
-const STATUS: [&str; 7] = [
+const STATUS: [&str; 8] = [
     "daemonEndpoints",
     "capacity",
     "allocatable",
@@ -23,6 +23,7 @@ const STATUS: [&str; 7] = [
     "nodeInfo",
     "images",
     "runtimeHandlers",
+    "declaredFeatures",
 ];
 
 impl Inner {
@@ -166,6 +167,10 @@ fn refresh(node: &mut Value, sent: &Value) {
         }
         node["metadata"]["labels"][label] = value.clone();
     }
+    // An agent that went back to an older version sends none.
+    if let Some(status) = node.get_mut("status").and_then(Value::as_object_mut) {
+        status.remove("declaredFeatures");
+    }
     for member in STATUS {
         if let Some(value) = sent["status"].get(member) {
             node["status"][member] = with_extended(member, value, &node["status"][member]);
@@ -227,4 +232,21 @@ fn range_of(node: &Value) -> &str {
 fn give_range(node: &mut Value, range: &str) {
     node["spec"]["podCIDR"] = json!(range);
     node["spec"]["podCIDRs"] = json!([range]);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_has_the_features_of_its_last_hello() {
+        let mut node = json!({});
+        for sent in [
+            json!({"status": {"declaredFeatures": ["AppArmor"]}}),
+            json!({"status": {}}),
+        ] {
+            refresh(&mut node, &sent);
+            assert_eq!(node, sent);
+        }
+    }
 }

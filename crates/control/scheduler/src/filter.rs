@@ -30,7 +30,7 @@ pub enum Rule {
     Taints,
     /// Node selector and required node affinity.
     Affinity,
-    /// The handler of the pod's RuntimeClass, and `image: host`.
+    /// The handler of the pod's RuntimeClass, `image: host`, and fields that an agent must know.
     Runtime,
     /// The volumes of the pod's claims.
     Volumes,

@@ -5,6 +5,7 @@ use crate::selector::Labels;
 use crate::shape::{Effect, Taint};
 use crate::wake::Wake;
 use k8s_openapi::api::core::v1::Node;
+use pontoon_api::node_features::Features;
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
@@ -19,6 +20,8 @@ pub struct Description {
     pub unschedulable: bool,
     pub handlers: Vec<String>,
     pub refuses_host_image: bool,
+    /// What its agent is too old for.
+    pub lacking: Features,
     pub allocatable: Amounts,
 }
 
@@ -81,7 +84,15 @@ impl Description {
             Amounts::read(status.allocatable.as_ref().or(status.capacity.as_ref()));
         allocatable.0.entry(PODS.to_owned()).or_insert(0);
         let labels = node.metadata.labels.clone().unwrap_or_default();
+        let info = status.node_info.unwrap_or_default();
+        let declared = status.declared_features.unwrap_or_default();
+        let declares = |name: &str| declared.iter().any(|it| it == name);
         Self {
+            lacking: Features::lacking(
+                &info.kubelet_version,
+                &info.container_runtime_version,
+                declares,
+            ),
             refuses_host_image: refuses_host_image(&labels),
             labels,
             taints,
@@ -107,7 +118,9 @@ impl Description {
         if self.allocatable != before.allocatable {
             wake |= Wake::NODE_RESOURCES;
         }
-        if self.handlers != before.handlers || self.refuses_host_image != before.refuses_host_image
+        if self.handlers != before.handlers
+            || self.refuses_host_image != before.refuses_host_image
+            || self.lacking != before.lacking
         {
             wake |= Wake::NODE_RUNTIMES;
         }

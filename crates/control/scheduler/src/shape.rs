@@ -12,6 +12,7 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::api::node::v1::RuntimeClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use pontoon_api::node_features::Features;
 use pontoon_api::pod::is_sidecar;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
@@ -185,6 +186,7 @@ pub(crate) struct NodeConstraint {
     pub handler: Handler,
     /// Whether a container has `image: host`.
     pub uses_host_image: bool,
+    pub features: Features,
     pub volumes: Needs,
 }
 
@@ -345,6 +347,7 @@ fn constraint(
         tolerations,
         handler,
         uses_host_image: containers.any(|container| container.image.as_deref() == Some("host")),
+        features: Features::used_by(spec),
         volumes: Needs::default(),
     };
     match class {

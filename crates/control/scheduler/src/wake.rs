@@ -20,7 +20,7 @@ impl Wake {
     pub const NODE_TAINTS: Self = Self(1 << 3);
     /// A node's allocatable resources changed.
     pub const NODE_RESOURCES: Self = Self(1 << 4);
-    /// The runtime handlers that a node publishes changed.
+    /// The runtime handlers or features that a node publishes changed.
     pub const NODE_RUNTIMES: Self = Self(1 << 5);
     /// A pod was placed: it can satisfy another's affinity or spread.
     pub const POD_ADDED: Self = Self(1 << 6);

@@ -32,6 +32,7 @@ pub mod kind;
 pub mod kinds;
 pub mod limits;
 pub mod name;
+pub mod node_features;
 pub mod patch;
 pub mod pod;
 pub mod pod_metadata;

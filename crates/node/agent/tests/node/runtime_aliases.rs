@@ -14,6 +14,8 @@ async fn the_node_publishes_an_alias_and_runs_its_pods() {
     let node: Value = serde_json::from_slice(&session.hello.node).unwrap();
     let handlers = json!([{"name": "fake"}, {"name": "runc"}]);
     assert_eq!(node["status"]["runtimeHandlers"], handlers);
+    let features = node["status"]["declaredFeatures"].as_array().unwrap();
+    assert!(features.contains(&json!("PodLevelResources")));
     let class = json!({"kind": "RuntimeClass", "metadata": {"name": "plain"}, "handler": "runc"});
     let web = pod("web", json!({"runtimeClassName": "plain"}));
     session.assign(&web, &[class]).await;
