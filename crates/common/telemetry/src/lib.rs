@@ -13,6 +13,7 @@
 //!   the collector does not answer, spans are dropped.
 
 pub mod health;
+mod histogram;
 pub mod log;
 pub mod metrics;
 mod process;
@@ -20,6 +21,7 @@ pub mod seldom;
 pub mod trace;
 
 pub use health::Health;
+pub use histogram::Histogram;
 pub use metrics::Metrics;
 pub use seldom::Seldom;
 

@@ -77,7 +77,9 @@ impl Metrics {
     #[must_use]
     pub fn render(&self) -> String {
         process::record();
-        self.handle.render()
+        let mut text = self.handle.render();
+        crate::histogram::render(&mut text);
+        text
     }
 
     /// Keeps the memory of the registry bounded. Run it as a task during the whole life of the

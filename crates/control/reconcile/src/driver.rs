@@ -202,7 +202,7 @@ impl<'a> Leading<'a> {
             events,
             term,
             began: Instant::now(),
-            queue: Queue::default(),
+            queue: Queue::new(owner.controllers.iter().map(|it| it.name())),
             pacing: Pacing::default(),
             window: Window::default(),
             echoes: Echoes::default(),
@@ -351,6 +351,7 @@ impl<'a> Leading<'a> {
 
     /// The full pass: signals may be lost, the world is not.
     fn sweep(&mut self) {
+        self.queue.advance(self.now());
         let view = self.owner.replica.view();
         for (index, controller) in self.owner.controllers.iter().enumerate() {
             controller
@@ -381,6 +382,7 @@ impl<'a> Leading<'a> {
             if !self.has_room() || writes >= most {
                 break;
             }
+            self.queue.advance(self.now());
             let next = match self.next_admitted() {
                 Some(next) => next,
                 None => match self.queue.pop() {

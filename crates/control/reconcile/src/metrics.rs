@@ -1,6 +1,9 @@
 //! Metrics of the control loop.
 
-use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
+use metrics::{
+    Counter, Gauge, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
+};
+use pontoon_telemetry::Histogram;
 use std::time::Duration;
 
 const PLAN_SECONDS: &str = "pontoon_reconcile_plan_seconds";
@@ -11,6 +14,54 @@ const EVENTS_DROPPED: &str = "pontoon_reconcile_events_dropped_total";
 const PODS: &str = "pontoon_scheduler_pods_total";
 const ROUND_SECONDS: &str = "pontoon_scheduler_round_seconds";
 const PODS_WAITING: &str = "pontoon_scheduler_pods_waiting";
+
+/// The buckets of Kubernetes' work queues, from the microsecond in which the queue counts.
+const QUEUE_SECONDS: &[f64] = &[1e-6, 1e-5, 1e-4, 0.001, 0.01, 0.1, 1.0, 10.0];
+
+/// One controller's part of the queue, under the names of Kubernetes' work queues.
+#[derive(Debug)]
+pub(crate) struct WorkQueue {
+    adds: Counter,
+    retries: Counter,
+    depth: Gauge,
+    waited: Histogram,
+    worked: Histogram,
+}
+
+impl WorkQueue {
+    pub(crate) fn new(name: &'static str) -> Self {
+        let seconds = |metric| Histogram::register(metric, &[("name", name)], QUEUE_SECONDS);
+        Self {
+            adds: counter!("workqueue_adds_total", "name" => name),
+            retries: counter!("workqueue_retries_total", "name" => name),
+            depth: gauge!("workqueue_depth", "name" => name),
+            waited: seconds("workqueue_queue_duration_seconds"),
+            worked: seconds("workqueue_work_duration_seconds"),
+        }
+    }
+
+    pub(crate) fn added(&self) {
+        self.adds.increment(1);
+        self.depth.increment(1.0);
+    }
+
+    pub(crate) fn taken(&self, waited: Duration) {
+        self.depth.decrement(1.0);
+        self.waited.record(waited.as_secs_f64());
+    }
+
+    pub(crate) fn done(&self, worked: Duration, is_retried: bool) {
+        self.worked.record(worked.as_secs_f64());
+        self.retries.increment(u64::from(is_retried));
+    }
+}
+
+impl Drop for WorkQueue {
+    /// The queue ends with the leadership.
+    fn drop(&mut self) {
+        self.depth.set(0.0);
+    }
+}
 
 /// Says what each metric is. Called once at start.
 pub fn describe() {

@@ -1,6 +1,7 @@
 //! Which keys to look at, and when. Knows no clock: time comes in as a [`Duration`] since the loop began.
 
 use crate::limits::{BACKOFF_FIRST, BACKOFF_LONGEST, BACKOFF_WOKEN};
+use crate::metrics::WorkQueue;
 use pontoon_state::Key;
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashMap, VecDeque};
@@ -47,9 +48,26 @@ struct Entry {
     deferred: Option<Duration>,
     /// Since when it has such changes, unless it has any others.
     paced_since: Option<Duration>,
+    /// When its wait or its turn began, in microseconds that wrap after 71 minutes. A wider type
+    /// would make every entry larger.
+    lap_began: u32,
 }
 
 impl Entry {
+    /// The time since the last call.
+    fn lap(&mut self, now: Duration) -> Duration {
+        let began = std::mem::replace(&mut self.lap_began, now.as_micros() as u32);
+        Duration::from_micros(self.lap_began.wrapping_sub(began).into())
+    }
+
+    fn set_queued(&mut self, meter: Option<&WorkQueue>, now: Duration) {
+        self.queued = true;
+        self.lap(now);
+        if let Some(meter) = meter {
+            meter.added();
+        }
+    }
+
     const fn is_idle(&self) -> bool {
         !self.queued
             && !self.in_flight
@@ -67,6 +85,10 @@ pub(crate) struct Queue {
     ready: VecDeque<Work>,
     entries: HashMap<Work, Entry>,
     timers: BinaryHeap<Reverse<(Duration, Work)>>,
+    /// By the controller's place.
+    meters: Vec<WorkQueue>,
+    /// The latest time that the queue was told. Only metrics depend on it.
+    now: Duration,
 }
 
 /// A key whose turn it is.
@@ -82,6 +104,19 @@ pub(crate) struct Next {
 }
 
 impl Queue {
+    /// A queue with metrics for the controllers of these names.
+    pub(crate) fn new(controllers: impl IntoIterator<Item = &'static str>) -> Self {
+        Self {
+            meters: controllers.into_iter().map(WorkQueue::new).collect(),
+            ..Self::default()
+        }
+    }
+
+    /// Tells the time for the calls that take none.
+    pub(crate) fn advance(&mut self, now: Duration) {
+        self.now = self.now.max(now);
+    }
+
     /// Something relevant changed: look at the key as soon as it is free.
     pub(crate) fn wake(&mut self, work: Work) {
         self.enqueue(work, Cause::Change);
@@ -99,6 +134,7 @@ impl Queue {
 
     /// [`Queue::wake_by`], or [`Queue::wake`] without `due`.
     pub(crate) fn wake_at(&mut self, work: Work, now: Duration, due: Option<Duration>) {
+        self.advance(now);
         match due {
             Some(due) => self.wake_by(work, now, due),
             None => self.wake(work),
@@ -131,7 +167,7 @@ impl Queue {
         if entry.in_flight {
             entry.again = true;
         } else if !entry.queued {
-            entry.queued = true;
+            entry.set_queued(self.meters.get(work.0), self.now);
             self.ready.push_back(work);
         }
     }
@@ -142,6 +178,9 @@ impl Queue {
         let entry = self.entries.entry(work.clone()).or_default();
         entry.queued = false;
         entry.in_flight = true;
+        if let Some(meter) = self.meters.get(work.0) {
+            meter.taken(entry.lap(self.now));
+        }
         (entry.due, entry.deferred) = (None, None);
         Some(Next {
             successes: entry.successes,
@@ -165,8 +204,13 @@ impl Queue {
         look_again: Option<Duration>,
         now: Duration,
     ) {
+        self.advance(now);
         let entry = self.entries.entry(work.clone()).or_default();
         entry.in_flight = false;
+        if let Some(meter) = self.meters.get(work.0) {
+            let is_retried = !matches!(turn, Turn::Unchanged | Turn::Done);
+            meter.done(entry.lap(self.now), is_retried);
+        }
         entry.soonest = (turn == Turn::Refused).then_some(now + BACKOFF_WOKEN);
         let mut again = std::mem::take(&mut entry.again);
         match turn {
@@ -191,7 +235,7 @@ impl Queue {
             self.timers.push(Reverse((due, work.clone())));
         }
         if again {
-            entry.queued = true;
+            entry.set_queued(self.meters.get(work.0), self.now);
             self.ready.push_back(work);
         } else if entry.is_idle() {
             self.entries.remove(&work);
@@ -205,6 +249,7 @@ impl Queue {
 
     /// Makes due keys ready.
     pub(crate) fn release(&mut self, now: Duration) {
+        self.advance(now);
         while let Some(Reverse((due, _))) = self.timers.peek()
             && *due <= now
         {
@@ -227,7 +272,7 @@ impl Queue {
             if entry.in_flight {
                 entry.again = true;
             } else if !entry.queued {
-                entry.queued = true;
+                entry.set_queued(self.meters.get(work.0), self.now);
                 self.ready.push_back(work);
             }
         }
@@ -286,6 +331,31 @@ mod tests {
         queue.release(3 * second);
         assert_eq!(queue.pop(), None);
         assert!(queue.entries.is_empty());
+    }
+
+    #[test]
+    fn waits_and_turns_are_measured_and_no_depth_outlasts_the_queue() {
+        let registry = pontoon_telemetry::Metrics::install();
+        let shows = |metric: &str, value: u32| {
+            let line = format!("workqueue_{metric}{{name=\"measured\"}} {value}\n");
+            assert!(registry.render().contains(&line), "{line}");
+        };
+        // The microseconds wrap during the wait.
+        let at = |seconds: u64| Duration::from_secs(4_294 + seconds);
+        let mut queue = Queue::new(["measured"]);
+        for name in ["a", "a", "b"] {
+            queue.wake_at(work(name), at(0), None);
+        }
+        queue.advance(at(2));
+        queue.pop().unwrap();
+        queue.done(work("a"), Turn::Failed, None, at(5));
+        shows("adds_total", 2);
+        shows("retries_total", 1);
+        shows("queue_duration_seconds_sum", 2);
+        shows("work_duration_seconds_sum", 3);
+        shows("depth", 1);
+        drop(queue);
+        shows("depth", 0);
     }
 
     #[test]
