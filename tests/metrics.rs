@@ -71,6 +71,11 @@ fn a_running_cluster_says_what_each_of_its_metrics_is() {
         let is_total = line.contains("_total ");
         assert_eq!(line.ends_with(" counter"), is_total, "{line}");
     }
+    let version = cluster.kubectl(["get", "--raw", "/version"]).ok();
+    let version: serde_json::Value = serde_json::from_str(&version).unwrap();
+    let [major, minor, git] = ["major", "minor", "gitVersion"].map(|it| &version[it]);
+    let build = format!("kubernetes_build_info{{major={major},minor={minor},git_version={git}}} 1");
+    assert!(text.contains(&build), "{text}");
     // What an operator looks at first.
     assert!(text.contains("\npontoon_consensus_leader 1\n"), "{text}");
 }

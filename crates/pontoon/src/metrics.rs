@@ -1,6 +1,6 @@
 //! What the binary counts of itself.
 
-use metrics::{Unit, describe_counter, describe_gauge, gauge};
+use metrics::{Label, Unit, describe_counter, describe_gauge, gauge};
 
 /// Always 1; its labels say what runs.
 const BUILD: &str = "pontoon_build_info";
@@ -48,4 +48,15 @@ pub(crate) fn describe() {
 pub(crate) fn build() {
     describe_gauge!(BUILD, "The version that runs, as a label.");
     gauge!(BUILD, "version" => env!("CARGO_PKG_VERSION")).set(1.0);
+    let api = pontoon_apiserver::rest::KUBERNETES;
+    let mut numbers = api.trim_start_matches('v').split('.');
+    let labels = vec![
+        Label::new("major", numbers.next().unwrap_or_default()),
+        Label::new("minor", numbers.next().unwrap_or_default()),
+        Label::new(
+            "git_version",
+            format!("{api}+pontoon-{}", env!("CARGO_PKG_VERSION")),
+        ),
+    ];
+    gauge!("kubernetes_build_info", labels).set(1.0);
 }

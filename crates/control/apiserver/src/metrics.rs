@@ -3,6 +3,9 @@
 use metrics::{
     Label, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
 };
+use pontoon_telemetry::Histogram;
+use std::fmt::Write as _;
+use std::sync::LazyLock;
 use std::time::Instant;
 
 const REQUESTS: &str = "pontoon_apiserver_requests_total";
@@ -20,6 +23,16 @@ const KUBERNETES_REQUESTS: &str = "apiserver_request_total";
 const KUBERNETES_LATENCIES: [&str; 2] = [
     "apiserver_request_duration_seconds",
     "apiserver_request_sli_duration_seconds",
+];
+const TERMINATIONS: &str = "apiserver_request_terminations_total";
+const EXTENSION_DOWN: &str = "aggregator_unavailable_apiservice";
+const EXTENSION_OUTAGES: &str = "aggregator_unavailable_apiservice_total";
+const CERTIFICATE_LEFT: &str = "apiserver_client_certificate_expiration_seconds";
+
+/// Kubernetes' buckets for it, up to 360 days. Alerts compare with one day and with seven.
+const CERTIFICATE_SECONDS: &[f64] = &[
+    0.0, 1_800.0, 3_600.0, 7_200.0, 21_600.0, 43_200.0, 86_400.0, 172_800.0, 345_600.0, 604_800.0,
+    2.592e6, 7.776e6, 15.552e6, 31.104e6,
 ];
 
 /// Describes every metric of this crate.
@@ -118,4 +131,33 @@ pub(crate) fn handshake_refused(why: &'static str) {
 /// Counts a refusal.
 pub(crate) fn refused(what: &'static str) {
     counter!(REFUSED, "full" => what).increment(1);
+}
+
+/// Counts a request that the server gave up to protect itself.
+pub(crate) fn terminated(mut labels: Vec<Label>, code: u16) {
+    labels.push(Label::new("code", code.to_string()));
+    counter!(TERMINATIONS, labels).increment(1);
+}
+
+/// Counts a request by the time that its client's certificate has left.
+pub(crate) fn certificate_used(left: jiff::SignedDuration) {
+    static LEFT: LazyLock<Histogram> =
+        LazyLock::new(|| Histogram::register(CERTIFICATE_LEFT, &[], CERTIFICATE_SECONDS));
+    LEFT.record(left.as_secs_f64());
+}
+
+/// The server of an APIService has stopped answering.
+pub(crate) fn extension_lost(name: String, reason: &'static str) {
+    counter!(EXTENSION_OUTAGES, "name" => name, "reason" => reason).increment(1);
+}
+
+/// Appends whether each APIService is unavailable. The registry cannot forget a series, so there a
+/// deleted one would keep its alert.
+pub(crate) fn write_extensions(text: &mut String, all: impl Iterator<Item = (String, bool)>) {
+    // Writing to a string cannot fail.
+    let _ = writeln!(text, "# TYPE {EXTENSION_DOWN} gauge");
+    for (name, is_down) in all {
+        let value = u8::from(is_down);
+        let _ = writeln!(text, "{EXTENSION_DOWN}{{name={name:?}}} {value}");
+    }
 }

@@ -38,7 +38,7 @@ use crate::server::ApiServer;
 use crate::verbs::Purpose;
 use answer::Answer;
 use axum::body::Body;
-use counted::Subject;
+use counted::{Subject, Terminated};
 use futures::FutureExt as _;
 use http::{Method, Request, Response, StatusCode};
 use pontoon_objects::rbac;
@@ -48,7 +48,7 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 pub use discovery::Discovery;
-pub(crate) use documents::KUBERNETES;
+pub use documents::KUBERNETES;
 pub use openapi::OpenApi;
 
 /// Serves one request, whatever it is. A panic in it is an internal error of it alone.
@@ -66,6 +66,9 @@ pub async fn handle(server: Arc<ApiServer>, request: Request<Body>) -> Response<
     });
     let code = response.status().as_u16();
     let (labels, is_stream) = counted::labels(&method, &uri, response.extensions().get());
+    if response.extensions().get::<Terminated>().is_some() {
+        crate::metrics::terminated(labels.clone(), code);
+    }
     finished.as_kubernetes(labels, code, is_stream);
     finished.with(code);
     response

@@ -13,7 +13,7 @@ use crate::limits::{
     HTTP2_LOCAL_RESETS, HTTP2_PENDING_RESETS, HTTP2_STREAM_WINDOW_BYTES, HTTP2_STREAMS, KEEP_ALIVE,
     KEEP_ALIVE_TIMEOUT,
 };
-use crate::metrics::{Open, handshake_refused};
+use crate::metrics::{Open, certificate_used, handshake_refused};
 use crate::server::ApiServer;
 use crate::sessions::{self, Connection};
 use crate::tool::Tool;
@@ -107,6 +107,10 @@ impl Service {
             request.extensions_mut().insert(visitor.clone());
         }
         if !is_grpc(&request) {
+            if let Some(shown) = &self.shown {
+                let now = self.server.verbs.world.now();
+                certificate_used(shown.validity.not_after.duration_since(now));
+            }
             // Apart, so that a call of the other front does not make room for all that this one may
             // have to remember.
             return Box::pin(rest::handle(self.server.clone(), request)).await;

@@ -1,5 +1,6 @@
 //! Answers to HTTP responses.
 
+use super::counted::Terminated;
 use super::negotiate::Encoding;
 use crate::error::VerbError;
 use crate::limits::{WARNINGS_SENT, WARNINGS_SENT_BYTES};
@@ -24,6 +25,7 @@ pub(super) struct Answer {
     gzip: bool,
     immutable: bool,
     location: Option<String>,
+    is_terminated: bool,
     retry_after: Option<u64>,
     switching: Option<HeaderMap>,
 }
@@ -44,6 +46,7 @@ impl Answer {
             gzip: false,
             immutable: false,
             location: None,
+            is_terminated: false,
             retry_after: None,
             switching: None,
         }
@@ -65,6 +68,10 @@ impl Answer {
         let is_lasting = matches!(error, VerbError::Unavailable(why)
             if pontoon_wire::LASTING.iter().any(|words| why.contains(words)));
         answer.retry_after = respond::retry_after(error).filter(|_| !is_lasting);
+        answer.is_terminated = matches!(
+            error,
+            VerbError::TooManyRequests { .. } | VerbError::Timeout(_)
+        );
         answer
     }
 
@@ -147,6 +154,9 @@ impl Answer {
     pub(super) fn into_response(self) -> Response<Body> {
         let mut response = Response::new(self.body);
         *response.status_mut() = self.code;
+        if self.is_terminated {
+            response.extensions_mut().insert(Terminated);
+        }
         let headers = response.headers_mut();
         if let Some(switching) = self.switching {
             *headers = switching;

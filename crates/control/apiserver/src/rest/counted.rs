@@ -8,6 +8,11 @@ use crate::request::Target;
 use http::{Method, Uri};
 use metrics::Label;
 
+/// Marks the answer to a request that the server had no room or time for. The code does not tell:
+/// a disruption budget and a proxied pod answer 429 too.
+#[derive(Clone, Copy)]
+pub(super) struct Terminated;
+
 /// What a request is about, as far as labels tell it.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Subject {

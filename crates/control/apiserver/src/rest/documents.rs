@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// The level of Kubernetes' API that is served.
-pub(crate) const KUBERNETES: &str = "v1.36.0";
+pub const KUBERNETES: &str = "v1.36.0";
 
 /// What everybody may read, also without a certificate: the version. (Health is served before
 /// anybody is asked for one.) These are the paths of Kubernetes' role `system:public-info-viewer`.
@@ -41,7 +41,7 @@ pub(super) async fn answer(
         ["version"] => Ok(Answer::new(JSON, version(&server.version).to_string())),
         ["metrics"] => Ok(Answer::new(
             pontoon_telemetry::metrics::CONTENT_TYPE,
-            server.metrics.render(),
+            exposition(server),
         )),
         [] | ["api" | "apis", ..] => {
             let listing = server.discovery.of(server.verbs.catalogue().await);
@@ -78,6 +78,16 @@ pub(super) async fn answer(
         }
         _ => Err(VerbError::NoSuchResource),
     }
+}
+
+fn exposition(server: &ApiServer) -> String {
+    let mut text = server.metrics.render();
+    let remote = server.discovery.remote.lock().clone();
+    let all = remote
+        .iter()
+        .map(|((group, version), listed)| (format!("{version}.{group}"), listed.is_none()));
+    crate::metrics::write_extensions(&mut text, all);
+    text
 }
 
 async fn document(server: &Arc<ApiServer>, wanted: Wanted) -> Result<Document, VerbError> {

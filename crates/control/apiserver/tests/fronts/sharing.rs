@@ -255,6 +255,8 @@ async fn a_flow_schema_takes_effect_on_both_fronts_once_its_level_exists() {
     let mut open: Vec<_> = (0..5).map(|_| slow()).collect();
     assert!(open.iter_mut().all(|it| it.now_or_never().is_none()));
     assert_eq!(rest.get(MAPS).await.code, 429);
+    let counted = pontoon_telemetry::Metrics::install().render();
+    assert!(counted.contains(r#"apiserver_request_terminations_total{verb="GET","#));
     assert_eq!(rest.get(&format!("{DEFAULT}/pods")).await.code, 200);
     let target = wire::Target {
         version: "v1".into(),

@@ -30,6 +30,10 @@ struct Port {
 }
 
 async fn port() -> Port {
+    port_of(server().await).await
+}
+
+async fn port_of(server: Arc<pontoon_apiserver::ApiServer>) -> Port {
     let directory = tempfile::tempdir().unwrap();
     let world = World::real();
     let authorities = Authorities::open(directory.path(), &world).unwrap();
@@ -48,7 +52,7 @@ async fn port() -> Port {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let stop = CancellationToken::new();
-    let served = tokio::spawn(serve(server().await, listener, config, stop.clone()));
+    let served = tokio::spawn(serve(server, listener, config, stop.clone()));
     Port {
         address,
         roots,
@@ -132,6 +136,40 @@ async fn a_certificate_says_who_asks_over_either_protocol() {
             "{body}"
         );
     }
+}
+
+#[tokio::test]
+async fn metrics_show_certificates_and_an_unavailable_extension_until_it_is_deleted() {
+    let server = server().await;
+    let port = port_of(server.clone()).await;
+    let rest = Rest::new(server, crate::suite::admin());
+    let until = async |series: &str, is_there: bool| {
+        let seen = async {
+            loop {
+                let (code, text) = port.get(Some(&port.admin), b"h2", "/metrics").await;
+                if code == 200 && text.contains(series) == is_there {
+                    return;
+                }
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        let seen = tokio::time::timeout(Duration::from_secs(30), Box::pin(seen));
+        assert!(seen.await.is_ok(), "{series}");
+    };
+    let within_a_week = r#"apiserver_client_certificate_expiration_seconds_bucket{le="604800"} 0"#;
+    until(within_a_week, true).await;
+    let all = "/apis/apiregistration.k8s.io/v1/apiservices";
+    let extension = serde_json::json!({
+        "apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService", "metadata": {"name": "v1.shop.test"},
+        "spec": {"group": "shop.test", "version": "v1", "groupPriorityMinimum": 100, "versionPriority": 1,
+            "insecureSkipTLSVerify": true, "service": {"namespace": "default", "name": "none", "port": 443}},
+    });
+    assert_eq!(rest.post(all, &extension).await.code, 201);
+    let series = r#"aggregator_unavailable_apiservice{name="v1.shop.test"}"#;
+    until(&format!("{series} 1"), true).await;
+    let path = format!("{all}/v1.shop.test");
+    rest.send(http::Method::DELETE, &path, &[], "").await;
+    until(series, false).await;
 }
 
 #[tokio::test]

@@ -65,13 +65,18 @@ pub(super) async fn announced(server: &ApiServer, path: &str) {
     }
 }
 
-fn is_announced(server: &ApiServer, extension: &Extension) -> bool {
+/// Whether it has passed this server's last check.
+fn is_listed(server: &ApiServer, extension: &Extension) -> bool {
     let name = (extension.group.clone(), extension.version.clone());
-    let is_listed = matches!(server.discovery.remote.lock().get(&name), Some(Some(_)));
+    matches!(server.discovery.remote.lock().get(&name), Some(Some(_)))
+}
+
+fn is_announced(server: &ApiServer, extension: &Extension) -> bool {
     let service = APIService::deserialize(&extension.object).ok();
     let conditions = service.and_then(|service| service.status?.conditions);
     let mut conditions = conditions.iter().flatten();
-    is_listed && conditions.any(|found| found.type_ == "Available" && found.status == "True")
+    is_listed(server, extension)
+        && conditions.any(|found| found.type_ == "Available" && found.status == "True")
 }
 
 /// Whether a service account has the role to read the ConfigMap. An extension reads it when it
@@ -104,6 +109,14 @@ async fn round(server: &ApiServer, known: &Extensions) {
             .map(|extension| check(server, extension))
             .collect();
         results.extend(join_all(checks).await);
+    }
+    for (extension, result) in all.iter().zip(&results) {
+        if let Err((reason, _)) = result
+            && is_listed(server, extension)
+        {
+            let name = format!("{}.{}", extension.version, extension.group);
+            crate::metrics::extension_lost(name, reason);
+        }
     }
     let listed = all
         .iter()
