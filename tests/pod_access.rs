@@ -130,7 +130,17 @@ fn a_nodes_port_serves_metrics_to_those_whom_a_server_allows() {
         });
     };
     answers(&servers, &token, "/metrics/cadvisor", r#"pod="subject""#);
-    answers(&servers, &token, "/metrics", "kubelet_running_pods{} 1\n");
+    for series in [
+        "kubelet_running_pods{} 1\n",
+        "kubernetes_build_info{",
+        "kubelet_pleg_relist_duration_seconds_count",
+        r#"kubelet_runtime_operations_total{operation_type="start_container"} 1"#,
+        // The volume of the pod's token.
+        r#"{plugin_name="kubernetes.io/projected",state="actual_state_of_world"} 1"#,
+        r#"volume_plugin="kubernetes.io/projected",status="success"}"#,
+    ] {
+        answers(&servers, &token, "/metrics", series);
+    }
     answers(&servers, &token, "/stats/summary", "code 403");
     answers(&servers, "a.b.c", "/metrics", "code 401");
     servers.kill(1);

@@ -6,6 +6,7 @@ use crate::context::Context;
 use crate::environment::{ConfigError, Facts};
 use crate::hooks;
 use crate::limits::GRACE_AFTER_HOOK;
+use crate::metrics::runtime_call;
 use crate::probes;
 use crate::published_logs;
 use crate::references::References;
@@ -24,6 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -53,8 +55,10 @@ pub(crate) struct Driver {
     pub(crate) csi: crate::csi::PodVolumes,
     /// Held by a question to the pod's NFS servers, for as long as that hangs.
     nfs_turn: Arc<tokio::sync::Mutex<()>>,
-    /// Held while volumes are prepared. True once that has succeeded.
-    volumes_turn: tokio::sync::Mutex<bool>,
+    /// Held while volumes are prepared.
+    volumes_turn: tokio::sync::Mutex<()>,
+    /// True once that has succeeded.
+    pub(crate) has_volumes: AtomicBool,
     /// Held while volumes are mounted in kubelet's directory.
     publishing: tokio::sync::Mutex<()>,
     /// Held while a server is asked for the pod's ResourceClaims.
@@ -98,7 +102,8 @@ impl Driver {
             sandbox: Mutex::new(None),
             csi: crate::csi::PodVolumes::default(),
             nfs_turn: Arc::default(),
-            volumes_turn: tokio::sync::Mutex::new(false),
+            volumes_turn: tokio::sync::Mutex::default(),
+            has_volumes: AtomicBool::new(false),
             publishing: tokio::sync::Mutex::default(),
             reserving: tokio::sync::Mutex::default(),
             hooked: Mutex::default(),
@@ -179,7 +184,8 @@ impl Driver {
     }
 
     async fn prepare_volumes(&self) -> Input {
-        let mut were_ready = self.volumes_turn.lock().await;
+        let _turn = self.volumes_turn.lock().await;
+        let were_ready = self.has_volumes.load(Ordering::Relaxed);
         let current = self.snapshot();
         let none = current
             .pod
@@ -204,7 +210,7 @@ impl Driver {
             }
         };
         // This agent starts no container before the volumes are ready.
-        let usage = match *were_ready || self.has_live_container().await {
+        let usage = match were_ready || self.has_live_container().await {
             true => Usage::Mounted,
             false => Usage::Unused,
         };
@@ -232,10 +238,10 @@ impl Driver {
         .await;
         match prepared {
             Ok(Ok(notes)) => {
-                for note in notes.into_iter().filter(|_| !*were_ready) {
+                for note in notes.into_iter().filter(|_| !were_ready) {
                     self.warn("VolumeOnDisk", note, None);
                 }
-                *were_ready = true;
+                self.has_volumes.store(true, Ordering::Relaxed);
                 self.publish().await;
                 Input::VolumesReady
             }
@@ -327,11 +333,11 @@ impl Driver {
         let pins = sub_paths::Pins::of(&self.volumes_directory(), wanted, attempt);
         let pinned = nfs::may_hang(&current, || pins.hold(&mut spec.mounts));
         pinned.map_err(|error| refused(format!("subPath: {error}")))?;
-        let started = self
+        let start = self
             .view
             .runtime
-            .start_container_with(&sandbox, &spec, &options)
-            .await;
+            .start_container_with(&sandbox, &spec, &options);
+        let started = runtime_call("start_container", start).await;
         // A start that has not answered may still read them.
         if !started.as_ref().is_err_and(RuntimeError::is_retryable) {
             pins.release();
@@ -543,7 +549,8 @@ impl Driver {
             .filter(|c| c.pod_uid == *uid && c.name == container && c.attempt < oldest);
         for old in old {
             // What cannot be removed at this time goes with the sandbox.
-            let _ = self.view.runtime.remove_container(&old.id).await;
+            let removal = self.view.runtime.remove_container(&old.id);
+            let _ = runtime_call("remove_container", removal).await;
             let words = self.termination_file(container, old.attempt);
             let _ = tokio::fs::remove_file(words).await;
             let log = container::log_path(&self.view.logs, container, old.attempt);
@@ -615,7 +622,8 @@ impl Driver {
         );
         let took = self.context.world.clock().monotonic().saturating_sub(began);
         let grace = hooked.min(grace.saturating_sub(took).max(GRACE_AFTER_HOOK));
-        match self.view.runtime.stop_container(&known.id, grace).await {
+        let stop = self.view.runtime.stop_container(&known.id, grace);
+        match runtime_call("stop_container", stop).await {
             Ok(status) => match status.state {
                 ContainerState::Exited(exit) => Input::ContainerExited {
                     container,

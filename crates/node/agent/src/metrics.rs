@@ -1,7 +1,8 @@
 //! What the agent counts.
 
 use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
-use std::time::Duration;
+use pontoon_telemetry::Histogram;
+use std::time::{Duration, Instant};
 
 const PODS: &str = "pontoon_agent_pods_count";
 const START_SECONDS: &str = "pontoon_agent_pod_start_seconds";
@@ -23,6 +24,84 @@ const KUBELET_START_SECONDS: &str = "kubelet_pod_start_duration_seconds";
 const KUBELET_EVICTIONS: &str = "kubelet_evictions";
 const KUBELET_CERTIFICATE_SECONDS: &str = "kubelet_certificate_manager_client_ttl_seconds";
 const KUBELET_RENEWAL_FAILURES: &str = "kubelet_certificate_manager_client_expiration_renew_errors";
+const RUNTIME_CALLS: &str = "kubelet_runtime_operations_total";
+const RUNTIME_ERRORS: &str = "kubelet_runtime_operations_errors_total";
+const RUNTIME_SECONDS: &str = "kubelet_runtime_operations_duration_seconds";
+const STORAGE_ERRORS: &str = "storage_operation_errors_total";
+const STORAGE_SECONDS: &str = "storage_operation_duration_seconds";
+const RELIST_SECONDS: &str = "kubelet_pleg_relist_duration_seconds";
+const RELIST_INTERVAL: &str = "kubelet_pleg_relist_interval_seconds";
+
+/// Kubelet's buckets for storage, in seconds, after its default ones for shorter times.
+const OPERATION_SECONDS: &[f64] = &[
+    0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 15.0, 25.0, 50.0, 120.0, 300.0,
+    600.0,
+];
+
+/// Work of a runtime or on a volume, which is counted when it ends.
+pub(crate) struct Operation(Instant);
+
+impl Operation {
+    pub(crate) fn begin() -> Self {
+        Self(Instant::now())
+    }
+
+    /// `kind` is kubelet's name for the call.
+    pub(crate) fn end_of_runtime<T, E>(self, kind: &'static str, result: &Result<T, E>) {
+        self.end(RUNTIME_SECONDS, &[("operation_type", kind)]);
+        counter!(RUNTIME_CALLS, "operation_type" => kind).increment(1);
+        counter!(RUNTIME_ERRORS, "operation_type" => kind).increment(u64::from(result.is_err()));
+    }
+
+    pub(crate) fn end_of_mount<T, E>(self, plugin: &'static str, result: &Result<T, E>) {
+        self.end_of_storage("volume_mount", plugin, result.is_err());
+    }
+
+    pub(crate) fn end_of_unmount<T, E>(self, plugin: &'static str, result: &Result<T, E>) {
+        self.end_of_storage("volume_unmount", plugin, result.is_err());
+    }
+
+    /// `last` is when the list before this one began.
+    pub(crate) fn end_of_relist(self, last: &mut Option<Instant>) {
+        if let Some(before) = last.replace(self.0) {
+            let interval = self.0.duration_since(before).as_secs_f64();
+            Histogram::register(RELIST_INTERVAL, &[], OPERATION_SECONDS).record(interval);
+        }
+        self.end(RELIST_SECONDS, &[]);
+    }
+
+    fn end_of_storage(self, name: &'static str, plugin: &'static str, has_failed: bool) {
+        let status = if has_failed {
+            "fail-unknown"
+        } else {
+            "success"
+        };
+        let labels = [
+            ("operation_name", name),
+            ("volume_plugin", plugin),
+            ("status", status),
+        ];
+        self.end(STORAGE_SECONDS, &labels);
+        counter!(STORAGE_ERRORS, "operation_name" => name, "volume_plugin" => plugin)
+            .increment(u64::from(has_failed));
+    }
+
+    fn end(self, name: &'static str, labels: &[(&'static str, &'static str)]) {
+        let seconds = self.0.elapsed().as_secs_f64();
+        Histogram::register(name, labels, OPERATION_SECONDS).record(seconds);
+    }
+}
+
+/// Awaits a call of a runtime, and counts it.
+pub(crate) async fn runtime_call<T, E>(
+    kind: &'static str,
+    call: impl Future<Output = Result<T, E>>,
+) -> Result<T, E> {
+    let operation = Operation::begin();
+    let result = call.await;
+    operation.end_of_runtime(kind, &result);
+    result
+}
 
 /// Describes every metric; call it once, when the registry is installed.
 pub fn describe() {
@@ -137,4 +216,27 @@ pub(crate) fn evicted(cause: &'static str) {
 
 pub(crate) fn image_removed() {
     counter!(IMAGES_REMOVED).increment(1);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_operations_that_fail_are_errors() {
+        let registry = pontoon_telemetry::Metrics::install();
+        for result in [Ok(()), Ok(()), Err(())] {
+            Operation::begin().end_of_runtime("x", &result);
+            Operation::begin().end_of_mount("x", &result);
+        }
+        let text = registry.render();
+        for series in [
+            r#"kubelet_runtime_operations_total{operation_type="x"} 3"#,
+            r#"kubelet_runtime_operations_errors_total{operation_type="x"} 1"#,
+            r#"errors_total{operation_name="volume_mount",volume_plugin="x"} 1"#,
+            r#"_count{operation_name="volume_mount",volume_plugin="x",status="success"} 2"#,
+        ] {
+            assert!(text.contains(series), "{series} in {text}");
+        }
+    }
 }

@@ -29,7 +29,7 @@ use pontoon_wire::node::v1::Assign;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
@@ -469,22 +469,28 @@ impl Pods {
 
     /// Follows one runtime's events, and lists it now and then for what they missed.
     pub(crate) async fn follow(self: Arc<Self>, runtime: Arc<dyn Runtime>) {
+        let mut listed = None;
         loop {
             let mut events = runtime.events();
-            self.relist(&*runtime).await;
+            self.relist(&*runtime, &mut listed).await;
             loop {
                 let event = tokio::time::timeout(RELIST_PERIOD, events.next()).await;
                 match event {
-                    Ok(Some(event)) => self.pass_on(&*runtime, event).await,
+                    Ok(Some(event)) => self.pass_on(&*runtime, event, &mut listed).await,
                     Ok(None) => break,
-                    Err(_) => self.relist(&*runtime).await,
+                    Err(_) => self.relist(&*runtime, &mut listed).await,
                 }
             }
             tokio::time::sleep(RUNTIME_RETRY_FIRST).await;
         }
     }
 
-    async fn pass_on(&self, runtime: &dyn Runtime, event: RuntimeEvent) {
+    async fn pass_on(
+        &self,
+        runtime: &dyn Runtime,
+        event: RuntimeEvent,
+        listed: &mut Option<Instant>,
+    ) {
         match event {
             RuntimeEvent::ContainerExited(status) => {
                 if let Some(sender) = self.sender(&status.pod_uid) {
@@ -500,12 +506,12 @@ impl Pods {
                     let _ = sender.send(Message::SandboxLost(id.clone())).await;
                 }
             }
-            RuntimeEvent::Lost => self.relist(runtime).await,
+            RuntimeEvent::Lost => self.relist(runtime, listed).await,
         }
     }
 
     /// Compares what the pods believe with what the runtime says, and tells them of the difference.
-    async fn relist(&self, runtime: &dyn Runtime) {
+    async fn relist(&self, runtime: &dyn Runtime, listed: &mut Option<Instant>) {
         let views: Vec<Arc<PodView>> = {
             let state = self.state.lock();
             let driven = state.driven.values();
@@ -515,7 +521,10 @@ impl Pods {
                 .collect()
         };
         let believed: Vec<_> = views.iter().map(|view| (view, view.attempts())).collect();
-        let Ok(inventory) = runtime.list().await else {
+        let operation = metrics::Operation::begin();
+        let inventory = metrics::runtime_call("list_containers", runtime.list()).await;
+        operation.end_of_relist(listed);
+        let Ok(inventory) = inventory else {
             return;
         };
         let by_id: BTreeMap<_, _> = inventory

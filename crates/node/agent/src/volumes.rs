@@ -10,6 +10,7 @@
 
 use crate::environment::{ConfigError, Facts};
 use crate::limits::VOLUME_PAYLOAD_BYTES;
+use crate::metrics::Operation;
 use crate::references::References;
 use k8s_openapi::api::core::v1::{
     Container, DownwardAPIVolumeFile, EmptyDirVolumeSource, HostPathVolumeSource, KeyToPath, Pod,
@@ -30,6 +31,7 @@ mod memory;
 mod nested;
 pub(crate) mod nfs;
 mod ownership;
+pub(crate) mod plugin;
 pub(crate) mod published;
 pub(crate) mod sub_paths;
 pub(crate) mod tokens;
@@ -94,11 +96,16 @@ pub(crate) fn prepare(
     let spec = facts.pod.spec.as_ref();
     let mut notes = Vec::new();
     for volume in spec.iter().flat_map(|spec| spec.volumes.iter().flatten()) {
-        let note = prepare_one(directory, facts, tokens, usage, volume).map_err(|problem| {
-            VolumeError {
-                volume: volume.name.clone(),
-                message: problem.to_string(),
-            }
+        // An image comes with the first container that mounts it.
+        if claims::is_linked(volume) || volume.nfs.is_some() || volume.image.is_some() {
+            continue;
+        }
+        let operation = Operation::begin();
+        let prepared = prepare_one(directory, facts, tokens, usage, volume);
+        operation.end_of_mount(plugin::of(facts.pod, facts.references, volume), &prepared);
+        let note = prepared.map_err(|problem| VolumeError {
+            volume: volume.name.clone(),
+            message: problem.to_string(),
         })?;
         notes.extend(note);
     }
@@ -134,14 +141,7 @@ fn prepare_one(
     usage: Usage,
     volume: &Volume,
 ) -> Result<Option<String>, Problem> {
-    if claims::is_linked(volume) || volume.nfs.is_some() {
-        return Ok(None);
-    }
     let path = path_of(directory, volume);
-    if volume.image.is_some() {
-        // It comes with the first container that mounts it.
-        return Ok(None);
-    }
     if let Some(source) = &volume.host_path {
         return host_path(source).map(|()| None);
     }

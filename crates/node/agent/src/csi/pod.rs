@@ -6,7 +6,8 @@ use super::source::Source;
 use super::{may_have, patiently, unmount, warn};
 use crate::driver::{Current, Driver};
 use crate::limits::{CSI_PATIENCE, CSI_REFRESH_PERIOD, CSI_RETRY_FIRST};
-use crate::volumes::VolumeError;
+use crate::metrics::Operation;
+use crate::volumes::{VolumeError, plugin};
 use futures::future::join_all;
 use pontoon_csi::PodMount;
 use pontoon_csi::notes::unique_name;
@@ -61,6 +62,19 @@ impl Driver {
         {
             return Ok(());
         }
+        let operation = Operation::begin();
+        let mounted = Box::pin(self.mount_at(current, source, place)).await;
+        operation.end_of_mount(plugin::CSI, &mounted);
+        mounted
+    }
+
+    async fn mount_at(
+        &self,
+        current: &Current,
+        source: &Source<'_>,
+        place: PodMount,
+    ) -> io::Result<()> {
+        let context = &*self.context;
         // Attaching, and the start of a driver, take some seconds. That deserves no warning.
         let mut pause = CSI_RETRY_FIRST;
         let (mut mount, _turn) = loop {

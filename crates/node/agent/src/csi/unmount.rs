@@ -4,6 +4,8 @@ use super::records::{Record, Records, Step};
 use super::{blocking, paths, patiently, source};
 use crate::context::Context;
 use crate::limits::CSI_PATIENCE;
+use crate::metrics::Operation;
+use crate::volumes::plugin::CSI;
 use futures::future::join_all;
 use std::collections::BTreeSet;
 use std::io::{self, Error};
@@ -32,6 +34,13 @@ pub(super) async fn pod(context: &Context, uid: &str) -> io::Result<()> {
 }
 
 async fn one(context: &Context, records: &Records, seen: &Record) -> io::Result<()> {
+    let operation = Operation::begin();
+    let undone = Box::pin(undo(context, records, seen)).await;
+    operation.end_of_unmount(CSI, &undone);
+    undone
+}
+
+async fn undo(context: &Context, records: &Records, seen: &Record) -> io::Result<()> {
     let Record {
         owner,
         driver,

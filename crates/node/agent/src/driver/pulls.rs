@@ -6,6 +6,7 @@
 
 use super::{Answer, Driver, options};
 use crate::limits::{PULL_PAUSE_AGE_DIVISOR, PULL_PAUSE_FIRST, PULL_PAUSE_MAX};
+use crate::metrics::Operation;
 use crate::{container, images};
 use pontoon_lifecycle::{Input, PullStep};
 use pontoon_runtime::progress::{self, Observer, Progress};
@@ -119,6 +120,7 @@ impl Driver {
         };
         let began = self.context.world.clock().monotonic();
         let age = || self.context.world.clock().monotonic().saturating_sub(began);
+        let operation = Operation::begin();
         let (pull, observer) = progress::observe(self.view.runtime.pull_image(request));
         let pulled = tokio::select! {
             biased;
@@ -126,8 +128,10 @@ impl Driver {
             never = self.follow(&mut steps, observer.clone(), age) => never,
         };
         let Some(last) = *observer.borrow() else {
+            operation.end_of_runtime("image_status", &pulled);
             return pulled;
         };
+        operation.end_of_runtime("pull_image", &pulled);
         steps.begin().await;
         if pulled.is_ok() {
             let size_bytes = match last {

@@ -3,6 +3,7 @@
 use super::{Driver, is_host_network, remove_tree};
 use crate::bandwidth;
 use crate::container;
+use crate::metrics::runtime_call;
 use crate::privileges;
 use crate::protections;
 use crate::published_logs;
@@ -52,7 +53,7 @@ impl Driver {
         if protections::has_own_users(&pod) && runtime.enforces(Protection::UserNamespace).is_ok() {
             spec.set_own_users();
         }
-        let made = self.view.runtime.create_sandbox(&spec).await;
+        let made = runtime_call("run_podsandbox", self.view.runtime.create_sandbox(&spec)).await;
         let id = made.map_err(|error| error.to_string())?;
         let own = self.view.runtime.own_network(&id);
         *self.sandbox.lock() = Some(id);
@@ -243,7 +244,8 @@ impl Driver {
     pub(super) async fn stop_sandbox(&self) -> Input {
         let id = self.sandbox.lock().clone();
         if let Some(id) = id
-            && let Err(error) = self.view.runtime.stop_sandbox(&id).await
+            && let Err(error) =
+                runtime_call("stop_podsandbox", self.view.runtime.stop_sandbox(&id)).await
         {
             return Input::SandboxTeardownFailed {
                 message: error.to_string(),
@@ -316,7 +318,8 @@ impl Driver {
             .into_iter()
             .filter(|s| s.pod.uid == *uid);
         for sandbox in ours.filter(|s| Some(s.attempt) != keep) {
-            let removed = runtime.remove_sandbox(&sandbox.id).await;
+            let removed =
+                runtime_call("remove_podsandbox", runtime.remove_sandbox(&sandbox.id)).await;
             removed.map_err(|error| error.to_string())?;
         }
         Ok(())

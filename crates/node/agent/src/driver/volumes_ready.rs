@@ -1,7 +1,8 @@
 //! Volumes that can fail after they were prepared: a container starts only on those that work.
 
 use super::{Current, Driver};
-use crate::volumes::{self, VolumeError, claims, nfs, published};
+use crate::metrics::Operation;
+use crate::volumes::{self, VolumeError, claims, nfs, plugin, published};
 use k8s_openapi::api::core::v1::Container;
 use pontoon_api::volume::{self, local};
 
@@ -44,7 +45,9 @@ impl Driver {
 
     pub(super) async fn mount_nfs(&self, current: &Current) -> Result<(), VolumeError> {
         for share in nfs::shares(current) {
+            let operation = Operation::begin();
             let mounted = share.mount(&self.volumes_directory()).await;
+            operation.end_of_mount(plugin::NFS, &mounted);
             mounted.map_err(|error| VolumeError {
                 volume: share.volume.to_owned(),
                 message: error.to_string(),

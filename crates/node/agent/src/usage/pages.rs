@@ -3,14 +3,16 @@
 use super::census::Census;
 use super::claims::{self, Claims};
 use super::prometheus::{Page, with};
-use crate::driver::Driver;
+use crate::driver::{Current, Driver};
 use crate::pods::Pods;
 use crate::view::Stage;
+use crate::volumes::plugin;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::{Response, StatusCode};
 use pontoon_telemetry::Metrics;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// An answer of text.
 pub(crate) fn text(code: StatusCode, text: impl Into<String>) -> Response<String> {
@@ -41,6 +43,7 @@ pub(crate) async fn get(pods: &Pods, path: &str) -> Response<String> {
         "/metrics" => {
             let mut page = running(pods.context().node.as_str(), &drivers);
             volume_stats(&mut page, &claims::measure(&drivers).await);
+            volume_counts(&mut page, &drivers);
             Metrics::install().render() + &page.text()
         }
         "/metrics/cadvisor" => Census::take(pods).await.cadvisor(),
@@ -79,6 +82,23 @@ fn running(node: &str, drivers: &[Arc<Driver>]) -> Page {
         page.put("kubelet_running_containers", &labels, count as u64);
     }
     page
+}
+
+fn volume_counts(page: &mut Page, drivers: &[Arc<Driver>]) {
+    let mut counts = BTreeMap::<_, u64>::new();
+    for driver in drivers.iter().filter(|it| it.view.runtime.uses_files()) {
+        let Current { pod, references } = driver.snapshot();
+        let actual = u64::from(driver.has_volumes.load(Ordering::Relaxed));
+        for volume in pod.spec.iter().flat_map(|it| it.volumes.iter().flatten()) {
+            let name = plugin::of(&pod, &references, volume);
+            *counts.entry((name, "desired_state_of_world")).or_default() += 1;
+            *counts.entry((name, "actual_state_of_world")).or_default() += actual;
+        }
+    }
+    for ((name, state), count) in counts {
+        let labels = with("", &[("plugin_name", name), ("state", state)]);
+        page.put("volume_manager_total_volumes", &labels, count);
+    }
 }
 
 fn volume_stats(page: &mut Page, claims: &Claims) {

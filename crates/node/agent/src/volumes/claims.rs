@@ -5,8 +5,9 @@
 
 use super::local::LocalVolumes;
 use super::ownership::{self, GroupMay};
-use super::{Problem, VolumeError, disk, host_path};
+use super::{Problem, VolumeError, disk, host_path, plugin};
 use crate::environment::{ConfigError, Facts};
+use crate::metrics::Operation;
 use crate::references::References;
 use k8s_openapi::api::core::v1::{Container, PersistentVolume, PersistentVolumeClaim, Pod, Volume};
 use pontoon_api::volume::{self, local};
@@ -23,7 +24,14 @@ pub(crate) fn attach(
     own: &LocalVolumes,
 ) -> Result<(), VolumeError> {
     volume::claims_of(facts.pod).try_for_each(|(source, claim)| {
-        attach_one(directory, facts, own, source, &claim).map_err(|problem| VolumeError {
+        let operation = Operation::begin();
+        let attached = attach_one(directory, facts, own, source, &claim);
+        match plugin::of(facts.pod, facts.references, source) {
+            // These are counted where they are mounted.
+            plugin::CSI | plugin::NFS => {}
+            other => operation.end_of_mount(other, &attached),
+        }
+        attached.map_err(|problem| VolumeError {
             volume: source.name.clone(),
             message: problem.to_string(),
         })
