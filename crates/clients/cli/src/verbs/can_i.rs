@@ -1,7 +1,9 @@
 //! `can-i`: whether something is allowed, and which binding allows it or which rule is missing.
 
-use crate::{console::Console, error::CliError, exit, fields, rights, session::Session};
-use k8s_openapi::api::authorization::v1::{SelfSubjectAccessReview, SubjectAccessReview};
+use crate::{console::Console, error::CliError, exit, rights, session::Session};
+use k8s_openapi::api::authorization::v1::{
+    SelfSubjectAccessReview, SubjectAccessReview, SubjectAccessReviewStatus,
+};
 use pontoon_client::{messages::WriteOptions, target};
 use serde_json::{Value, json};
 
@@ -27,6 +29,12 @@ pub struct CanIArgs {
     pub groups: Vec<String>,
 }
 
+/// What both kinds of review answer.
+#[derive(serde::Deserialize)]
+struct Review {
+    status: Option<SubjectAccessReviewStatus>,
+}
+
 impl CanIArgs {
     pub(crate) async fn run(
         self,
@@ -45,17 +53,17 @@ impl CanIArgs {
             .client
             .create(kind, body.into(), WriteOptions::default())
             .await?;
-        let review: Value = serde_json::from_slice(&answer.object.unwrap_or_default().json)
+        let review: Review = serde_json::from_slice(&answer.object.unwrap_or_default().json)
             .map_err(|error| {
                 CliError::usage(format!("the server's answer cannot be read: {error}"))
             })?;
-        let allowed = review["status"]["allowed"] == true;
-        console.line(if allowed { "yes" } else { "no" })?;
-        match fields::text(&review, "/status/reason") {
+        let status = review.status.unwrap_or_default();
+        console.line(if status.allowed { "yes" } else { "no" })?;
+        match status.reason.as_deref().unwrap_or_default() {
             "" => {}
             reason => console.note(reason),
         }
-        if allowed {
+        if status.allowed {
             return Ok(exit::OK);
         }
         console.note(&missing);
