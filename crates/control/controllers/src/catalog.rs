@@ -30,7 +30,6 @@ use crate::root_ca::RootCaPublisher;
 use crate::service_accounts::ServiceAccountController;
 use crate::successors::SuccessorController;
 use crate::traffic::TrafficController;
-use crate::unserved_routes::UnservedRoutes;
 use crate::volumes;
 
 /// The controllers of roles and credentials, which a server runs beside those of [`of_cluster`].
@@ -52,7 +51,6 @@ pub fn of_cluster(root_certificate: String) -> Vec<Box<dyn Controller>> {
     controllers.push(Box::new(NameServerService));
     controllers.push(Box::new(NodeLeases));
     controllers.push(Box::new(TrafficController));
-    controllers.push(Box::new(UnservedRoutes));
     controllers.push(Box::new(SuspicionController));
     controllers.push(Box::new(SilenceController));
     controllers.push(Box::new(RootCaPublisher::new(root_certificate)));

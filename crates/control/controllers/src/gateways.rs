@@ -14,7 +14,8 @@ use pontoon_custom::definitions::RESOURCE as DEFINITIONS;
 use pontoon_objects::json::{items, meta_text, timestamp};
 use pontoon_objects::notes::{self, ROUTING};
 use pontoon_objects::{Catalogue, routing};
-use pontoon_routes::{GATEWAY_LABEL, Kind, Name, Report, Stated};
+use pontoon_routes::object::{Kind, Name};
+use pontoon_routes::{GATEWAY_LABEL, Report, Stated};
 use pontoon_state::{Change, DecodeError, Key, Object, View};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -101,7 +102,7 @@ fn statuses_key(namespace: &str) -> Key {
 }
 
 fn all_keys(view: &View) -> Arc<Keys> {
-    let resources = Kind::REPORTED.map(Kind::resource);
+    let resources = Vec::from_iter(Kind::REPORTED.iter().map(|kind| kind.resource()));
     view.derived(&resources, |view, _| {
         let objects = resources
             .iter()
@@ -130,11 +131,7 @@ fn wish(object: &Object) -> Result<(i64, Value), DecodeError> {
 }
 
 fn name(kind: Kind, key: &Key) -> Name {
-    Name {
-        namespace: key.namespace.to_string(),
-        kind,
-        name: key.name.to_string(),
-    }
+    Name::new(kind, &key.namespace, &key.name)
 }
 
 fn statuses(view: &View, namespace: &str, now: Timestamp) -> Result<Plan, PlanError> {
@@ -153,9 +150,9 @@ fn statuses(view: &View, namespace: &str, now: Timestamp) -> Result<Plan, PlanEr
         let definition = catalogue.definition(kind.resource());
         *kind == Kind::Ingress || definition.is_some_and(|found| found.storage().is_some())
     };
-    for kind in Kind::REPORTED.into_iter().filter(is_served) {
+    for kind in Kind::REPORTED.iter().copied().filter(is_served) {
         for base in view.list(kind.resource(), Some(namespace)) {
-            let report = compiled.reports.get(&name(kind, &base.key));
+            let report = compiled.report(&name(kind, &base.key));
             let written = plan.writes.len();
             if restate(view, (kind, base), report, &shared, now, &mut plan)? {
                 for problem in report.iter().flat_map(|report| &report.problems) {
@@ -232,7 +229,7 @@ fn summary(report: Option<&Report>, shared: &[String]) -> String {
 
 fn service(view: &View, gateway: &Object) -> Result<Plan, PlanError> {
     let compiled = routing::compiled(view);
-    let report = compiled.reports.get(&name(Kind::Gateway, &gateway.key));
+    let report = compiled.report(&name(Kind::Gateway, &gateway.key));
     let mut plan = Plan::default();
     let Some(wanted) = report.and_then(|report| report.service.as_ref()) else {
         let owned = view.of::<Service>().owned_by(&gateway.meta.uid);

@@ -61,7 +61,6 @@ pub mod stateful_set;
 pub mod successors;
 mod summaries;
 pub mod traffic;
-mod unserved_routes;
 pub mod volumes;
 mod workload;
 

@@ -14,7 +14,7 @@ use pontoon_objects::json::namespace_key;
 use pontoon_objects::routing;
 use pontoon_objects::summaries::PodSummary;
 use pontoon_objects::traffic::{self, ports};
-use pontoon_routes::Kind;
+use pontoon_routes::object::Kind;
 use pontoon_routes::tenancy::{Excuse, RESOURCE, Record};
 use pontoon_state::records::MEMBERS;
 use pontoon_state::{Change, DecodeError, Key, Object, Stored, View, level};
@@ -105,7 +105,7 @@ impl Controller for TrafficController {
 }
 
 fn has_routes(view: &View) -> bool {
-    let mut resources = Kind::REPORTED.into_iter().map(Kind::resource);
+    let mut resources = Kind::REPORTED.iter().map(|kind| kind.resource());
     resources.any(|resource| view.list(resource, None).next().is_some())
 }
 

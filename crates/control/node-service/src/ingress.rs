@@ -1,17 +1,17 @@
 //! The topic `routes`: sites and certificates. A node that does not serve gets none, and so no keys.
 
 use super::topics::{Entries, Kind, Topic};
-use k8s_openapi::api::core::v1::Node;
+use k8s_openapi::api::core::v1::{ConfigMap, Node};
 use pontoon_objects::routing;
-use pontoon_routes::Compiled;
 use pontoon_routes::tenancy::{EXTERNAL_NAMES_ENFORCED, Permit};
+use pontoon_routes::{Compiled, object};
 use pontoon_state::{Change, ChangeSet, Key, Object, View};
 use std::sync::Arc;
 
 pub(super) const KIND: Kind = Kind {
     name: pontoon_routes::TOPIC,
     open: |node| Box::new(Sites::new(node)),
-    concerns: |change, _| is_chosen_anew(change) || routing::may_touch(change),
+    concerns,
 };
 
 pub(super) const EXTERNAL_NAMES: Kind = Kind {
@@ -19,6 +19,16 @@ pub(super) const EXTERNAL_NAMES: Kind = Kind {
     open: |node| Box::new(ExternalNames(Sites::new(node))),
     concerns: KIND.concerns,
 };
+
+fn concerns(change: &Change, view: &View) -> bool {
+    let key = &change.object().key;
+    // Some ConfigMaps change every second, and only a policy of their namespace reads them.
+    if key.is::<ConfigMap>() {
+        let policies = object::Kind::BackendTLSPolicy.resource();
+        return view.list(policies, Some(&*key.namespace)).next().is_some();
+    }
+    is_chosen_anew(change) || routing::may_touch(change)
+}
 
 /// Whether a node becomes a gateway by its label, or ceases to be one.
 fn is_chosen_anew(change: &Change) -> bool {

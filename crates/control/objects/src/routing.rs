@@ -6,15 +6,16 @@ use bytes::Bytes;
 use k8s_openapi::api::core::v1::{Node, Service};
 use k8s_openapi::api::networking::v1::Ingress;
 use pontoon_api::Resource as _;
+use pontoon_routes::object::{Kind, Name};
 use pontoon_routes::tenancy::{self, Alias, Wish};
-use pontoon_routes::{Compiled, GATEWAY_LABEL, Kind, Name, Query, Store};
+use pontoon_routes::{Compiled, GATEWAY_LABEL, Query, Store};
 use pontoon_state::{Change, Key, Object, View};
 use serde_json::Value;
 use std::sync::{Arc, LazyLock};
 
 /// The resources that [`compiled`] is made from.
 pub static SOURCES: LazyLock<Vec<&str>> = LazyLock::new(|| {
-    let kinds = Kind::ALL.into_iter().map(Kind::resource);
+    let kinds = Kind::ALL.iter().map(|kind| kind.resource());
     kinds
         .chain([tenancy::RESOURCE, pontoon_policy::RESOURCE])
         .chain(pontoon_routes::CUSTOM_RESOURCES.iter().copied())
@@ -49,6 +50,11 @@ impl Store for Objects<'_> {
     fn custom(&self, resource: &str) -> Vec<Bytes> {
         let objects = self.0.list(resource, None);
         objects.map(|object| object.json.clone()).collect()
+    }
+
+    fn object(&self, name: &Name) -> Option<Bytes> {
+        let key = Key::new(name.kind.resource(), &name.namespace, &name.name);
+        self.0.get(&key).map(|object| object.json.clone())
     }
 
     fn isolation(&self, alias: &Alias) -> Option<String> {
@@ -98,15 +104,16 @@ pub fn touches(change: &Change, compiled: &Compiled) -> bool {
 /// Why an Ingress or a Gateway gets no certificate for a host.
 #[must_use]
 pub fn certificate_refusal(view: &View, asker: &Value, host: &str) -> Option<String> {
-    let name = Name {
-        namespace: meta_text(asker, "namespace").to_owned(),
-        kind: if asker["kind"] == "Gateway" {
-            Kind::Gateway
-        } else {
-            Kind::Ingress
-        },
-        name: meta_text(asker, "name").to_owned(),
+    let kind = if asker["kind"] == "Gateway" {
+        Kind::Gateway
+    } else {
+        Kind::Ingress
     };
+    let name = Name::new(
+        kind,
+        meta_text(asker, "namespace"),
+        meta_text(asker, "name"),
+    );
     compiled(view).tenancy.certificate_refusal(&name, host)
 }
 

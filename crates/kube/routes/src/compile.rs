@@ -1,29 +1,19 @@
 //! From the objects of a cluster to the table, and to what their authors are told.
 
-use crate::gateway::{Gateways, Unserved};
+use crate::gateway::Gateways;
 use crate::limits::{PROBLEM_BYTES, PROBLEMS};
+use crate::object::{Kind, Name};
 use crate::secrets::{CHALLENGE_LABEL, SYSTEM};
 use crate::sites::Sites;
-use crate::store::{Metadata, Reader, Reads};
+use crate::store::{Reader, Reads};
 use crate::tenancy::Tenancy;
-use crate::{Entry, Kind, Query, Store, ingress};
+use crate::{Entry, Query, Store, ingress};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 /// The service in `kube-system` whose address stands for those of the nodes.
 const SHARED_SERVICE: &str = "pontoon-gateway";
-
-/// The name of an object.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Name {
-    /// Empty for a class.
-    pub namespace: String,
-    /// Its kind.
-    pub kind: Kind,
-    /// Its name in the namespace.
-    pub name: String,
-}
 
 /// What became of an object that Pontoon serves.
 #[derive(Debug, Default)]
@@ -42,15 +32,15 @@ pub struct Report {
 pub struct Compiled {
     /// The table, by keys that stay the same from one compilation to the next.
     pub entries: BTreeMap<String, Entry>,
-    /// Objects of other controllers have no report.
-    pub reports: BTreeMap<Name, Report>,
+    /// The reports of the kinds in [`crate::Kind`]. [`Self::report`] knows all kinds.
+    pub reports: BTreeMap<crate::Name, Report>,
     /// The address to publish instead of those of the nodes.
     pub shared_address: Option<IpAddr>,
     /// The ports that Ingresses and listeners use at the addresses of the nodes.
     pub shared_ports: BTreeSet<u16>,
     /// Who owns which host name.
     pub tenancy: Tenancy,
-    pub(crate) unserved: Unserved,
+    other_reports: BTreeMap<Name, Report>,
     reads: Reads,
 }
 
@@ -58,7 +48,6 @@ pub(crate) struct Compiler<'a> {
     pub(crate) reader: Reader<'a>,
     pub(crate) sites: Sites,
     pub(crate) tenancy: Tenancy,
-    pub(crate) unserved: Unserved,
     /// Certificates and challenges.
     pub(crate) entries: BTreeMap<String, Entry>,
     reports: BTreeMap<Name, Report>,
@@ -71,7 +60,6 @@ impl Compiled {
         let mut reader = Reader::new(store, earlier.map(|earlier| &earlier.reads));
         let mut compiler = Compiler {
             tenancy: Tenancy::read(&mut reader),
-            unserved: Unserved::read(&mut reader),
             reader,
             sites: Sites::default(),
             entries: BTreeMap::new(),
@@ -83,7 +71,6 @@ impl Compiled {
         ingress::compile(&mut compiler);
         gateways.attach(&mut compiler, Kind::HTTPRoute);
         gateways.attach(&mut compiler, Kind::GRPCRoute);
-        gateways.decline(&mut compiler);
         gateways.report(&mut compiler);
         for (name, problem) in compiler.sites.separate(&mut compiler.tenancy) {
             compiler.complain(&name, problem);
@@ -92,14 +79,30 @@ impl Compiled {
         let shared_ports = compiler.sites.shared_ports();
         let shared_address = compiler.address_of(SYSTEM, SHARED_SERVICE);
         compiler.entries.extend(compiler.sites.into_entries());
+        let (mut reports, mut other_reports) = (BTreeMap::new(), BTreeMap::new());
+        for (name, report) in compiler.reports {
+            match name.fixed() {
+                Some(name) => reports.insert(name, report),
+                None => other_reports.insert(name, report),
+            };
+        }
         Self {
             entries: compiler.entries,
-            reports: compiler.reports,
+            reports,
             shared_address,
             shared_ports,
             tenancy: compiler.tenancy,
-            unserved: compiler.unserved,
+            other_reports,
             reads: compiler.reader.reads,
+        }
+    }
+
+    /// What became of an object. Those of other controllers have no report.
+    #[must_use]
+    pub fn report(&self, name: &Name) -> Option<&Report> {
+        match name.fixed() {
+            Some(name) => self.reports.get(&name),
+            None => self.other_reports.get(name),
         }
     }
 
@@ -112,10 +115,12 @@ impl Compiled {
         (reads.answers.iter()).all(|(query, answer)| same(&store.answer(query), answer))
             && same(&store.records(), &reads.records)
             && (reads.custom.iter()).all(|(resource, all)| same(&store.custom(resource), all))
+            && (reads.objects.iter())
+                .all(|(name, it)| same(store.object(name).as_slice(), it.as_slice()))
             && (reads.isolations.iter()).all(|(alias, policy)| store.isolation(alias) == *policy)
     }
 
-    /// Whether the objects of one of the [`CUSTOM_RESOURCES`](crate::CUSTOM_RESOURCES) can change the result.
+    /// Whether each object of a resource that no [`Query`] can name can change the result.
     #[must_use]
     pub fn depends_on_custom(&self, resource: &str) -> bool {
         self.reads.custom.contains_key(resource)
@@ -132,15 +137,23 @@ impl Compiled {
     #[must_use]
     pub fn depends_on(
         &self,
-        kind: Kind,
+        kind: impl Into<Kind>,
         namespace: &str,
         name: &str,
         has_label: impl Fn(&str) -> bool,
     ) -> bool {
+        let kind: Kind = kind.into();
+        let Some(kind) = kind.fixed() else {
+            return self.depends_on_custom(kind.resource())
+                || self
+                    .reads
+                    .objects
+                    .contains_key(&Name::new(kind, namespace, name));
+        };
         let asked = |query| self.reads.answers.contains_key(&query);
         asked(Query::All(kind))
             || asked(Query::One(kind, namespace.to_owned(), name.to_owned()))
-            || (kind == Kind::Secret && has_label(CHALLENGE_LABEL))
+            || (kind == crate::Kind::Secret && has_label(CHALLENGE_LABEL))
     }
 }
 
@@ -155,26 +168,5 @@ impl Compiler<'_> {
         if problems.len() < PROBLEMS && !problems.contains(&problem) {
             problems.push(problem);
         }
-    }
-}
-
-impl Name {
-    pub(crate) fn of(kind: Kind, metadata: &Metadata) -> Self {
-        Self {
-            namespace: metadata.namespace.clone(),
-            kind,
-            name: metadata.name.clone(),
-        }
-    }
-
-    /// As rules name their source.
-    pub(crate) fn source(&self) -> String {
-        format!("{:?}/{}/{}", self.kind, self.namespace, self.name)
-    }
-}
-
-impl std::fmt::Display for Name {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{:?} {}/{}", self.kind, self.namespace, self.name)
     }
 }

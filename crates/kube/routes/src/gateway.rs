@@ -9,15 +9,13 @@ mod listeners;
 mod routes;
 mod rules;
 mod spec;
-mod unserved;
+mod tls_policies;
 pub(crate) mod wishes;
 
-pub use unserved::UNSERVED;
-pub(crate) use unserved::Unserved;
-
 use crate::compile::Compiler;
+use crate::object::{Kind, Name};
 use crate::store::Object;
-use crate::{CONTROLLER, GATEWAY_LABEL, Kind, Name};
+use crate::{CONTROLLER, GATEWAY_LABEL};
 use conditions::{Fault, condition};
 use grants::Grants;
 use listeners::Listener;
@@ -26,6 +24,7 @@ use spec::{ClassSpec, GROUP, GatewaySpec};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
+use tls_policies::TlsPolicies;
 
 /// On a GatewayClass: each of its Gateways gets an address of its own.
 const OWN_ADDRESSES: &str = "pontoon/own-addresses";
@@ -34,6 +33,9 @@ const OWN_ADDRESSES: &str = "pontoon/own-addresses";
 pub(crate) struct Gateways {
     all: BTreeMap<Name, Gateway>,
     grants: Grants,
+    policies: TlsPolicies,
+    /// The Gateways whose routes lead to each service.
+    users: BTreeMap<Name, BTreeSet<Name>>,
 }
 
 struct Gateway {
@@ -71,10 +73,16 @@ impl Gateways {
                 all.insert(gateway.name.clone(), gateway);
             }
         }
-        Self { all, grants }
+        Self {
+            all,
+            grants,
+            policies: TlsPolicies::read(&mut compiler.reader),
+            users: BTreeMap::new(),
+        }
     }
 
     pub(crate) fn report(self, compiler: &mut Compiler<'_>) {
+        self.policies.report(compiler, &self.users);
         for gateway in self.all.values() {
             for (spec, listener) in gateway.object.spec.listeners.iter().zip(&gateway.listeners) {
                 for fault in listener.refused.iter().chain(&listener.unresolved) {

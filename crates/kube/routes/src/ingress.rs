@@ -17,11 +17,12 @@ pub(crate) mod wishes;
 
 use crate::compile::Compiler;
 use crate::limits::{CANARY_RULES, PATHS, REPEATED_BYTES};
+use crate::object::{Kind, Name};
 use crate::sites::{Rank, SiteAddress, exact, segments};
 use crate::steps::Step;
 use crate::store::Reader;
 use crate::tenancy::{Author, OwnHosts};
-use crate::{Backend, Filter, Kind, Name, Redirect, Sticky, Store, Text, services};
+use crate::{Backend, Filter, Redirect, Sticky, Store, Text, services};
 use annotations::Settings;
 use hosts::Hosts;
 use middlewares::Middlewares;

@@ -12,10 +12,12 @@
 )]
 
 mod compile;
+mod fixed_kinds;
 mod gateway;
 pub mod hop_by_hop;
 mod ingress;
 mod limits;
+pub mod object;
 mod secrets;
 mod services;
 mod sites;
@@ -25,11 +27,11 @@ mod store;
 mod table;
 pub mod tenancy;
 
-pub use compile::{Compiled, Name, Report};
-pub use gateway::UNSERVED;
+pub use compile::{Compiled, Report};
+pub use fixed_kinds::{Kind, Name};
 pub use ingress::ingress_warnings;
 pub use status::Stated;
-pub use store::{CUSTOM_RESOURCES, Kind, Query, Store};
+pub use store::{CUSTOM_RESOURCES, Query, Store};
 pub use table::*;
 
 /// The topic of a node's session that carries the table.

@@ -41,7 +41,7 @@ pub(crate) const NAME_BYTES: usize = 253;
 /// One use in an excuse, such as a path. With [`PATHS`] of them a record stays far below 1 MiB.
 pub(crate) const USE_BYTES: usize = 384;
 
-/// What rules take from one Secret. Each path gets a copy.
+/// What rules take from one Secret or BackendTLSPolicy. Each path gets a copy.
 pub(crate) const SECRET_BYTES: usize = 32 << 10;
 
 /// What all paths of an Ingress repeat, on both ports. Beyond it the Ingress is closed: if rules were
@@ -63,6 +63,9 @@ pub(crate) const SHA_CRYPT_ROUNDS: u32 = 1_000_000;
 
 /// Gateways in the status of a policy: the limit of its definition.
 pub(crate) const ANCESTORS: usize = 16;
+
+/// The same for the parents of a route.
+pub(crate) const PARENTS: usize = 32;
 
 /// Middlewares of one Ingress, with those of chains. It ends a chain that names itself.
 pub(crate) const MIDDLEWARES: usize = 32;

@@ -1,8 +1,10 @@
 //! Certificates, ACME challenges and what else is kept in Secrets.
 
 use crate::compile::Compiler;
-use crate::{Certificate, Challenge, Entry, Kind, Query};
+use crate::object::Kind;
+use crate::{Certificate, Challenge, Entry, Query};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -95,12 +97,20 @@ impl Compiler<'_> {
     }
 
     pub(crate) fn add_challenges(&mut self) {
-        let secrets =
-            self.reader
-                .ask::<Secret>(Query::Labelled(Kind::Secret, SYSTEM, CHALLENGE_LABEL));
+        let secrets = self.reader.ask::<Secret>(Query::Labelled(
+            crate::Kind::Secret,
+            SYSTEM,
+            CHALLENGE_LABEL,
+        ));
         for challenge in secrets.iter().filter_map(|secret| secret.challenge()) {
             let key = format!("challenge/{}/{}", challenge.host, challenge.token);
             self.entries.insert(key, Entry::Challenge(challenge));
         }
     }
+}
+
+pub(crate) fn has_authority(pem: &str) -> bool {
+    let certificates = CertificateDer::pem_slice_iter(pem.as_bytes()).map_while(Result::ok);
+    let (usable, _) = RootCertStore::empty().add_parsable_certificates(certificates);
+    usable > 0
 }

@@ -1,8 +1,9 @@
 //! Services as backends, and as holders of addresses.
 
 use crate::compile::Compiler;
+use crate::object::Kind;
 use crate::store::Metadata;
-use crate::{Backend, Kind, Protocol, Target};
+use crate::{Backend, Protocol, Target};
 use serde::Deserialize;
 use serde_json::Value;
 use std::net::IpAddr;
@@ -41,6 +42,10 @@ struct Port {
 }
 
 impl Service {
+    pub(crate) fn has_port(&self, name: &str) -> bool {
+        self.spec.ports.iter().any(|port| port.name == name)
+    }
+
     /// Traefik takes the number 443, and a name that begins with `https`, for TLS. `port` is that of
     /// a [`Target`].
     pub(crate) fn looks_encrypted(&self, port: &str) -> bool {

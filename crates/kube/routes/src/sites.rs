@@ -3,8 +3,9 @@
 mod separate;
 
 use crate::limits::{OBJECT_BYTES, SITE_BYTES};
+use crate::object::Name;
 use crate::tenancy::Author;
-use crate::{Entry, Name, Rule, Site, Text, Tls};
+use crate::{Entry, Rule, Site, Text, Tls};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

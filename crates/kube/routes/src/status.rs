@@ -1,6 +1,8 @@
 //! From a report to the status of its object. What other controllers have written stays.
 
-use crate::{CONTROLLER, Kind, Report};
+use crate::limits::{ANCESTORS, PARENTS};
+use crate::object::Kind;
+use crate::{CONTROLLER, Report};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -40,7 +42,14 @@ impl Stated {
     /// What the object should state. `shared` are the addresses of the nodes, and `now` is the time
     /// for conditions that change.
     #[must_use]
-    pub fn next(&self, kind: Kind, report: Option<&Report>, shared: &[String], now: &str) -> Self {
+    pub fn next(
+        &self,
+        kind: impl Into<Kind>,
+        report: Option<&Report>,
+        shared: &[String],
+        now: &str,
+    ) -> Self {
+        let kind: Kind = kind.into();
         let mut next = self.clone();
         match (kind, report) {
             _ if !(self.status.is_object() || self.status.is_null()) => {}
@@ -51,7 +60,17 @@ impl Stated {
             (Kind::Gateway, Some(report)) => {
                 next.status = gateway(report, &self.status, shared, now)
             }
-            (Kind::HTTPRoute | Kind::GRPCRoute | Kind::TLSRoute, _) => next.route(report, now),
+            (
+                Kind::HTTPRoute
+                | Kind::GRPCRoute
+                | Kind::TLSRoute
+                | Kind::TCPRoute
+                | Kind::UDPRoute,
+                _,
+            ) => next.merge(("parents", "parentRef", PARENTS), report, now),
+            (Kind::BackendTLSPolicy, _) => {
+                next.merge(("ancestors", "ancestorRef", ANCESTORS), report, now)
+            }
             _ => {}
         }
         next
@@ -96,26 +115,29 @@ impl Stated {
     }
 
     /// Items keep their order, or two controllers would reorder them for ever.
-    fn route(&mut self, report: Option<&Report>, now: &str) {
+    fn merge(
+        &mut self,
+        (list, key, limit): (&str, &str, usize),
+        report: Option<&Report>,
+        now: &str,
+    ) {
         let mut wanted: Vec<&Value> = report
             .iter()
-            .flat_map(|report| items(&report.status["parents"]))
+            .flat_map(|report| items(&report.status[list]))
             .collect();
-        let present = items(&self.status["parents"]);
+        let present = items(&self.status[list]);
         let mut parents = Vec::new();
         for old in present {
             if old["controllerName"] != CONTROLLER {
                 parents.push(old.clone());
-            } else if let Some(at) = wanted
-                .iter()
-                .position(|new| new["parentRef"] == old["parentRef"])
-            {
+            } else if let Some(at) = wanted.iter().position(|new| new[key] == old[key]) {
                 parents.push(dated(wanted.remove(at), old, now));
             }
         }
         parents.extend(wanted.into_iter().map(|new| dated(new, &Value::Null, now)));
+        parents.truncate(limit.max(present.len()));
         if present != parents {
-            self.status["parents"] = parents.into();
+            self.status[list] = parents.into();
         }
     }
 }
@@ -150,7 +172,7 @@ fn gateway(report: &Report, old: &Value, shared: &[String], now: &str) -> Value 
 }
 
 /// `new` with the times of its conditions, and with the conditions that others gave to `old`.
-pub(crate) fn dated(new: &Value, old: &Value, now: &str) -> Value {
+fn dated(new: &Value, old: &Value, now: &str) -> Value {
     let old = items(&old["conditions"]);
     let own = items(&new["conditions"])
         .iter()

@@ -15,7 +15,7 @@ pub use authentication::{BasicAuth, ForwardAuth};
 pub use password::Password;
 pub use template::{Part, Template};
 
-use crate::{Backend, Certificate, Filter, Headers, Rule};
+use crate::{Backend, Certificate, Filter, Headers, Rule, Target};
 use serde::{Deserialize, Serialize};
 
 /// One thing that a rule does with a request.
@@ -38,6 +38,8 @@ pub enum Step {
     BufferBody,
     /// How pods that speak TLS are greeted.
     PodTls(PodTls),
+    /// The same for the pods of one backend.
+    BackendTls(Target, PodTls),
     /// Redirects if the expression is found in the URL and its replacement changes that.
     ReplaceUrl {
         /// The expression.
@@ -75,6 +77,9 @@ pub struct PodTls {
     pub sends_name: bool,
     /// PEM. With it, the pod must show a certificate for `name` from one of these authorities.
     pub roots: Option<String>,
+    /// If there are any, the certificate must be for one of these instead of `name`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub alt_names: Vec<String>,
     /// What the gateway shows to a pod that asks.
     pub certificate: Option<Certificate>,
 }
@@ -104,6 +109,7 @@ impl Step {
             | Self::PodTls(PodTls { roots: None, .. }) => {
                 Filter::RequestHeaders(Headers::default())
             }
+            Self::BackendTls(..) => Filter::Respond(500),
             _ => Filter::Respond(403),
         }
     }

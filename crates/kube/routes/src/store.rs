@@ -1,9 +1,9 @@
 //! How the compiler reads objects. It records each query, so that callers know which changes
 //! matter, and it parses each version of an object once.
 
-use crate::gateway::UNSERVED;
 use crate::ingress::middlewares::RESOURCES as MIDDLEWARES;
 use crate::limits::REGEX_BYTES;
+use crate::object::{Kind, Name};
 use crate::tenancy::Alias;
 use bytes::Bytes;
 use serde::{Deserialize, de::DeserializeOwned};
@@ -11,42 +11,18 @@ use std::any::{Any, TypeId};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The kinds that the compiler reads. `Debug` gives the name that the API uses.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[allow(missing_docs, reason = "each is the kind of that name")]
-pub enum Kind {
-    Ingress,
-    IngressClass,
-    GatewayClass,
-    Gateway,
-    HTTPRoute,
-    GRPCRoute,
-    TLSRoute,
-    ReferenceGrant,
-    Service,
-    Secret,
-    Namespace,
-}
-
 /// Plural and group of what the compiler reads beside the [`Kind`]s.
-pub const CUSTOM_RESOURCES: &[&str] = &[
-    UNSERVED[0],
-    UNSERVED[1],
-    UNSERVED[2],
-    UNSERVED[3],
-    MIDDLEWARES[0],
-    MIDDLEWARES[1],
-];
+pub const CUSTOM_RESOURCES: &[&str] = &MIDDLEWARES;
 
 /// A question to the store.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Query {
     /// All objects of a kind.
-    All(Kind),
+    All(crate::Kind),
     /// One object, by namespace and name.
-    One(Kind, String, String),
+    One(crate::Kind, String, String),
     /// The objects in a namespace that have a label with the value `true`.
-    Labelled(Kind, &'static str, &'static str),
+    Labelled(crate::Kind, &'static str, &'static str),
 }
 
 /// The objects of a cluster at one moment.
@@ -59,9 +35,14 @@ pub trait Store {
         Vec::new()
     }
 
-    /// The JSON of all objects of one of the [`CUSTOM_RESOURCES`].
+    /// The JSON of all objects of a resource that no [`Query`] can name, in the same order.
     fn custom(&self, _resource: &str) -> Vec<Bytes> {
         Vec::new()
+    }
+
+    /// The JSON of one object that no [`Query`] can name.
+    fn object(&self, _name: &Name) -> Option<Bytes> {
+        None
     }
 
     /// The name of a NetworkPolicy that keeps the namespace of an alias from the service.
@@ -99,6 +80,7 @@ pub(crate) struct Reads {
     pub(crate) answers: BTreeMap<Query, Vec<Bytes>>,
     pub(crate) records: Vec<Bytes>,
     pub(crate) custom: BTreeMap<&'static str, Vec<Bytes>>,
+    pub(crate) objects: BTreeMap<Name, Option<Bytes>>,
     pub(crate) isolations: BTreeMap<Alias, Option<String>>,
     parsed: Parsed,
     patterns: BTreeMap<String, Result<(), String>>,
@@ -108,59 +90,6 @@ pub(crate) struct Reader<'a> {
     store: &'a dyn Store,
     earlier: Option<&'a Reads>,
     pub(crate) reads: Reads,
-}
-
-impl Kind {
-    /// Every kind.
-    pub const ALL: [Self; 11] = [
-        Self::Ingress,
-        Self::IngressClass,
-        Self::GatewayClass,
-        Self::Gateway,
-        Self::HTTPRoute,
-        Self::GRPCRoute,
-        Self::TLSRoute,
-        Self::ReferenceGrant,
-        Self::Service,
-        Self::Secret,
-        Self::Namespace,
-    ];
-
-    /// The kinds that get a status.
-    pub const REPORTED: [Self; 6] = [
-        Self::Ingress,
-        Self::GatewayClass,
-        Self::Gateway,
-        Self::HTTPRoute,
-        Self::GRPCRoute,
-        Self::TLSRoute,
-    ];
-
-    /// Plural and group.
-    #[must_use]
-    pub const fn resource(self) -> &'static str {
-        match self {
-            Self::Ingress => "ingresses.networking.k8s.io",
-            Self::IngressClass => "ingressclasses.networking.k8s.io",
-            Self::GatewayClass => "gatewayclasses.gateway.networking.k8s.io",
-            Self::Gateway => "gateways.gateway.networking.k8s.io",
-            Self::HTTPRoute => "httproutes.gateway.networking.k8s.io",
-            Self::GRPCRoute => "grpcroutes.gateway.networking.k8s.io",
-            Self::TLSRoute => "tlsroutes.gateway.networking.k8s.io",
-            Self::ReferenceGrant => "referencegrants.gateway.networking.k8s.io",
-            Self::Service => "services",
-            Self::Secret => "secrets",
-            Self::Namespace => "namespaces",
-        }
-    }
-
-    /// The kind of a resource.
-    #[must_use]
-    pub fn of(resource: &str) -> Option<Self> {
-        Self::ALL
-            .into_iter()
-            .find(|kind| kind.resource() == resource)
-    }
 }
 
 impl Metadata {
@@ -219,8 +148,18 @@ impl<'a> Reader<'a> {
         namespace: &str,
         name: &str,
     ) -> Option<Arc<T>> {
-        self.ask(Query::One(kind, namespace.to_owned(), name.to_owned()))
-            .pop()
+        if let Some(kind) = kind.fixed() {
+            return self
+                .ask(Query::One(kind, namespace.to_owned(), name.to_owned()))
+                .pop();
+        }
+        let Reads {
+            objects, parsed, ..
+        } = &mut self.reads;
+        let found = objects
+            .entry(Name::new(kind, namespace, name))
+            .or_insert_with_key(|name| self.store.object(name));
+        parse(found.as_slice(), parsed, self.earlier).pop()
     }
 
     /// The oldest comes first, and so wins every conflict.
@@ -228,7 +167,10 @@ impl<'a> Reader<'a> {
         &mut self,
         kind: Kind,
     ) -> Vec<Arc<Object<S>>> {
-        let mut all = self.ask::<Object<S>>(Query::All(kind));
+        let mut all = match kind.fixed() {
+            Some(kind) => self.ask::<Object<S>>(Query::All(kind)),
+            None => self.custom(kind.resource()),
+        };
         all.sort_by(|a, b| {
             a.metadata
                 .creation_timestamp

@@ -23,9 +23,10 @@ pub(crate) use servers::OwnHosts;
 pub use wishes::Wish;
 pub(crate) use wishes::Wishes;
 
+use crate::Target;
+use crate::object::Name;
 use crate::sites::SiteAddress;
 use crate::store::Reader;
-use crate::{Name, Target};
 use excuses::Excuses;
 use owners::Owners;
 use records::Stored;

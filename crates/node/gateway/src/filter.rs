@@ -9,6 +9,7 @@ use crate::pod_tls::PodTls;
 use crate::refusal::Refusal;
 use crate::replace::{self, Replace};
 use crate::rule::{Rule, Services};
+use crate::service::Service;
 use crate::settings::{contains, ranges};
 use crate::{cors, headers, path, template};
 use http::header::{CONTENT_LENGTH, HOST};
@@ -16,6 +17,7 @@ use http::{HeaderMap, HeaderName, HeaderValue, Response, StatusCode, request::Pa
 use ipnet::IpNet;
 use pontoon_routes::steps::{Step, Template};
 use pontoon_routes::{self as routes, Cors, PathChange, Redirect};
+use std::sync::Arc;
 
 pub(crate) enum Filter {
     RequestHeaders(Edits),
@@ -34,6 +36,7 @@ pub(crate) enum Filter {
     },
     BufferBody,
     PodTls(PodTls),
+    BackendTls(Arc<Service>, PodTls),
     ReplaceUrl {
         replace: Replace,
         permanent: bool,
@@ -68,6 +71,10 @@ impl Filter {
             },
             Step::BufferBody => Self::BufferBody,
             Step::PodTls(tls) => Self::PodTls(PodTls::new(&tls)?),
+            Step::BackendTls(target, tls) => Self::BackendTls(
+                Arc::clone(services.entry(target).or_default()),
+                PodTls::new(&tls)?,
+            ),
             Step::ReplaceUrl {
                 pattern,
                 replacement,
@@ -169,7 +176,8 @@ impl Filter {
             | Self::ResponseHeaders(_)
             | Self::Limit(_)
             | Self::BufferBody
-            | Self::PodTls(_) => {}
+            | Self::PodTls(_)
+            | Self::BackendTls(..) => {}
         }
         Ok(None)
     }

@@ -3,11 +3,12 @@
 use crate::{Stream, tls};
 use pontoon_routes::steps;
 use ring::digest::{SHA256, digest};
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, WebPkiServerVerifier};
 use rustls::crypto::ring::default_provider;
-use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject as _};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject as _};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::{ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -20,8 +21,15 @@ pub(crate) struct PodTls {
     pub(crate) id: u128,
     pub(crate) name: Option<ServerName<'static>>,
     sends_name: bool,
-    verifier: Option<Arc<WebPkiServerVerifier>>,
+    verifier: Option<Arc<Verifier>>,
     certificate: Option<Arc<CertifiedKey>>,
+}
+
+/// The usual check. If there are `alt_names`, they take the place of the server's name.
+#[derive(Debug)]
+struct Verifier {
+    usual: Arc<WebPkiServerVerifier>,
+    alt_names: Vec<ServerName<'static>>,
 }
 
 struct Abrupt<R>(R);
@@ -35,7 +43,11 @@ impl PodTls {
             id: (hash.as_ref().first_chunk().copied()).map_or(0, u128::from_be_bytes),
             name: name.transpose().map_err(|error| error.to_string())?,
             sends_name: given.sends_name,
-            verifier: given.roots.as_deref().map(verifier).transpose()?,
+            verifier: given
+                .roots
+                .as_deref()
+                .map(|pem| verifier(pem, &given.alt_names))
+                .transpose()?,
             certificate: given.certificate.as_ref().map(tls::read).transpose()?,
         })
     }
@@ -83,12 +95,61 @@ impl<R: AsyncRead + Unpin> AsyncRead for Abrupt<R> {
     }
 }
 
-fn verifier(pem: &str) -> Result<Arc<WebPkiServerVerifier>, String> {
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        leaf: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        let verify =
+            |name: &ServerName<'_>| self.usual.verify_server_cert(leaf, chain, name, ocsp, now);
+        match self.alt_names.split_first() {
+            None => verify(name),
+            Some((first, rest)) => verify(first)
+                .or_else(|error| rest.iter().find_map(|name| verify(name).ok()).ok_or(error)),
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        self.usual.verify_tls12_signature(message, leaf, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        leaf: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        self.usual.verify_tls13_signature(message, leaf, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.usual.supported_verify_schemes()
+    }
+}
+
+fn verifier(pem: &str, alt_names: &[String]) -> Result<Arc<Verifier>, String> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(
         CertificateDer::pem_slice_iter(pem.as_bytes()).map_while(Result::ok),
     );
-    WebPkiServerVerifier::builder_with_provider(roots.into(), default_provider().into())
-        .build()
-        .map_err(|error| error.to_string())
+    let usual =
+        WebPkiServerVerifier::builder_with_provider(roots.into(), default_provider().into())
+            .build()
+            .map_err(|error| error.to_string())?;
+    let alt_names: Result<Vec<_>, _> = alt_names
+        .iter()
+        .cloned()
+        .map(ServerName::try_from)
+        .collect();
+    let alt_names = alt_names.map_err(|error| error.to_string())?;
+    Ok(Arc::new(Verifier { usual, alt_names }))
 }

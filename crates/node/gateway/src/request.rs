@@ -134,7 +134,7 @@ async fn follow<'a>(
     }
     let forward = Forward {
         began,
-        tls: rule.pod_tls(),
+        tls: rule.pod_tls(service),
         exchange,
         head,
         options: &rule.options,

@@ -151,9 +151,10 @@ impl Rule {
         (self.filters.iter()).any(|it| matches!(it, Filter::BufferBody))
     }
 
-    pub(crate) fn pod_tls(&self) -> Option<&PodTls> {
+    pub(crate) fn pod_tls(&self, service: &Arc<Service>) -> Option<&PodTls> {
         self.filters.iter().find_map(|filter| match filter {
             Filter::PodTls(tls) => Some(tls),
+            Filter::BackendTls(own, tls) if Arc::ptr_eq(own, service) => Some(tls),
             _ => None,
         })
     }

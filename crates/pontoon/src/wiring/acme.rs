@@ -98,7 +98,8 @@ fn matters(change: &Change) -> bool {
     if &*key.resource != SECRETS && !ASKERS.contains(&&*key.resource) {
         // Routes, namespaces and records say who owns a host.
         return &*key.name == CERT_MANAGER
-            || (&*key.resource != "services" && routing::may_touch(change));
+            || (!matches!(&*key.resource, "services" | "configmaps")
+                && routing::may_touch(change));
     }
     // The labels of our Secrets pass the same test. Any Secret that goes may free a name.
     change.after.is_none()

@@ -2,8 +2,8 @@
 
 use super::conditions::Fault;
 use super::spec::{GROUP, GrantSpec, Reference};
+use crate::object::{Kind, Name};
 use crate::store::{Object, Reader};
-use crate::{Kind, Name};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

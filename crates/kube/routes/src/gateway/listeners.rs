@@ -4,11 +4,12 @@ use super::Gateway;
 use super::conditions::{Fault, condition};
 use super::grants::Grants;
 use super::spec::{GROUP, GatewaySpec, ListenerSpec, Reference};
+use crate::Tls;
 use crate::compile::Compiler;
+use crate::object::{Kind, Name};
 use crate::sites::SiteAddress;
 use crate::store::Metadata;
 use crate::tenancy::Author;
-use crate::{Kind, Name, Tls};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 

@@ -6,10 +6,11 @@ use super::rules::Rules;
 use super::spec::{GROUP, ListenerSpec, Namespaces, Reference, RouteSpec};
 use super::{Gateway, Gateways};
 use crate::compile::Compiler;
+use crate::object::{Kind, Name};
 use crate::sites::{Rank, SiteAddress};
 use crate::store::{Object, Reader};
 use crate::tenancy::Author;
-use crate::{CONTROLLER, Kind, Name, Rule, Tls};
+use crate::{CONTROLLER, Rule, Tls};
 use serde::de::IgnoredAny;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -38,8 +39,13 @@ impl Gateways {
             }) else {
                 continue;
             };
-            let rules = rules.get_or_insert_with(|| Rules::of(compiler, &self.grants, name, spec));
-            compiler.unserved.note_parent(name, &gateway.name);
+            let rules = rules.get_or_insert_with(|| {
+                Rules::of(compiler, &self.grants, &self.policies, name, spec)
+            });
+            for service in &rules.services {
+                let users = self.users.entry(service.clone()).or_default();
+                users.insert(gateway.name.clone());
+            }
             let (refused, partly) = match gateway.take(compiler, parent, spec, rules) {
                 Ok(lost) => (None, rules.dropped.clone().or(lost)),
                 Err(fault) => (Some(fault), None),

@@ -6,17 +6,24 @@ use super::spec::{
     BackendRef, FilterSpec, GrpcMethod, HeaderChanges, MatchSpec, Method, PathModifier, Reference,
     RouteSpec, RuleSpec, Typed,
 };
+use super::tls_policies::TlsPolicies;
 use crate::compile::Compiler;
+use crate::object::{Kind, Name};
 use crate::services::PortName;
 use crate::sites::{Rank, exact, segments};
+use crate::steps::Step;
 use crate::store::Reader;
 use crate::{
-    Backend, Cors, Filter, Headers, Kind, Match, Name, Options, PathChange, Redirect, Rule, Text,
+    Backend, Cors, Filter, Headers, Match, Options, PathChange, Protocol, Redirect, Rule, Text,
 };
+use std::collections::BTreeSet;
 
 pub(super) struct Rules<'a> {
     pub(super) route: &'a Name,
     grants: &'a Grants,
+    policies: &'a TlsPolicies,
+    /// Those of its backends.
+    pub(super) services: BTreeSet<Name>,
     /// One for each match.
     pub(super) ranked: Vec<(Rank, Rule)>,
     /// The first reference that leads nowhere. Its requests get 500.
@@ -29,12 +36,15 @@ impl<'a> Rules<'a> {
     pub(super) fn of(
         compiler: &mut Compiler<'_>,
         grants: &'a Grants,
+        policies: &'a TlsPolicies,
         route: &'a Name,
         spec: &RouteSpec,
     ) -> Self {
         let mut rules = Self {
             route,
             grants,
+            policies,
+            services: BTreeSet::new(),
             ranked: Vec::new(),
             unresolved: None,
             dropped: None,
@@ -53,7 +63,7 @@ impl<'a> Rules<'a> {
             .backend_refs
             .iter()
             .map(|backend| self.backend(compiler, backend));
-        let rule = Rule {
+        let mut rule = Rule {
             backends: backends.filter(|backend| backend.weight > 0).collect(),
             source: self.route.source(),
             matches: Match::default(),
@@ -64,6 +74,7 @@ impl<'a> Rules<'a> {
                 ..Options::default()
             },
         };
+        self.secure(&mut rule);
         let everything = spec.matches.is_empty().then(MatchSpec::default);
         for one in spec.matches.iter().chain(&everything) {
             match matches(&mut compiler.reader, one) {
@@ -77,6 +88,34 @@ impl<'a> Rules<'a> {
                 Err(problem) => self.leave_out(&problem),
             }
         }
+    }
+
+    /// Applies BackendTLSPolicies.
+    fn secure(&mut self, rule: &mut Rule) {
+        let mut steps = rule.take_steps();
+        let policies = self.policies;
+        for backend in &mut rule.backends {
+            let Some(target) = backend.target.clone() else {
+                continue;
+            };
+            self.services
+                .insert(Name::new(Kind::Service, &target.namespace, &target.service));
+            match policies.of(self.route.kind, &target) {
+                Ok(None) => {}
+                Ok(Some(tls)) => {
+                    backend.protocol = match backend.protocol {
+                        Protocol::Http1 | Protocol::Https => Protocol::Https,
+                        Protocol::Http2 | Protocol::Https2 => Protocol::Https2,
+                    };
+                    steps.push(Step::BackendTls(target, tls.clone()));
+                }
+                Err(why) => {
+                    backend.target = None;
+                    self.leave_out(&why);
+                }
+            }
+        }
+        rule.set_steps(&steps);
     }
 
     /// The specification prescribes the first two words.
@@ -110,11 +149,9 @@ impl<'a> Rules<'a> {
             name: String::new(),
             number: to.port.unwrap_or(0),
         };
-        let backend = compiler
+        compiler
             .backend(self.route.kind, namespace, &to.name, &port)
-            .map_err(|problem| Fault::new("BackendNotFound", problem))?;
-        compiler.unserved.check(self.route, &backend)?;
-        Ok(backend)
+            .map_err(|problem| Fault::new("BackendNotFound", problem))
     }
 
     fn filters(&mut self, specs: &[FilterSpec]) -> Vec<Filter> {

@@ -1,5 +1,6 @@
 //! The fields of Gateway API that the compiler reads. They are the same in all served versions.
 
+use crate::object::Kind;
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use std::collections::BTreeMap;
 
@@ -110,7 +111,29 @@ pub(super) struct GrantSpec {
     pub(super) to: Vec<Reference>,
 }
 
-/// An HTTPRoute, GRPCRoute or TLSRoute.
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct TlsPolicySpec {
+    pub(super) target_refs: Vec<Reference>,
+    pub(super) validation: Validation,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(super) struct Validation {
+    pub(super) ca_certificate_refs: Vec<Reference>,
+    pub(super) hostname: String,
+    pub(super) subject_alt_names: Vec<AltName>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct AltName {
+    pub(super) r#type: String,
+    pub(super) hostname: String,
+}
+
+/// A route of any kind.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct RouteSpec {
@@ -234,7 +257,7 @@ impl Reference {
     }
 
     /// Whether it names this kind, which is also the default.
-    pub(super) fn is(&self, group: &str, kind: crate::Kind) -> bool {
+    pub(super) fn is(&self, group: &str, kind: Kind) -> bool {
         self.group.as_ref().is_none_or(|named| named == group)
             && self
                 .kind

@@ -4,9 +4,10 @@ use super::listeners::kinds;
 use super::routes::{admits, common_hosts};
 use super::spec::{ClassSpec, GROUP, GatewaySpec, RouteSpec};
 use super::wants_own_address;
+use crate::CONTROLLER;
+use crate::object::{Kind, Name};
 use crate::store::{Object, Reader};
 use crate::tenancy::{Author, Wishes};
-use crate::{CONTROLLER, Kind, Name};
 use serde::Deserialize as _;
 use serde_json::Value;
 

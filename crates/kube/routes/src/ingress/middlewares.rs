@@ -7,9 +7,9 @@ mod access;
 mod headers;
 mod urls;
 
-use crate::Name;
 use crate::compile::Compiler;
 use crate::limits::MIDDLEWARES;
+use crate::object::Name;
 use crate::steps::Step;
 use crate::store::{Object, Reader};
 use crate::tenancy::OwnHosts;

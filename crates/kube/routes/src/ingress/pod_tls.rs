@@ -3,9 +3,9 @@
 use super::annotations::{Annotations, switch};
 use crate::compile::Compiler;
 use crate::limits::SECRET_BYTES;
+use crate::secrets::has_authority;
 use crate::steps::PodTls;
-use rustls::RootCertStore;
-use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject as _};
+use rustls::pki_types::ServerName;
 
 pub(super) struct PodTlsSettings {
     name: Option<String>,
@@ -62,10 +62,4 @@ impl PodTlsSettings {
         }
         Ok(tls)
     }
-}
-
-fn has_authority(pem: &str) -> bool {
-    let certificates = CertificateDer::pem_slice_iter(pem.as_bytes()).map_while(Result::ok);
-    let (usable, _) = RootCertStore::empty().add_parsable_certificates(certificates);
-    usable > 0
 }

@@ -1,8 +1,9 @@
 //! The fields of an Ingress, and which Ingresses Pontoon serves.
 
+use crate::CONTROLLER;
+use crate::object::Kind;
 use crate::services::PortName;
 use crate::store::{Object, Reader};
-use crate::{CONTROLLER, Kind};
 use serde::Deserialize;
 use std::sync::Arc;
 

@@ -1,8 +1,9 @@
 //! What Traefik reads from a Service: the protocol of its pods, and a sticky cookie.
 
 use crate::compile::Compiler;
+use crate::object::{Kind, Name};
 use crate::services::Service;
-use crate::{Backend, Kind, Name, Protocol, Sticky};
+use crate::{Backend, Protocol, Sticky};
 
 const PREFIX: &str = "traefik.ingress.kubernetes.io/service.";
 

@@ -3,9 +3,9 @@
 use super::annotations::Settings;
 use super::hosts::www_twin;
 use super::spec::{Classes, Ingress, Spec};
+use crate::object::{Kind, Name};
 use crate::store::Reader;
 use crate::tenancy::{Author, Wishes};
-use crate::{Kind, Name};
 use serde::Deserialize as _;
 use serde_json::Value;
 

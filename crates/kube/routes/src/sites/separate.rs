@@ -4,8 +4,9 @@
 //! Where that would lead to a stranger, the host gets a site of its own with only the allowed rules.
 
 use super::{Draft, SiteAddress, Sites};
+use crate::Tls;
+use crate::object::Name;
 use crate::tenancy::{Author, Tenancy, names};
-use crate::{Name, Tls};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The use of a host that an object does not name.

@@ -1,7 +1,7 @@
 //! What objects did before the rules began, and so may go on doing.
 
 use super::{Excuse, Record};
-use crate::{Kind, Name};
+use crate::object::{Kind, Name};
 use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) struct Excuses {

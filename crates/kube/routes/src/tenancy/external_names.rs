@@ -4,9 +4,10 @@
 //! pods that keep the Ingress's own namespace out. Servers judge the names of services. Only nodes
 //! know what other names resolve to, and they resolve none without a [`Permit`].
 
+use crate::Target;
 use crate::compile::Compiler;
+use crate::object::{Kind, Name};
 use crate::store::Object;
-use crate::{Kind, Name, Target};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 

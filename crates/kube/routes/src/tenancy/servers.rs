@@ -5,12 +5,13 @@
 //! gets in. The name must be the Ingress's own, or DNS must lead it to the gateway.
 
 use super::{Alias, Author, EXTERNAL_NAMES_LABEL, Permit};
+use crate::Target;
 use crate::compile::Compiler;
+use crate::object::{Kind, Name};
 use crate::services::PortName;
 use crate::sites::SiteAddress;
 use crate::steps::ForwardAuth;
 use crate::store::Object;
-use crate::{Kind, Name, Target};
 use serde::de::IgnoredAny;
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;

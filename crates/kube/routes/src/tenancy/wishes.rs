@@ -3,8 +3,9 @@
 
 use super::{Author, Claim, SHARE_ANNOTATION, names};
 use crate::limits::WISHES;
+use crate::object::{Kind, Name};
 use crate::store::{Metadata, Reader};
-use crate::{Kind, Name, Store, gateway, ingress};
+use crate::{Store, gateway, ingress};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -6,6 +6,7 @@
 //! ```text
 //! KIND NAME YAML             writes an object; YAML is its spec, with metadata, status or data
 //! certificate NAME HOST...   writes a TLS Secret that curl trusts; `mismatch` gives it another key
+//! authority KIND NAME SERVICE   writes the certificate of that pod, for *.pod.test, under ca.crt
 //! delete KIND NAME
 //! define WORD YAML           later lines have the YAML in place of the word
 //! wait SECONDS
@@ -57,6 +58,10 @@ fn play_case(title: &str, steps: &str) -> Vec<String> {
             ["certificate", name, hosts @ ..] => objects.secret(name, traffic.certify(hosts)),
             ["mismatch", name, hosts @ ..] => {
                 objects.secret(name, (traffic.certify(hosts).0, traffic.certify(hosts).1))
+            }
+            ["authority", kind, name, service] => {
+                let data = serde_json::json!({"data": {"ca.crt": traffic.authority(service)}});
+                objects.write(kind, name, data);
             }
             ["delete", kind, name] => objects.delete(kind, name),
             ["define", word, yaml @ ..] => defined.push((word.to_string(), yaml.join(" "))),
@@ -138,4 +143,9 @@ fn authentication_holds_or_closes_the_ingress() {
 #[test]
 fn the_middlewares_of_traefik_hold_or_close_the_ingress() {
     play("middlewares.txt");
+}
+
+#[test]
+fn a_backend_with_a_tls_policy_gets_verified_tls_or_nothing() {
+    play("backend-tls.txt");
 }

@@ -2,8 +2,9 @@
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bytes::Bytes;
+use pontoon_routes::object::{Kind, Name};
 use pontoon_routes::tenancy::{Alias, Record};
-use pontoon_routes::{Compiled, Entry, Kind, Name, Query, Stated, Store, ingress_warnings};
+use pontoon_routes::{Compiled, Entry, Query, Stated, Store, ingress_warnings};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -22,12 +23,12 @@ pub struct Objects {
 impl Store for Objects {
     fn answer(&self, query: &Query) -> Vec<Bytes> {
         let found = self.all.iter().filter(|(it, _)| match query {
-            Query::All(kind) => it.kind == *kind,
+            Query::All(kind) => it.kind == Kind::from(*kind),
             Query::One(kind, namespace, name) => {
-                (&it.kind, &it.namespace, &it.name) == (kind, namespace, name)
+                **it == Name::new(Kind::from(*kind), namespace, name)
             }
             Query::Labelled(kind, namespace, label) => {
-                it.kind == *kind
+                it.kind == Kind::from(*kind)
                     && it.namespace == *namespace
                     && self.get(it)["metadata"]["labels"][label] == "true"
             }
@@ -39,7 +40,15 @@ impl Store for Objects {
         self.records.values().cloned().collect()
     }
 
+    fn object(&self, name: &Name) -> Option<Bytes> {
+        self.all.get(name).cloned()
+    }
+
     fn custom(&self, resource: &str) -> Vec<Bytes> {
+        if let Some(kind) = Kind::of(resource) {
+            let found = self.all.iter().filter(|(name, _)| name.kind == kind);
+            return found.map(|(_, json)| json.clone()).collect();
+        }
         let found = self
             .custom
             .iter()
@@ -74,7 +83,9 @@ impl Objects {
                 .unwrap_or_default();
             for (key, value) in given.as_object().into_iter().flatten() {
                 object[part][key] = match part {
-                    "data" => BASE64_STANDARD.encode(value.as_str().unwrap()).into(),
+                    "data" if name.kind == Kind::Secret => {
+                        BASE64_STANDARD.encode(value.as_str().unwrap()).into()
+                    }
                     _ => value.clone(),
                 };
             }
@@ -94,33 +105,6 @@ impl Objects {
         let json = json!({"metadata": metadata, "spec": spec}).to_string();
         self.custom
             .insert((kind.to_owned(), whole.to_owned()), json.into());
-    }
-
-    /// As [`Self::status`]. The object has an item of another controller, which must stay.
-    fn custom_status(&mut self, kind: &str, name: &str, resource: &str) -> Vec<String> {
-        let mut object: Value =
-            serde_json::from_slice(&self.custom[&(kind.to_owned(), name.to_owned())]).unwrap();
-        let foreign = json!([{"controllerName": "other"}]);
-        object["status"] = json!({"parents": foreign, "ancestors": foreign});
-        let compiled = self.compile_changes();
-        let Some(status) = compiled.unserved_status(resource, &object, "now") else {
-            return vec!["untouched".to_owned()];
-        };
-        object["status"] = status.clone();
-        assert_eq!(compiled.unserved_status(resource, &object, "later"), None);
-        let holders = items(&status["parents"]).chain(items(&status["ancestors"]));
-        let lines = holders.chain([&status]).flat_map(|holder| {
-            let whose = [&holder["parentRef"], &holder["ancestorRef"]]
-                .map(|it| text(&it["name"]))
-                .concat();
-            let conditions = items(&holder["conditions"]).map(move |it| {
-                let [kind, status, reason] =
-                    ["type", "status", "reason"].map(|field| text(&it[field]));
-                format!("{whose}.{kind}={status}/{reason}")
-            });
-            conditions.chain([text(&holder["controllerName"]).to_owned()])
-        });
-        lines.collect()
     }
 
     pub fn secret(&mut self, name: &str, (chain, key): (String, String)) {
@@ -205,9 +189,8 @@ impl Objects {
             .shared_address
             .map_or("192.0.2.1".to_owned(), |ip| ip.to_string())];
         for (name, json) in self.all.clone() {
-            let next = |stated: &Stated, now| {
-                stated.next(name.kind, compiled.reports.get(&name), &shared, now)
-            };
+            let next =
+                |stated: &Stated, now| stated.next(name.kind, compiled.report(&name), &shared, now);
             let stated = serde_json::from_slice(&json).unwrap();
             let wanted = next(&stated, "now");
             assert_eq!(next(&wanted, "later"), wanted, "{name} comes to rest");
@@ -223,14 +206,10 @@ impl Objects {
     /// A condition is `TYPE` when all is well, and else `TYPE=STATUS/REASON`. One of another
     /// generation is `stale`.
     pub fn status(&mut self, kind: &str, name: &str) -> Vec<String> {
-        if let Some(resource) = resource_of(kind) {
-            return self.custom_status(kind, name, resource);
-        }
         let name = named(kind, name);
         let mut lines = self
             .compile_changes()
-            .reports
-            .get(&name)
+            .report(&name)
             .map(|report| report.problems.clone())
             .unwrap_or_default();
         lines.push(format!("problems={}", lines.len()));
@@ -240,6 +219,10 @@ impl Objects {
         holders.extend(
             items(&status["parents"])
                 .map(|parent| (format!("{}.", text(&parent["parentRef"]["name"])), parent)),
+        );
+        holders.extend(
+            items(&status["ancestors"])
+                .map(|it| (format!("{}.", text(&it["ancestorRef"]["name"])), it)),
         );
         for listener in items(&status["listeners"]) {
             let name = text(&listener["name"]);
@@ -276,7 +259,7 @@ impl Objects {
 }
 
 fn resource_of(kind: &str) -> Option<&'static str> {
-    let stem = kind.trim_end_matches('y').to_ascii_lowercase();
+    let stem = kind.to_ascii_lowercase();
     let mut all = pontoon_routes::CUSTOM_RESOURCES.iter().copied();
     all.find(|resource| resource.starts_with(&stem))
 }
@@ -289,14 +272,11 @@ fn named(kind: &str, name: &str) -> Name {
     };
     let (namespace, name) = name.split_once('/').unwrap_or((usual, name));
     let kind = Kind::ALL
-        .into_iter()
+        .iter()
+        .copied()
         .find(|known| format!("{known:?}") == kind)
         .expect(kind);
-    Name {
-        namespace: namespace.to_owned(),
-        kind,
-        name: name.to_owned(),
-    }
+    Name::new(kind, namespace, name)
 }
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {

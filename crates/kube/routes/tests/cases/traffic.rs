@@ -26,6 +26,8 @@ pub struct Traffic {
     pub is_older: bool,
     gateway: Gateway,
     pods: BTreeMap<String, SocketAddr>,
+    /// The certificates of the pods.
+    chains: BTreeMap<String, String>,
     trusted: tempfile::NamedTempFile,
     runtime: tokio::runtime::Runtime,
 }
@@ -43,6 +45,7 @@ impl Traffic {
             is_older: false,
             gateway,
             pods: BTreeMap::new(),
+            chains: BTreeMap::new(),
             trusted: tempfile::NamedTempFile::new().unwrap(),
             runtime,
         }
@@ -129,6 +132,12 @@ impl Traffic {
             .collect()
     }
 
+    /// The self-signed certificate of a service's pod.
+    pub fn authority(&mut self, service: &str) -> String {
+        self.pod(service.to_owned());
+        self.chains[service].clone()
+    }
+
     fn pod(&mut self, name: String) -> SocketAddr {
         if let Some(address) = self.pods.get(&name) {
             return *address;
@@ -147,6 +156,7 @@ impl Traffic {
             .unwrap();
         let address = listener.local_addr().unwrap();
         self.pods.insert(name.clone(), address);
+        self.chains.insert(name.clone(), chain);
         self.runtime.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 tokio::spawn(talk(stream, tls.clone(), name.clone()));

@@ -52,7 +52,7 @@ impl ForwardAuth {
                     pass(filter, &route, rule, &mut question, exchange)?;
                 }
                 let service = backend.service.as_ref().ok_or(Refusal::NO_BACKEND)?;
-                (service, backend.protocol, route.pod_tls())
+                (service, backend.protocol, route.pod_tls(service))
             }
         };
         let usual = AUTH_TIMEOUT.as_millis() as u64;
