@@ -20,7 +20,7 @@ use pontoon_api::{Part, Resource as _, pool};
 use pontoon_objects::json::{items, set_condition, timestamp};
 use pontoon_objects::traffic::ports::{self as gateway_ports, GIVEN};
 use pontoon_objects::{notes, pools};
-use pontoon_routes::{Kind, tenancy};
+use pontoon_routes::{object::Kind, tenancy};
 use pontoon_state::{Change, Key, Object, Stored, View};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,7 +82,11 @@ impl Controller for LoadBalancers {
                 before.and_then(word) != after.and_then(word)
             }
             tenancy::RESOURCE => !key.name.starts_with("claim/"),
-            resource => pools::is_source(key) || resource == Kind::Gateway.resource(),
+            resource => {
+                pools::is_source(key)
+                    || resource == Kind::Gateway.resource()
+                    || resource == Kind::ListenerSet.resource()
+            }
         };
         if matters || notes::may_move(change) {
             wake(only_key());

@@ -1,4 +1,4 @@
-//! Gateway API: classes, Gateways and their addresses.
+//! Gateway API: classes, Gateways with their ListenerSets, and their addresses.
 //!
 //! A Gateway shares the addresses of the nodes with all others, unless it or its class asks for one
 //! of its own. A LoadBalancer service then holds that address.
@@ -6,41 +6,49 @@
 mod conditions;
 mod grants;
 mod listeners;
+mod parents;
 mod routes;
 mod rules;
 mod spec;
+mod status;
 mod tls_policies;
 pub(crate) mod wishes;
 
 use crate::compile::Compiler;
+use crate::limits::SERVICE_PORTS;
 use crate::object::{Kind, Name};
+use crate::sites::SiteAddress;
 use crate::store::Object;
 use crate::{CONTROLLER, GATEWAY_LABEL};
 use conditions::{Fault, condition};
 use grants::Grants;
 use listeners::Listener;
+use parents::Parent;
 use serde_json::{Value, json};
 use spec::{ClassSpec, GROUP, GatewaySpec};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::Arc;
 use tls_policies::TlsPolicies;
 
 /// On a GatewayClass: each of its Gateways gets an address of its own.
 const OWN_ADDRESSES: &str = "pontoon/own-addresses";
 
-/// The Gateways that Pontoon serves.
+/// The Gateways and ListenerSets that Pontoon serves.
 pub(crate) struct Gateways {
-    all: BTreeMap<Name, Gateway>,
+    all: BTreeMap<Name, OpenParent>,
+    /// Who has the listener for each port and host of each Gateway.
+    hosts: BTreeMap<(Name, SiteAddress), Name>,
     grants: Grants,
     policies: TlsPolicies,
     /// The Gateways whose routes lead to each service.
     users: BTreeMap<Name, BTreeSet<Name>>,
 }
 
-struct Gateway {
-    name: Name,
-    object: Arc<Object<GatewaySpec>>,
+/// A Gateway or ListenerSet, and what became of its listeners.
+struct OpenParent {
+    parent: Parent,
+    /// The accepted ListenerSets of a Gateway.
+    sets: usize,
     refused: Option<Fault>,
     /// `None` stands for the shared addresses. With a fault it serves nothing.
     address: Result<Option<IpAddr>, Fault>,
@@ -59,113 +67,95 @@ impl Gateways {
                 .report(&Name::of(Kind::GatewayClass, &class.metadata))
                 .status = json!({"conditions": [accepted]});
         }
-        let (mut all, grants) = (BTreeMap::new(), Grants::read(&mut compiler.reader));
-        for object in compiler.reader.all::<GatewaySpec>(Kind::Gateway) {
-            if let Some(class) = classes
-                .iter()
-                .find(|class| class.metadata.name == object.spec.gateway_class_name)
-            {
-                let mut gateway = Gateway::new(compiler, object, class);
-                let listeners = gateway.object.spec.listeners.iter();
-                gateway.listeners = listeners
-                    .map(|spec| Listener::open(compiler, &grants, &gateway, spec))
-                    .collect();
-                all.insert(gateway.name.clone(), gateway);
-            }
-        }
-        Self {
-            all,
-            grants,
+        let mut gateways = Self {
+            all: BTreeMap::new(),
+            hosts: BTreeMap::new(),
+            grants: Grants::read(&mut compiler.reader),
             policies: TlsPolicies::read(&mut compiler.reader),
             users: BTreeMap::new(),
+        };
+        let sets = Parent::all(&mut compiler.reader, Kind::ListenerSet);
+        for parent in Parent::all(&mut compiler.reader, Kind::Gateway) {
+            let wanted = &parent.object.spec.gateway_class_name;
+            if let Some(class) = classes.iter().find(|class| class.metadata.name == *wanted) {
+                gateways.open_gateway(compiler, parent, class, &sets);
+            }
         }
+        for set in sets {
+            gateways.open_set(compiler, set);
+        }
+        gateways
     }
 
     pub(crate) fn report(self, compiler: &mut Compiler<'_>) {
         self.policies.report(compiler, &self.users);
-        for gateway in self.all.values() {
-            for (spec, listener) in gateway.object.spec.listeners.iter().zip(&gateway.listeners) {
-                for fault in listener.refused.iter().chain(&listener.unresolved) {
-                    compiler.complain(
-                        &gateway.name,
-                        format!("listener {}: {}", spec.name, fault.message),
-                    );
-                }
-            }
-            if let Err(fault) = &gateway.address {
-                compiler.complain(&gateway.name, fault.message.clone());
-            }
-            if gateway.object.spec.tls.backend.is_some() {
-                compiler.complain(
-                    &gateway.name,
-                    "spec.tls.backend is not supported and has no effect".to_owned(),
-                );
-            }
-            compiler.report(&gateway.name).status = gateway.status();
+        for parent in self.all.values() {
+            parent.report(compiler);
         }
     }
-}
 
-impl Gateway {
-    fn new(
+    fn open_gateway(
+        &mut self,
         compiler: &mut Compiler<'_>,
-        object: Arc<Object<GatewaySpec>>,
+        parent: Parent,
         class: &Object<ClassSpec>,
-    ) -> Self {
-        let name = Name::of(Kind::Gateway, &object.metadata);
-        let refused = refusal(&object.spec, &class.spec);
-        let own = wants_own_address(&object.spec, class);
+        sets: &[Parent],
+    ) {
+        let refused = refusal(&parent.object.spec, &class.spec);
+        let own = wants_own_address(&parent.object.spec, class);
         // A refused Gateway keeps its address, so that a mistake does not change it.
         let address = own
-            .then(|| own_address(compiler, &name, &object))
+            .then(|| own_address(compiler, &parent, sets))
             .transpose();
         let address = refused
             .as_ref()
             .map_or(address, |fault| Err(Fault::new("Invalid", &fault.message)));
-        Self {
-            name,
-            object,
-            refused,
-            address,
-            listeners: Vec::new(),
+        self.add(compiler, parent, refused, address);
+    }
+
+    fn open_set(&mut self, compiler: &mut Compiler<'_>, set: Parent) {
+        let name = set.gateway_name();
+        let Some(gateway) = self.all.get(&name) else {
+            return;
+        };
+        let fault = |reason, what: &str| Fault::new(reason, format!("{name} {what}"));
+        let (refused, address) = if set.is_allowed {
+            let refused =
+                (gateway.refused.as_ref()).map(|_| fault("ParentNotAccepted", "is not accepted"));
+            let address = gateway.address.clone();
+            (
+                refused,
+                address.map_err(|_| fault("ParentNotProgrammed", "is not served")),
+            )
+        } else {
+            let fault = fault("NotAllowed", "does not admit it in spec.allowedListeners");
+            (Some(fault.clone()), Err(fault))
+        };
+        let is_accepted = self.add(compiler, set, refused, address).is_accepted();
+        if let Some(gateway) = self.all.get_mut(&name) {
+            gateway.sets += usize::from(is_accepted);
         }
     }
 
-    fn status(&self) -> Value {
-        let Object { metadata, spec } = &*self.object;
-        let listeners = || spec.listeners.iter().zip(&self.listeners);
-        let refused = listeners().filter(|(_, listener)| listener.refused.is_some());
-        let refused: Vec<&str> = refused.map(|(spec, _)| &*spec.name).collect();
-        let partly = Fault::new(
-            "ListenersNotValid",
-            format!("these listeners are not valid: {}", refused.join(", ")),
-        );
-        let accepted = if self.refused.is_some() || refused.is_empty() {
-            condition("Accepted", self.refused.as_ref(), metadata)
-        } else if refused.len() == self.listeners.len() {
-            condition("Accepted", Some(&partly), metadata)
-        } else {
-            partly.asserted("Accepted", metadata)
+    fn add(
+        &mut self,
+        compiler: &mut Compiler<'_>,
+        parent: Parent,
+        refused: Option<Fault>,
+        address: Result<Option<IpAddr>, Fault>,
+    ) -> &OpenParent {
+        let mut open = OpenParent {
+            parent,
+            sets: 0,
+            refused,
+            address,
+            listeners: Vec::new(),
         };
-        let idle = self
-            .listeners
-            .iter()
-            .all(|listener| listener.place.is_none());
-        let idle = idle.then(|| Fault::new("Invalid", "no listener is served"));
-        let programmed = condition(
-            "Programmed",
-            self.address.as_ref().err().or(idle.as_ref()),
-            metadata,
-        );
-        let listeners: Vec<Value> = listeners()
-            .map(|(spec, listener)| listener.status(spec, metadata))
+        let specs = open.parent.listeners().iter();
+        open.listeners = specs
+            .map(|spec| Listener::open(compiler, self, &open, spec))
             .collect();
-        let addresses = match self.address {
-            Ok(None) => Value::Null,
-            Ok(Some(address)) => json!([{"type": "IPAddress", "value": address}]),
-            Err(_) => json!([]),
-        };
-        json!({"addresses": addresses, "conditions": [accepted, programmed], "listeners": listeners})
+        self.all.entry(open.parent.name.clone()).or_insert(open)
     }
 }
 
@@ -205,10 +195,10 @@ fn refusal(spec: &GatewaySpec, class: &ClassSpec) -> Option<Fault> {
 /// Asks for the service that holds the address of a Gateway, and reads the address from it.
 fn own_address(
     compiler: &mut Compiler<'_>,
-    gateway: &Name,
-    object: &Object<GatewaySpec>,
+    gateway: &Parent,
+    sets: &[Parent],
 ) -> Result<IpAddr, Fault> {
-    let Object { metadata, spec } = object;
+    let Object { metadata, spec } = &*gateway.object;
     let name = format!(
         "gateway-{:.40}-{:.8}",
         metadata.name.replace('.', "-"),
@@ -218,15 +208,13 @@ fn own_address(
         .addresses
         .first()
         .and_then(|address| address.value.parse().ok());
-    let ports: BTreeSet<u16> = spec
-        .listeners
-        .iter()
-        .map(|listener| listener.port)
-        .collect();
-    let ports = ports.iter().map(|port| json!({"name": format!("port-{port}"), "port": port, "targetPort": port, "protocol": "TCP"}));
+    let sets = sets.iter().filter(|set| set.gateway_name() == gateway.name);
+    let listeners = sets.chain([gateway]).flat_map(Parent::listeners);
+    let ports: BTreeSet<u16> = listeners.map(|listener| listener.port).collect();
+    let ports = ports.iter().take(SERVICE_PORTS).map(|port| json!({"name": format!("port-{port}"), "port": port, "targetPort": port, "protocol": "TCP"}));
     let mut labels = spec.infrastructure.labels.clone();
     labels.insert(GATEWAY_LABEL.to_owned(), "true".to_owned());
-    compiler.report(gateway).service = Some(json!({
+    compiler.report(&gateway.name).service = Some(json!({
         "apiVersion": "v1", "kind": "Service",
         "metadata": {
             "namespace": metadata.namespace, "name": name,

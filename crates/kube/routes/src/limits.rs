@@ -67,6 +67,9 @@ pub(crate) const ANCESTORS: usize = 16;
 /// The same for the parents of a route.
 pub(crate) const PARENTS: usize = 32;
 
+/// Ports that the service of a Gateway lists. ListenerSets can add any number, but no node opens more.
+pub(crate) const SERVICE_PORTS: usize = 250;
+
 /// Middlewares of one Ingress, with those of chains. It ends a chain that names itself.
 pub(crate) const MIDDLEWARES: usize = 32;
 

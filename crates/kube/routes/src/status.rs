@@ -68,6 +68,9 @@ impl Stated {
                 | Kind::UDPRoute,
                 _,
             ) => next.merge(("parents", "parentRef", PARENTS), report, now),
+            (Kind::ListenerSet, Some(report)) => {
+                next.status = dated_with_listeners(report.status.clone(), &self.status, now)
+            }
             (Kind::BackendTLSPolicy, _) => {
                 next.merge(("ancestors", "ancestorRef", ANCESTORS), report, now)
             }
@@ -162,6 +165,10 @@ fn gateway(report: &Report, old: &Value, shared: &[String], now: &str) -> Value 
             programmed["message"] = "no node serves gateways".into();
         }
     }
+    dated_with_listeners(new, old, now)
+}
+
+fn dated_with_listeners(mut new: Value, old: &Value, now: &str) -> Value {
     for listener in new["listeners"].as_array_mut().into_iter().flatten() {
         let before = items(&old["listeners"])
             .iter()

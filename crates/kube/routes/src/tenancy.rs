@@ -46,7 +46,8 @@ const CERTIFICATE: &str = "certificate";
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Author {
     pub(crate) name: Name,
-    /// `NAMESPACE/GATEWAY/LISTENER`. Empty for an Ingress.
+    /// `NAMESPACE/GATEWAY/LISTENER`, with the namespace of the Gateway or ListenerSet that has the
+    /// listener. `GATEWAY` is `NAMESPACE:NAME`. Empty for an Ingress.
     pub(crate) listener: String,
 }
 
@@ -66,14 +67,17 @@ impl Author {
         }
     }
 
-    pub(crate) fn at(name: &Name, gateway: &Name, listener: &str) -> Self {
+    pub(crate) fn at(name: &Name, gateway: &Name, parent: &Name, listener: &str) -> Self {
         Self {
             name: name.clone(),
-            listener: format!("{}/{}/{listener}", gateway.namespace, gateway.name),
+            listener: format!(
+                "{}/{}:{}/{:?}:{}:{listener}",
+                parent.namespace, gateway.namespace, gateway.name, parent.kind, parent.name
+            ),
         }
     }
 
-    /// The namespace that needs the name. Requests without a name are the Gateway's to hand out.
+    /// The namespace that needs the name. Requests without a name are the listener's to hand out.
     fn claimant(&self, claim: &str) -> &str {
         match self.listener.split_once('/') {
             Some((namespace, _)) if names::is_nameless(claim) => namespace,

@@ -19,6 +19,10 @@ impl Fault {
         Self { reason, message }
     }
 
+    pub(super) fn is_conflict(&self) -> bool {
+        self.reason.ends_with("Conflict")
+    }
+
     /// A condition that is true, and tells of this fault.
     pub(super) fn asserted(&self, kind: &str, of: &Metadata) -> Value {
         let mut condition = condition(kind, Some(self), of);

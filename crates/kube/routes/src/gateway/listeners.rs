@@ -1,14 +1,14 @@
-//! The listeners of a Gateway.
+//! The listeners of a Gateway or a ListenerSet.
 
-use super::Gateway;
 use super::conditions::{Fault, condition};
 use super::grants::Grants;
-use super::spec::{GROUP, GatewaySpec, ListenerSpec, Reference};
+use super::parents::Parent;
+use super::spec::{GROUP, ListenerSpec, Reference};
+use super::{Gateways, OpenParent};
 use crate::Tls;
 use crate::compile::Compiler;
 use crate::object::{Kind, Name};
 use crate::sites::SiteAddress;
-use crate::store::Metadata;
 use crate::tenancy::Author;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -26,12 +26,13 @@ pub(super) struct Listener {
 impl Listener {
     pub(super) fn open(
         compiler: &mut Compiler<'_>,
-        grants: &Grants,
-        gateway: &Gateway,
+        gateways: &mut Gateways,
+        open: &OpenParent,
         spec: &ListenerSpec,
     ) -> Self {
+        let parent = &open.parent;
         let (kinds, unresolved) = kinds(spec);
-        let refused = refusal(spec, &gateway.object.spec);
+        let refused = refusal(spec, parent);
         let mut listener = Self {
             kinds,
             refused,
@@ -45,7 +46,7 @@ impl Listener {
         let mut certificates = Vec::new();
         if spec.protocol == "HTTPS" {
             for reference in &spec.tls.certificate_refs {
-                match certificate(compiler, grants, &gateway.name, reference) {
+                match certificate(compiler, &gateways.grants, &parent.name, reference) {
                     Ok(key) => certificates.push(key),
                     Err(fault) => listener.unresolved = Some(fault),
                 }
@@ -60,7 +61,7 @@ impl Listener {
                 return listener;
             }
         }
-        let Ok(address) = gateway.address else {
+        let Ok(address) = open.address else {
             return listener;
         };
         let place = SiteAddress {
@@ -68,17 +69,20 @@ impl Listener {
             port: spec.port,
             host: spec.hostname.clone(),
         };
-        let by = Author::at(&gateway.name, &gateway.name, &spec.name);
-        match open_site(compiler, &by, &place, &spec.protocol, certificates) {
+        match gateways.open_listener(compiler, parent, spec, &place, certificates) {
             Ok(()) => listener.place = Some(place),
             Err(fault) => listener.refused = Some(fault),
         }
         listener
     }
 
-    pub(super) fn status(&self, spec: &ListenerSpec, of: &Metadata) -> Value {
+    pub(super) fn status(&self, spec: &ListenerSpec, parent: &Parent) -> Value {
+        let of = &parent.object.metadata;
         let idle = self.place.is_none().then(|| {
             match self.refused.as_ref().or(self.unresolved.as_ref()) {
+                Some(fault) if fault.is_conflict() && parent.name.kind == Kind::ListenerSet => {
+                    fault.clone()
+                }
                 Some(fault) => Fault::new("Invalid", &fault.message),
                 None => Fault::new("Pending", "the Gateway is not served"),
             }
@@ -88,10 +92,7 @@ impl Listener {
             condition("ResolvedRefs", self.unresolved.as_ref(), of),
             condition("Programmed", idle.as_ref(), of),
         ];
-        let conflict = self
-            .refused
-            .iter()
-            .filter(|fault| fault.reason.ends_with("Conflict"));
+        let conflict = self.refused.iter().filter(|fault| fault.is_conflict());
         conditions.extend(conflict.map(|fault| fault.asserted("Conflicted", of)));
         let kinds: Value = self
             .kinds
@@ -99,6 +100,27 @@ impl Listener {
             .map(|kind| json!({"group": GROUP, "kind": format!("{kind:?}")}))
             .collect();
         json!({"name": spec.name, "attachedRoutes": self.routes.len(), "supportedKinds": kinds, "conditions": conditions})
+    }
+}
+
+impl Gateways {
+    /// Of a Gateway and its ListenerSets, the first listener for a port and host keeps them.
+    fn open_listener(
+        &mut self,
+        compiler: &mut Compiler<'_>,
+        parent: &Parent,
+        spec: &ListenerSpec,
+        place: &SiteAddress,
+        certificates: Vec<String>,
+    ) -> Result<(), Fault> {
+        let by = parent.author(&parent.name, spec);
+        let key = (parent.gateway_name(), place.clone());
+        if let Some(other) = self.hosts.get(&key) {
+            return Err(Fault::new("HostnameConflict", place.taken_by(other)));
+        }
+        open_site(compiler, &by, place, &spec.protocol, certificates)?;
+        self.hosts.insert(key, parent.name.clone());
+        Ok(())
     }
 }
 
@@ -149,7 +171,7 @@ pub(super) fn kinds(spec: &ListenerSpec) -> (Vec<Kind>, Option<Fault>) {
     (kinds, fault)
 }
 
-fn refusal(spec: &ListenerSpec, gateway: &GatewaySpec) -> Option<Fault> {
+fn refusal(spec: &ListenerSpec, parent: &Parent) -> Option<Fault> {
     if possible_kinds(spec).is_empty() {
         return Some(match &*spec.protocol {
             "TLS" => Fault::new(
@@ -176,14 +198,14 @@ fn refusal(spec: &ListenerSpec, gateway: &GatewaySpec) -> Option<Fault> {
             ),
         ));
     }
-    if spec.protocol == "HTTPS" && gateway.tls.frontend.is_some() {
+    if spec.protocol == "HTTPS" && parent.gateway.spec.tls.frontend.is_some() {
         return Some(Fault::new(
             "UnsupportedValue",
             "certificates of clients cannot be checked: remove spec.tls.frontend",
         ));
     }
-    let rivals = gateway
-        .listeners
+    let rivals = parent
+        .listeners()
         .iter()
         .filter(|other| other.port == spec.port && other.name != spec.name);
     rivals

@@ -2,9 +2,10 @@
 
 use super::conditions::{Fault, condition};
 use super::listeners::Listener;
+use super::parents::Parent;
 use super::rules::Rules;
-use super::spec::{GROUP, ListenerSpec, Namespaces, Reference, RouteSpec};
-use super::{Gateway, Gateways};
+use super::spec::{ListenerSpec, Namespaces, Reference, RouteSpec};
+use super::{Gateways, OpenParent};
 use crate::compile::Compiler;
 use crate::object::{Kind, Name};
 use crate::sites::{Rank, SiteAddress};
@@ -26,17 +27,8 @@ impl Gateways {
     fn attach_one(&mut self, compiler: &mut Compiler<'_>, name: &Name, route: &Object<RouteSpec>) {
         let Object { metadata, spec } = route;
         let (mut rules, mut parents) = (None, Vec::new());
-        for parent in spec
-            .parent_refs
-            .iter()
-            .filter(|parent| parent.is(GROUP, Kind::Gateway))
-        {
-            let namespace = parent.namespace.as_ref().unwrap_or(&name.namespace).clone();
-            let Some(gateway) = self.all.get_mut(&Name {
-                namespace,
-                kind: Kind::Gateway,
-                name: parent.name.clone(),
-            }) else {
+        for parent in &spec.parent_refs {
+            let Some(open) = parent.parent_of(name).and_then(|it| self.all.get_mut(&it)) else {
                 continue;
             };
             let rules = rules.get_or_insert_with(|| {
@@ -44,9 +36,9 @@ impl Gateways {
             });
             for service in &rules.services {
                 let users = self.users.entry(service.clone()).or_default();
-                users.insert(gateway.name.clone());
+                users.insert(open.parent.gateway_name());
             }
-            let (refused, partly) = match gateway.take(compiler, parent, spec, rules) {
+            let (refused, partly) = match open.take(compiler, parent, spec, rules) {
                 Ok(lost) => (None, rules.dropped.clone().or(lost)),
                 Err(fault) => (Some(fault), None),
             };
@@ -73,7 +65,7 @@ impl Gateways {
     }
 }
 
-impl Gateway {
+impl OpenParent {
     /// Attaches a route to the listeners that fit. `Ok` may tell of a part that is not served.
     fn take(
         &mut self,
@@ -85,16 +77,18 @@ impl Gateway {
         let none = |reason, what: &str| {
             Err(Fault::new(
                 reason,
-                format!("{} has no listener {what}", self.name),
+                format!("{} has no listener {what}", self.parent.name),
             ))
         };
         let Name {
             kind, namespace, ..
         } = rules.route;
+        if !self.parent.is_allowed {
+            return none("NoMatchingParent", "that its Gateway admits");
+        }
         let mut listeners: Vec<_> = self
-            .object
-            .spec
-            .listeners
+            .parent
+            .listeners()
             .iter()
             .zip(&mut self.listeners)
             .collect();
@@ -107,7 +101,7 @@ impl Gateway {
                 && admits(
                     &mut compiler.reader,
                     &spec.allowed_routes.namespaces,
-                    &self.name,
+                    &self.parent.name,
                     namespace,
                 )
         });
@@ -127,14 +121,14 @@ impl Gateway {
         if let Some(fault) = rules.dropped.as_ref().filter(|_| rules.ranked.is_empty()) {
             return Err(fault.clone());
         }
-        serve_all(compiler, &self.name, listeners, route, rules)
+        serve_all(compiler, &self.parent, listeners, route, rules)
     }
 }
 
 /// A route is refused if all of it is for hosts of others.
 fn serve_all(
     compiler: &mut Compiler<'_>,
-    gateway: &Name,
+    parent: &Parent,
     listeners: Vec<(&ListenerSpec, &mut Listener)>,
     route: &RouteSpec,
     rules: &Rules<'_>,
@@ -145,7 +139,7 @@ fn serve_all(
         let Some(place) = listener.place.as_ref().filter(|_| is_new) else {
             continue;
         };
-        let by = Author::at(rules.route, gateway, &spec.name);
+        let by = parent.author(rules.route, spec);
         for host in common_hosts(&spec.hostname, &route.hostnames) {
             let own = place.with_host(host);
             let mut allowed = Vec::new();
@@ -167,7 +161,7 @@ fn serve_all(
                 continue;
             }
             is_wanted = true;
-            lost = lost.or(serve(compiler, gateway, place, host, &by, &allowed).err());
+            lost = lost.or(serve(compiler, &parent.name, place, host, &by, &allowed).err());
         }
     }
     match foreign {
@@ -179,7 +173,7 @@ fn serve_all(
 
 fn serve(
     compiler: &mut Compiler<'_>,
-    gateway: &Name,
+    parent: &Name,
     place: &SiteAddress,
     host: &str,
     by: &Author,
@@ -191,10 +185,7 @@ fn serve(
         return compiler.sites.open(&own, Tls::Pass(backends.collect()), by);
     }
     if own != *place
-        && let Some(other) = compiler
-            .sites
-            .opener(&own)
-            .filter(|other| *other != gateway)
+        && let Some(other) = compiler.sites.opener(&own).filter(|other| *other != parent)
     {
         return Err(own.taken_by(other));
     }
@@ -206,12 +197,12 @@ fn serve(
 pub(super) fn admits(
     reader: &mut Reader<'_>,
     allowed: &Namespaces,
-    gateway: &Name,
+    parent: &Name,
     namespace: &str,
 ) -> bool {
     match (&*allowed.from, &allowed.selector) {
         ("All", _) => true,
-        ("" | "Same", _) => gateway.namespace == namespace,
+        ("" | "Same", _) => parent.namespace == namespace,
         ("Selector", Some(selector)) => {
             let found = reader.one::<Object<IgnoredAny>>(Kind::Namespace, "", namespace);
             found.is_some_and(|found| selector.selects(&found.metadata.labels))

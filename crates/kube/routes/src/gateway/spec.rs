@@ -15,14 +15,23 @@ pub(super) struct ClassSpec {
     pub(super) parameters_ref: Option<IgnoredAny>,
 }
 
+/// A ListenerSet has `parent_ref` and `listeners`. A Gateway has all but `parent_ref`.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct GatewaySpec {
+    pub(super) parent_ref: Reference,
     pub(super) gateway_class_name: String,
     pub(super) listeners: Vec<ListenerSpec>,
     pub(super) addresses: Vec<Typed>,
     pub(super) infrastructure: Infrastructure,
     pub(super) tls: GatewayTls,
+    pub(super) allowed_listeners: Option<AllowedListeners>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(super) struct AllowedListeners {
+    pub(super) namespaces: Namespaces,
 }
 
 #[derive(Default, Deserialize)]

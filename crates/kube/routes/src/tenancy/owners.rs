@@ -147,9 +147,6 @@ impl Owners {
 
     /// Whether the owner of a name serves it at the Gateway of this author.
     pub(super) fn is_served_beside(&self, by: &Author, claim: &str) -> bool {
-        fn gateway(listener: &str) -> Option<&str> {
-            Some(listener.rsplit_once('/')?.0)
-        }
         self.holding(claim).is_some_and(|holding| {
             let mut listeners = holding.listeners.iter();
             listeners.any(|listener| gateway(listener) == gateway(&by.listener))
@@ -284,6 +281,9 @@ impl Holding {
                 holding.sharers.push(origin.clone());
             }
             // The owner of a Gateway sees the traffic of its routes anyway.
+            if let Some((namespace, _)) = gateway(&by.listener).and_then(|it| it.split_once(':')) {
+                holding.trusted.insert(namespace.to_owned());
+            }
             if let Some((namespace, _)) = by.listener.split_once('/') {
                 holding.trusted.insert(namespace.to_owned());
                 holding.listeners.insert(by.listener.clone());
@@ -315,11 +315,15 @@ impl Contender<'_> {
     /// begin, age is all that is known.
     fn place_in_queue(&self, name: &str, enforced: bool) -> impl Ord + use<> {
         let written = self.wishes.iter().map(|Wish { by, origin, .. }| {
-            let is_guest =
-                (by.listener.split_once('/')).is_some_and(|it| it.0 != by.name.namespace);
+            let is_foreign =
+                |it: Option<(&str, &str)>| it.is_some_and(|it| it.0 != by.name.namespace);
+            let is_guest = (
+                is_foreign(by.listener.split_once('/')),
+                is_foreign(gateway(&by.listener).and_then(|it| it.split_once(':'))),
+            );
             let created = (!enforced).then(|| origin.created.clone());
-            // A route comes after the listener that admits it, also if it was written first.
-            (is_guest && enforced, created, origin.revision)
+            // A route or ListenerSet comes after what admits it, also if it was written first.
+            (enforced.then_some(is_guest), created, origin.revision)
         });
         (
             self.stored.map_or(u64::MAX, |claim| claim.rank),
@@ -328,4 +332,9 @@ impl Contender<'_> {
             name.starts_with("**"),
         )
     }
+}
+
+/// The part `GATEWAY` of an [`Author`]'s listener.
+fn gateway(listener: &str) -> Option<&str> {
+    listener.split('/').nth(1)
 }

@@ -149,3 +149,8 @@ fn the_middlewares_of_traefik_hold_or_close_the_ingress() {
 fn a_backend_with_a_tls_policy_gets_verified_tls_or_nothing() {
     play("backend-tls.txt");
 }
+
+#[test]
+fn listener_sets_join_the_gateways_that_admit_them() {
+    play("listener-sets.txt");
+}

@@ -215,6 +215,7 @@ impl Objects {
         lines.push(format!("problems={}", lines.len()));
         let object = self.get(&name);
         let status = &object["status"];
+        lines.push(format!("sets={}", status["attachedListenerSets"]));
         let mut holders = vec![(String::new(), status)];
         holders.extend(
             items(&status["parents"])
