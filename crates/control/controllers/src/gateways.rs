@@ -257,7 +257,7 @@ fn service(view: &View, gateway: &Object) -> Result<Plan, PlanError> {
     }
     let numbers = |service: &Value| -> Value {
         items(&service["spec"]["ports"])
-            .map(|port| port["port"].clone())
+            .map(|port| json!([port["port"], port["protocol"]]))
             .collect()
     };
     if numbers(&present) != numbers(wanted)

@@ -131,7 +131,7 @@ fn on_gateway_ports<'a>(
     let lowest = move |pod: Stored<'a, Pod>| {
         let mut taken = ports::of_pod(&pod.object().value()?).into_iter();
         let port = taken.find(|it| ports::is_gateways(view, *it));
-        Ok(port.map(|port| (pod.key(), port)))
+        Ok(port.map(|port| (pod.key(), port.number())))
     };
     let pods = view.of::<Pod>().list(namespace);
     pods.filter(|pod| pod.may(has_host_port))

@@ -119,9 +119,7 @@ impl Encoded {
         }
         for (key, entry) in &compiled.entries {
             if before.and_then(|before| before.get(key)) != Some(entry) {
-                let json =
-                    serde_json::to_vec(entry).expect("the maps of an entry have text as keys");
-                entries.insert(key.clone(), json.into());
+                entries.insert(key.clone(), entry.encode().into());
             }
         }
         Self { compiled, entries }

@@ -7,7 +7,7 @@ use crate::secrets::{CHALLENGE_LABEL, SYSTEM};
 use crate::sites::Sites;
 use crate::store::{Reader, Reads};
 use crate::tenancy::Tenancy;
-use crate::{Entry, Query, Store, ingress};
+use crate::{Entry, Port, Query, Store, ingress};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -37,7 +37,7 @@ pub struct Compiled {
     /// The address to publish instead of those of the nodes.
     pub shared_address: Option<IpAddr>,
     /// The ports that Ingresses and listeners use at the addresses of the nodes.
-    pub shared_ports: BTreeSet<u16>,
+    pub shared_ports: BTreeSet<Port>,
     /// Who owns which host name.
     pub tenancy: Tenancy,
     other_reports: BTreeMap<Name, Report>,
@@ -71,6 +71,8 @@ impl Compiled {
         ingress::compile(&mut compiler);
         gateways.attach(&mut compiler, Kind::HTTPRoute);
         gateways.attach(&mut compiler, Kind::GRPCRoute);
+        gateways.attach(&mut compiler, Kind::TCPRoute);
+        gateways.attach(&mut compiler, Kind::UDPRoute);
         gateways.report(&mut compiler);
         for (name, problem) in compiler.sites.separate(&mut compiler.tenancy) {
             compiler.complain(&name, problem);

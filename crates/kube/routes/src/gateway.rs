@@ -19,7 +19,7 @@ use crate::limits::SERVICE_PORTS;
 use crate::object::{Kind, Name};
 use crate::sites::SiteAddress;
 use crate::store::Object;
-use crate::{CONTROLLER, GATEWAY_LABEL};
+use crate::{CONTROLLER, GATEWAY_LABEL, Port};
 use conditions::{Fault, condition};
 use grants::Grants;
 use listeners::Listener;
@@ -210,8 +210,8 @@ fn own_address(
         .and_then(|address| address.value.parse().ok());
     let sets = sets.iter().filter(|set| set.gateway_name() == gateway.name);
     let listeners = sets.chain([gateway]).flat_map(Parent::listeners);
-    let ports: BTreeSet<u16> = listeners.map(|listener| listener.port).collect();
-    let ports = ports.iter().take(SERVICE_PORTS).map(|port| json!({"name": format!("port-{port}"), "port": port, "targetPort": port, "protocol": "TCP"}));
+    let ports: BTreeSet<Port> = listeners.map(|it| it.transport_port()).collect();
+    let ports = ports.into_iter().take(SERVICE_PORTS).map(service_port);
     let mut labels = spec.infrastructure.labels.clone();
     labels.insert(GATEWAY_LABEL.to_owned(), "true".to_owned());
     compiler.report(&gateway.name).service = Some(json!({
@@ -239,4 +239,12 @@ fn own_address(
                 format!("its Service {name} waits for an address from a pool"),
             )
         })
+}
+
+fn service_port(port: Port) -> Value {
+    let name = match port {
+        Port::Tcp(number) => format!("port-{number}"),
+        Port::Udp(number) => format!("udp-{number}"),
+    };
+    json!({"name": name, "port": port.number(), "targetPort": port.number(), "protocol": port.protocol()})
 }

@@ -1,4 +1,4 @@
-//! The table by which a node routes HTTP and TLS from outside.
+//! The table by which a node routes HTTP, TLS, TCP and UDP from outside.
 //!
 //! Servers compile Ingresses, Gateways and routes into [`Entry`] values, and send them to nodes as
 //! the topic [`TOPIC`]. The crate is pure. The table keeps its form: see [`steps`].
@@ -18,6 +18,7 @@ pub mod hop_by_hop;
 mod ingress;
 mod limits;
 pub mod object;
+mod relay;
 mod secrets;
 mod services;
 mod sites;
@@ -30,6 +31,7 @@ pub mod tenancy;
 pub use compile::{Compiled, Report};
 pub use fixed_kinds::{Kind, Name};
 pub use ingress::ingress_warnings;
+pub use relay::Port;
 pub use status::Stated;
 pub use store::{CUSTOM_RESOURCES, Query, Store};
 pub use table::*;

@@ -104,15 +104,15 @@ impl Compiler<'_> {
                 )),
             };
         }
-        let mut ports = service
-            .spec
-            .ports
-            .iter()
-            .filter(|port| matches!(&*port.protocol, "" | "TCP"));
+        let transport = if user == Kind::UDPRoute { "UDP" } else { "TCP" };
+        let mut ports = service.spec.ports.iter().filter(|port| {
+            port.protocol == transport || (port.protocol.is_empty() && transport == "TCP")
+        });
         let port = ports.find(|port| {
             port.port == wanted.number || (wanted.number == 0 && port.name == wanted.name)
         });
-        let port = port.ok_or_else(|| wrong(&format!("has no TCP port {}", wanted.text())))?;
+        let port =
+            port.ok_or_else(|| wrong(&format!("has no {transport} port {}", wanted.text())))?;
         let protocol = match (&*port.app_protocol, user) {
             ("https", Kind::GRPCRoute) | ("grpcs", _) => Protocol::Https2,
             ("https" | "kubernetes.io/wss", _) => Protocol::Https,

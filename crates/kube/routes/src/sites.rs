@@ -5,7 +5,7 @@ mod separate;
 use crate::limits::{OBJECT_BYTES, SITE_BYTES};
 use crate::object::Name;
 use crate::tenancy::Author;
-use crate::{Entry, Rule, Site, Text, Tls};
+use crate::{Backend, Entry, Port, Rule, Site, Text, Tls};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -40,11 +40,19 @@ struct Draft {
     authors: BTreeMap<String, BTreeSet<Author>>,
 }
 
+/// The port of a TCP or UDP listener.
+struct Relay {
+    opener: Name,
+    route: Option<Name>,
+    backends: Vec<Backend>,
+}
+
 #[derive(Default)]
 pub(crate) struct Sites {
     drafts: BTreeMap<SiteAddress, Draft>,
     /// Whether a port has TLS, and who decided that.
     ports: BTreeMap<(Option<IpAddr>, u16), (bool, Name)>,
+    relays: BTreeMap<(Option<IpAddr>, Port), Relay>,
     bytes_by_source: BTreeMap<String, usize>,
 }
 
@@ -69,6 +77,7 @@ impl Sites {
         encrypted: bool,
         by: &Name,
     ) -> Result<(), String> {
+        self.check_unrelayed(place.address, Port::Tcp(place.port))?;
         let entry = self.ports.entry((place.address, place.port));
         match entry.or_insert_with(|| (encrypted, by.clone())) {
             (given, _) if *given == encrypted => Ok(()),
@@ -76,6 +85,53 @@ impl Sites {
                 "{other} uses port {} with another protocol",
                 place.port
             )),
+        }
+    }
+
+    /// Gives a whole port to one listener.
+    pub(crate) fn open_relay(
+        &mut self,
+        address: Option<IpAddr>,
+        port: Port,
+        by: &Name,
+    ) -> Result<(), String> {
+        self.check_unrelayed(address, port)?;
+        if let Port::Tcp(number) = port
+            && let Some((_, other)) = self.ports.get(&(address, number))
+        {
+            return Err(format!("{other} uses port {number} with another protocol"));
+        }
+        let relay = Relay {
+            opener: by.clone(),
+            route: None,
+            backends: Vec::new(),
+        };
+        self.relays.insert((address, port), relay);
+        Ok(())
+    }
+
+    /// The first route gets all traffic of a relay.
+    pub(crate) fn relay_to(
+        &mut self,
+        address: Option<IpAddr>,
+        port: Port,
+        route: &Name,
+        backends: Vec<Backend>,
+    ) -> Result<(), String> {
+        let Some(relay) = self.relays.get_mut(&(address, port)) else {
+            return Ok(());
+        };
+        if let Some(older) = &relay.route {
+            return Err(format!("{older} gets the traffic for port {port}"));
+        }
+        (relay.route, relay.backends) = (Some(route.clone()), backends);
+        Ok(())
+    }
+
+    fn check_unrelayed(&self, address: Option<IpAddr>, port: Port) -> Result<(), String> {
+        match self.relays.get(&(address, port)) {
+            Some(relay) => Err(format!("{} has all of port {port}", relay.opener)),
+            None => Ok(()),
         }
     }
 
@@ -103,9 +159,15 @@ impl Sites {
         Ok(())
     }
 
-    pub(crate) fn shared_ports(&self) -> BTreeSet<u16> {
-        let shared = self.ports.keys().filter(|(address, _)| address.is_none());
-        shared.map(|(_, port)| *port).collect()
+    pub(crate) fn shared_ports(&self) -> BTreeSet<Port> {
+        let of_hosts = self
+            .ports
+            .keys()
+            .map(|(address, number)| (*address, Port::Tcp(*number)));
+        let all = of_hosts.chain(self.relays.keys().copied());
+        all.filter(|(address, _)| address.is_none())
+            .map(|(_, port)| port)
+            .collect()
     }
 
     pub(crate) fn opener(&self, place: &SiteAddress) -> Option<&Name> {
@@ -151,35 +213,26 @@ impl Sites {
     }
 
     pub(crate) fn into_entries(self) -> impl Iterator<Item = (String, Entry)> {
-        self.drafts.into_iter().map(
-            |(
-                SiteAddress {
-                    address,
-                    port,
-                    host,
-                },
-                draft,
-            )| {
-                let hosts = draft.hosts.into_iter().map(|(host, mut rules)| {
-                    rules.sort_by_key(|(rank, _)| Reverse(*rank));
-                    (host, rules.into_iter().map(|(_, rule)| rule).collect())
-                });
-                let at = address
-                    .map(|address| address.to_string())
-                    .unwrap_or_default();
-                let key = format!("site/{at}/{port}/{host}");
-                (
-                    key,
-                    Entry::Site(Site {
-                        address,
-                        port,
-                        host,
-                        tls: draft.tls,
-                        hosts: hosts.collect(),
-                    }),
-                )
-            },
-        )
+        let sites = self.drafts.into_iter().map(|(place, draft)| {
+            let hosts = draft.hosts.into_iter().map(|(host, mut rules)| {
+                rules.sort_by_key(|(rank, _)| Reverse(*rank));
+                (host, rules.into_iter().map(|(_, rule)| rule).collect())
+            });
+            Site {
+                address: place.address,
+                port: place.port,
+                host: place.host,
+                tls: draft.tls,
+                hosts: hosts.collect(),
+            }
+        });
+        let relays = (self.relays.into_iter())
+            .map(|((address, port), relay)| Site::relay(address, port, relay.backends));
+        sites.chain(relays).map(|site| {
+            let at = site.address.map(|it| it.to_string()).unwrap_or_default();
+            let key = format!("site/{at}/{}/{}", site.port, site.host);
+            (key, Entry::Site(site))
+        })
     }
 }
 

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 /// One entry of the table. A node listens on the ports that its sites name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Entry {
-    /// What one port does for one pattern of host names.
+    /// What one port does for one pattern of host names, or a [relay](Site::relay).
+    #[serde(alias = "Relay")]
     Site(Site),
     /// A certificate that sites name by the key of this entry.
     Certificate(Certificate),

@@ -91,8 +91,9 @@ impl Tenancy {
         let stored = reader.records::<Stored>();
         let records = || stored.iter().map(|stored| &stored.record);
         let enforced = records().any(|record| *record == Record::Enforced);
-        let wishes = wishes::all(reader);
+        let mut wishes = wishes::all(reader);
         let claims: Vec<&Claim> = records().filter_map(Record::claim).collect();
+        wishes.drop_late_ports(&claims);
         let mut tenancy = Self {
             owners: Owners::decide(reader, &wishes.list, &claims, enforced),
             excuses: Excuses::new(records(), wishes.uids, enforced),
@@ -205,6 +206,22 @@ impl Tenancy {
             return Ok(());
         }
         Err(objection)
+    }
+
+    /// Refuses a port that another namespace has as a whole. No such use is older than the rules.
+    pub(crate) fn check_port(&self, by: &Author, claim: &str) -> Result<(), String> {
+        self.owners.against(by, claim).map_or(Ok(()), Err)
+    }
+
+    /// Whether a listener may have all traffic of a port.
+    pub(crate) fn check_whole_port(&self, by: &Author, claim: &str) -> Result<(), String> {
+        if self.owners.is_owned(claim) {
+            return self.check_port(by, claim);
+        }
+        Err(format!(
+            "{} is shared by host name with other namespaces: choose another port or address",
+            names::shown(claim)
+        ))
     }
 
     /// Ports 80 and 443 of the nodes keep their protocols, or one listener would stop all Ingresses.

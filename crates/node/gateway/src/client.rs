@@ -8,6 +8,7 @@ use crate::limits::{
 };
 use crate::linger::Linger;
 use crate::ports::Door;
+use crate::rule::Backends;
 use crate::service::Service;
 use crate::table::Tls;
 use crate::{Stream, headers, request, tls};
@@ -15,6 +16,7 @@ use http::{HeaderValue, Request, Version};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto;
+use pontoon_routes::Port;
 use std::io;
 use std::net::IpAddr;
 use std::pin::pin;
@@ -95,6 +97,13 @@ pub(crate) async fn serve(
     Ok(())
 }
 
+impl Greeted {
+    fn pass(stream: TcpStream, read: Vec<u8>, backends: &Backends) -> Self {
+        let service = backends.choose().and_then(|it| it.service.clone());
+        service.map_or(Self::Done, |service| Self::Pass(stream, read, service))
+    }
+}
+
 impl Client {
     /// The client has left a request before its answer.
     pub(crate) fn cancel(&self) {
@@ -102,6 +111,11 @@ impl Client {
     }
 
     async fn greet(&mut self, stream: TcpStream) -> io::Result<Greeted> {
+        // The pod of a TCP listener may speak first, so nothing is read here.
+        let port = Port::Tcp(self.door.port);
+        if let Some(backends) = self.shared.table.load().relay(port, self.dialled) {
+            return Ok(Greeted::pass(stream, Vec::new(), backends));
+        }
         let mut first = [0];
         stream.peek(&mut first).await?;
         match first {
@@ -131,14 +145,7 @@ impl Client {
             return Ok(Greeted::Done);
         };
         let certificate = match sites.matching(&name).next().map(|(site, _)| &site.tls) {
-            Some(Tls::Pass(backends)) => {
-                let service = backends
-                    .choose()
-                    .and_then(|backend| backend.service.clone());
-                return Ok(service.map_or(Greeted::Done, |service| {
-                    Greeted::Pass(stream, read, service)
-                }));
-            }
+            Some(Tls::Pass(backends)) => return Ok(Greeted::pass(stream, read, backends)),
             Some(Tls::Terminate(keys)) => {
                 tls::choose(keys.iter().filter_map(|key| table.certificate(key)), &hello)
             }
@@ -209,7 +216,7 @@ impl Client {
     }
 }
 
-/// Joins the client with a pod that does TLS itself.
+/// Joins the client with a pod. Each direction ends by itself.
 async fn pass(mut outer: TcpStream, read: Vec<u8>, service: &Service) -> io::Result<()> {
     let mut unreachable = Vec::new();
     while unreachable.len() < TRIES_COUNT

@@ -7,7 +7,7 @@ use crate::refusal::Refusal;
 use crate::rule::{Backends, Compiler, Rule};
 use crate::tls;
 use http::request::Parts;
-use pontoon_routes::{self as routes, Challenge, Target};
+use pontoon_routes::{self as routes, Challenge, Port, Target};
 use rustls::sign::CertifiedKey;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -16,6 +16,7 @@ use std::sync::Arc;
 #[derive(Default)]
 pub(crate) struct Table {
     places: BTreeMap<(u16, Option<IpAddr>), PortSites>,
+    relays: BTreeMap<Port, BTreeMap<Option<IpAddr>, Arc<Site>>>,
     certificates: BTreeMap<String, Arc<CertifiedKey>>,
     challenges: Vec<(Challenge, Arc<CertifiedKey>)>,
 }
@@ -38,6 +39,7 @@ pub(crate) struct Site {
     pub(crate) targets: BTreeSet<Target>,
     place: (u16, Option<IpAddr>),
     host: String,
+    relayed: Option<Port>,
     rules: Hosts<Vec<Arc<Rule>>>,
     has_ingress: bool,
 }
@@ -64,6 +66,7 @@ impl Entry {
 
 impl Site {
     fn new(site: routes::Site, compiler: &mut Compiler) -> Self {
+        let relayed = site.relayed();
         let targets = site.targets().cloned().collect();
         let (mut rules, mut has_ingress) = (Hosts::default(), false);
         for (pattern, list) in site.hosts {
@@ -81,6 +84,7 @@ impl Site {
             targets,
             place: (site.port, site.address),
             host: site.host,
+            relayed,
             rules,
             has_ingress,
         }
@@ -138,6 +142,10 @@ impl Table {
         let mut table = Self::default();
         for (key, entry) in entries {
             match entry {
+                Entry::Site(site) if let Some(port) = site.relayed => {
+                    let relays = table.relays.entry(port).or_default();
+                    relays.insert(site.place.1, Arc::clone(site));
+                }
                 Entry::Site(site) => {
                     let place = table.places.entry(site.place).or_default();
                     let sites = match site.tls {
@@ -163,13 +171,28 @@ impl Table {
         table
     }
 
+    /// Those of TCP.
     pub(crate) fn ports(&self) -> BTreeSet<u16> {
+        let relayed = self.relays.keys().filter(|it| matches!(it, Port::Tcp(_)));
         let of_challenges = self.challenges.iter().flat_map(|_| [80, 443]);
         self.places
             .keys()
             .map(|(port, _)| *port)
             .chain(of_challenges)
+            .chain(relayed.map(|port| port.number()))
             .collect()
+    }
+
+    /// The backends that get all traffic of a port at an address.
+    pub(crate) fn relay(&self, port: Port, dialled: IpAddr) -> Option<&Backends> {
+        let relays = self.relays.get(&port)?;
+        let has_own_sites =
+            matches!(port, Port::Tcp(number) if self.places.contains_key(&(number, Some(dialled))));
+        let shared = relays.get(&None).filter(|_| !has_own_sites);
+        match &relays.get(&Some(dialled)).or(shared)?.tls {
+            Tls::Pass(backends) => Some(backends),
+            Tls::None | Tls::Terminate(_) => None,
+        }
     }
 
     fn place(&self, client: &Client) -> Option<&PortSites> {

@@ -5,6 +5,7 @@ mod authentication;
 mod bad_input;
 mod faults;
 mod protocols;
+mod relays;
 mod routing;
 
 use crate::gateway::{Shared, trusting};

@@ -63,9 +63,12 @@ fn of_ports(view: &View, excuse: &Excuse) -> Result<Option<String>, PlanError> {
             ("Pod", pods.next().transpose()?)
         }
         ports::OLDER if let Some(service) = excused(view, excuse) => {
-            let mut held = ports::held(&service.value()?).into_iter();
-            let port = held.find(|port| excuse.uses.contains(&port.to_string()));
-            ("Service", port.map(|port| (&service.key, port)))
+            let value = service.value()?;
+            let older = ports::excused(view, &value, ports::OLDER);
+            let port = ports::held(&value)
+                .into_iter()
+                .find(|port| older.contains(port));
+            ("Service", port.map(|port| (&service.key, port.number())))
         }
         _ => return Ok(None),
     };

@@ -92,7 +92,7 @@ fn host_port(review: &Review<'_>, object: &Value) -> Option<String> {
     let mut added = wanted.difference(&before);
     let port = added.find(|port| ports::is_gateways(view, **port))?;
     Some(format!(
-        "port {port}/TCP of the nodes belongs to the gateway: use an Ingress or another hostPort, or have an administrator run {}",
+        "port {port} of the nodes belongs to the gateway: use an Ingress or another hostPort, or have an administrator run {}",
         ports::advice(&key.namespace)
     ))
 }

@@ -7,6 +7,7 @@ use crate::rbac::{self, Access};
 use crate::{Draft, Origin, Target, User, VerbError, pools, routing};
 use k8s_openapi::api::core::v1::Service;
 use pontoon_api::{Resource as _, pool};
+use pontoon_routes::Port;
 use pontoon_routes::tenancy::{Excuse, Record};
 use pontoon_state::{View, level};
 use serde_json::{Value, json};
@@ -29,7 +30,7 @@ pub const GIVEN: &str = "pontoon/load-balancer";
 pub const CONDITION: &str = "pontoon/LoadBalancer";
 
 /// The gateway has these also before there is an Ingress.
-const USUAL: [u16; 2] = [80, 443];
+const USUAL: [Port; 2] = [Port::Tcp(80), Port::Tcp(443)];
 
 /// The addresses that a service got from Pontoon, with commas, or why it got none.
 #[must_use]
@@ -52,9 +53,9 @@ pub fn recall(body: &mut Value, earlier: &Value) {
     }
 }
 
-/// Whether a TCP port is the gateway's.
+/// Whether a port is the gateway's.
 #[must_use]
-pub fn is_gateways(view: &View, port: u16) -> bool {
+pub fn is_gateways(view: &View, port: Port) -> bool {
     USUAL.contains(&port) || routing::compiled(view).shared_ports.contains(&port)
 }
 
@@ -76,10 +77,10 @@ pub fn advice(namespace: &str) -> String {
     format!("`kubectl label namespace {namespace} {LABEL}=allowed`")
 }
 
-/// The TCP ports that a service has at the addresses of the nodes.
+/// The ports that a service has at the addresses of the nodes.
 #[must_use]
-pub fn held(service: &Value) -> BTreeSet<u16> {
-    tcp(
+pub fn held(service: &Value) -> BTreeSet<Port> {
+    listed(
         &service["status"]["loadBalancer"]["ingress"][0]["ports"],
         "port",
     )
@@ -97,19 +98,23 @@ pub fn refusal(view: &View, service: &Value) -> Option<String> {
     own.extend(excused(view, service, PERMITTED));
     // A listener that comes later does not take the port of a service.
     own.extend(held(service).into_iter().filter(|it| !USUAL.contains(it)));
-    let mut wanted = tcp(&service["spec"]["ports"], "port");
+    let mut wanted = listed(&service["spec"]["ports"], "port");
     let port = wanted.find(|port| !own.contains(port) && is_gateways(view, *port))?;
     Some(format!(
-        "port {port}/TCP of the nodes belongs to the gateway: use an Ingress, another port or an address of a pool, or have an administrator run {}",
+        "port {port} of the nodes belongs to the gateway: use an Ingress, another port or an address of a pool, or have an administrator run {}",
         advice(namespace)
     ))
 }
 
 /// The record that gives a service these ports.
 #[must_use]
-pub fn excuse(service: &Value, subject: &str, ports: &BTreeSet<u16>) -> Record {
+pub fn excuse(service: &Value, subject: &str, ports: &BTreeSet<Port>) -> Record {
     let [namespace, name, uid] = ["namespace", "name", "uid"].map(|it| meta_text(service, it));
-    let uses = ports.iter().map(u16::to_string).collect();
+    // Servers that guard only TCP read and write bare numbers.
+    let uses = ports
+        .iter()
+        .map(|port| port.to_string().replace("/TCP", ""))
+        .collect();
     Record::Excuse(Excuse::new(
         [Service::RESOURCE, namespace, name, uid],
         subject,
@@ -119,16 +124,20 @@ pub fn excuse(service: &Value, subject: &str, ports: &BTreeSet<u16>) -> Record {
 
 /// The ports that a record gives a service.
 #[must_use]
-pub fn excused(view: &View, service: &Value, subject: &str) -> BTreeSet<u16> {
+pub fn excused(view: &View, service: &Value, subject: &str) -> BTreeSet<Port> {
     let key = super::key(&Excuse::record_name(meta_text(service, "uid"), subject));
     let excuse = view.get(&key).and_then(|it| Excuse::read(&it.json));
     let uses = excuse.iter().flat_map(|excuse| &excuse.uses);
-    uses.filter_map(|port| port.parse().ok()).collect()
+    uses.filter_map(|text| {
+        let (number, protocol) = text.split_once('/').unwrap_or((text.as_str(), "TCP"));
+        Port::of(protocol, number.parse().ok()?)
+    })
+    .collect()
 }
 
-/// The TCP ports that a pod or its template takes on its node, for clients from outside.
+/// The ports that a pod or its template takes on its node, for clients from outside.
 #[must_use]
-pub fn of_pod(pod: &Value) -> BTreeSet<u16> {
+pub fn of_pod(pod: &Value) -> BTreeSet<Port> {
     let member = match pod["spec"]["hostNetwork"].as_bool() {
         Some(true) => "containerPort",
         _ => "hostPort",
@@ -149,14 +158,14 @@ pub(crate) fn is_administrator(view: &View, user: &User) -> bool {
     user.in_group("system:masters") || Access::of(view).allows(user, &right)
 }
 
-/// The TCP ports that a service asks Pontoon for at the addresses of the nodes.
-pub(crate) fn wanted(view: &View, service: &Value) -> BTreeSet<u16> {
+/// The ports that a service asks Pontoon for at the addresses of the nodes.
+pub(crate) fn wanted(view: &View, service: &Value) -> BTreeSet<Port> {
     let spec = &service["spec"];
     let is_on_nodes = spec["type"] == "LoadBalancer"
         && spec["loadBalancerClass"].is_null()
         && !pools::holds_for_gateway(service)
         && pools::chosen(&pools::of(view), service).is_none();
-    let ports = tcp(&spec["ports"], "port");
+    let ports = listed(&spec["ports"], "port");
     ports.filter(|_| is_on_nodes).collect()
 }
 
@@ -204,15 +213,14 @@ pub(crate) fn was_elsewhere(view: &View, body: &Value) -> bool {
         .any(|it| it.parse().ok().is_none_or(in_pool))
 }
 
-fn tcp<'a>(ports: &'a Value, member: &'a str) -> impl Iterator<Item = u16> {
+fn listed<'a>(ports: &'a Value, member: &'a str) -> impl Iterator<Item = Port> {
     items(ports).filter_map(move |port| number(port, member))
 }
 
-fn number(port: &Value, member: &str) -> Option<u16> {
-    let is_tcp = port["protocol"].as_str().is_none_or(|it| it == "TCP");
-    port[member]
-        .as_u64()
-        .filter(|it| is_tcp && *it > 0)?
-        .try_into()
-        .ok()
+fn number(port: &Value, member: &str) -> Option<Port> {
+    let number = port[member].as_u64().filter(|it| *it > 0)?;
+    Port::of(
+        port["protocol"].as_str().unwrap_or("TCP"),
+        number.try_into().ok()?,
+    )
 }

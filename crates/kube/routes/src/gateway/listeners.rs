@@ -5,11 +5,11 @@ use super::grants::Grants;
 use super::parents::Parent;
 use super::spec::{GROUP, ListenerSpec, Reference};
 use super::{Gateways, OpenParent};
-use crate::Tls;
 use crate::compile::Compiler;
 use crate::object::{Kind, Name};
 use crate::sites::SiteAddress;
 use crate::tenancy::Author;
+use crate::{Port, Tls};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 
@@ -114,6 +114,20 @@ impl Gateways {
         certificates: Vec<String>,
     ) -> Result<(), Fault> {
         let by = parent.author(&parent.name, spec);
+        let conflict = |problem: String| Fault::new("ProtocolConflict", problem);
+        let claim = parent.port_claim(spec, place.address.is_none());
+        if spec.is_relay() {
+            compiler
+                .tenancy
+                .check_whole_port(&by, &claim)
+                .map_err(conflict)?;
+            let opened =
+                compiler
+                    .sites
+                    .open_relay(place.address, spec.transport_port(), &parent.name);
+            return opened.map_err(conflict);
+        }
+        compiler.tenancy.check_port(&by, &claim).map_err(conflict)?;
         let key = (parent.gateway_name(), place.clone());
         if let Some(other) = self.hosts.get(&key) {
             return Err(Fault::new("HostnameConflict", place.taken_by(other)));
@@ -150,6 +164,8 @@ fn possible_kinds(spec: &ListenerSpec) -> &'static [Kind] {
     match &*spec.protocol {
         "HTTP" | "HTTPS" => &[Kind::HTTPRoute, Kind::GRPCRoute],
         "TLS" if spec.tls.mode == "Passthrough" => &[Kind::TLSRoute],
+        "TCP" => &[Kind::TCPRoute],
+        "UDP" => &[Kind::UDPRoute],
         _ => &[],
     }
 }
@@ -171,7 +187,7 @@ pub(super) fn kinds(spec: &ListenerSpec) -> (Vec<Kind>, Option<Fault>) {
     (kinds, fault)
 }
 
-fn refusal(spec: &ListenerSpec, parent: &Parent) -> Option<Fault> {
+pub(super) fn refusal(spec: &ListenerSpec, parent: &Parent) -> Option<Fault> {
     if possible_kinds(spec).is_empty() {
         return Some(match &*spec.protocol {
             "TLS" => Fault::new(
@@ -181,7 +197,7 @@ fn refusal(spec: &ListenerSpec, parent: &Parent) -> Option<Fault> {
             other => Fault::new(
                 "UnsupportedProtocol",
                 format!(
-                    "the protocol {other} is not HTTP, HTTPS or TLS: use a LoadBalancer service"
+                    "the protocol {other} is not HTTP, HTTPS, TLS, TCP or UDP: use a LoadBalancer service"
                 ),
             ),
         });
@@ -198,20 +214,36 @@ fn refusal(spec: &ListenerSpec, parent: &Parent) -> Option<Fault> {
             ),
         ));
     }
+    if spec.is_relay()
+        && matches!(
+            spec.transport_port(),
+            Port::Udp(4_789 | 51_830 | 61_053) | Port::Tcp(61_053)
+        )
+    {
+        let message = format!("port {} is kept for VXLAN, WireGuard or DNS", spec.port);
+        return Some(Fault::new("PortUnavailable", message));
+    }
     if spec.protocol == "HTTPS" && parent.gateway.spec.tls.frontend.is_some() {
         return Some(Fault::new(
             "UnsupportedValue",
             "certificates of clients cannot be checked: remove spec.tls.frontend",
         ));
     }
+    conflict(spec, parent)
+}
+
+/// Of two listeners in one object that cannot be told apart, neither is served.
+fn conflict(spec: &ListenerSpec, parent: &Parent) -> Option<Fault> {
     let rivals = parent
         .listeners()
         .iter()
-        .filter(|other| other.port == spec.port && other.name != spec.name);
+        .filter(|other| other.transport_port() == spec.transport_port() && other.name != spec.name);
     rivals
         .filter(|other| !possible_kinds(other).is_empty())
         .find_map(|other| {
-            if (other.protocol == "HTTP") != (spec.protocol == "HTTP") {
+            if (other.protocol == "HTTP") != (spec.protocol == "HTTP")
+                || other.is_relay() != spec.is_relay()
+            {
                 return Some(Fault::new(
                     "ProtocolConflict",
                     format!(

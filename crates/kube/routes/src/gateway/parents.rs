@@ -6,7 +6,7 @@ use super::wants_own_address;
 use crate::CONTROLLER;
 use crate::object::{Kind, Name};
 use crate::store::{Object, Reader};
-use crate::tenancy::Author;
+use crate::tenancy::{Author, names};
 use std::sync::Arc;
 
 /// The first is the default of a reference.
@@ -79,6 +79,16 @@ impl Parent {
         let class =
             reader.one::<Object<ClassSpec>>(Kind::GatewayClass, "", &spec.gateway_class_name)?;
         (class.spec.controller_name == CONTROLLER).then(|| !wants_own_address(spec, &class))
+    }
+
+    /// The claim on the whole port of a listener.
+    pub(super) fn port_claim(&self, listener: &ListenerSpec, is_on_nodes: bool) -> String {
+        let scope = if is_on_nodes {
+            ""
+        } else {
+            &self.gateway.metadata.uid
+        };
+        names::port_claim(listener.transport_port(), scope)
     }
 
     /// `user` is this parent, or a route at its listener.

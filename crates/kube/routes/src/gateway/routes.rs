@@ -139,6 +139,14 @@ fn serve_all(
         let Some(place) = listener.place.as_ref().filter(|_| is_new) else {
             continue;
         };
+        if spec.is_relay() {
+            let backends = rules.ranked.iter().flat_map(|(_, it)| it.backends.clone());
+            let port = spec.transport_port();
+            let served =
+                (compiler.sites).relay_to(place.address, port, rules.route, backends.collect());
+            lost = lost.or(served.err());
+            continue;
+        }
         let by = parent.author(rules.route, spec);
         for host in common_hosts(&spec.hostname, &route.hostnames) {
             let own = place.with_host(host);

@@ -1,5 +1,6 @@
 //! The fields of Gateway API that the compiler reads. They are the same in all served versions.
 
+use crate::Port;
 use crate::object::Kind;
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use std::collections::BTreeMap;
@@ -256,6 +257,17 @@ pub(super) struct CorsSpec {
 pub(super) enum Method {
     Http(String),
     Grpc(GrpcMethod),
+}
+
+impl ListenerSpec {
+    /// Whether it passes on all traffic of its port.
+    pub(super) fn is_relay(&self) -> bool {
+        matches!(&*self.protocol, "TCP" | "UDP")
+    }
+
+    pub(super) fn transport_port(&self) -> Port {
+        Port::of(&self.protocol, self.port).unwrap_or(Port::Tcp(self.port))
+    }
 }
 
 impl Reference {

@@ -1,9 +1,10 @@
-//! The host names that listeners and routes ask for. A route asks only at listeners that admit it.
+//! The hosts and ports that listeners and routes ask for. A route asks only at listeners that admit it.
 
-use super::listeners::kinds;
+use super::listeners::{kinds, refusal};
 use super::parents::{PARENTS, Parent};
 use super::routes::{admits, common_hosts};
 use super::spec::RouteSpec;
+use crate::Port;
 use crate::object::{Kind, Name};
 use crate::store::{Object, Reader};
 use crate::tenancy::Wishes;
@@ -17,6 +18,7 @@ pub(crate) fn of_all(reader: &mut Reader<'_>, wishes: &mut Wishes) {
     for kind in PARENTS {
         for parent in Parent::all(reader, kind) {
             of_parent(&parent, wishes);
+            of_ports(reader, &parent, wishes);
         }
     }
     for kind in ROUTES {
@@ -32,6 +34,7 @@ pub(crate) fn of_value(reader: &mut Reader<'_>, kind: Kind, object: &Value, wish
         && let Some(parent) = Parent::of(reader, kind, Arc::new(object))
     {
         of_parent(&parent, wishes);
+        of_ports(reader, &parent, wishes);
     } else if ROUTES.contains(&kind)
         && let Ok(route) = Object::deserialize(object)
     {
@@ -47,6 +50,23 @@ fn of_parent(parent: &Parent, wishes: &mut Wishes) {
         asker.serve(&by, &listener.hostname, listener.port);
         if !listener.tls.certificate_refs.is_empty() {
             asker.secure(&by, &listener.hostname);
+        }
+    }
+}
+
+fn of_ports(reader: &mut Reader<'_>, parent: &Parent, wishes: &mut Wishes) {
+    let Some(is_on_nodes) = parent.is_on_nodes(reader) else {
+        return;
+    };
+    for listener in (parent.listeners().iter()).filter(|it| refusal(it, parent).is_none()) {
+        let claim = parent.port_claim(listener, is_on_nodes);
+        let is_for_ingresses =
+            is_on_nodes && matches!(listener.transport_port(), Port::Tcp(80 | 443));
+        if !listener.is_relay() {
+            wishes.share_port(&parent.name.namespace, claim);
+        } else if !is_for_ingresses {
+            let mut asker = wishes.asker(&parent.name, &parent.object.metadata);
+            asker.take_port(&parent.author(&parent.name, listener), claim);
         }
     }
 }

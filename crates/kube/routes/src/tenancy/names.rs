@@ -6,7 +6,9 @@
 //! | `*.example.com` | the pattern itself, and names with one more label |
 //! | `**.example.com` | names with two or more labels, which only Gateway API's `*` matches |
 //! | `_:80` | the requests at this port that no name matches |
+//! | `_:5432:TCP:` | the whole port at the nodes; at a Gateway's own address, its uid follows |
 
+use crate::Port;
 use crate::limits::NAME_BYTES;
 use std::net::IpAddr;
 
@@ -17,6 +19,11 @@ pub(crate) fn claim_of(host: &str, port: u16) -> String {
         return format!("_:{port}");
     }
     host.to_ascii_lowercase()
+}
+
+/// The claim that a TCP or UDP listener needs.
+pub(crate) fn port_claim(port: Port, scope: &str) -> String {
+    format!("_:{}:{}:{scope}", port.number(), port.protocol())
 }
 
 /// The claim on the deeper names of a pattern.
@@ -66,6 +73,9 @@ pub(super) fn written(claim: &str) -> &str {
 /// A claim in a sentence.
 pub(super) fn shown(claim: &str) -> String {
     match claim.strip_prefix("_:") {
+        Some(port) if let Some((whole, _)) = port.rsplit_once(':') => {
+            format!("port {}", whole.replace(':', "/"))
+        }
         Some(port) => format!("the default host of port {port}"),
         None => format!("host {}", written(claim)),
     }

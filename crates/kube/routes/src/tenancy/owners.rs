@@ -118,6 +118,10 @@ impl Owners {
         self.holdings.keys().map(String::as_str)
     }
 
+    pub(super) fn is_owned(&self, claim: &str) -> bool {
+        self.holdings.contains_key(claim)
+    }
+
     /// Why an object may not use a name.
     pub(super) fn against(&self, by: &Author, claim: &str) -> Option<String> {
         self.objection(by.claimant(claim), &by.listener, claim)

@@ -40,6 +40,8 @@ pub(super) struct Origin {
 pub(crate) struct Wishes {
     pub(super) list: Vec<Wish>,
     pub(super) uids: BTreeMap<Name, String>,
+    /// By the claim on a whole port: the namespaces whose listeners serve hosts there.
+    port_users: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// Collects the wishes of one object.
@@ -57,7 +59,7 @@ pub(super) fn all(reader: &mut Reader<'_>) -> Wishes {
 }
 
 impl Wish {
-    /// The wishes of an Ingress, a Gateway or a route that is being written.
+    /// The wishes of an Ingress, a Gateway, a ListenerSet or a route that is being written.
     #[must_use]
     pub fn of(store: &dyn Store, kind: Kind, object: &Value) -> Vec<Self> {
         let (mut reader, mut wishes) = (Reader::new(store, None), Wishes::default());
@@ -82,6 +84,23 @@ impl Wish {
 }
 
 impl Wishes {
+    /// Notes a listener for HTTP or TLS.
+    pub(crate) fn share_port(&mut self, namespace: &str, claim: String) {
+        let users = self.port_users.entry(claim).or_default();
+        users.insert(namespace.to_owned());
+    }
+
+    /// Where others serve hosts, only who had the whole port before them may ask for it.
+    pub(super) fn drop_late_ports(&mut self, stored: &[&Claim]) {
+        self.list.retain(|wish| {
+            let mut users = self.port_users.get(&wish.claim).into_iter().flatten();
+            users.all(|user| user == wish.namespace())
+                || stored
+                    .iter()
+                    .any(|it| it.name == wish.claim && it.namespace == wish.namespace())
+        });
+    }
+
     pub(crate) fn asker(&mut self, name: &Name, metadata: &Metadata) -> Asker<'_> {
         self.uids.insert(name.clone(), metadata.uid.clone());
         let shares = names::list(metadata.annotation(SHARE_ANNOTATION).unwrap_or_default());
@@ -116,6 +135,11 @@ impl Asker<'_> {
         if !names::is_nameless(&claim) && (self.origin.orders || !claim.starts_with('*')) {
             self.add(by, claim, self.origin.orders);
         }
+    }
+
+    /// Asks for all traffic of a port.
+    pub(crate) fn take_port(&mut self, by: &Author, claim: String) {
+        self.add(by, claim, false);
     }
 
     fn add(&mut self, by: &Author, claim: String, certified: bool) {

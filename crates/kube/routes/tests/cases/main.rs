@@ -12,14 +12,14 @@
 //! wait SECONDS
 //! before-upgrade             no rule about owners holds until `upgrade`
 //! excused => FACTS           what works only because it is older than the upgrade
-//! rules => FACTS             protocol and time limit of each rule
+//! rules => FACTS             protocol and time limit of each rule, and backends of each relay
 //! permits => FACTS           the ExternalName services that nodes may follow
 //! order KIND NAME HOST => FACTS   `allowed`, or why it gets no certificate
 //! at ADDRESS                 later requests go to this address
 //! older-gateway              later requests go to a gateway that knows no steps
 //! status KIND NAME => FACTS  conditions, counts and problems
 //! METHOD URL HEADER... => FACTS
-//! shares URL => FACTS        how many tenths of 100 requests each service got
+//! shares URL HEADER... => FACTS   how many tenths of 100 requests each service got
 //! ```
 //!
 //! FACTS are lines with `;` between them. A fact may end in `...`, and `!` negates it.
@@ -75,7 +75,11 @@ fn play_case(title: &str, steps: &str) -> Vec<String> {
             ["order", kind, name, host] => seen.push(objects.order(kind, name, host)),
             ["at", address] => traffic.address = Some(address.parse().unwrap()),
             ["status", kind, name] => seen = objects.status(kind, name),
-            ["shares", url] => seen = traffic.serve(objects.compile_changes()).shares(url),
+            ["shares", url, headers @ ..] => {
+                seen = traffic
+                    .serve(objects.compile_changes())
+                    .shares(url, headers)
+            }
             [kind, name, yaml @ ..] if facts.is_empty() => objects.write(
                 kind,
                 name,
@@ -153,4 +157,9 @@ fn a_backend_with_a_tls_policy_gets_verified_tls_or_nothing() {
 #[test]
 fn listener_sets_join_the_gateways_that_admit_them() {
     play("listener-sets.txt");
+}
+
+#[test]
+fn a_tcp_or_udp_listener_has_a_whole_port() {
+    play("relays.txt");
 }

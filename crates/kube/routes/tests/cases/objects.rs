@@ -162,6 +162,12 @@ impl Objects {
         let mut lines = Vec::new();
         for entry in self.compile_changes().entries.values() {
             let Entry::Site(site) = entry else { continue };
+            if let Some(port) = site.relayed() {
+                lines.extend(
+                    site.targets()
+                        .map(|it| format!("{port} {}/{}:{}", it.namespace, it.service, it.port)),
+                );
+            }
             for rule in site.hosts.values().flatten() {
                 let backends = rule.backends.iter().filter(|it| it.weight > 0);
                 lines.extend(backends.map(|it| format!("{:?}", it.protocol)));

@@ -123,8 +123,8 @@ impl Traffic {
             .collect()
     }
 
-    pub fn shares(&self, url: &str) -> Vec<String> {
-        let lines = self.request("GET", &format!("{url}?[1-100]"), &[]);
+    pub fn shares(&self, url: &str, headers: &[&str]) -> Vec<String> {
+        let lines = self.request("GET", &format!("{url}?[1-100]"), headers);
         let count = |name| lines.iter().filter(|line| *line == name).count();
         let asked = self.pods.keys().filter(|name| count(*name) > 0);
         asked
