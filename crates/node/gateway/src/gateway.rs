@@ -165,14 +165,12 @@ impl Gateway {
                 .store(Arc::new(Table::new(&state.entries)));
             state.forget_unused();
         }
-        let mut problems = state
-            .ports
-            .set(&self.shared.table.load().ports(), &self.shared);
+        let mut problems = state.ports.set(&self.shared);
         problems.extend(state.problems.values().flatten().cloned());
         problems
     }
 
-    /// Where a port of the table is served.
+    /// Where a TCP port of the table is served.
     #[must_use]
     pub fn address(&self, port: u16) -> Option<SocketAddr> {
         address_of(self.state.lock().ports.sockets.get(&port)?)

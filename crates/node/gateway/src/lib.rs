@@ -44,6 +44,7 @@ mod settings;
 mod table;
 mod template;
 mod tls;
+mod udp;
 mod upload;
 mod usage;
 

@@ -8,8 +8,17 @@ pub(crate) const CONNECTIONS_COUNT: usize = 32_768;
 pub(crate) const REQUESTS_COUNT: usize = 32_768;
 /// The kernel's queue of one port: its default maximum.
 pub(crate) const BACKLOG_COUNT: i32 = 4096;
-/// Ports. One message to a successor carries at most 253 sockets.
+/// TCP ports. One message to a successor carries at most 253 sockets.
 pub(crate) const PORTS_COUNT: usize = 200;
+/// UDP ports. They are in the same message.
+pub(crate) const UDP_PORTS_COUNT: usize = 50;
+/// There is room for one UDP flow for so many connections: 8,192 flows. Each takes a descriptor and one
+/// of the node's 28,000 ephemeral ports.
+pub(crate) const CONNECTIONS_PER_FLOW_COUNT: usize = 4;
+/// A flow without a datagram: the least that RFC 4787 allows a NAT.
+pub(crate) const FLOW_IDLE_TIMEOUT: Duration = Duration::from_secs(120);
+/// No datagram is longer.
+pub(crate) const DATAGRAM_BYTES: usize = 64 * 1024;
 /// Threads. Each has its own connections to every pod.
 pub(crate) const WORKERS_COUNT: usize = 16;
 

@@ -23,7 +23,7 @@ use tokio::net::{TcpSocket, TcpStream};
 use tokio::time::{Instant, sleep, timeout};
 
 /// Network policies know the gateway's packets by this mark.
-const MARK: u32 = 0x0080_0000;
+pub(crate) const MARK: u32 = 0x0080_0000;
 
 pub(crate) struct Pod {
     pub(crate) address: SocketAddr,
@@ -89,6 +89,10 @@ impl Pod {
 
     pub(crate) fn is_sound(&self) -> bool {
         !self.suspected.load(Relaxed)
+    }
+
+    pub(crate) fn is_retired(&self) -> bool {
+        self.retired.load(Relaxed)
     }
 
     /// Leaves the pod out until a probe connects, so that no further request waits for it.

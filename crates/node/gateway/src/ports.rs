@@ -3,8 +3,9 @@
 use crate::client;
 use crate::gateway::Shared;
 use crate::limits::{ACCEPT_PAUSE, BACKLOG_COUNT, DEAD_PEER_TIMEOUT, PORTS_COUNT};
+use crate::udp::{UdpPorts, is_udp};
 use socket2::{Domain, Socket, TcpKeepalive, Type};
-use std::collections::{BTreeMap, BTreeSet, btree_map::Entry};
+use std::collections::{BTreeMap, btree_map::Entry};
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, Shutdown, SocketAddr};
 use std::sync::Arc;
@@ -27,6 +28,7 @@ pub(crate) struct Ports {
     pub(crate) sockets: Sockets,
     placement: Placement,
     open: BTreeMap<u16, Accepting>,
+    udp: UdpPorts,
 }
 
 /// What a connection knows of its port.
@@ -54,15 +56,20 @@ impl Door {
 impl Ports {
     /// `sockets` come from a predecessor, or from another network namespace.
     pub(crate) fn new(placement: Placement, sockets: Sockets) -> Self {
+        let (udp, sockets): (Sockets, Sockets) =
+            sockets.into_iter().partition(|(_, it)| is_udp(it));
         Self {
             sockets,
             placement,
+            udp: UdpPorts::new(udp),
             open: BTreeMap::new(),
         }
     }
 
-    /// Opens these ports and closes the others. Returns why some are not open.
-    pub(crate) fn set(&mut self, wanted: &BTreeSet<u16>, shared: &Arc<Shared>) -> Vec<String> {
+    /// Opens the ports of the table and closes the others. Returns why some are not open.
+    pub(crate) fn set(&mut self, shared: &Arc<Shared>) -> Vec<String> {
+        let table = shared.table.load();
+        let wanted = table.ports();
         // Another program can close a listener, as `ss -K` does.
         let listens = |socket: &Socket| socket.is_listener().unwrap_or(true);
         self.open
@@ -74,8 +81,10 @@ impl Ports {
                 self.placement.moved(*port).is_some()
             }
         });
-        let mut problems = Vec::new();
-        for &port in wanted {
+        let mut problems = self
+            .udp
+            .set(&table.udp_ports().collect(), &self.placement, shared);
+        for port in wanted {
             if !self.open.contains_key(&port)
                 && let Err(error) = self.listen(port, shared)
             {
@@ -85,10 +94,19 @@ impl Ports {
         problems
     }
 
+    /// Copies of all sockets.
+    pub(crate) fn for_successor(&self) -> io::Result<Sockets> {
+        let tcp = self.sockets.iter().map(|(port, socket)| (*port, socket));
+        let all = tcp.chain(self.udp.for_successor());
+        all.map(|(key, socket)| Ok((key, socket.try_clone()?)))
+            .collect()
+    }
+
     /// Stops accepting. The sockets go on listening for a successor that has them.
     pub(crate) fn leave(&mut self) {
         self.open.clear();
         self.sockets.clear();
+        self.udp = UdpPorts::default();
     }
 
     fn listen(&mut self, port: u16, shared: &Arc<Shared>) -> io::Result<()> {

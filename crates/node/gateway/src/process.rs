@@ -55,7 +55,7 @@ fn run(to_pods: &ClientConfig) -> io::Result<()> {
 fn obey(agent: &mut Channel, gateway: &Gateway, identity: &str) -> io::Result<()> {
     let (change, counts) = match agent.receive()?.0 {
         Order::Identify => {
-            return gateway.with_ports(|ports| agent.send(&identity, &ports.sockets));
+            return gateway.with_ports(|ports| agent.send(&identity, &ports.for_successor()?));
         }
         Order::Apply(change) => (change, false),
         Order::Check => (crate::Change::default(), true),

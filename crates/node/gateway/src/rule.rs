@@ -301,6 +301,11 @@ impl Backends {
         self.all.is_empty()
     }
 
+    pub(crate) fn has(&self, service: &Arc<Service>) -> bool {
+        let mut services = self.all.iter().filter_map(|it| it.service.as_ref());
+        services.any(|it| Arc::ptr_eq(it, service))
+    }
+
     /// Chooses by weight. Steps of the golden ratio keep the shares right over few requests too.
     pub(crate) fn choose(&self) -> Option<&Backend> {
         if let [only] = self.all.as_slice() {

@@ -183,6 +183,11 @@ impl Table {
             .collect()
     }
 
+    pub(crate) fn udp_ports(&self) -> impl Iterator<Item = u16> {
+        let relayed = self.relays.keys().filter(|it| matches!(it, Port::Udp(_)));
+        relayed.map(|port| port.number())
+    }
+
     /// The backends that get all traffic of a port at an address.
     pub(crate) fn relay(&self, port: Port, dialled: IpAddr) -> Option<&Backends> {
         let relays = self.relays.get(&port)?;

@@ -3,6 +3,7 @@
 use super::control::{Order, Report, Start};
 use crate::metrics::{self, Tally};
 use crate::ports::{Sockets, address_of, stop_listening, unbound};
+use crate::udp::is_udp;
 use crate::{Change, Settings};
 use pontoon_detached::{Channel, Home};
 use std::io::{self, ErrorKind};
@@ -126,10 +127,11 @@ impl Supervisor {
 
     fn start(&self, identity: String, mut sockets: Sockets) -> io::Result<Channel> {
         sockets.retain(|port, socket| {
-            address_of(socket).is_some_and(|bound| match self.settings.ports.get(port) {
-                Some(moved) => bound == *moved,
-                None => bound.port() == *port && bound.ip().is_unspecified(),
-            })
+            is_udp(socket)
+                || address_of(socket).is_some_and(|bound| match self.settings.ports.get(port) {
+                    Some(moved) => bound == *moved,
+                    None => bound.port() == *port && bound.ip().is_unspecified(),
+                })
         });
         for (port, socket) in &self.outside {
             sockets.entry(*port).or_insert(socket.try_clone()?);
