@@ -42,14 +42,14 @@ fn ingresses_and_routes_are_served_and_explained() {
     cluster.wait("condition=Programmed", "gateway/web");
     says("why gateway/web", "Listener http has 1 route.");
     says("why httproute/web", "is accepted by 1 parent.");
-    let _ = cluster.apply(
-        "apiVersion: gateway.networking.k8s.io/v1\nkind: TCPRoute\nmetadata: {name: db}\n\
-         spec: {parentRefs: [{name: web}], rules: [{backendRefs: [{name: late, port: 8080}]}]}",
+    says("why listenerset/more", "does not admit it");
+    says("why tcproute/web", "ListenerSet default/more is not served");
+    run(
+        &cluster,
+        r#"patch gateway web --type merge -p {"spec":{"allowedListeners":{"namespaces":{"from":"Same"}}}}"#,
     );
-    says(
-        "get tcproute db -o json",
-        "does not serve this kind of route",
-    );
+    until("hello", || fetch(&cluster, "http://any.test:5000/"));
+    says("why listenerset/more", "Listener tcp has 1 route.");
     let pod = run(&cluster, "get pod web -o jsonpath={.status.podIP}");
     for name in ["manual", "both"] {
         let slice = json!({
@@ -64,6 +64,24 @@ fn ingresses_and_routes_are_served_and_explained() {
             fetch(&cluster, &format!("http://route.test/?to={name}"))
         });
     }
+
+    let _ = cluster.apply(
+        "apiVersion: gateway.networking.k8s.io/v1\nkind: BackendTLSPolicy\nmetadata: {name: tls}\n\
+         spec: {targetRefs: [{group: '', kind: Service, name: manual}], \
+         validation: {hostname: pod.test, caCertificateRefs: [{group: '', kind: ConfigMap, name: ca}]}}",
+    );
+    says("why backendtlspolicy/tls", "default/ca does not exist");
+    until("status=500", || {
+        fetch(&cluster, "http://route.test/?to=manual")
+    });
+    let root = run(&cluster, "get configmap kube-root-ca.crt -o json");
+    let root: Value = serde_json::from_str(&root).unwrap();
+    let ca = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "ca"}, "data": root["data"]});
+    let _ = cluster.apply(&ca.to_string());
+    // The pod speaks no TLS.
+    until("status=502", || {
+        fetch(&cluster, "http://route.test/?to=manual")
+    });
 
     // Another node is chosen, so this one closes its ports.
     let _ = cluster.apply(
@@ -127,6 +145,11 @@ fn a_team_takes_no_host_port_or_guarded_service_of_another() {
         "events -n b",
         "port 80/TCP of the nodes belongs to the gateway",
     );
+    let udp = bob(
+        r#"patch service mine --type merge -p {"spec":{"ports":[{"port":5000,"protocol":"UDP"}]}}"#,
+    )
+    .stderr;
+    assert!(udp.contains("port 5000/UDP of the nodes belongs"), "{udp}");
 
     let _ = cluster.apply(
         "apiVersion: networking.k8s.io/v1\nkind: NetworkPolicy\nmetadata: {name: gate}\nspec: {podSelector: {}, \

@@ -28,7 +28,19 @@ items:
 - apiVersion: gateway.networking.k8s.io/v1
   kind: Gateway
   metadata: {name: web}
-  spec: {gatewayClassName: pontoon, listeners: [{name: http, port: 80, protocol: HTTP}]}
+  spec:
+    gatewayClassName: pontoon
+    listeners: [{name: http, port: 80, protocol: HTTP}, {name: udp, port: 5000, protocol: UDP}]
+- apiVersion: gateway.networking.k8s.io/v1
+  kind: ListenerSet
+  metadata: {name: more}
+  spec: {parentRef: {name: web}, listeners: [{name: tcp, port: 5000, protocol: TCP}]}
+- apiVersion: gateway.networking.k8s.io/v1
+  kind: TCPRoute
+  metadata: {name: web}
+  spec:
+    parentRefs: [{kind: ListenerSet, name: more}]
+    rules: [{backendRefs: [{name: headless, port: 80}]}]
 - apiVersion: gateway.networking.k8s.io/v1
   kind: HTTPRoute
   metadata: {name: web}

@@ -72,7 +72,8 @@ pub(crate) fn finding<'a>(pass: &'a Pass<'a>, object: &Value) -> Finding {
 
 /// What the ACME client tells of an object's certificates. It is evidence, and decides nothing.
 fn certificates<'a>(pass: &'a Pass<'a>, object: &Value) -> String {
-    let may_order = routing::tells_of(object) && !fields::text(object, "/kind").ends_with("Route");
+    let may_order =
+        routing::tells_of(object) && matches!(fields::text(object, "/kind"), "Ingress" | "Gateway");
     let note = may_order.then(|| notes::read(&Look::new(pass), object, notes::CERTIFICATES));
     note.flatten().flatten().unwrap_or_default()
 }

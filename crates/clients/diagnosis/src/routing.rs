@@ -20,12 +20,13 @@ use std::collections::BTreeSet;
 /// The name by which classes choose Pontoon.
 const CONTROLLER: &str = "gateway.pontoon/controller";
 
-/// Whether an object is an Ingress, a Gateway or a route.
+/// Whether an object is an Ingress, a Gateway, a ListenerSet, a BackendTLSPolicy or a route.
 pub(crate) fn tells_of(object: &Value) -> bool {
     let kind = text(object, "/kind");
     fields::built_in_kind(object) == "Ingress"
         || (text(object, "/apiVersion").starts_with("gateway.networking.k8s.io/")
-            && (kind == "Gateway" || kind.ends_with("Route")))
+            && (matches!(kind, "Gateway" | "ListenerSet" | "BackendTLSPolicy")
+                || kind.ends_with("Route")))
 }
 
 /// The services of its own namespace that an Ingress or a route sends requests to.
@@ -57,6 +58,8 @@ pub(crate) fn story(look: &Look<'_>, object: &Value) -> Story {
     let mut story = match text(object, "/kind") {
         "Ingress" => ingress(look, object),
         "Gateway" => gateway(look, object),
+        "ListenerSet" => listener_set(look, object),
+        "BackendTLSPolicy" => tls_policy(object),
         _ => route(look, object),
     };
     for name in backends(object) {
@@ -162,32 +165,79 @@ fn ingress(look: &Look<'_>, ingress: &Value) -> Story {
 }
 
 fn gateway(look: &Look<'_>, gateway: &Value) -> Story {
-    let listeners = list(gateway, "/status/listeners");
-    if listeners.is_empty() {
+    if list(gateway, "/status/listeners").is_empty() {
         let class = text(gateway, "/spec/gatewayClassName");
         return Story::ill(format!(
             "is not served: no controller has taken its class {class}."
         ))
         .next("pontoon get gatewayclasses");
     }
+    listeners(served(look, gateway, gateway), gateway)
+}
+
+fn listener_set(look: &Look<'_>, set: &Value) -> Story {
+    let (namespace, name) = referent(set, &set["spec"]["parentRef"]);
+    let story = match look.get((GATEWAY_API, "Gateway"), namespace, name) {
+        Some(None) => {
+            return Story::ill(format!(
+                "is not served: Gateway {namespace}/{name} does not exist."
+            ))
+            .next("pontoon get gateways -A");
+        }
+        Some(Some(gateway)) => served(look, gateway, set).next(verb("why", gateway)),
+        None => Story::unknown("exists."),
+    };
+    listeners(story, set)
+}
+
+fn tls_policy(policy: &Value) -> Story {
+    let ancestors = list(policy, "/status/ancestors");
+    let story = match ancestors.len() {
+        0 => Story::unknown("has no effect: no route of a Gateway leads to its services."),
+        count => Story::well(format!(
+            "applies to {}.",
+            counted(count, "Gateway", "Gateways")
+        )),
+    };
+    ancestors
+        .iter()
+        .fold(story, |story, it| faults(story, "Problem", it))
+}
+
+/// The namespace and name that an object means by a reference.
+fn referent<'a>(object: &'a Value, reference: &'a Value) -> (&'a str, &'a str) {
+    let namespace = reference["namespace"].as_str();
+    (
+        namespace.unwrap_or(fields::namespace(object)),
+        text(reference, "/name"),
+    )
+}
+
+/// `parent` is the Gateway, or one of its ListenerSets.
+fn served(look: &Look<'_>, gateway: &Value, parent: &Value) -> Story {
     let addresses: Vec<&str> = list(gateway, "/status/addresses")
         .iter()
         .map(|address| text(address, "/value"))
         .collect();
-    let ports = list(gateway, "/spec/listeners").iter();
+    let ports = list(parent, "/spec/listeners")
+        .iter()
+        .filter(|it| it["protocol"] != "UDP");
     let ports: BTreeSet<u64> = ports.filter_map(|it| it["port"].as_u64()).collect();
     let class = text(gateway, "/spec/gatewayClassName");
     let class = look.get((GATEWAY_API, "GatewayClass"), "", class).flatten();
-    let story = match holds(gateway, "Programmed") {
+    match holds(gateway, "Programmed").and(holds(parent, "Programmed")) {
         None => Story::ill("is not served."),
         // Another controller's own service holds the ports of its Gateways.
         Some(_) if class.is_none_or(|it| it["spec"]["controllerName"] != CONTROLLER) => {
             Story::unknown(format!("is served at {}.", addresses.join(", ")))
         }
         Some(_) => ports::served(look, &addresses, &Vec::from_iter(ports)),
-    };
-    listeners.iter().fold(
-        faults(story, "Problem", &gateway["status"]),
+    }
+}
+
+fn listeners(story: Story, parent: &Value) -> Story {
+    list(parent, "/status/listeners").iter().fold(
+        faults(story, "Problem", &parent["status"]),
         |story, listener| {
             let subject = format!("Listener {}", text(listener, "/name"));
             let routes = listener["attachedRoutes"].as_u64().unwrap_or(0);
@@ -217,27 +267,26 @@ fn route(look: &Look<'_>, route: &Value) -> Story {
         )),
     };
     for wanted in list(route, "/spec/parentRefs") {
-        if !["", "Gateway"].contains(&text(wanted, "/kind")) {
-            continue;
-        }
-        let name = text(wanted, "/name");
-        let namespace = wanted["namespace"]
-            .as_str()
-            .unwrap_or(fields::namespace(route));
-        match look.get((GATEWAY_API, "Gateway"), namespace, name) {
+        let (kind, plural) = match text(wanted, "/kind") {
+            "" | "Gateway" => ("Gateway", "gateways"),
+            "ListenerSet" => ("ListenerSet", "listenersets"),
+            _ => continue,
+        };
+        let (namespace, name) = referent(route, wanted);
+        match look.get((GATEWAY_API, kind), namespace, name) {
             Some(None) => {
                 story = failing(story)
-                    .because(format!("Gateway {namespace}/{name} does not exist."))
-                    .next("pontoon get gateways -A");
+                    .because(format!("{kind} {namespace}/{name} does not exist."))
+                    .next(format!("pontoon get {plural} -A"));
             }
             Some(Some(parent)) => {
                 if holds(parent, "Programmed").is_none() {
                     story = failing(story)
-                        .because(format!("Gateway {namespace}/{name} is not served."))
+                        .because(format!("{kind} {namespace}/{name} is not served."))
                         .caused_by(parent);
                 } else if parents.iter().all(|it| it["parentRef"]["name"] != name) {
                     story = failing(story).because(format!(
-                        "No controller serves Gateway {namespace}/{name} with this kind of route."
+                        "No controller serves {kind} {namespace}/{name} with this kind of route."
                     ));
                 }
                 story = story.next(verb("why", parent));

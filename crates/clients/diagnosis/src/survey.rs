@@ -15,7 +15,7 @@ use std::{
 };
 
 /// The kinds that are looked at. A cause is of an earlier kind than its effect.
-const KINDS: [Kind<'_>; 16] = [
+const KINDS: [Kind<'_>; 20] = [
     NODES,
     CLAIMS,
     PODS,
@@ -29,9 +29,13 @@ const KINDS: [Kind<'_>; 16] = [
     SERVICES,
     ("networking.k8s.io/v1", "Ingress"),
     (GATEWAY_API, "Gateway"),
+    (GATEWAY_API, "ListenerSet"),
+    (GATEWAY_API, "BackendTLSPolicy"),
     (GATEWAY_API, "HTTPRoute"),
     (GATEWAY_API, "GRPCRoute"),
     (GATEWAY_API, "TLSRoute"),
+    (GATEWAY_API, "TCPRoute"),
+    (GATEWAY_API, "UDPRoute"),
 ];
 
 /// What is ill among nodes, claims, pods, workloads, services and routes.
