@@ -3,7 +3,7 @@
 use super::duration::age;
 use super::pod::{defaults::set_absent, resources};
 use super::typed::{Definition, spec_and_status};
-use super::{label_selector, storage};
+use super::{label_selector, persistent_volume, storage};
 use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource};
 use crate::validation::{self, Errors, FieldError, Path, format};
 use jiff::Timestamp;
@@ -371,13 +371,13 @@ impl Definition for Attachments {
                 let field = field.child("persistentVolumeName");
                 validation::each(errors, &field, name, format::dns_subdomain(name));
             }
-            (None, Some(inline)) if inline.csi.is_none() => {
-                errors.push(FieldError::required(
-                    &field.child("inlineVolumeSpec.csi"),
-                    "",
-                ));
+            (None, Some(inline)) => {
+                persistent_volume::validate_inline(
+                    inline,
+                    &field.child("inlineVolumeSpec"),
+                    errors,
+                );
             }
-            (None, Some(_)) => {}
         }
         let node = &spec.node_name;
         validation::each(

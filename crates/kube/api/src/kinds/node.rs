@@ -82,6 +82,7 @@ impl Definition for Nodes {
         let taints = spec.taints.as_deref().unwrap_or_default();
         self::taints(taints, &path.child("taints"), errors);
         amounts(object, errors);
+        features(object, errors);
         let path = Path::new("spec");
         let field = path.child("podCIDRs");
         let ranges = spec.pod_cidrs.as_deref().unwrap_or_default();
@@ -97,6 +98,7 @@ impl Definition for Nodes {
 
     fn validate_status(object: &Node, errors: &mut Errors) {
         amounts(object, errors);
+        features(object, errors);
         let addresses = object
             .status
             .as_ref()
@@ -183,6 +185,39 @@ fn amounts(object: &Node, errors: &mut Errors) {
         let path = path.child(name);
         for (name, amount) in amounts.iter().flatten() {
             resources::quantity(name, amount, &path.child(name), errors);
+        }
+    }
+    let info = status.node_info.as_ref();
+    if let Some(bytes @ ..=0) = info.and_then(|it| it.swap.as_ref()?.capacity) {
+        // Kubernetes' path.
+        let field = Path::new("metadata.nodeSwapStatus.capacity");
+        errors.push(FieldError::invalid(
+            &field,
+            bytes,
+            "must be greater than zero",
+        ));
+    }
+}
+
+fn features(object: &Node, errors: &mut Errors) {
+    let Some(status) = &object.status else { return };
+    let is_word = |word: &str| {
+        word.starts_with(|it: char| it.is_ascii_alphabetic())
+            && word.chars().all(|it| it.is_ascii_alphanumeric())
+    };
+    let (path, mut last) = (Path::new("status.declaredFeatures"), None);
+    for (index, name) in status.declared_features.iter().flatten().enumerate() {
+        let field = path.index(index);
+        if name.len() > format::SUBDOMAIN_BYTES
+            || !name.starts_with(|it: char| it.is_ascii_uppercase())
+            || !name.split('/').all(is_word)
+        {
+            let detail = "must have the form Feature or Feature/part, in letters and digits";
+            errors.push(FieldError::invalid(&field, name, detail));
+        }
+        if last.replace(name) >= Some(name) {
+            let detail = "must sort after the name before it";
+            errors.push(FieldError::invalid(&field, name, detail));
         }
     }
 }

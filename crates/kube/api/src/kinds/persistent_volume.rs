@@ -254,6 +254,34 @@ impl Definition for PersistentVolumes {
     }
 }
 
+/// Finds what is wrong with a volume that an attachment describes in place.
+pub(super) fn validate_inline(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
+    let policy = spec.persistent_volume_reclaim_policy.as_deref();
+    let mode = spec.volume_mode.as_deref();
+    for (name, is_set) in [
+        ("claimRef", spec.claim_ref.is_some()),
+        ("capacity", spec.capacity.is_some()),
+        (
+            "persistentVolumeReclaimPolicy",
+            policy.is_some_and(|it| it != "Retain"),
+        ),
+        ("nodeAffinity", spec.node_affinity.is_some()),
+        ("storageClassName", spec.storage_class_name.is_some()),
+        ("volumeMode", mode.is_some_and(|it| it != "Filesystem")),
+    ] {
+        if is_set {
+            let detail = "leave it out of an inline volume";
+            errors.push(FieldError::forbidden(&path.child(name), detail));
+        }
+    }
+    if spec.csi.is_none() {
+        errors.push(FieldError::required(&path.child("csi"), ""));
+    }
+    let modes = spec.access_modes.as_deref().unwrap_or_default();
+    storage::access_modes(modes, &path.child("accessModes"), errors);
+    source(spec, path, errors);
+}
+
 fn sources(spec: &Spec) -> Vec<(&'static str, Value)> {
     let mut spec = serde_json::to_value(spec).unwrap_or_default();
     SOURCES

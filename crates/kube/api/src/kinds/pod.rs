@@ -32,6 +32,7 @@ mod transitions;
 mod update;
 pub(super) mod volumes;
 pub(super) mod warnings;
+mod windows;
 mod without_effect;
 
 pub(super) use without_effect::WITHOUT_EFFECT;

@@ -60,6 +60,18 @@ impl Definition for ResourceQuotas {
     fn validate(object: &ResourceQuota, errors: &mut Errors) {
         let Some(spec) = &object.spec else { return };
         amounts(spec.hard.as_ref(), &Path::new("spec.hard"), errors);
+        if spec
+            .hard
+            .as_ref()
+            .is_some_and(|it| it.contains_key("storage"))
+        {
+            let detail = "is no resource of quotas; use requests.storage";
+            errors.push(FieldError::invalid(
+                &Path::new("spec.hard[storage]"),
+                "storage",
+                detail,
+            ));
+        }
         let plain: Vec<&str> = spec.scopes.iter().flatten().map(String::as_str).collect();
         scopes(spec, &plain, &Path::new("spec.scopes"), errors);
         let path = Path::new("spec.scopeSelector.matchExpressions");

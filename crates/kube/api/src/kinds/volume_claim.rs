@@ -143,11 +143,12 @@ impl Definition for VolumeClaims {
             .and_then(|status| status.phase.as_deref())
             == Some("Bound");
         if bound || size == old_size {
-            let requests = spec
-                .resources
-                .as_ref()
-                .and_then(|given| given.requests.clone());
-            allowed.resources.get_or_insert_default().requests = requests;
+            let given = spec.resources.as_ref();
+            let resources = allowed.resources.get_or_insert_default();
+            if let Some(asked) = given.and_then(|it| it.requests.as_ref()?.get("storage")) {
+                let requests = resources.requests.get_or_insert_default();
+                requests.insert("storage".to_owned(), asked.clone());
+            }
         }
         if bound {
             allowed

@@ -1,8 +1,8 @@
 //! A pod's claims of devices (dynamic resource allocation), and where it refers to them.
 
 use crate::validation::{self, Errors, FieldError, Path, format};
-use k8s_openapi::api::core::v1::{Container, Pod, PodSpec};
-use std::collections::BTreeSet;
+use k8s_openapi::api::core::v1::{Container, Pod, PodExtendedResourceClaimStatus, PodSpec};
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut Errors) {
     let (field, mut names) = (path.child("resourceClaims"), BTreeSet::new());
@@ -113,4 +113,67 @@ pub(super) fn validate_status(pod: &Pod, errors: &mut Errors) {
             validation::each(errors, &field, name, format::dns_subdomain(name));
         }
     }
+    if let (Some(spec), Some(status)) = (&pod.spec, &pod.status)
+        && let Some(claim) = &status.extended_resource_claim_status
+    {
+        extended(claim, spec, errors);
+    }
+}
+
+/// The claim that a scheduler has made for the extended resources of containers.
+fn extended(claim: &PodExtendedResourceClaimStatus, spec: &PodSpec, errors: &mut Errors) {
+    let path = Path::new("status.extendedResourceClaimStatus");
+    let list = path.child("requestMappings");
+    if claim.request_mappings.is_empty() {
+        errors.push(FieldError::required(&list, ""));
+    }
+    let containers = spec
+        .init_containers
+        .iter()
+        .flatten()
+        .chain(&spec.containers);
+    let requests: BTreeMap<_, _> = containers
+        .map(|it| {
+            (
+                &it.name,
+                it.resources.as_ref().and_then(|it| it.requests.as_ref()),
+            )
+        })
+        .collect();
+    let mut seen = BTreeSet::new();
+    for (index, it) in claim.request_mappings.iter().enumerate() {
+        let item = list.index(index);
+        let names = [&it.container_name, &it.resource_name, &it.request_name];
+        let [container, resource, request] = names;
+        match requests.get(container) {
+            None => {
+                let detail = "the pod has no container of this name";
+                errors.push(FieldError::invalid(
+                    &item.child("containerName"),
+                    container,
+                    detail,
+                ));
+            }
+            Some(Some(all)) if all.contains_key(resource) => {}
+            Some(_) => {
+                let detail = "the container does not request it";
+                errors.push(FieldError::invalid(
+                    &item.child("resourceName"),
+                    resource,
+                    detail,
+                ));
+            }
+        }
+        // Kubernetes leaves the list out of this path.
+        let field = path.child("requestName");
+        validation::each(errors, &field, request, format::dns_label(request));
+        if !seen.insert(names) {
+            let fields = ["containerName", "resourceName", "requestName"];
+            for (field, name) in fields.into_iter().zip(names) {
+                errors.push(FieldError::duplicate(&item.child(field), name));
+            }
+        }
+    }
+    let (name, field) = (&claim.resource_claim_name, path.child("resourceClaimName"));
+    validation::each(errors, &field, name, format::dns_subdomain(name));
 }

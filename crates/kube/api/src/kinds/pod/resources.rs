@@ -157,6 +157,10 @@ pub(in crate::kinds) fn container_name(name: &str, field: &Path<'_>, errors: &mu
             "must be a standard resource for containers",
         ));
     }
+    if name.contains('/') && !name.contains("kubernetes.io/") && !is_extended(name) {
+        let detail = "only quotas have names that start with `requests.`";
+        errors.push(FieldError::invalid(field, name, detail));
+    }
 }
 
 fn resource(name: &str, quantity: &resource::Quantity, field: &Path<'_>, errors: &mut Errors) {

@@ -36,6 +36,7 @@ pub(in crate::kinds) fn validate(spec: &PodSpec, path: &Path<'_>, errors: &mut E
         &path.child("topologySpreadConstraints"),
         errors,
     );
+    super::windows::validate(spec, path, errors);
     security::host_users(spec, path, errors);
     hostname(spec, path, errors);
     names(spec, path, errors);

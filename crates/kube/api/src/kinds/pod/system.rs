@@ -112,17 +112,24 @@ fn each_context(
     path: &Path<'_>,
     mut look: impl FnMut(&SecurityContext, &Path<'_>),
 ) {
-    let init = spec.init_containers.as_deref().unwrap_or_default();
-    for (name, list) in [
-        ("initContainers", init),
-        ("containers", spec.containers.as_slice()),
-    ] {
-        let field = path.child(name);
-        for (index, container) in list.iter().enumerate() {
-            if let Some(context) = &container.security_context {
-                let path = field.index(index);
-                look(context, &path.child("securityContext"));
-            }
+    for (list, index, context) in contexts(spec) {
+        if let Some(context) = context {
+            look(
+                context,
+                &path.child(list).index(index).child("securityContext"),
+            );
         }
     }
+}
+
+/// The security context of each container, with the name of its list and its index there.
+pub(super) fn contexts(
+    spec: &PodSpec,
+) -> impl Iterator<Item = (&'static str, usize, Option<&SecurityContext>)> {
+    let init = spec.init_containers.iter().flatten().enumerate();
+    let main = spec.containers.iter().enumerate();
+    let ephemeral = spec.ephemeral_containers.iter().flatten().enumerate();
+    let init = init.map(|(at, it)| ("initContainers", at, it.security_context.as_ref()));
+    init.chain(main.map(|(at, it)| ("containers", at, it.security_context.as_ref())))
+        .chain(ephemeral.map(|(at, it)| ("ephemeralContainers", at, it.security_context.as_ref())))
 }
