@@ -162,7 +162,18 @@ impl Definition for ValidatingPolicies {
             .items()
         {
             warning.at("warning").require(errors);
-            warning.at("fieldRef").require(errors);
+            warning.at("fieldRef").require_format(policies::field_reference, errors);
+        }
+    }
+
+    /// The name of a policy is the prefix of its keys in the audit log.
+    fn validate_create(object: &Self::Object, errors: &mut Errors) {
+        if Self::name(object.metadata.name.as_deref().unwrap_or("")).is_empty() {
+            return;
+        }
+        let spec = json!(object.spec);
+        for annotation in Cursor::new(&spec, "spec").at("auditAnnotations").items() {
+            errors.push(annotation.at("key").invalid("needs a valid metadata.name"));
         }
     }
 

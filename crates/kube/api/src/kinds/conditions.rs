@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 const REASON_BYTES: usize = 1024;
 const MESSAGE_BYTES: usize = 32 << 10;
 
-const ZERO_TIME_SECONDS: i64 = -62_135_596_800;
+pub(super) const ZERO_TIME_SECONDS: i64 = -62_135_596_800;
 
 pub(super) fn validate(conditions: &[Condition], errors: &mut Errors) {
     validate_at(conditions, &Path::new("status.conditions"), errors);

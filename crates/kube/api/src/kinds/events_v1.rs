@@ -1,6 +1,7 @@
 //! Event of `events.k8s.io`: another form of the core group's Event, and one and the same object.
 //! Only some names of fields differ, and what is asked of new ones.
 
+use super::conditions::ZERO_TIME_SECONDS;
 use super::event::{self, Events, NOTE_BYTES, WORD_BYTES, length};
 use super::typed::{Definition, selectable};
 use crate::kind::{Behaviour, Descriptor, Form, Part};
@@ -84,6 +85,16 @@ impl Definition for EventsV1 {
         "regarding.fieldPath" => "/involvedObject/fieldPath",
         "reportingController" => "/reportingComponent",
         "type" => "/type",
+    }
+
+    /// A series without a time has Go's zero time.
+    fn repaired(body: &Value) -> Option<Value> {
+        let series = &body["series"];
+        (series.is_object() && series["lastObservedTime"].is_null()).then(|| {
+            let mut body = body.clone();
+            body["series"]["lastObservedTime"] = "0001-01-01T00:00:00.000000Z".into();
+            body
+        })
     }
 
     fn default(object: &mut Event) {
@@ -217,14 +228,16 @@ impl Definition for EventsV1 {
 }
 
 fn series(object: &Event, errors: &mut Errors) {
-    if let Some(series) = &object.series
-        && series.count < 2
-    {
+    let Some(series) = &object.series else { return };
+    if series.count < 2 {
         errors.push(FieldError::invalid(
             &Path::new("series").child("count"),
             "",
             "should be at least 2",
         ));
+    }
+    if series.last_observed_time.0.as_second() == ZERO_TIME_SECONDS {
+        errors.push(FieldError::required(&Path::new("series.lastObservedTime"), ""));
     }
 }
 

@@ -91,7 +91,12 @@ impl Definition for Jobs {
     /// A Job without labels has those of its pods, the generated ones too.
     fn complete(object: &mut Job, _old: Option<&Job>) -> Errors {
         if let (None, Some(spec)) = (&object.metadata.labels, &object.spec) {
-            object.metadata.labels = workload::labels(&spec.template).cloned();
+            let name = object.metadata.name.as_deref().unwrap_or("");
+            // Where the author gave no labels, Kubernetes reports a wrong name only in the template's.
+            let labels = workload::labels(&spec.template).filter(|it| {
+                format::label_value(name).is_empty() || **it != own_labels(&object.metadata)
+            });
+            object.metadata.labels = labels.cloned();
         }
         Errors::new()
     }

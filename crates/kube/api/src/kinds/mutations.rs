@@ -33,8 +33,10 @@ fn answer(seed: &Value, case: &Value) -> BTreeSet<String> {
         stored = patch::apply(name, &stored, before, PatchType::Merge).unwrap();
     }
     let result = match case["verb"].as_str().unwrap() {
-        "create" => kind.create(changed(&seed)),
+        // The server defaults a body before admission, and may decode it again afterwards.
+        "create" => kind.defaulted(changed(&seed)).and_then(|it| kind.create(it)),
         "update" => kind.update(changed(&stored), &stored, Part::Main),
+        "resize" => kind.update(changed(&stored), &stored, Part::Resize),
         _ => {
             if case.get("stored").is_none() {
                 stored["status"] = seed["status"].clone();

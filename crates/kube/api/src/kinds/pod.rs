@@ -202,7 +202,10 @@ impl Definition for Pods {
         match part {
             Part::Main => update::validate(new_spec, old_spec, errors),
             Part::Status => status::validate_update(new, old, errors),
-            Part::Resize => resize::validate(new_spec, old_spec, errors),
+            Part::Resize => match resize::refusal(old) {
+                Some(refusal) => errors.push(refusal),
+                None => resize::validate(new_spec, old_spec, errors),
+            },
             Part::EphemeralContainers => ephemeral::validate_update(new_spec, old_spec, errors),
         }
     }

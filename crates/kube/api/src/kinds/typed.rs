@@ -61,6 +61,12 @@ pub(super) trait Definition: Sized + 'static {
         None
     }
 
+    /// Finds zero values that Kubernetes refuses, before they are dropped. If it finds any, only
+    /// these are reported.
+    fn refused_zeros(_body: &Value) -> Errors {
+        Errors::new()
+    }
+
     /// Fills in what the author left out. Idempotent; also run on updates.
     fn default(_object: &mut Self::Object) {}
 
@@ -137,6 +143,10 @@ impl<D: Definition> Typed<D> {
             Self::read(&json, ManagedFields::Read)?;
         }
         if zeros != Zeros::Nothing {
+            let errors = D::refused_zeros(&json);
+            if !errors.is_empty() {
+                return Err(Refusal::Invalid(errors));
+            }
             schema.drop_zeros(&mut json);
         }
         Self::read(&json, ManagedFields::Read)

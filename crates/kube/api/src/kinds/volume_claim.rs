@@ -85,7 +85,13 @@ impl Definition for VolumeClaims {
 
     fn validate(object: &Claim, errors: &mut Errors) {
         if let Some(spec) = &object.spec {
-            validate_spec(spec, &Path::new("spec"), errors);
+            all_but_groups(spec, &Path::new("spec"), errors);
+        }
+    }
+
+    fn validate_create(object: &Claim, errors: &mut Errors) {
+        if let Some(spec) = &object.spec {
+            source_groups(spec, &Path::new("spec"), errors);
         }
     }
 
@@ -249,6 +255,19 @@ fn local(reference: &TypedObjectReference) -> TypedLocalObjectReference {
 
 /// Finds what is wrong with a claim, also in a template.
 pub(super) fn validate_spec(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
+    all_but_groups(spec, path, errors);
+    source_groups(spec, path, errors);
+}
+
+/// The sources are immutable, and Kubernetes does not check a stored group again.
+fn source_groups(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
+    let group = spec.data_source.as_ref().and_then(|it| it.api_group.as_deref());
+    storage::optional_name(group, &path.child("dataSource.apiGroup"), errors);
+    let group = spec.data_source_ref.as_ref().and_then(|it| it.api_group.as_deref());
+    storage::optional_name(group, &path.child("dataSourceRef.apiGroup"), errors);
+}
+
+fn all_but_groups(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
     let modes = spec.access_modes.as_deref().unwrap_or_default();
     storage::access_modes(modes, &path.child("accessModes"), errors);
     if let Some(selector) = &spec.selector {
@@ -307,5 +326,4 @@ fn source(source: &TypedLocalObjectReference, path: &Path<'_>, errors: &mut Erro
         let detail = "must be 'PersistentVolumeClaim' when referencing the default apiGroup";
         errors.push(FieldError::invalid(path, &source.kind, detail));
     }
-    storage::optional_name(group, &path.child("apiGroup"), errors);
 }

@@ -88,7 +88,10 @@ impl Schema {
 
 impl Field {
     fn omits(&self, value: &Value) -> bool {
-        value.is_null() || (self.zero == Zero::Omitted && self.schema.is_zero(value))
+        value.is_null()
+            || (self.zero == Zero::Omitted && self.schema.is_zero(value))
+            // This is how k8s-openapi encodes a required quantity that was left out.
+            || (matches!(self.schema, Schema::Scalar(Scalar::Quantity)) && value == "")
     }
 
     fn zeros(&self, value: &Value) -> Zeros {

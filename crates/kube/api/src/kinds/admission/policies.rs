@@ -1,6 +1,7 @@
 //! The specs of admission policies and of their bindings.
 
 use super::{Cursor, Phase, fill, matching};
+use crate::jsonpath::Template;
 use crate::limits::{AUDIT_ANNOTATIONS, AUDIT_EXPRESSION_BYTES};
 use crate::validation::{Errors, FieldError, format};
 use serde_json::{Value, json};
@@ -70,6 +71,18 @@ fn group_version(text: &str) -> Vec<String> {
         Some((group, version)) => {
             [format::dns_subdomain(group), format::dns1035_label(version)].concat()
         }
+    }
+}
+
+/// A JSONPath without its braces. As in Kubernetes, any words may stand before its first step.
+pub(super) fn field_reference(text: &str) -> Vec<String> {
+    let mut steps = text.trim();
+    if steps.starts_with(|it: char| it.is_alphabetic() || it == '_') {
+        steps = steps.trim_start_matches(|it: char| !matches!(it, '.' | '['));
+    }
+    match Template::parse(&format!("{{{steps}}}")) {
+        Ok(_) => Vec::new(),
+        Err(why) => vec![format!("must be a JSONPath: {why}")],
     }
 }
 

@@ -15,8 +15,13 @@ pub fn client_config(config: &Value, path: &Path<'_>, errors: &mut Errors) {
             "exactly one of url or service is required",
         ));
     } else if service.is_set() {
-        service.at("name").require(errors);
-        service.at("namespace").require(errors);
+        // Kubernetes swaps these two paths, so the detail names the right one.
+        for (field, reported) in [("namespace", "name"), ("name", "namespace")] {
+            if !service.at(field).is_set() {
+                let detail = format!("the service has no `{field}`");
+                errors.push(FieldError::required(&service.at(reported).path(), &detail));
+            }
+        }
         let (port, path) = (service.at("port"), service.at("path"));
         let problems = format::port_number(port.value.as_i64().unwrap_or(443));
         errors.extend(problems.iter().map(|problem| port.invalid(problem)));

@@ -68,8 +68,8 @@ fn values(
     let mut last = None;
     rules::list(Some(all), VALID_VALUES, path, errors, |it, path, errors| {
         let value = amount(it);
-        if last.replace(value) >= Some(value) || value > whole {
-            let detail = "must be above the value before it, and within the capacity";
+        if last.replace(value.units()) >= Some(value.units()) || value > whole {
+            let detail = "must be above the value before it in whole units, and within the capacity";
             errors.push(FieldError::invalid(path, it, detail));
         }
     });

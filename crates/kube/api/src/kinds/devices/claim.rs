@@ -6,7 +6,7 @@ use crate::kind::{Behaviour, Column, Descriptor, Part, Scope, Subresource};
 use crate::kinds::duration::age;
 use crate::kinds::metadata;
 use crate::kinds::typed::Definition;
-use crate::validation::{self, Errors, Path};
+use crate::validation::{self, Errors, FieldError, Path};
 use jiff::Timestamp;
 use k8s_openapi::api::resource::v1::{ResourceClaim, ResourceClaimStatus, ResourceClaimTemplate};
 use serde_json::Value;
@@ -99,6 +99,15 @@ impl Definition for ClaimTemplates {
         ..super::DESCRIPTOR
     };
     const BEHAVIOUR: Behaviour = super::BEHAVIOUR;
+
+    fn refused_zeros(body: &Value) -> Errors {
+        let (given, path) = (&body["spec"]["metadata"], Path::new("spec.metadata"));
+        ["ownerReferences", "finalizers", "managedFields"]
+            .into_iter()
+            .filter(|name| given[*name].as_array().is_some_and(Vec::is_empty))
+            .map(|name| FieldError::forbidden(&path.child(name), "cannot be set"))
+            .collect()
+    }
 
     fn default(template: &mut Self::Object) {
         template.spec.metadata.get_or_insert_default();

@@ -240,6 +240,7 @@ fn volume(volume: &mut Volume) {
     if let Some(source) = &mut volume.projected {
         source.default_mode.get_or_insert(FILE_MODE);
         for projection in source.sources.iter_mut().flatten() {
+            super::projected::drop_gated(projection);
             if let Some(token) = &mut projection.service_account_token {
                 token.expiration_seconds.get_or_insert(3600);
             }

@@ -35,6 +35,18 @@ fn files(projection: &VolumeProjection) -> impl Iterator<Item = &String> {
     keys.chain(fields.flatten().flatten().map(|item| &item.path))
 }
 
+/// Kubernetes drops two sources whose gates are off. Alone they stay, so that their author is warned.
+pub(super) fn drop_gated(projection: &mut VolumeProjection) {
+    if projection.secret.is_some()
+        || projection.config_map.is_some()
+        || projection.downward_api.is_some()
+        || projection.service_account_token.is_some()
+    {
+        projection.cluster_trust_bundle = None;
+        projection.pod_certificate = None;
+    }
+}
+
 fn projection(projection: &VolumeProjection, path: &Path<'_>, errors: &mut Errors) {
     let set = [
         projection.secret.is_some(),

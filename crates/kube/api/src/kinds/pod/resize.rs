@@ -1,5 +1,6 @@
 //! Resizing: the amounts of cpu and memory that a pod and its containers have may change while it runs.
 
+use crate::admission::MIRROR;
 use crate::pod::qos_class;
 use crate::validation::{Errors, FieldError, Path};
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, ResourceRequirements};
@@ -34,6 +35,19 @@ fn containers(new: &[Container], old: &[Container]) -> Option<Vec<Container>> {
         ..old.clone()
     };
     same.then(|| new.iter().zip(old).map(merge).collect())
+}
+
+/// Why a pod cannot be resized at all.
+pub(super) fn refusal(pod: &Pod) -> Option<FieldError> {
+    let annotations = pod.metadata.annotations.as_ref();
+    let detail = if annotations.is_some_and(|it| it.contains_key(MIRROR)) {
+        "a mirror pod keeps its size"
+    } else if pod.spec.as_ref()?.os.as_ref()?.name == "windows" {
+        "a windows pod keeps its size"
+    } else {
+        return None;
+    };
+    Some(FieldError::forbidden(&Path::new("spec"), detail))
 }
 
 /// Finds what resizing may not change.

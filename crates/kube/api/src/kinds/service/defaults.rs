@@ -143,7 +143,7 @@ fn keep_node_ports(ports: &mut [ServicePort], old: &[ServicePort]) {
 /// Drops what the new type has no use for, unless the author changed it too
 /// (`dropTypeDependentFields`).
 pub(super) fn drop_unused(spec: &mut ServiceSpec, old: &ServiceSpec) {
-    if has_cluster_ip(old) && !has_cluster_ip(spec) {
+    if has_cluster_ip(old) && spec.type_.as_deref() == Some("ExternalName") {
         if (&spec.cluster_ip, &spec.cluster_ips) == (&old.cluster_ip, &old.cluster_ips) {
             spec.cluster_ip = None;
             spec.cluster_ips = None;

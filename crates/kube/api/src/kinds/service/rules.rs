@@ -60,7 +60,7 @@ pub(super) fn validate(spec: &ServiceSpec, errors: &mut Errors) {
     }
     if kind == "ExternalName" {
         external_name(spec, &path, errors);
-    } else if is_headless(spec) && kind != "ClusterIP" {
+    } else if is_headless(spec) && matches!(kind, "NodePort" | "LoadBalancer") {
         let detail = format!("may not be set to 'None' for {kind} services");
         let field = path.child("clusterIPs");
         errors.push(FieldError::invalid(&field.index(0), "None", detail));
@@ -161,6 +161,7 @@ fn repeated_ports(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
     let field = path.child("ports");
     let ports = || spec.ports.iter().flatten().enumerate();
     let mut taken: BTreeMap<i32, i32> = BTreeMap::new();
+    let mut node_ports = BTreeSet::new();
     for (index, port) in ports() {
         let Some(node_port) = port.node_port.filter(|port| *port != 0) else {
             continue;
@@ -173,6 +174,8 @@ fn repeated_ports(spec: &ServiceSpec, path: &Path<'_>, errors: &mut Errors) {
         } else if *taken.entry(node_port).or_insert(port.port) != port.port {
             let detail = "provided port is already allocated";
             errors.push(FieldError::invalid(&field, node_port, detail));
+        } else if !node_ports.insert((node_port, port.protocol.as_deref())) {
+            errors.push(FieldError::duplicate(&field, node_port));
         }
     }
     let mut seen = BTreeSet::new();
