@@ -62,6 +62,22 @@ fn no_definition_takes_the_name_of_a_built_in_kind_or_a_record() {
 }
 
 #[test]
+fn the_members_of_a_version_must_fit_each_other() {
+    let with = |changes: Value| {
+        let mut body = manifest(&json!({"type": "string"}));
+        for (name, value) in changes.as_object().unwrap() {
+            body["spec"]["versions"][1][name] = value.clone();
+        }
+        KIND.create(body)
+    };
+    refused(with(json!({"storage": true})), "the storage version v2");
+    let selectable = json!({"schema": null, "selectableFields": [{"jsonPath": ".spec"}]});
+    refused(with(selectable), "needs a schema");
+    let schema = json!({"openAPIV3Schema": {"type": "object", "default": {}}});
+    refused(with(json!({"schema": schema})), "default.kind");
+}
+
+#[test]
 fn defaults_that_multiply_are_refused() {
     let mut node = json!({"type": "string"});
     for _ in 0..10 {

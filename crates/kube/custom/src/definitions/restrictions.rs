@@ -80,6 +80,9 @@ fn mistakes(versions: &[Value], report: &mut Report<'_>) {
             ));
         }
         for name in ["apiVersion", "kind"] {
+            if root["default"].is_object() && root["default"][name].is_null() {
+                report(FieldError::required(&path.child("default").child(name), ""));
+            }
             if root["properties"][name].get("default").is_some() {
                 report(FieldError::forbidden(
                     &properties.key(name).child("default"),

@@ -269,6 +269,15 @@ fn stored_versions(object: &Value, errors: &mut Errors) {
             "must have at least one stored version",
         ));
     }
+    let stored = &object["status"]["storedVersions"];
+    let mut left: BTreeSet<&str> = list(stored).iter().map(text).collect();
+    for version in list(&object["spec"]["versions"]) {
+        let name = text(&version["name"]);
+        if !left.remove(name) && version["storage"] == true {
+            let detail = format!("must have the storage version {name}");
+            errors.push(FieldError::invalid(&path, stored, detail));
+        }
+    }
     for (index, stored) in list(&object["status"]["storedVersions"]).iter().enumerate() {
         if !list(&object["spec"]["versions"])
             .iter()

@@ -221,6 +221,9 @@ fn selectable(version: &Value, path: &Path<'_>, errors: &mut Errors) {
     if fields.len() > SELECTABLE_FIELDS {
         return errors.push(FieldError::too_many(path, fields.len(), SELECTABLE_FIELDS));
     }
+    if !fields.is_empty() && schema(version).is_null() {
+        return errors.push(FieldError::invalid(path, "", "needs a schema"));
+    }
     for (index, field) in fields.iter().enumerate() {
         let item = path.index(index);
         let path = item.child("jsonPath");
