@@ -44,6 +44,7 @@ use std::cell::RefCell;
 
 pub(crate) use configured::is_configured_for;
 pub use configured::{VALIDATING_POLICIES, type_warnings};
+pub(crate) use devices::with_selectors;
 pub(crate) use lifecycle::living_namespace;
 
 /// Changes a body before the kind validates it. A generated name and the uid are not there yet.

@@ -16,6 +16,7 @@ mod shortcuts;
 mod status;
 mod versions;
 
+use crate::admission::with_selectors;
 use crate::devices::Usage;
 use crate::fields::Recorded;
 use crate::history::Recording;
@@ -234,8 +235,8 @@ impl<'a> Draft<'a> {
         let review = Review::new(self.view, self.request, Operation::Update, target, old);
         review.mutate(&mut body)?;
         review.plugin(Some(&mut body))?;
-        let validated = target.kind.update_body(body, &current.value, part);
-        let mut validated = validated.map_err(|refusal| target.refused(refusal))?;
+        let by_kind = |body| target.kind.update_body(body, &current.value, part);
+        let mut validated = with_selectors(&review, body, by_kind)?;
         if !deletion::is_released(target.kind.built_in_name(), &validated.admitted.object) {
             self.allocate(target, &mut validated, old)?;
         }

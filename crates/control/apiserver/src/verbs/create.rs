@@ -37,7 +37,7 @@ impl Verbs {
         let tag = caller.tag(Verb::Create, target, name);
         let request = self.request(caller, Verb::Create, tag, options.dry_run);
         let written = self.write(request, Start::Local, &made, |draft| {
-            draft.create_body(target, object.for_attempt())
+            draft.create_body(&made, object.for_attempt())
         });
         let mut written = written.await?;
         audit::created(&written.json);

@@ -4,7 +4,7 @@
 use crate::devices::{ADMIN_ACCESS, Selector};
 use crate::json::timestamp;
 use crate::rbac::{Access, Request};
-use crate::{Origin, Review, Stop};
+use crate::{Origin, Review, Stop, VerbError};
 use k8s_openapi::Resource as _;
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::api::resource::v1::{
@@ -13,8 +13,8 @@ use k8s_openapi::api::resource::v1::{
 };
 use pontoon_api::device_claim::{allocation, consumers, requests, results};
 use pontoon_api::kind::Refusal;
-use pontoon_api::validation::{Errors, Path};
-use pontoon_api::{Body, FieldError};
+use pontoon_api::validation::{Errors, FieldErrorKind, Path};
+use pontoon_api::{Body, FieldError, Validated};
 use pontoon_state::Key;
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -22,6 +22,9 @@ use std::collections::BTreeSet;
 
 /// Where a token says on which node its pod runs.
 const NODE: &str = "authentication.kubernetes.io/node-name";
+
+const CLAIM_REQUESTS: &str = "spec.devices.requests";
+const TEMPLATE_REQUESTS: &str = "spec.spec.devices.requests";
 
 /// A taint without a time begins at this moment.
 pub(super) fn mutate(review: &Review<'_>, body: &mut Body) -> Result<(), Stop> {
@@ -58,19 +61,44 @@ pub(super) fn validate(review: &Review<'_>, _: Option<&Value>) -> Result<(), Sto
             rights(review, old, new, &mut errors);
         }
     } else if let Some(claim) = review.new_as::<ResourceClaim>()? {
-        spec(review, &claim.spec, "spec.devices.requests", &mut errors);
+        spec(review, &claim.spec, CLAIM_REQUESTS, &mut errors);
     } else if let (Some(it), None) = (review.new_as::<ResourceClaimTemplate>()?, review.old) {
-        spec(
-            review,
-            &it.spec.spec,
-            "spec.spec.devices.requests",
-            &mut errors,
-        );
+        spec(review, &it.spec.spec, TEMPLATE_REQUESTS, &mut errors);
     }
     if errors.is_empty() {
         return Ok(());
     }
     Err(review.target.refused(Refusal::Invalid(errors)).into())
+}
+
+/// Runs the kind's validation. Its refusal also names the selectors that do not compile, because
+/// [`validate`] sees only valid objects.
+pub(crate) fn with_selectors(
+    review: &Review<'_>,
+    body: Body,
+    by_kind: impl FnOnce(Body) -> Result<Validated, Refusal>,
+) -> Result<Validated, VerbError> {
+    let has_selectors = review.writes_kind::<DeviceClass>()
+        || review.writes_kind::<ResourceClaimTemplate>()
+        || review.creates_kind::<ResourceClaim>();
+    let sent = has_selectors.then(|| Value::clone(&body));
+    by_kind(body).map_err(|mut refusal| {
+        let is_excess = |it: &FieldError| matches!(it.kind, FieldErrorKind::TooLong | FieldErrorKind::TooMany);
+        if let (Refusal::Invalid(errors), Some(sent)) = (&mut refusal, &sent)
+            // The kind's limits bound the work of compiling.
+            && !errors.iter().any(is_excess)
+            && let Ok(Some(object)) = review.target.kind.decoded(sent)
+        {
+            if let Some(it) = object.get::<DeviceClass>() {
+                selectors(it.spec.selectors.as_deref(), &Path::new("spec"), errors);
+            } else if let Some(it) = object.get::<ResourceClaim>() {
+                request_selectors(&it.spec, CLAIM_REQUESTS, errors);
+            } else if let Some(it) = object.get::<ResourceClaimTemplate>() {
+                request_selectors(&it.spec.spec, TEMPLATE_REQUESTS, errors);
+            }
+        }
+        review.target.refused(refusal)
+    })
 }
 
 fn objects_at<'a>(parent: &'a mut Value, pointer: &str) -> impl Iterator<Item = &'a mut Value> {
@@ -79,12 +107,24 @@ fn objects_at<'a>(parent: &'a mut Value, pointer: &str) -> impl Iterator<Item = 
 }
 
 fn spec(review: &Review<'_>, spec: &ResourceClaimSpec, field: &str, errors: &mut Errors) {
-    let (field, mut admin) = (Path::new(field), None);
+    request_selectors(spec, field, errors);
+    let admin = requests(spec)
+        .iter()
+        .position(|it| it.exactly.as_ref().and_then(|it| it.admin_access) == Some(true));
+    // Kubernetes names this field for templates too.
+    errors.extend(admin_access(review, CLAIM_REQUESTS, admin));
+}
+
+fn request_selectors(spec: &ResourceClaimSpec, field: &str, errors: &mut Errors) {
+    let field = Path::new(field);
     for (index, request) in requests(spec).iter().enumerate() {
         let path = field.index(index);
         if let Some(it) = &request.exactly {
+            // The kind refuses such a request without a look at the sizes inside it.
+            if request.first_available.is_some() {
+                continue;
+            }
             selectors(it.selectors.as_deref(), &path.child("exactly"), errors);
-            admin = admin.or((it.admin_access == Some(true)).then_some(index));
         }
         for (index, it) in request.first_available.iter().flatten().enumerate() {
             selectors(
@@ -94,8 +134,6 @@ fn spec(review: &Review<'_>, spec: &ResourceClaimSpec, field: &str, errors: &mut
             );
         }
     }
-    // Kubernetes names this field for templates too.
-    errors.extend(admin_access(review, "spec.devices.requests", admin));
 }
 
 fn selectors(all: Option<&[DeviceSelector]>, parent: &Path<'_>, errors: &mut Errors) {

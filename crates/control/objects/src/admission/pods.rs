@@ -1,10 +1,11 @@
 //! Gives [`pontoon_api::admission`] of pods and nodes the objects that it asks for.
 
 use crate::json::meta_text;
-use crate::{Review, Stop, VerbError};
+use crate::{Review, Stop, Target, VerbError};
 use k8s_openapi::api::core::v1::{Node, Pod, ServiceAccount};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use pontoon_api::admission;
+use pontoon_api::kind::Refusal;
 use pontoon_api::{Body, Resource};
 use pontoon_state::{DecodeError, Key, Object, Summary, level};
 use serde_json::{Value, json};
@@ -53,8 +54,21 @@ pub(super) fn mutate(review: &Review<'_>, body: &mut Body) -> Result<(), Stop> {
         if target.name.is_empty() {
             meta_text(object, "generateName").clone_into(&mut target.name);
         }
-        target.forbidden(refused.0).into()
+        match wrong_overhead(&target, object) {
+            Some(invalid) => target.refused(invalid).into(),
+            None => target.forbidden(refused.0).into(),
+        }
     })
+}
+
+/// Kubernetes validates an overhead before it asks for the RuntimeClass that gives it.
+fn wrong_overhead(target: &Target, pod: &Value) -> Option<Refusal> {
+    pod["spec"].get("overhead")?;
+    let Err(Refusal::Invalid(mut errors)) = target.kind.create(pod.clone()) else {
+        return None;
+    };
+    errors.retain(|it| it.field.starts_with("spec.overhead"));
+    (!errors.is_empty()).then_some(Refusal::Invalid(errors))
 }
 
 fn create(

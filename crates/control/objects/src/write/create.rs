@@ -1,7 +1,7 @@
 //! A new object.
 
 use super::{Draft, Drafted, Effect, Stop, inherited};
-use crate::admission::living_namespace;
+use crate::admission::{living_namespace, with_selectors};
 use crate::fields::Recorded;
 use crate::json::{encoded_to_fit, meta_mut, meta_text, timestamp};
 use crate::limits::{GENERATE_ATTEMPTS, GENERATE_PREFIX_BYTES};
@@ -87,8 +87,8 @@ impl Draft<'_> {
                 .flatten()
                 .any(|it| inherited::is_same(own, it))
         };
-        let validated = target.kind.create_body(body, &forgives);
-        let mut validated = validated.map_err(|refusal| target.refused(refusal))?;
+        let by_kind = |body| target.kind.create_body(body, &forgives);
+        let mut validated = with_selectors(&review, body, by_kind)?;
         if let Some(amend) = amend {
             validated.admitted.object = amend(validated.admitted.object)?;
             validated.new = None;

@@ -40,6 +40,9 @@ fn a_claim_needs_the_level_sound_selectors_and_quota() {
             &rack.answer_to_claim(json!({"selectors": selectors(expression)})),
             words,
         );
+        let both = rack.answer_to_claim(json!({"selectors": selectors(expression), "count": -1}));
+        says(&both, words);
+        says(&both, "must be greater than zero");
     }
     let quota = json!({"spec": {"hard": {"gpu.deviceclass.resource.k8s.io/devices": "3"}}});
     rack.claim("old", any_device());

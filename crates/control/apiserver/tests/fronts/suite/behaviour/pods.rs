@@ -97,4 +97,8 @@ pub async fn a_pods_classes_say_its_priority_and_overhead_or_refuse_it(stage: St
         let refused = refused.unwrap_err();
         assert_eq!((refused.code(), refused.message()), (403, expected));
     }
+    let mut body = pod("y");
+    body["spec"]["overhead"] = json!({"cpu": "-1"});
+    let refused = stage.front.create(&pods(), "", "", &body, false).await;
+    assert_eq!(refused.unwrap_err().code(), 422);
 }
