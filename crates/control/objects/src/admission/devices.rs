@@ -83,7 +83,8 @@ pub(crate) fn with_selectors(
         || review.creates_kind::<ResourceClaim>();
     let sent = has_selectors.then(|| Value::clone(&body));
     by_kind(body).map_err(|mut refusal| {
-        let is_excess = |it: &FieldError| matches!(it.kind, FieldErrorKind::TooLong | FieldErrorKind::TooMany);
+        let is_excess =
+            |it: &FieldError| matches!(it.kind, FieldErrorKind::TooLong | FieldErrorKind::TooMany);
         if let (Refusal::Invalid(errors), Some(sent)) = (&mut refusal, &sent)
             // The kind's limits bound the work of compiling.
             && !errors.iter().any(is_excess)

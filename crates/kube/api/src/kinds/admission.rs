@@ -162,7 +162,9 @@ impl Definition for ValidatingPolicies {
             .items()
         {
             warning.at("warning").require(errors);
-            warning.at("fieldRef").require_format(policies::field_reference, errors);
+            warning
+                .at("fieldRef")
+                .require_format(policies::field_reference, errors);
         }
     }
 

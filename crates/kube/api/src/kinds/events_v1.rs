@@ -237,7 +237,10 @@ fn series(object: &Event, errors: &mut Errors) {
         ));
     }
     if series.last_observed_time.0.as_second() == ZERO_TIME_SECONDS {
-        errors.push(FieldError::required(&Path::new("series.lastObservedTime"), ""));
+        errors.push(FieldError::required(
+            &Path::new("series.lastObservedTime"),
+            "",
+        ));
     }
 }
 

@@ -34,7 +34,9 @@ fn answer(seed: &Value, case: &Value) -> BTreeSet<String> {
     }
     let result = match case["verb"].as_str().unwrap() {
         // The server defaults a body before admission, and may decode it again afterwards.
-        "create" => kind.defaulted(changed(&seed)).and_then(|it| kind.create(it)),
+        "create" => kind
+            .defaulted(changed(&seed))
+            .and_then(|it| kind.create(it)),
         "update" => kind.update(changed(&stored), &stored, Part::Main),
         "resize" => kind.update(changed(&stored), &stored, Part::Resize),
         _ => {

@@ -261,9 +261,15 @@ pub(super) fn validate_spec(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
 
 /// The sources are immutable, and Kubernetes does not check a stored group again.
 fn source_groups(spec: &Spec, path: &Path<'_>, errors: &mut Errors) {
-    let group = spec.data_source.as_ref().and_then(|it| it.api_group.as_deref());
+    let group = spec
+        .data_source
+        .as_ref()
+        .and_then(|it| it.api_group.as_deref());
     storage::optional_name(group, &path.child("dataSource.apiGroup"), errors);
-    let group = spec.data_source_ref.as_ref().and_then(|it| it.api_group.as_deref());
+    let group = spec
+        .data_source_ref
+        .as_ref()
+        .and_then(|it| it.api_group.as_deref());
     storage::optional_name(group, &path.child("dataSourceRef.apiGroup"), errors);
 }
 

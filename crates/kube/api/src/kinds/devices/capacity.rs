@@ -69,7 +69,8 @@ fn values(
     rules::list(Some(all), VALID_VALUES, path, errors, |it, path, errors| {
         let value = amount(it);
         if last.replace(value.units()) >= Some(value.units()) || value > whole {
-            let detail = "must be above the value before it in whole units, and within the capacity";
+            let detail =
+                "must be above the value before it in whole units, and within the capacity";
             errors.push(FieldError::invalid(path, it, detail));
         }
     });
