@@ -79,3 +79,6 @@ pub const EXTRA_EXEC_AGE_DIVISOR: u32 = 10;
 /// The pause is at least so many times as long as the last probe took. So a busy node or program
 /// gets fewer.
 pub const EXTRA_PROBE_REST_FACTOR: u32 = 4;
+
+/// So long a container may be down for a change of its image before the status shows it.
+pub const IMAGE_SWAP: Duration = Duration::from_secs(2);

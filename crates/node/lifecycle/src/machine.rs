@@ -9,8 +9,8 @@ use crate::conditions::TERMINATING;
 use crate::input::{Input, NodeFacts, ProbeKind, Recovered};
 use crate::invariant;
 use crate::limits::{
-    GRACE_DEFAULT_SECONDS, GRACE_MAX_SECONDS, GRACE_MIN, MESSAGE_BYTES, UNAVAILABLE_RETRY_FIRST,
-    UNAVAILABLE_RETRY_MAX, VOLUMES_RETRY_FIRST, VOLUMES_RETRY_MAX,
+    GRACE_DEFAULT_SECONDS, GRACE_MAX_SECONDS, GRACE_MIN, IMAGE_SWAP, MESSAGE_BYTES,
+    UNAVAILABLE_RETRY_FIRST, UNAVAILABLE_RETRY_MAX, VOLUMES_RETRY_FIRST, VOLUMES_RETRY_MAX,
 };
 use crate::phase::{self, Phase};
 use crate::resize::Resize;
@@ -116,6 +116,7 @@ pub struct Machine {
     pub(crate) teardown: Teardown,
     pub(crate) conditions: Vec<PodCondition>,
     pub(crate) reported: Option<PodStatus>,
+    report_held: Option<(Timestamp, TimerReason)>,
     pub(crate) out: Vec<Action>,
 }
 
@@ -174,6 +175,7 @@ impl Machine {
             teardown: Teardown::Not(now),
             conditions: status.conditions.unwrap_or_default(),
             reported: None,
+            report_held: None,
             out: Vec::new(),
             pod: Arc::new(pod),
             node,
@@ -286,6 +288,10 @@ impl Machine {
         if !self.phase.is_terminal() {
             self.phase = self.phase.max(phase);
         }
+        self.report_held = self.image_swap(now);
+        if self.report_held.is_some() {
+            return;
+        }
         let status = self.status(self.time_of_day(now));
         if self.reported.as_ref() == Some(&status) {
             return;
@@ -293,6 +299,22 @@ impl Machine {
         self.conditions = status.conditions.clone().unwrap_or_default();
         self.reported = Some(status.clone());
         self.out.push(Action::Report(Box::new(status)));
+    }
+
+    /// Until when the status waits for a container that starts again with another image. kubelet
+    /// reports nothing between the two, so a pod stays ready unless a probe has to pass.
+    fn image_swap(&self, now: Timestamp) -> Option<(Timestamp, TimerReason)> {
+        let is_up = self.end.is_none() && self.has_sandbox() && self.reported.is_some();
+        let has_no_probe =
+            |it: &Container| it.readiness_probe.is_none() && it.startup_probe.is_none();
+        self.slots
+            .iter()
+            .filter(|slot| is_up && slot.swaps_image())
+            .filter(|slot| self.spec_of(&slot.name).is_some_and(has_no_probe))
+            .map(|slot| (later(slot.changed_at, IMAGE_SWAP), &slot.name))
+            .min()
+            .filter(|(until, _)| *until > now)
+            .map(|(until, name)| (until, TimerReason::Container(name.clone())))
     }
 
     pub(crate) fn has_sandbox(&self) -> bool {
@@ -369,6 +391,7 @@ impl Machine {
             absent(self.volumes).map(|at| (at, TimerReason::Volumes)),
             self.resize_due().map(|at| (at, TimerReason::Sandbox)),
             teardown.map(|at| (at, TimerReason::Sandbox)),
+            self.report_held.clone(),
         ];
         whole_pod.into_iter().flatten().chain(
             self.slots

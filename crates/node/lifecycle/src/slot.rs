@@ -166,6 +166,17 @@ impl Slot {
         matches!(self.run, Run::Starting { .. } | Run::Running { .. })
     }
 
+    /// Whether it was stopped for another image, and nothing has failed since.
+    pub(crate) fn swaps_image(&self) -> bool {
+        self.must_restart
+            && self.waiting.is_none()
+            && self.fetch.image != self.image
+            && matches!(
+                self.run,
+                Run::Fetching | Run::Fetched | Run::Starting { .. }
+            )
+    }
+
     pub(crate) fn running(&self) -> Option<(u32, Timestamp)> {
         match self.run {
             Run::Running {
