@@ -26,7 +26,8 @@ impl Members {
     /// The same with more arguments for the founder.
     pub async fn start_with(count: usize, settings: &[&str]) -> Result<Self> {
         let directory = server::directory()?;
-        let peers = ["--peer-listen", "127.0.0.1:0"];
+        // Clients connect from 127.0.0.1, and could take a port there while its server is down.
+        let peers = ["--peer-listen", "127.0.0.2:0"];
         let founder =
             Server::start_with(Mode::Server, &directory, &[&peers, settings].concat()).await?;
         let url = founder.kubeconfig.server.clone();
