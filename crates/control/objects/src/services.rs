@@ -240,9 +240,9 @@ impl Desk<'_> {
             return Ok(());
         }
         let wanted = !balanced || spec["allocateLoadBalancerNodePorts"] != false;
-        let number = |port: &Value, member: &str| port[member].as_u64().unwrap_or(0);
+        let number = |port: &Value, member: &str| port[member].as_i64().unwrap_or(0);
         let mut ports = spec["ports"].as_array().cloned().unwrap_or_default();
-        let mut given: BTreeMap<u64, u16> = BTreeMap::new();
+        let mut given: BTreeMap<i64, u16> = BTreeMap::new();
         let path = Path::new("spec");
         let field = path.child("ports");
         for (index, port) in ports.iter().enumerate() {
@@ -285,7 +285,7 @@ impl Desk<'_> {
             return Ok(());
         }
         let path = Path::new("spec");
-        let port = match spec["healthCheckNodePort"].as_u64().unwrap_or(0) {
+        let port = match spec["healthCheckNodePort"].as_i64().unwrap_or(0) {
             0 => self.free_port(taken, transaction, entropy)?,
             asked => self.asked_port(&path.child("healthCheckNodePort"), asked)?,
         };
@@ -293,7 +293,7 @@ impl Desk<'_> {
         Ok(())
     }
 
-    fn asked_port(&self, field: &Path<'_>, number: u64) -> Result<u16, VerbError> {
+    fn asked_port(&self, field: &Path<'_>, number: i64) -> Result<u16, VerbError> {
         let port = u16::try_from(number).unwrap_or_default();
         let name = port_claim(port);
         if self.before.contains(&name) {

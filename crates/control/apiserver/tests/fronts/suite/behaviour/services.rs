@@ -31,6 +31,13 @@ pub async fn services_get_addresses_and_ports_that_nobody_has(stage: Stage) {
         "{}",
         clash.message()
     );
+    let ports = json!([{"port": 80, "nodePort": -1}]);
+    let negative = service("negative", json!({"type": "NodePort", "ports": ports}));
+    let refused = stage
+        .front
+        .create(&services, "", "", &negative, false)
+        .await;
+    assert!(refused.unwrap_err().message().contains("valid ports"));
     let outside = service("outside", json!({"clusterIP": "192.0.2.7"}));
     assert_eq!(
         stage
