@@ -11,7 +11,8 @@ use std::net::Ipv4Addr;
 pub struct Exposure {
     /// The addresses of its load balancer.
     pub addresses: Vec<Ipv4Addr>,
-    /// Those of them that are from a pool. The node refuses all other ports there.
+    /// Its addresses from pools. No host port has them. At those that are also in `addresses`, the
+    /// node refuses all other ports. The others are the gateway's, and lead to the node's sockets.
     pub exclusive: Vec<Ipv4Addr>,
     /// Who may connect to these addresses. `None` is everybody.
     pub source_ranges: Option<Vec<Ipv4Net>>,

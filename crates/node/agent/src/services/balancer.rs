@@ -91,7 +91,14 @@ pub(super) fn exposure(
 ) -> Exposure {
     // Its packets go to a socket of the node.
     if is_gateway(service) {
-        return Exposure::default();
+        let own = of_pools(service).into_iter().filter_map(|it| match it {
+            IpAddr::V4(address) => Some(address),
+            IpAddr::V6(_) => None,
+        });
+        return Exposure {
+            exclusive: own.collect(),
+            ..Exposure::default()
+        };
     }
     let local = rule.ports.iter().map(|port| {
         let own = [is_ready as fn(&Endpoint) -> bool, still_answers]

@@ -301,10 +301,11 @@ const BASE_CHAINS: [&str; 11] = [
     "input",
     "refuse",
 ];
-const BASE_SETS: [&str; 9] = [
+const BASE_SETS: [&str; 10] = [
     "boundports",
     "localnet",
     "exclusive",
+    "gateways",
     "services",
     "nodeports",
     "hostports",
@@ -359,6 +360,8 @@ add set ip {table} localnet {{ type ifname; }}
 flush set ip {table} localnet
 add set ip {table} exclusive {{ type ipv4_addr; }}
 flush set ip {table} exclusive
+add set ip {table} gateways {{ type ipv4_addr; }}
+flush set ip {table} gateways
 add set ip {table} hairpin {{ type ipv4_addr . ipv4_addr; }}
 flush set ip {table} hairpin
 add set ip {table} neighbours {{ type ipv4_addr; }}
@@ -385,6 +388,7 @@ add rule ip {table} dispatch ip daddr {services} return
 add rule ip {table} dispatch ip daddr 127.0.0.0/8 return
 add rule ip {table} dispatch ip daddr @exclusive return
 add rule ip {table} dispatch fib daddr type local meta l4proto . th dport vmap @nodeports
+add rule ip {table} dispatch ip daddr @gateways return
 add rule ip {table} dispatch fib daddr type local {bound}
 add rule ip {table} dispatch fib daddr type local dnat ip to meta l4proto . th dport map @hostports
 add rule ip {table} postrouting meta mark & {GATEWAY_MARK} != 0 ip daddr {cluster} snat to {gateway}

@@ -201,3 +201,36 @@ fn a_host_port_with_an_address_answers_only_there() {
         assert!(!output_of("nft", &["list", "ruleset"]).contains("127.0.0.1 ."));
     });
 }
+
+#[test]
+fn a_host_port_gets_nothing_at_an_address_of_the_gateway() {
+    isolated(test_name!(), |dir| async move {
+        let plane = start(&dir).await;
+        ip("address add 192.168.77.200/32 dev lo");
+        let (address, front) = ([192, 168, 77, 200].into(), at("192.168.77.200:6380"));
+        let pod = attach(&plane, "other").await;
+        let port = HostPort {
+            protocol: Protocol::Tcp,
+            host_port: front.port(),
+            container_port: serve_tcp(&pod).port(),
+        };
+        plane
+            .bind_ports(&pod.uid, &[BoundPort { address, port }])
+            .await
+            .unwrap();
+        assert_eq!(call(front).unwrap().0, "other");
+        let rule = service("own", "10.96.0.20:80", Protocol::Tcp, &[]);
+        let exposure = Exposure {
+            exclusive: vec![address],
+            ..Exposure::default()
+        };
+        let change = ServiceChange {
+            upsert: vec![(rule, exposure)],
+            remove: None,
+        };
+        plane.change_services(change).await.unwrap();
+        assert_eq!(failure(front), Some(ConnectionRefused));
+        let _gateway = TcpListener::bind(front).unwrap();
+        assert_eq!(failure(front), None);
+    });
+}

@@ -62,9 +62,11 @@ impl Fragment {
             port.add_outside(exposure);
         }
         for address in &exposure.exclusive {
+            let is_own = exposure.addresses.contains(address);
+            let set = if is_own { "exclusive" } else { "gateways" };
             fragment
                 .elements
-                .insert(("exclusive", address.to_string()), String::new());
+                .insert((set, address.to_string()), String::new());
         }
         fragment
     }
