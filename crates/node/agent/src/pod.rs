@@ -90,7 +90,8 @@ pub(crate) struct PodTask {
     actions: JoinSet<()>,
     /// Ends that were seen before the start they belong to was answered.
     early: BTreeMap<(String, u32), Exit>,
-    assigned_at: Duration,
+    /// `None` once the pod has been ready.
+    assigned_at: Option<Duration>,
     /// What the pod asks for while the node has no room for it.
     wanted: Option<Amounts>,
     shutdown: Option<oneshot::Sender<()>>,
@@ -146,7 +147,7 @@ impl PodTask {
             answers,
             actions: JoinSet::new(),
             early: BTreeMap::new(),
-            assigned_at: context.world.clock().monotonic(),
+            assigned_at: Some(context.world.clock().monotonic()),
             wanted: None,
             shutdown: None,
             was_ready: false,
@@ -485,9 +486,9 @@ impl PodTask {
         let ready = self.machine.is_ready();
         let phase = self.machine.phase();
         let urgent = ready != self.was_ready || phase != self.phase;
-        if ready && !self.was_ready {
+        if ready && let Some(assigned_at) = self.assigned_at.take() {
             let now = self.context.world.clock().monotonic();
-            metrics::pod_started(now.saturating_sub(self.assigned_at));
+            metrics::pod_started(now.saturating_sub(assigned_at));
         }
         if phase.is_terminal() {
             self.context.admission.release(&pod.uid);
