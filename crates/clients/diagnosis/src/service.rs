@@ -36,6 +36,11 @@ pub(crate) fn story(look: &Look<'_>, service: &Value) -> Story {
         ));
         return crate::routing::unfollowed(look, story, service);
     }
+    let is_gateways = service["metadata"]["labels"][pontoon_api::pool::GATEWAY].is_string();
+    if is_gateways && fields::entries(service, "/spec/selector").is_empty() {
+        let story = Story::unknown("holds an address for the gateway, and needs no endpoints.");
+        return address(story, service);
+    }
     let slices = look.labelled(
         ("discovery.k8s.io/v1", "EndpointSlice"),
         fields::namespace(service),
