@@ -33,7 +33,8 @@ impl From<Secret> for Checked {
 
 impl Secret {
     pub(crate) fn text(&self, key: &str) -> Option<String> {
-        String::from_utf8(BASE64_STANDARD.decode(self.data.get(key)?).ok()?).ok()
+        let bytes = BASE64_STANDARD.decode(self.data.get(key)?).ok()?;
+        str::from_utf8(&bytes).ok().map(without_bom)
     }
 
     pub(crate) fn certificate(&self) -> Result<Certificate, &'static str> {
@@ -107,6 +108,12 @@ impl Compiler<'_> {
             self.entries.insert(key, Entry::Challenge(challenge));
         }
     }
+}
+
+/// Editors begin a file with a byte order mark, and `cat` puts it before any line of a bundle.
+pub(crate) fn without_bom(text: &str) -> String {
+    let lines = text.split_inclusive('\n');
+    lines.map(|it| it.trim_start_matches('\u{feff}')).collect()
 }
 
 pub(crate) fn has_authority(pem: &str) -> bool {

@@ -43,7 +43,7 @@ pub(crate) struct Forward<'a> {
 
 enum Failure {
     /// No connection was made.
-    Unreachable,
+    Unreachable(Refusal),
     /// The pod has certainly not acted on the request.
     Unsent,
     /// The pod may have acted on it.
@@ -80,9 +80,9 @@ impl Forward<'_> {
             match self.try_pod(&pod, kind, &unreachable).await {
                 Ok((answer, lease, deadline)) => return self.pass_on(answer, lease, deadline),
                 Err(Failure::Final(refusal)) => return Err(refusal),
-                Err(Failure::Unreachable) => {
+                Err(Failure::Unreachable(why)) => {
                     unreachable.push(pod.address);
-                    refusal = Refusal::UNREACHABLE;
+                    refusal = why;
                 }
                 Err(Failure::Unsent) => refusal = Refusal::BROKEN,
                 Err(Failure::Broken) => {
@@ -188,8 +188,11 @@ impl Forward<'_> {
         .await
         {
             Ok(Ok(lease)) => return Ok(lease),
-            Ok(Err(error)) => (error, Failure::Unreachable),
-            Err(late) if due < end => (late.into(), Failure::Unreachable),
+            Ok(Err(error)) if crate::pod_tls::is_untrusted(&error) => {
+                (error, Failure::Unreachable(Refusal::UNTRUSTED))
+            }
+            Ok(Err(error)) => (error, Failure::Unreachable(Refusal::UNREACHABLE)),
+            Err(late) if due < end => (late.into(), Failure::Unreachable(Refusal::UNREACHABLE)),
             Err(late) => (late.into(), Failure::Final(Refusal::SLOW_POD)),
         };
         pod.suspect();

@@ -136,6 +136,14 @@ impl ServerCertVerifier for Verifier {
     }
 }
 
+/// Whether a handshake failed at the check of the pod's certificate.
+pub(crate) fn is_untrusted(error: &io::Error) -> bool {
+    let cause = error
+        .get_ref()
+        .and_then(|it| it.downcast_ref::<rustls::Error>());
+    matches!(cause, Some(rustls::Error::InvalidCertificate(_)))
+}
+
 fn verifier(pem: &str, alt_names: &[String]) -> Result<Arc<Verifier>, String> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(

@@ -33,6 +33,7 @@ refusals! {
     NO_BACKEND: INTERNAL_SERVER_ERROR, "the route has no valid backend";
     NO_AUTH: INTERNAL_SERVER_ERROR, "the authentication server gives no usable answer";
     ENCODING: NOT_IMPLEMENTED, "the only supported transfer encoding is chunked";
+    UNTRUSTED: BAD_GATEWAY, "the certificate of the pod does not pass the check";
     UNREACHABLE: BAD_GATEWAY, "no pod of the service accepts a connection";
     BROKEN: BAD_GATEWAY, "the answer of the pod is invalid or incomplete";
     NO_POD: SERVICE_UNAVAILABLE, "the service has no ready pod";

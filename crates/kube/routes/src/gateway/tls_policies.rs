@@ -5,7 +5,7 @@ use super::spec::{GROUP, Reference, TlsPolicySpec, Validation};
 use crate::compile::Compiler;
 use crate::limits::{ANCESTORS, SECRET_BYTES};
 use crate::object::{Kind, Name};
-use crate::secrets::{Secret, has_authority};
+use crate::secrets::{Secret, has_authority, without_bom};
 use crate::services::Service;
 use crate::steps::PodTls;
 use crate::store::{Object, Reader};
@@ -227,7 +227,7 @@ fn authorities(
         let found = reader.one::<ConfigMap>(Kind::ConfigMap, namespace, name);
         (
             Kind::ConfigMap,
-            found.map(|it| it.data.get(CA_KEY).cloned()),
+            found.map(|it| it.data.get(CA_KEY).map(|pem| without_bom(pem))),
         )
     } else if reference.is("", Kind::Secret) {
         let found = reader.one::<Secret>(Kind::Secret, namespace, name);

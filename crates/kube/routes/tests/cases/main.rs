@@ -6,7 +6,7 @@
 //! ```text
 //! KIND NAME YAML             writes an object; YAML is its spec, with metadata, status or data
 //! certificate NAME HOST...   writes a TLS Secret that curl trusts; `mismatch` gives it another key
-//! authority KIND NAME SERVICE   writes the certificate of that pod, for *.pod.test, under ca.crt
+//! authority KIND NAME SERVICE…  writes the certificates of those pods, for *.pod.test, under ca.crt; `BOM` is the mark
 //! delete KIND NAME
 //! define WORD YAML           later lines have the YAML in place of the word
 //! wait SECONDS
@@ -59,8 +59,12 @@ fn play_case(title: &str, steps: &str) -> Vec<String> {
             ["mismatch", name, hosts @ ..] => {
                 objects.secret(name, (traffic.certify(hosts).0, traffic.certify(hosts).1))
             }
-            ["authority", kind, name, service] => {
-                let data = serde_json::json!({"data": {"ca.crt": traffic.authority(service)}});
+            ["authority", kind, name, parts @ ..] => {
+                let parts = parts.iter().map(|part| match *part {
+                    "BOM" => "\u{feff}".to_owned(),
+                    service => traffic.authority(service),
+                });
+                let data = serde_json::json!({"data": {"ca.crt": String::from_iter(parts)}});
                 objects.write(kind, name, data);
             }
             ["delete", kind, name] => objects.delete(kind, name),
