@@ -9,9 +9,9 @@ use crate::echoes::Echoes;
 use crate::events::Events;
 use crate::heartbeats::Heartbeats;
 use crate::limits::{
-    BACKLOG_PAUSE, BACKLOG_WRITES_PER_TURN, BYTES_IN_FLIGHT, COMPACTION_PERIOD, FULL_PASS,
-    HISTORY_KEPT, PLACEMENTS_PER_PROPOSAL, PLANS_PER_TURN, PROPOSALS_IN_FLIGHT, REASONS_PAUSE,
-    TRACES, WRITES_PER_TURN,
+    BACKLOG_PAUSE, BACKLOG_WRITES_PER_TURN, BYTES_IN_FLIGHT, COMPACTION_PERIOD, FAILURE_PAUSE,
+    FULL_PASS, HISTORY_KEPT, PLACEMENTS_PER_PROPOSAL, PLANS_PER_TURN, PROPOSALS_IN_FLIGHT,
+    REASONS_PAUSE, TRACES, WRITES_PER_TURN,
 };
 use crate::metrics;
 use crate::pacing::{self, Pacing};
@@ -244,6 +244,9 @@ impl<'a> Leading<'a> {
         let mut ended = Vec::new();
         loop {
             ended.extend(std::iter::from_fn(|| self.proposals.try_join_next()));
+            if ended.iter().flatten().any(needs_pause) {
+                tokio::time::sleep(FAILURE_PAUSE).await;
+            }
             // What a proposal has written is seen before its end.
             if self.absorb(&mut watch).is_err() {
                 return self.await_proposals().await;
@@ -696,6 +699,15 @@ impl<'a> Leading<'a> {
         self.proposals
             .spawn(async move { (Purpose::Aside, compact(&*replica, target).await) });
     }
+}
+
+/// Whether the store failed a write that is tried again at once. A key backs off by itself.
+fn needs_pause((purpose, result): &Proposed) -> bool {
+    result.is_err()
+        && !matches!(
+            purpose,
+            Purpose::Key(..) | Purpose::Refusal(_) | Purpose::Aside
+        )
 }
 
 /// Notes the trace that woke a key. Most writes have none: then nothing is kept.

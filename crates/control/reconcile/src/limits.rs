@@ -24,6 +24,9 @@ pub const BACKOFF_LONGEST: Duration = Duration::from_secs(60);
 /// Longest wait after refusals once something has changed, such as the template that was refused.
 pub const BACKOFF_WOKEN: Duration = Duration::from_secs(2);
 
+/// After the store has failed a binding or the like. With a full disk, it fails each one at once.
+pub const FAILURE_PAUSE: Duration = Duration::from_millis(100);
+
 /// How often every key is looked at though nothing changed. Kubernetes' controllers resync every
 /// ten minutes or more.
 pub const FULL_PASS: Duration = Duration::from_secs(300);
