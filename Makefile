@@ -95,7 +95,7 @@ fix: packages ## Formats the code, and applies the suggestions of clippy
 MEASURED := -p pontoon -p pontoon-campaign -p pontoon-dns -p pontoon-scheduler -p pontoon-state -p pontoon-tests
 
 .PHONY: bench
-bench: $(if $(findstring --guest,$(BENCH)),guest) ## Measures speed and memory (docs/benchmarks.md). BENCH="writes --quick" measures a part
+bench: $(if $(findstring --guest,$(BENCH)),guest) ## Measures speed and memory (docs/reference/benchmarks.md). BENCH="writes --quick" measures a part
 	@deploy/packages.sh --bench
 	$(CARGO) build --release $(MEASURED) --bin pontoon --bin chaos-nodes --bench throughput --bench apply --bench queries --bench cluster
 	$(CARGO) bench $(MEASURED) --bench throughput --bench apply --bench queries

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Turns the objects of a k3s cluster into a manifest for Pontoon. See docs/from-k3s.md.
+"""Turns the objects of a k3s cluster into a manifest for Pontoon. See docs/getting-started/from-k3s.md.
 
 Reads `kubectl get -o json` from standard input, and writes the manifest to standard output. Notes go
 to standard error. It connects to nothing and changes no file.

@@ -1,5 +1,5 @@
 # A complete CronJob. It packs the claim `data` into the claim `backups` every night, and keeps a
-# week. To protect volumes, you need none: `pontoon backup target` does that (docs/backups.md).
+# week. To protect volumes, you need none: `pontoon backup target` does that (docs/guides/backups.md).
 #
 #   pontoon apply -f examples/nightly-backup
 #   pontoon why cronjob/backup                      # when it runs next

@@ -1,5 +1,5 @@
 # nginx, an API in Python and PostgreSQL, on the nodes with the labels shop=web, shop=api and shop=db.
-# `make images` builds the images. docs/runtimes.md has the commands.
+# `make images` builds the images. docs/concepts/runtimes.md has the commands.
 apiVersion: v1
 kind: Secret
 metadata: {name: shop}

@@ -69,7 +69,7 @@ pub(crate) fn refusal(directory: &Path, newer: &str) -> String {
     format!(
         "this server's cluster was replaced: a restore or a recovery made cluster {newer} of it, so this server serves no \
          more. To join the new cluster, move {} away and start with --join and a new token. It may hold writes that the new \
-         cluster lacks: docs/recovery.md says how to read them",
+         cluster lacks: docs/guides/recovery.md says how to read them",
         directory.display()
     )
 }

@@ -41,7 +41,7 @@ use std::process::ExitCode;
 use std::sync::LazyLock;
 
 /// A third of a server's time under writes went into the C library's allocator, which many threads
-/// share badly (docs/benchmarks.md).
+/// share badly (docs/reference/benchmarks.md).
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -171,7 +171,7 @@ impl Report {
             .push(format!("| {name} | not measured | {error} | - | - |"));
     }
 
-    /// As docs/benchmarks.md shows it.
+    /// As docs/reference/benchmarks.md shows it.
     pub fn table(&self) -> String {
         let head = "| what | median | min / median / max | aim | peer: Kubernetes 1.36.2*, or etcd in this run |\n|---|---|---|---|---|\n";
         format!("{head}{}\n", self.rows.join("\n"))

@@ -39,7 +39,7 @@ const KEYS: [&str; 15] = [
 /// How far the clock of a name server may differ, in seconds (RFC 8945, section 10).
 const FUDGE: u16 = 300;
 
-/// The data of an authority's Secret. docs/https.md lists the keys.
+/// The data of an authority's Secret. docs/guides/https.md lists the keys.
 pub struct Settings(pub BTreeMap<String, String>);
 
 /// A setting cannot be used. Its value is not shown, because it may be a key.

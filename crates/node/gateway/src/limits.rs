@@ -1,4 +1,4 @@
-//! Every limit of the gateway. docs/gateway.md repeats those that users meet.
+//! Every limit of the gateway. docs/concepts/gateway.md repeats those that users meet.
 
 use std::time::Duration;
 

@@ -68,7 +68,10 @@ async fn thirty_pods_see_the_same_under_process_and_containerd() {
     );
     let is_gone = |row: &&known::Known| row.occurs_here && !found.iter().any(row.covers);
     let gone: Vec<_> = known.iter().filter(is_gone).map(|row| row.reason).collect();
-    assert_eq!(gone, [""; 0], "remove these here and in docs/runtimes.md");
+    assert_eq!(
+        gone, [""; 0],
+        "remove these here and in docs/concepts/runtimes.md"
+    );
 }
 
 fn build(program: &Path) {
