@@ -6,6 +6,7 @@ mod accounts;
 mod addresses;
 mod admission;
 mod agents;
+mod alerts;
 mod apply;
 mod authorities;
 mod autoscaling;

@@ -150,3 +150,22 @@ pub(crate) const GIVEN_UP_TOLD: Duration = Duration::from_mins(1);
 /// How long a thread without work stays. Idle threads take turns, so ten jobs in a second would keep a
 /// hundred alive with Tokio's ten seconds.
 pub(crate) const IDLE_THREAD: Duration = Duration::from_millis(200);
+
+/// How long a fault lasts before an alert tells of it: longer than a usual rollout or reboot.
+pub(crate) const ALERT_AFTER: Duration = Duration::from_secs(300);
+
+/// The shortest and the longest time between two surveys for alerts, in a small cluster.
+pub(crate) const ALERT_PERIOD: std::ops::RangeInclusive<Duration> =
+    Duration::from_secs(1)..=Duration::from_secs(30);
+
+/// Alerts rest so many times as long as their survey took, so they use a tenth of a core at most.
+pub(crate) const ALERT_REST: u32 = 9;
+
+/// Messages after one survey. Chats refuse longer bursts; the rest follows after the next.
+pub(crate) const ALERT_MESSAGES: usize = 5;
+
+/// Of the text for chats, some of which take only 2,000 characters.
+pub(crate) const ALERT_CHARS: usize = 1_500;
+
+/// How long a webhook may take, as for those of admission.
+pub(crate) const ALERT_TIMEOUT: Duration = Duration::from_secs(10);

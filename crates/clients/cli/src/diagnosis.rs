@@ -13,7 +13,7 @@ use pontoon_client::{
     watcher::{self, Event},
 };
 use pontoon_diagnosis::{
-    Answer, Finding, Listener, Query, Snapshot,
+    Answer, Finding, Listener, Query, Sample, Snapshot, Survey,
     wait::{Obstacle, obstacle},
 };
 use serde_json::Value;
@@ -37,6 +37,84 @@ pub(crate) async fn resolve<T>(
     }
 }
 
+/// A survey that reads a sample of the pods, page by page.
+pub(crate) async fn sampled_survey(session: &Session, namespace: &str) -> Result<Survey, CliError> {
+    let (mut snapshot, mut left_out) = (Snapshot::default(), Vec::new());
+    loop {
+        let mut queries = match snapshot.survey(namespace, session.now()) {
+            Ok(mut survey) => {
+                survey.unchecked.extend(left_out);
+                return Ok(survey);
+            }
+            Err(queries) => queries,
+        };
+        for query in std::mem::take(&mut queries) {
+            match &query {
+                Query::List {
+                    kind,
+                    namespace,
+                    fields,
+                    ..
+                } if kind == "Pod" => {
+                    let mut sample = Sample::default();
+                    let pods = sampled_pods(session, namespace, fields, &mut sample).await;
+                    snapshot.insert(query, unless_forbidden(pods)?);
+                    left_out.extend(sample.unchecked());
+                }
+                _ => queries.push(query),
+            }
+        }
+        for (query, answer) in Box::pin(answers(session, queries)).await? {
+            snapshot.insert(query, answer);
+        }
+    }
+}
+
+async fn sampled_pods(
+    session: &Session,
+    namespace: &str,
+    fields: &str,
+    sample: &mut Sample,
+) -> Result<Answer, CliError> {
+    let resource = session.builtin("pods");
+    let target = resource.target(namespace, "");
+    let selection = Selection {
+        fields: fields.to_owned(),
+        ..Selection::default()
+    };
+    let (mut pods, mut token) = (Vec::new(), String::new());
+    loop {
+        let page = session
+            .client
+            .list_page(&target, &selection, &token)
+            .await?;
+        for pod in page.items.iter().filter(|pod| sample.takes(&pod.json)) {
+            pods.push(judged(found(&resource, pod)?));
+        }
+        token = page.continue_token;
+        if token.is_empty() {
+            return Ok(Answer::Objects(pods));
+        }
+    }
+}
+
+/// An object without its largest part, which no judgement of a pod reads.
+fn judged(Found { mut value, .. }: Found) -> Value {
+    if let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) {
+        metadata.remove("managedFields");
+    }
+    value
+}
+
+fn unless_forbidden(answer: Result<Answer, CliError>) -> Result<Answer, CliError> {
+    match answer {
+        Err(CliError::Server(error)) if error.reason() == Some("Forbidden") => {
+            Ok(Answer::Unavailable("forbidden".to_owned()))
+        }
+        answer => answer,
+    }
+}
+
 /// The finding for one object.
 pub(crate) async fn diagnose(session: &Session, object: &Value) -> Result<Finding, CliError> {
     resolve(session, |known| known.diagnose(object, session.now())).await
@@ -45,12 +123,7 @@ pub(crate) async fn diagnose(session: &Session, object: &Value) -> Result<Findin
 async fn answers(session: &Session, queries: Vec<Query>) -> Result<Vec<(Query, Answer)>, CliError> {
     let end = Instant::now() + limits::NODES_WAIT;
     let answered = futures::stream::iter(queries).map(async |query| {
-        let answer = match answer(session, &query, end).await {
-            Err(CliError::Server(error)) if error.reason() == Some("Forbidden") => {
-                Answer::Unavailable("forbidden".to_owned())
-            }
-            answer => answer?,
-        };
+        let answer = unless_forbidden(answer(session, &query, end).await)?;
         Ok((query, answer))
     });
     answered.buffer_unordered(limits::READS).try_collect().await

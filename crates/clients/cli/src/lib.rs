@@ -14,6 +14,7 @@
 //! - a verb that waits uses a watch, and does not poll.
 
 pub mod console;
+pub mod embed;
 pub mod exit;
 pub mod globals;
 pub mod output;

@@ -114,3 +114,21 @@ pub const AUTHORITIES_STALLED: Duration = Duration::from_secs(30);
 
 /// How often a wait reads the note of an Ingress again. It costs a few small reads.
 pub(crate) const NOTE_PERIOD: Duration = Duration::from_secs(1);
+
+/// A survey is repeated this often though nothing has changed: time, logs and sockets tell no watch.
+pub const SURVEY_PERIOD: Duration = Duration::from_secs(5);
+
+/// A repeated survey rests so many times as long as it took, so it uses a tenth of a core at most.
+pub const SURVEY_REST: u32 = 9;
+
+/// But no longer than this, because it may have waited for a node and computed little.
+pub const SURVEY_REST_LONGEST: Duration = Duration::from_secs(30);
+
+/// The pause after a survey or a watch has failed: an election takes about as long.
+pub const SURVEY_RETRY: Duration = Duration::from_secs(1);
+
+/// Changed namespaces that wait for a look of their own. More wait for the look at everything.
+pub const SURVEY_NAMESPACES: usize = 32;
+
+/// A server that the leader has not heard for so long is down, and not just slow or restarting.
+pub const MEMBER_SILENCE: Duration = Duration::from_secs(10);

@@ -28,6 +28,7 @@ pub struct Session {
     /// Reads the environment.
     pub variable: fn(&str) -> Option<String>,
     now: fn() -> Timestamp,
+    is_confined: bool,
     builtin: Catalog,
     served: OnceCell<Catalog>,
 }
@@ -84,6 +85,7 @@ impl Session {
             namespace_is_given: globals.namespace.is_some(),
             variable: surroundings.variable,
             now: surroundings.now,
+            is_confined: false,
             builtin: Catalog::builtin(),
             served: OnceCell::new(),
         }
@@ -94,6 +96,17 @@ impl Session {
         let client = self.client.clone();
         // Without an answer those of the kubeconfig serve.
         tokio::spawn(async move { client.learn_servers().await });
+    }
+
+    /// The same, for somebody who has no rights on this machine.
+    pub const fn confined(mut self) -> Self {
+        self.is_confined = true;
+        self
+    }
+
+    /// Whether this machine's files, variables, programs and network are out of bounds.
+    pub const fn is_confined(&self) -> bool {
+        self.is_confined
     }
 
     /// The time.

@@ -18,6 +18,7 @@
     )
 )]
 
+pub mod alerts;
 pub mod backups;
 pub mod events;
 pub mod fields;
@@ -39,6 +40,7 @@ mod pod;
 mod pulls;
 mod rootless;
 mod routing;
+mod sample;
 mod service;
 mod snapshot;
 mod story;
@@ -47,6 +49,7 @@ mod workload;
 
 pub use finding::{Finding, Health, Subject, Unchecked};
 pub use listeners::Listener;
+pub use sample::Sample;
 pub use snapshot::{Answer, Query, Snapshot};
 pub use survey::Survey;
 

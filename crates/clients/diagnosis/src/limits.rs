@@ -42,3 +42,12 @@ pub(crate) const TRIAL_SECONDS: i64 = 1;
 
 /// After a restart it must outlast its last run, but for no longer than this.
 pub(crate) const TRIAL_MAX_SECONDS: i64 = 10;
+
+/// Pods that a sample takes whatever they are like. A parsed pod needs some tens of kilobytes.
+pub(crate) const SAMPLE_FROM_COUNT: usize = 1_000;
+
+/// Pods of one owner that a sample takes though they are not calm: enough to show different causes.
+pub(crate) const SAMPLE_TROUBLED_COUNT: usize = 10;
+
+/// Faults that are told and not ended. Their names fit into one ConfigMap.
+pub(crate) const OPEN_ALERTS_COUNT: usize = 1_000;

@@ -1,5 +1,7 @@
 //! All that is ill in a cluster, causes before their effects.
 
+mod amend;
+
 use crate::{
     Finding, Health, Subject, Unchecked, fields,
     finding::Printable,
@@ -80,6 +82,9 @@ pub(crate) fn of<'a>(pass: &'a Pass<'a>, namespace: &str) -> Survey {
         }
     }
     if let Some(finding) = crate::backups::finding(pass, namespace) {
+        sorter.add(finding, &[]);
+    }
+    if let Some(finding) = crate::alerts::finding(pass, namespace) {
         sorter.add(finding, &[]);
     }
     sorter.survey.unchecked.extend(look.unchecked());

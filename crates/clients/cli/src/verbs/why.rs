@@ -37,11 +37,7 @@ impl WhyArgs {
             }
             [] => {
                 let survey = survey(session).await?;
-                // Only administrators may ask.
-                let faults = super::cluster::conditions::faults(session)
-                    .await
-                    .unwrap_or_default();
-                for fault in faults {
+                for fault in Box::pin(super::cluster::conditions::visible_faults(session)).await {
                     console.line(&format!("{fault}\n"))?;
                 }
                 console.print(&survey.to_string())?;

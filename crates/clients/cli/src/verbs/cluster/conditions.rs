@@ -40,6 +40,21 @@ pub async fn faults(session: &Session) -> Result<Vec<Fault>, ClientError> {
     Ok(faults_of(&session.client.server_conditions().await?))
 }
 
+/// The faults of servers as far as the user may see them, with the servers that do not answer.
+pub async fn visible_faults(session: &Session) -> Vec<Fault> {
+    let (told, status) = tokio::join!(faults(session), session.client.status());
+    let status = status.unwrap_or_default();
+    let is_silent = |ms: u64| u128::from(ms) >= crate::limits::MEMBER_SILENCE.as_millis();
+    let silent = (status.members.iter())
+        .filter(|it| ![0, it.id].contains(&status.leader_id) && it.heard_ms.is_none_or(is_silent))
+        .map(|member| Fault {
+            member: member.id,
+            subject: "majority".to_owned(),
+            message: format!("it does not answer the leader at {}", member.address),
+        });
+    silent.chain(told.unwrap_or_default()).collect()
+}
+
 /// Prints the backups on the disks of all servers that answer.
 pub async fn list_backups(session: &Session, console: &mut Console) -> Result<(), CliError> {
     let servers = session.client.server_conditions().await?;

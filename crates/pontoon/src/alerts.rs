@@ -1,0 +1,124 @@
+//! Tells a webhook of lasting faults, while this server leads and a Secret asks for it.
+//!
+//! A message is recorded after it was delivered. So none is lost, and one comes twice only if the
+//! leader fails in between.
+
+mod record;
+mod webhook;
+
+use crate::limits::{ALERT_MESSAGES, ALERT_PERIOD, ALERT_REST};
+use pontoon_cli::embed::Cluster;
+use pontoon_client::Client;
+use pontoon_diagnosis::Health;
+use pontoon_diagnosis::alerts::{Alert, NAME, NAMESPACE, Timers};
+use pontoon_objects::Writer;
+use pontoon_state::{Key, Replica};
+use pontoon_world::World;
+use record::Record;
+use serde_json::Value;
+use std::sync::Arc;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+use webhook::{Message, Webhook};
+
+/// What alerts need of their server.
+#[derive(Clone)]
+pub(crate) struct Alerts {
+    pub(crate) replica: Arc<dyn Replica>,
+    pub(crate) writer: Writer,
+    pub(crate) world: World,
+    /// Makes a client that may read all that `why` reads.
+    pub(crate) connect: Arc<dyn Fn() -> anyhow::Result<Client> + Send + Sync>,
+}
+
+impl Alerts {
+    pub(crate) async fn run(self, stop: CancellationToken) {
+        while !stop.is_cancelled() {
+            let (leadership, settings) = (self.replica.leadership(), self.stored("secrets"));
+            let outdated = stop.child_token();
+            let _ends_the_work = outdated.clone().drop_guard();
+            if leadership.ready && (settings.is_some() || self.stored("configmaps").is_some()) {
+                let (this, settings) = (self.clone(), settings.clone());
+                let runtime = tokio::runtime::Handle::current();
+                // A survey of a large cluster computes for seconds.
+                tokio::task::spawn_blocking(move || {
+                    let work = Box::pin(this.lead(Record::read(&this, leadership.term), settings));
+                    runtime.block_on(outdated.run_until_cancelled(work));
+                });
+            }
+            let changed = async {
+                // One lookup in memory costs less than reading every change.
+                while self.stored("secrets") == settings {
+                    sleep(*ALERT_PERIOD.start()).await;
+                }
+            };
+            tokio::select! {
+                () = stop.cancelled() => {}
+                _ = self.replica.leadership_changed(leadership) => {}
+                () = changed => {}
+            }
+        }
+    }
+
+    fn stored(&self, resource: &str) -> Option<Value> {
+        let key = Key::new(resource, NAMESPACE, NAME);
+        self.replica.view().get(&key)?.value().ok()
+    }
+
+    async fn lead(&self, mut record: Record<'_>, settings: Option<Value>) {
+        let Some(settings) = settings else {
+            return record.remove().await;
+        };
+        let webhook = match Webhook::read(settings) {
+            Ok(webhook) => webhook,
+            Err(error) => return record.fail(&error).await,
+        };
+        let period = (webhook.after / 4).clamp(*ALERT_PERIOD.start(), *ALERT_PERIOD.end());
+        let mut timers = Timers::default();
+        loop {
+            let began = Instant::now();
+            match Box::pin(self.round(&webhook, &mut timers, &mut record)).await {
+Ok(()) => record.recover().await,
+Err(error) => record.fail(&error).await,
+}
+            sleep(period.max(began.elapsed() * ALERT_REST)).await;
+        }
+    }
+
+    async fn round(&self, webhook: &Webhook, timers: &mut Timers, record: &mut Record<'_>) -> anyhow::Result<()> {
+        if !record.has_reached(&webhook.version) {
+            let text = "Alerts of this Pontoon cluster come here.".to_owned();
+            webhook.send(Message { status: "test", about: None, text }).await?;
+            record.reached(&webhook.version).await;
+        }
+        let cluster = Cluster::new((self.connect)()?);
+        let mut survey = cluster.survey("").await?;
+// That messages do not arrive is untrue as soon as it arrives.
+survey.causes.retain(|(cause, _)| cause.subject.kind != "Secret");
+        let due = timers.due(&survey, &record.open, webhook.after.try_into()?, self.world.now());
+        let mut sent = 0;
+        for alert in &due {
+            if sent < ALERT_MESSAGES && let Some(message) = message(&cluster, alert).await? {
+                webhook.send(message).await?;
+                record.told(alert).await;
+                sent += 1;
+            }
+        }
+        Ok(())
+    }
+}
+
+/// None if a fault seems to have ended only because something could not be looked at.
+async fn message<'a>(cluster: &Cluster, alert: &'a Alert) -> anyhow::Result<Option<Message<'a>>> {
+    let subject = alert.key.subject();
+    let (status, text) = match &alert.fault {
+        Some(cause) => ("firing", cause.to_string()),
+        None => match cluster.diagnose_again(&subject).await? {
+            Some(now) if now.health == Health::Ill || !now.unchecked.is_empty() => return Ok(None),
+            Some(now) => ("resolved", format!("{subject} {}", now.summary)),
+            None => ("resolved", format!("{subject} has no fault any more, or is gone.")),
+        },
+    };
+    let about = Some(&alert.key);
+    Ok(Some(Message { status, about, text }))
+}

@@ -1,0 +1,82 @@
+//! A webhook hears of a lasting fault once, and of its end.
+
+use nix::sys::signal::Signal;
+use pontoon_tests::{Cluster, eventually};
+use serde_json::Value;
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
+
+/// The status and the words of the next message.
+fn receive(webhook: &TcpListener, answer: u16) -> String {
+    let (stream, _) = eventually("a message comes", || {
+        webhook.accept().map_err(|it| it.to_string())
+    });
+    let mut request = BufReader::new(&stream);
+    (&mut request)
+        .lines()
+        .find(|line| line.as_ref().unwrap().is_empty());
+    let mut bodies = serde_json::Deserializer::from_reader(request).into_iter::<Value>();
+    let body = bodies.next().unwrap().unwrap();
+    write!(
+        &stream,
+        "HTTP/1.1 {answer} X\r\nconnection: close\r\ncontent-length: 0\r\n\r\n"
+    )
+    .unwrap();
+    ["status", "message"]
+        .map(|it| body[it].as_str().unwrap())
+        .join(": ")
+}
+
+#[test]
+fn a_fault_is_told_once_across_a_failed_delivery_and_a_restart() {
+    let mut cluster = Cluster::start();
+    let run = |cluster: &Cluster, line: &str| cluster.pontoon(line.split(' ')).ok();
+    let until = |cluster: &Cluster, line: &str, wanted: &str| {
+        eventually(wanted, || {
+            let said = run(cluster, line);
+            if said.contains(wanted) {
+                Ok(said)
+            } else {
+                Err(said)
+            }
+        })
+    };
+    run(
+        &cluster,
+        "-n kube-system create secret generic pontoon-alerts --from-literal=url=http://127.0.0.1:9099/hush --from-literal=after=2s",
+    );
+    assert!(!until(&cluster, "why", "the webhook is not reached").contains("hush"));
+    let webhook = cluster
+        .namespace()
+        .inside(|| TcpListener::bind("127.0.0.1:9099").unwrap());
+    webhook.set_nonblocking(true).unwrap();
+    assert!(receive(&webhook, 200).starts_with("test: "));
+
+    let service = |spec: &str| {
+        format!("{{apiVersion: v1, kind: Service, metadata: {{name: web}}, spec: {spec}}}")
+    };
+    let _ = cluster.apply(&service("{ports: [{port: 80}], selector: {app: none}}"));
+    // A busy machine can make the node ill for a moment.
+    let about_web = |answer| {
+        std::iter::repeat_with(|| receive(&webhook, answer))
+            .find(|it| it.contains("default/web"))
+            .unwrap()
+    };
+    for answer in [503, 200] {
+        let told = about_web(answer);
+        assert!(
+            told.starts_with("firing: Service default/web has no ready endpoint"),
+            "{told}"
+        );
+    }
+    until(
+        &cluster,
+        "-n kube-system get configmap pontoon-alerts -o yaml",
+        "Service",
+    );
+    assert_eq!(cluster.stop(Signal::SIGTERM), 0);
+    cluster.run();
+    run(&cluster, "delete service web");
+    let told = about_web(200);
+    assert!(told.starts_with("resolved: "), "{told}");
+}
