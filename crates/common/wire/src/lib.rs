@@ -54,6 +54,9 @@ pub const AGENT_PORT: u32 = 10_250;
 /// In the place of a pod's uid, it opens the tunnel of a move: see `node/v1/moves.proto`.
 pub const MOVE_TUNNEL: &str = "/move";
 
+/// In the place of a pod's uid, it opens the tunnel of a question: see `node/v1/past.proto`.
+pub const PAST_TUNNEL: &str = "/past";
+
 /// How the name of a volume begins that a move makes.
 pub const MOVED_VOLUME_PREFIX: &str = "pvc-moved-";
 

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+pub mod kept;
 mod kinds;
 
 pub use kinds::{GROUP, Metrics, NODES, PODS, total};

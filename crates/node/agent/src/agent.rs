@@ -158,6 +158,7 @@ impl Agent {
         tasks.spawn(Arc::clone(&context.services).run(dataplane, world));
         tasks.spawn(crate::encryption::run(Arc::clone(&context)));
         crate::csi::start(&context, &mut tasks);
+        crate::past::load(&context).await;
         let pods = Pods::begin(Arc::clone(&context)).await;
         pods.restore(contents.pods);
         for runtime in context.runtimes.values() {
@@ -165,6 +166,7 @@ impl Agent {
         }
         crate::upkeep::start(&context, &pods, &mut tasks);
         housekeeping::start(&pods, &mut tasks);
+        crate::past::start(&pods, &mut tasks);
         crate::devices::start(&context, &mut tasks);
         tasks.spawn_blocking(context.provisioner.volumes.unfinished_copies());
         crate::backups::start(&context, &pods, &dial, &mut tasks);
@@ -236,6 +238,7 @@ impl Agent {
         self.context.topics.save();
         self.context.ledger.flush().await;
         self.tasks.shutdown().await;
+        self.context.with_past(|past| past.history.save()).await;
     }
 }
 
@@ -285,6 +288,7 @@ pub(crate) fn context(
         pressure: Pressure::default(),
         observed: watch::Sender::default(),
         meter: Meter::default(),
+        past: crate::past::Past::new(&config.directory, options.kept_logs_bytes),
         pulls: crate::driver::pulls::Pulls::default(),
         trash: crate::trash::Trash::new(&config.directory),
         devices: devices.transpose()?,

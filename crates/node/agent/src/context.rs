@@ -55,6 +55,7 @@ pub(crate) struct Context {
     pub(crate) pressure: Pressure,
     pub(crate) observed: Observed,
     pub(crate) meter: Meter,
+    pub(crate) past: Arc<crate::past::Past>,
     pub(crate) pulls: Pulls,
     pub(crate) trash: Arc<Trash>,
     /// `None` on a node without plugins.

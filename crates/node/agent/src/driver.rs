@@ -557,6 +557,10 @@ impl Driver {
             let _ = published_logs::unlink(&self.view.logs, container, old.attempt).await;
             let files = pontoon_runtime::log::files_of(&log);
             for file in files {
+                let (uid, name, path) = (uid.clone(), container.to_owned(), file.clone());
+                self.context
+                    .with_past(move |past| past.logs.keep(&uid, &name, &path))
+                    .await;
                 let _ = tokio::fs::remove_file(file).await;
             }
         }

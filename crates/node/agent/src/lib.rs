@@ -50,6 +50,7 @@ mod observed;
 mod options;
 mod other_nodes;
 mod overlap;
+mod past;
 mod paths;
 mod pod;
 mod pods;

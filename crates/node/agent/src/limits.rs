@@ -379,6 +379,50 @@ pub const USAGE_PERIOD: Duration = Duration::from_secs(10);
 /// Pods that are measured at once. A daemon may take a while for each.
 pub const USAGE_AT_ONCE_COUNT: usize = 16;
 
+/// How often the history looks at a claim that is a file system. Each look takes a thread.
+pub(crate) const CLAIM_LOOK_PERIOD: Duration = Duration::from_secs(60);
+
+/// How often it counts the files of a claim that is a directory, which reads all their inodes.
+pub(crate) const CLAIM_COUNT_PERIOD: Duration = Duration::from_secs(900);
+
+/// Series of usage, of at most 15 kB each. A full node needs a few hundred, and the rest is for pods
+/// that have ended.
+pub(crate) const HISTORY_SERIES_COUNT: usize = 2_048;
+
+/// A larger history is saved less often, to spare flash memory.
+pub(crate) const HISTORY_SAVE_BYTES_PER_SECOND: u64 = 4_096;
+
+/// The shortest and the longest time between two saves. A crash loses that much of the history.
+pub(crate) const HISTORY_SAVE_PERIODS: [Duration; 2] =
+    [Duration::from_secs(60), Duration::from_secs(600)];
+
+/// Kept log files. A search may open them all. A CronJob that runs each minute makes 1,440 a day.
+pub(crate) const KEPT_LOG_FILES_COUNT: usize = 4_096;
+
+/// What a small kept file counts as: a block each for itself, its origin and two directories.
+pub(crate) const KEPT_LOG_LEAST_BYTES: u64 = 16 * 1024;
+
+/// Pods that come within this time share one question for their origins.
+pub(crate) const ORIGINS_PAUSE: Duration = Duration::from_millis(50);
+
+/// For the answer. A search waits for it, and its server gives up after ten seconds.
+pub(crate) const ORIGINS_WAIT: Duration = Duration::from_secs(3);
+
+/// Searches that read at once. The others wait, so that pods keep most of the node.
+pub(crate) const SEARCH_THREADS_COUNT: usize = 2;
+
+/// Blocks that a search reads before another has its turn: 2 MiB.
+pub(crate) const SEARCH_STEP_BLOCKS: usize = 64;
+
+/// How often a search that finds nothing tells the server that it goes on.
+pub(crate) const SEARCH_SIGN_PERIOD: Duration = Duration::from_secs(2);
+
+/// What a search shows of a line. It is more than the longest text that servers search for.
+pub(crate) const FOUND_LINE_BYTES: usize = 16 * 1024;
+
+/// How much later than the time of its file an entry can be: file systems have coarse clocks.
+pub(crate) const LOG_TIME_SLACK_NANOS: i64 = 2_000_000_000;
+
 /// The least time between two writes of a topic to the ledger. Each writes the whole topic.
 pub const TOPIC_SAVE_PAUSE: Duration = Duration::from_millis(500);
 

@@ -15,6 +15,7 @@ use tokio::fs::File;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncSeekExt, BufReader};
 use tokio::sync::watch;
 
+pub(crate) mod blocks;
 pub(crate) mod changes;
 
 use changes::Changes;
@@ -186,8 +187,16 @@ impl Reader {
         let Some(file) = &mut self.file else {
             return Ok(false);
         };
-        file.read_until(b'\n', &mut self.line).await?;
-        Ok(self.line.last() == Some(&b'\n'))
+        loop {
+            let mut limited = (&mut *file).take(LOG_CHUNK_BYTES as u64);
+            limited.read_until(b'\n', &mut self.line).await?;
+            let whole = self.line.last() == Some(&b'\n');
+            if whole || self.line.len() < LOG_CHUNK_BYTES {
+                return Ok(whole);
+            }
+            // No runtime writes so long an entry: the file is damaged here.
+            self.line.clear();
+        }
     }
 
     fn take_line(&mut self, chunk: &mut BytesMut) {
@@ -307,7 +316,8 @@ fn some(chunk: BytesMut) -> Option<Bytes> {
 async fn tail(files: &[Source], lines: u64) -> io::Result<(usize, u64)> {
     let mut wanted = lines;
     for (index, source) in files.iter().enumerate().rev() {
-        match tail_of(source, wanted).await? {
+        let file = source.file.try_clone().await?.into_std().await;
+        match tokio::task::spawn_blocking(move || tail_of(&file, wanted)).await?? {
             Tail::Begins(offset) => return Ok((index, offset)),
             Tail::Fewer(count) => wanted -= count,
         }
@@ -322,34 +332,25 @@ enum Tail {
     Fewer(u64),
 }
 
-async fn tail_of(source: &Source, wanted: u64) -> io::Result<Tail> {
-    let mut file = source.file.try_clone().await?;
-    let mut bytes = Vec::new();
-    file.read_to_end(&mut bytes).await?;
-    file.rewind().await?;
-    let end = bytes
-        .iter()
-        .rposition(|b| *b == b'\n')
-        .map_or(0, |at| at + 1);
-    let mut begin = end;
-    let mut whole = 0;
-    // Pieces of a line count as one line: a line begins after an entry that is not partial.
-    while begin > 0 {
-        let line_at = bytes[..begin - 1]
-            .iter()
-            .rposition(|b| *b == b'\n')
-            .map_or(0, |at| at + 1);
-        let partial = parse_entry(&bytes[line_at..begin]).is_some_and(|entry| entry.partial);
-        if !partial || whole == 0 {
-            if whole == wanted {
-                return Ok(Tail::Begins(begin as u64));
+fn tail_of(file: &std::fs::File, wanted: u64) -> io::Result<Tail> {
+    let (mut unread, mut whole) = (0..file.metadata()?.len(), 0);
+    while !unread.is_empty() {
+        let block = blocks::last(file, &mut unread)?;
+        let mut begin = unread.end + block.len() as u64;
+        // Pieces of a line count as one line: a line begins after an entry that is not partial.
+        for entry in blocks::entries(&block).rev() {
+            let partial = parse_entry(entry).is_some_and(|entry| entry.partial);
+            if !partial || whole == 0 {
+                if whole == wanted {
+                    return Ok(Tail::Begins(begin));
+                }
+                whole += 1;
             }
-            whole += 1;
+            begin -= entry.len() as u64;
         }
-        begin = line_at;
     }
-    if whole == wanted && wanted == 0 {
-        return Ok(Tail::Begins(end as u64));
+    if wanted == 0 {
+        return Ok(Tail::Begins(0));
     }
     Ok(Tail::Fewer(whole))
 }

@@ -23,6 +23,8 @@ pub struct Options {
     /// With an absolute path such as /var/log, the logs of containers are in `pods/` and
     /// `containers/` below it.
     pub log_root: Option<PathBuf>,
+    /// The most bytes of logs that are kept of earlier runs and of pods that are gone.
+    pub kept_logs_bytes: u64,
     /// Eviction and limits.
     pub housekeeping: Housekeeping,
     /// Where plugins look for kubelet, such as /var/lib/kubelet. Pods and their volumes are in

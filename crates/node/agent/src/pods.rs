@@ -310,6 +310,7 @@ impl Pods {
         let uid = pod_ref.uid.clone();
         let mut state = self.state.lock();
         let found = state.unclaimed.remove(&uid);
+        self.context.past.pod_came.notify_one();
         let runtime = self.runtime_for(&assignment, found.as_ref());
         let logs = self
             .context

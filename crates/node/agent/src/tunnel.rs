@@ -7,6 +7,7 @@
 
 mod listeners;
 mod node;
+mod past;
 
 use crate::context::Context;
 use crate::images;
@@ -26,7 +27,7 @@ use pontoon_wire::node::v1::{
     ExecTunnel, ForwardTunnel, ImagesTunnel, LogsTunnel, OpenTunnel, TunnelFrame, open_tunnel,
     tunnel_frame::Frame,
 };
-use pontoon_wire::{MOVE_TUNNEL, TUNNEL_ENDS};
+use pontoon_wire::{MOVE_TUNNEL, PAST_TUNNEL, TUNNEL_ENDS};
 use prost::Message as _;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -156,6 +157,9 @@ impl Tunnels {
             Some(open_tunnel::Request::Forward(forward)) if forward.pod_uid == MOVE_TUNNEL => {
                 let Tunnel { up, down } = tunnel;
                 return Ok(crate::moves::serve(self.pods.context(), up, down).await);
+            }
+            Some(open_tunnel::Request::Forward(forward)) if forward.pod_uid == PAST_TUNNEL => {
+                return Box::pin(past::serve(&self.pods, tunnel)).await;
             }
             Some(open_tunnel::Request::Forward(forward)) => &forward.pod_uid,
             Some(open_tunnel::Request::Images(images)) => {

@@ -5,13 +5,13 @@ use crate::machine;
 use crate::pods::Pods;
 use crate::view::PodView;
 use futures::StreamExt as _;
-use pontoon_api::usage::{Report, Usage};
+use pontoon_api::usage::{Report, Usage, kept::Index};
 use pontoon_runtime::ContainerId;
 use pontoon_wire::node::v1::{Up, up};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
 pub(crate) mod census;
 pub(crate) mod claims;
@@ -23,6 +23,8 @@ mod summary;
 #[derive(Default)]
 pub(crate) struct Meter {
     last: parking_lot::Mutex<Option<Report>>,
+    /// The same as JSON, for the session.
+    message: watch::Sender<Option<bytes::Bytes>>,
     /// Held while files are measured for them.
     walking: Arc<tokio::sync::Mutex<()>>,
 }
@@ -49,10 +51,23 @@ impl Sample {
 
 /// Reports for as long as a session lasts. A hollow node uses nothing and says nothing.
 pub(crate) async fn report(pods: Arc<Pods>, up: mpsc::Sender<Up>) {
-    let world = &pods.context().world;
     if !pods.context().default_runtime().uses_files() {
         return;
     }
+    let mut messages = pods.context().meter.message.subscribe();
+    messages.mark_changed();
+    while messages.changed().await.is_ok() {
+        let message = messages.borrow_and_update().clone().map(up::Message::Usage);
+        if message.is_some() {
+            // A full queue has more urgent messages, and the next report comes soon.
+            let _ = up.try_send(Up { message });
+        }
+    }
+}
+
+/// Measures for as long as the agent runs, so that the history goes on without a server.
+pub(crate) async fn watch_node(pods: Arc<Pods>) {
+    let world = &pods.context().world;
     let mut node_before = None;
     let mut before = BTreeMap::new();
     loop {
@@ -82,15 +97,29 @@ pub(crate) async fn report(pods: Arc<Pods>, up: mpsc::Sender<Up>) {
             report.node = node.since(earlier);
             let window = node.at.saturating_sub(earlier.at).as_millis();
             report.window_millis = u32::try_from(window).unwrap_or(u32::MAX);
-            let json = serde_json::to_vec(&report).expect("a report has only texts and numbers");
-            *pods.context().meter.last.lock() = Some(report);
-            // A full queue has more urgent messages, and the next report comes soon.
-            let _ = up.try_send(Up {
-                message: Some(up::Message::Usage(json.into())),
-            });
+            publish(&pods, report);
         }
         tokio::time::sleep(USAGE_PERIOD).await;
     }
+}
+
+fn publish(pods: &Pods, report: Report) {
+    /// An older server ignores the index, and passes it on.
+    #[derive(serde::Serialize)]
+    struct Indexed<'a> {
+        #[serde(flatten)]
+        report: &'a Report,
+        kept: Index,
+    }
+    crate::past::record(pods, &report);
+    let context = pods.context();
+    let indexed = Indexed {
+        report: &report,
+        kept: context.past.index(),
+    };
+    let json = serde_json::to_vec(&indexed).expect("a report has only texts and numbers");
+    *context.meter.last.lock() = Some(report);
+    context.meter.message.send_replace(Some(json.into()));
 }
 
 /// A pod's uid, and a sample of each running container. `None` if the runtime withholds one.

@@ -304,6 +304,10 @@ impl Driver {
     pub(crate) async fn remove_everything(&self) -> Result<(), String> {
         self.remove_sandboxes(None).await?;
         self.free().await?;
+        let (uid, logs) = (self.view.pod.uid.clone(), self.view.logs.clone());
+        self.context
+            .with_past(move |past| past.logs.keep_pod(&uid, &logs))
+            .await;
         let removed = published_logs::remove(&self.view.logs).await;
         removed.map_err(|error| format!("{}: {error}", self.view.logs.display()))
     }

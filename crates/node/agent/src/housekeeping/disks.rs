@@ -1,5 +1,5 @@
-//! Makes room on a disk that fills: first what ended pods left goes, then images, then the
-//! kept data of deleted claims, then pods.
+//! Makes room on a disk that fills: first what ended pods left goes, then images, then kept
+//! logs, then the kept data of deleted claims, then pods.
 
 use super::{await_rest, evict, rest};
 use crate::limits::{BALLAST_BYTES, BALLAST_WAIT, EVICTION_WAIT, IMAGE_IDLE_PERIODS};
@@ -57,6 +57,7 @@ impl Disks {
                 trash.empty();
                 drop(tokio::time::timeout(EVICTION_WAIT, trash.emptied()).await);
                 self.reclaim().await;
+                self.give_up_logs().await;
             }
             self.pods.context().give_up_kept(0).await;
             let shortages = self.shortages();
@@ -152,6 +153,19 @@ impl Disks {
                 tracing::warn!(handler, %error, "unused containers or images cannot be removed");
             }
         }
+    }
+
+    async fn give_up_logs(&self) {
+        let pods = Arc::clone(&self.pods);
+        let is_low = move || {
+            let (context, [bytes, inodes]) = (pods.context(), Signal::NODE_FS);
+            let disk = machine::file_system(&context.directory);
+            context.level(bytes, disk.bytes).is_low() || context.level(inodes, disk.inodes).is_low()
+        };
+        let context = self.pods.context();
+        context
+            .with_past(move |past| past.logs.make_room(is_low))
+            .await;
     }
 
     async fn reclaim_from(

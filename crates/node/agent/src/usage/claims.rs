@@ -1,10 +1,10 @@
-//! How full the claims of pods are. They are measured only when somebody asks.
+//! How full the claims of pods are. They are measured when somebody asks, and seldom for the history.
 //!
 //! A look at a volume can hang with its server, and a count of files can take minutes. So each has
 //! a thread, which no end of the agent waits for, and a volume has one at a time.
 
 use crate::driver::{Current, Driver, written};
-use crate::limits::{CENSUS_WAIT, FILES_FRESH_PERIODS};
+use crate::limits::{CENSUS_WAIT, CLAIM_COUNT_PERIOD, CLAIM_LOOK_PERIOD, FILES_FRESH_PERIODS};
 use crate::machine;
 use crate::volumes::claims::bound;
 use k8s_openapi::api::core::v1::PersistentVolume;
@@ -47,6 +47,8 @@ pub(super) type Claims = BTreeMap<String, Vec<ClaimUse>>;
 #[derive(Default)]
 pub(crate) struct Measured {
     is_busy: bool,
+    /// Whether `last` was measured for a request.
+    was_asked: bool,
     /// With the monotonic time of the measurement.
     last: Option<(Duration, Fill)>,
 }
@@ -63,7 +65,7 @@ enum Method {
 pub(super) async fn measure(drivers: &[Arc<Driver>]) -> Claims {
     let (working, mut all_done) = mpsc::channel::<()>(1);
     for driver in drivers.iter().filter(|it| it.view.runtime.uses_files()) {
-        begin(driver, &working);
+        begin(driver, Some(&working));
     }
     drop(working);
     let _ = tokio::time::timeout(CENSUS_WAIT, all_done.recv()).await;
@@ -83,8 +85,22 @@ pub(super) async fn measure(drivers: &[Arc<Driver>]) -> Claims {
     drivers.iter().map(of_pod).collect()
 }
 
-/// Starts the threads for a pod. Each keeps a clone of `working` until it is done.
-fn begin(driver: &Driver, working: &mpsc::Sender<()>) {
+/// The last figures of a pod's claims, by name. It starts the measurements that are due.
+pub(crate) fn used_bytes(driver: &Driver) -> Vec<(String, u64)> {
+    if *driver.view.stage.borrow() == crate::view::Stage::Live {
+        begin(driver, None);
+    }
+    let pod = driver.snapshot().pod;
+    let kept = driver.view.kept.lock();
+    let claims = volume::claims_of(&pod).filter_map(|(source, claim)| {
+        Some((claim, kept.claims.get(&source.name)?.last?.1.bytes.used))
+    });
+    claims.collect()
+}
+
+/// Starts the threads for a pod. Each keeps a clone of `working` until it is done. Without it, nobody
+/// waits, and older figures are good enough.
+fn begin(driver: &Driver, working: Option<&mpsc::Sender<()>>) {
     let (Current { pod, references }, context) = (driver.snapshot(), &driver.context);
     let now = context.world.clock().monotonic();
     let fresh = context.options.housekeeping.period * FILES_FRESH_PERIODS;
@@ -96,17 +112,23 @@ fn begin(driver: &Driver, working: &mpsc::Sender<()>) {
         };
         let mut kept = driver.view.kept.lock();
         let measured = kept.claims.entry(source.name.clone()).or_default();
-        let is_fresh = measured.last.is_some_and(|(at, _)| now < at + fresh);
-        if measured.is_busy || (is_fresh && method != Method::FileSystem) {
+        let fresh = match (working, method) {
+            (None, Method::FileSystem) => CLAIM_LOOK_PERIOD,
+            (None, Method::Files(_)) => CLAIM_COUNT_PERIOD,
+            (Some(_), Method::Files(_)) if measured.was_asked => fresh,
+            (Some(_), _) => Duration::ZERO,
+        };
+        if measured.is_busy || measured.last.is_some_and(|(at, _)| now < at + fresh) {
             continue;
         }
         let (view, world) = (Arc::clone(&driver.view), context.world.clone());
-        let (name, working) = (source.name.clone(), working.clone());
+        let (name, working) = (source.name.clone(), working.cloned());
         let link = driver.volumes_directory().join(&name);
         let thread = std::thread::Builder::new().spawn(move || {
             let last = fill(&link, method).map(|fill| (world.clock().monotonic(), fill));
             let measured = Measured {
                 is_busy: false,
+                was_asked: working.is_some(),
                 last,
             };
             view.kept.lock().claims.insert(name, measured);

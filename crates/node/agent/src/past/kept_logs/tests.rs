@@ -1,0 +1,48 @@
+#![allow(clippy::unwrap_used)]
+use super::*;
+
+fn open(home: &Path, limit_bytes: u64) -> KeptLogs {
+    let logs = KeptLogs::new(home.join("kept"), limit_bytes);
+    logs.load().unwrap();
+    logs
+}
+
+/// The namespace is the first letter of the uid.
+fn end_pod(logs: &KeptLogs, home: &Path, uid: &str) {
+    let mut origin = Origin::default();
+    origin.namespace_uid.push_str(&uid[..1]);
+    logs.register([(uid.to_owned(), origin)].into()).unwrap();
+    fs::create_dir_all(home.join("pod/main")).unwrap();
+    fs::write(home.join("pod/main/0.log"), vec![b'x'; 100_000]).unwrap();
+    logs.keep_pod(uid, &home.join("pod")).unwrap();
+}
+
+fn on_disk(logs: &KeptLogs) -> Vec<String> {
+    logs.tidy(|_| false).unwrap();
+    let pods = children(&logs.directory, fs::FileType::is_dir).unwrap();
+    BTreeMap::from_iter(pods).into_keys().collect()
+}
+
+#[test]
+fn a_noisy_namespace_loses_its_own_logs_also_after_a_restart() {
+    let home = tempfile::tempdir().unwrap();
+    end_pod(&open(home.path(), 300_000), home.path(), "q1");
+    let logs = open(home.path(), 300_000);
+    for uid in ["n1", "n2", "n3", "n4"] {
+        end_pod(&logs, home.path(), uid);
+    }
+    assert_eq!(on_disk(&logs), ["n3", "n4", "q1"]);
+    assert!(on_disk(&open(home.path(), 0)).is_empty());
+}
+
+#[test]
+fn a_full_disk_takes_only_what_it_needs() {
+    let home = tempfile::tempdir().unwrap();
+    let logs = open(home.path(), 1 << 20);
+    for uid in ["a1", "a2", "a2"] {
+        end_pod(&logs, home.path(), uid);
+    }
+    let files = |uid: &str| files_of_pod(&logs.directory_of(uid)).unwrap().len();
+    logs.make_room(|| files("a1") + files("a2") > 2).unwrap();
+    assert_eq!([files("a1"), files("a2")], [0, 2]);
+}
