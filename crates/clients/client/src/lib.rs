@@ -25,6 +25,7 @@ pub mod http_proxy;
 pub mod images;
 pub mod limits;
 mod moves;
+mod past;
 mod recovery;
 pub mod streams;
 pub mod target;

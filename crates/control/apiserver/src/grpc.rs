@@ -17,6 +17,7 @@ mod messages;
 mod moves;
 mod nodes;
 mod objects;
+mod past;
 mod pods;
 mod recovery;
 mod session;
@@ -33,6 +34,7 @@ use pontoon_wire::pontoon::v1::image_transfers_server::ImageTransfersServer;
 use pontoon_wire::pontoon::v1::images_server::ImagesServer;
 use pontoon_wire::pontoon::v1::join_server::JoinServer;
 use pontoon_wire::pontoon::v1::objects_server::ObjectsServer;
+use pontoon_wire::pontoon::v1::past_server::PastServer;
 use pontoon_wire::pontoon::v1::peer_authorities_server::PeerAuthoritiesServer;
 use pontoon_wire::pontoon::v1::peer_recovery_server::PeerRecoveryServer;
 use pontoon_wire::pontoon::v1::pods_server::PodsServer;
@@ -146,6 +148,7 @@ fn routes(server: &Arc<ApiServer>) -> Routes {
         ImageTransfersServer::new(images::ImagesFront::new(server.clone()))
             .max_decoding_message_size(MAX_MESSAGE_BYTES),
     )
+    .add_service(PastServer::new(past::PastFront::new(server.clone())))
     .add_service(VolumeMovesServer::new(moves::MovesFront(server.clone())))
     .add_service(HistoryServer::new(history::HistoryFront::new(
         server.clone(),

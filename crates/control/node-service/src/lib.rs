@@ -31,6 +31,7 @@ mod metrics;
 mod moves;
 mod node;
 mod others;
+mod past;
 mod paths;
 mod pod_routes;
 mod pod_status;
@@ -57,7 +58,7 @@ use parking_lot::Mutex;
 use pontoon_administration::accounts::Accounts;
 use pontoon_api::kinds;
 use pontoon_api::recorder::{Budget, Recorder};
-use pontoon_identity::places::Holder;
+use pontoon_identity::places::{Holder, Places};
 use pontoon_objects::services::RangeError;
 use pontoon_objects::services::ServiceAddresses;
 use pontoon_objects::{Origin, Request};
@@ -129,6 +130,8 @@ struct Inner {
     dispatcher: dispatcher::Dispatcher,
     settled: Arc<settled::Settled>,
     tunnels: tunnels::Registry,
+    /// Open questions about the past.
+    questions: Places,
     stopping: CancellationToken,
 }
 
@@ -184,6 +187,7 @@ impl NodeService {
             cut_off: watch::Sender::new(false),
             sessions: Mutex::default(),
             tunnels: tunnels::Registry::default(),
+            questions: Places::new("searches", limits::PAST_QUESTIONS),
             stopping,
         };
         Ok(Self {

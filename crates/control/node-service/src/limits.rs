@@ -27,6 +27,39 @@ pub const USAGE_KEPT: Duration = Duration::from_secs(60);
 /// How often reports of usage go to the other servers, and how long that may take.
 pub const USAGE_SHARE_PERIOD: Duration = Duration::from_secs(2);
 
+/// Open questions about logs and usage, of which each team has a share. More get 429.
+pub(crate) const PAST_QUESTIONS: usize = 64;
+
+/// Nodes that one question goes to. Each costs a tunnel and two batches. The rest is a gap.
+pub(crate) const PAST_NODES: usize = 256;
+
+/// In a cluster this small a search asks all nodes, and so finds pods that no index has yet.
+pub(crate) const PAST_FEW_NODES: usize = 16;
+
+/// For a node to open its tunnel. A node that hangs delays the whole answer by this.
+pub(crate) const PAST_OPEN: Duration = Duration::from_secs(3);
+
+/// For a node's next message. One that searches sends one every two seconds.
+pub(crate) const PAST_SILENCE: Duration = Duration::from_secs(10);
+
+/// Gaps that one message names. The others are counted.
+pub(crate) const PAST_GAPS: usize = 10;
+
+/// Each text of a search. Nodes compile it, and keep as much of a line between its pieces.
+pub(crate) const SEARCH_TEXT_BYTES: usize = 2_048;
+
+/// Lines in one message to a client, far below what gRPC takes.
+pub(crate) const FOUND_BATCH_BYTES: usize = 64 << 10;
+
+/// A tail, which the server holds whole to turn it round. The rest is a gap.
+pub(crate) const FOUND_TAIL_BYTES: usize = 4 << 20;
+
+/// After this time all nodes have measured in a step: they do every ten seconds.
+pub(crate) const STEP_SETTLE_SECONDS: i64 = 12;
+
+/// Owners of a pod that are followed: ReplicaSet, Deployment, an operator's object. They can loop.
+pub(crate) const OWNER_DEPTH: usize = 3;
+
 /// What a refused client is told to wait.
 pub const RETRY_AFTER: Duration = Duration::from_secs(1);
 

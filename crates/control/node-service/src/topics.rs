@@ -58,6 +58,7 @@ impl Inner {
             pontoon_api::reservations::TOPIC => {
                 Ok(Box::pin(self.take_claim_note(node, &note.body)).await?)
             }
+            pontoon_api::usage::kept::ORIGINS_TOPIC => self.tell_origins(node, &note.body),
             "paths" => self.take_paths(node, &note.body).await,
             pontoon_policy::encryption::TOPIC => Ok(self.take_key(node, &note.body).await?),
             "clock" => self.compare_clocks(node, &note.body).await,

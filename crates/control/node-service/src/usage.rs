@@ -5,8 +5,10 @@
 use super::{Inner, NodeService};
 use crate::limits::{USAGE_BYTES, USAGE_KEPT, USAGE_SHARE_PERIOD};
 use bytes::Bytes;
+use k8s_openapi::api::core::v1::Node;
 use parking_lot::{Mutex, RwLock};
-use pontoon_api::usage::Report;
+use pontoon_api::Resource as _;
+use pontoon_api::usage::{Report, kept::Index};
 use pontoon_wire::node::v1::relay_client::RelayClient;
 use pontoon_wire::node::v1::{NodeUsage, UsageRequest};
 use std::collections::HashMap;
@@ -22,9 +24,21 @@ pub struct Readings {
     last: RwLock<HashMap<String, (Duration, Arc<Report>)>>,
     /// Those that the other servers have not been sent.
     unshared: Mutex<HashMap<String, Bytes>>,
+    /// What each node keeps. It stays while a node is away, to tell which answers then have a gap.
+    indexes: RwLock<HashMap<String, Arc<Index>>>,
+}
+
+/// The part of a report that older agents do not send.
+#[derive(serde::Deserialize)]
+struct Indexed {
+    kept: Arc<Index>,
 }
 
 impl Readings {
+    pub(crate) fn index(&self, node: &str) -> Option<Arc<Index>> {
+        self.indexes.read().get(node).cloned()
+    }
+
     /// The last report of a node, unless it is too old at this monotonic time.
     pub fn of(&self, node: &str, now: Duration) -> Option<Arc<Report>> {
         let (came, report) = self.last.read().get(node)?.clone();
@@ -85,7 +99,21 @@ impl Inner {
             .last
             .write()
             .insert(node.to_owned(), (self.monotonic(), Arc::new(report)));
+        self.keep_index(node, json);
         true
+    }
+
+    fn keep_index(&self, node: &str, json: &[u8]) {
+        let indexed = serde_json::from_slice::<Indexed>(json);
+        let mut indexes = self.usage.indexes.write();
+        if !indexes.contains_key(node) && indexes.len() == indexes.capacity() {
+            let view = self.replica.view();
+            indexes.retain(|name, _| view.find(Node::RESOURCE, "", name).is_some());
+        }
+        match indexed {
+            Ok(indexed) => indexes.insert(node.to_owned(), indexed.kept),
+            Err(_) => indexes.remove(node),
+        };
     }
 
     async fn share(&self, member: u64, requests: &[UsageRequest]) -> Result<(), Status> {

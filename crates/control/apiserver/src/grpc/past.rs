@@ -1,0 +1,101 @@
+//! `pontoon.v1.Past`.
+
+use super::convert::caller;
+use super::objects::ObjectsFront;
+use crate::error::VerbError;
+use crate::request::{Freshness, Target, Verb};
+use crate::server::ApiServer;
+use futures::{StreamExt as _, stream::BoxStream};
+use pontoon_api::kinds;
+use pontoon_wire::pontoon::v1 as wire;
+use pontoon_wire::pontoon::v1::past_server::Past;
+use std::sync::Arc;
+use tonic::{Request, Response, Status};
+
+pub(super) struct PastFront {
+    server: Arc<ApiServer>,
+    /// Its limits and counters hold for these calls too.
+    objects: ObjectsFront,
+}
+
+impl PastFront {
+    pub(super) fn new(server: Arc<ApiServer>) -> Self {
+        let objects = ObjectsFront::new(server.clone());
+        Self { server, objects }
+    }
+}
+
+#[tonic::async_trait]
+impl Past for PastFront {
+    type SearchLogsStream = BoxStream<'static, Result<wire::FoundLines, Status>>;
+
+    async fn search_logs(
+        &self,
+        request: Request<wire::SearchLogsRequest>,
+    ) -> Result<Response<Self::SearchLogsStream>, Status> {
+        let (caller, verbs) = (caller(&request)?, &self.server.verbs);
+        let asked = request.into_inner();
+        let permit = self.server.gates.watch(&caller.identity)?;
+        let mut pods = target("v1", "Pod", &asked.namespace, &asked.pod)?;
+        pods.subresource = "log".to_owned();
+        verbs.permit_verb(&caller, Verb::Get, &pods).await?;
+        let namespace = target("v1", "Namespace", "", &pods.namespace)?;
+        let namespace = verbs.get_unchecked(&namespace, Freshness::Newest).await?;
+        let nodes = self.server.nodes.used_by(&caller.identity);
+        let mut batches = nodes.search_logs(&namespace, asked)?;
+        let stopping = self.server.stopping.clone();
+        Ok(Response::new(Box::pin(async_stream::stream! {
+            let _permit = permit;
+            while let Some(next) = stopping.run_until_cancelled(batches.next()).await {
+                match next {
+                    Some(found) => yield Ok(found),
+                    None => return,
+                }
+            }
+            yield Err(Status::unavailable("the server is stopping"));
+        })))
+    }
+
+    async fn usage_history(
+        &self,
+        request: Request<wire::UsageHistoryRequest>,
+    ) -> Result<Response<wire::UsageHistoryResponse>, Status> {
+        let (caller, verbs) = (caller(&request)?, &self.server.verbs);
+        let asked = request.into_inner();
+        let work = Box::pin(async {
+            let target = measured(&asked)?;
+            verbs.permit_verb(&caller, Verb::Get, &target).await?;
+            let object = verbs.get_unchecked(&target, Freshness::Newest).await?;
+            let nodes = self.server.nodes.used_by(&caller.identity);
+            nodes
+                .usage_history(&asked.kind, &object, asked.since_seconds)
+                .await
+        });
+        self.objects.run(&caller, work).await.map(Response::new)
+    }
+}
+
+fn measured(asked: &wire::UsageHistoryRequest) -> Result<Target, VerbError> {
+    let version = match asked.kind.as_str() {
+        "Deployment" | "StatefulSet" | "DaemonSet" => "apps/v1",
+        "CronJob" | "Job" => "batch/v1",
+        "Pod" | "Node" | "PersistentVolumeClaim" => "v1",
+        other => {
+            return Err(VerbError::BadRequest(format!(
+                "usage is kept for workloads, pods, nodes and claims, and not for the kind {other:?}"
+            )));
+        }
+    };
+    target(version, &asked.kind, &asked.namespace, &asked.name)
+}
+
+fn target(version: &str, kind: &str, namespace: &str, name: &str) -> Result<Target, VerbError> {
+    let namespace = match (kind, namespace) {
+        // A role in the named namespace must give no right to these.
+        ("Node" | "Namespace", _) => "",
+        (_, "") => "default",
+        (_, named) => named,
+    };
+    let kind = kinds::by_kind(version, kind).ok_or(VerbError::NoSuchResource)?;
+    Ok(Target::new(kind, namespace, name))
+}
