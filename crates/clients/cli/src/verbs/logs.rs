@@ -1,5 +1,7 @@
 //! `logs`: what containers print.
 
+mod search;
+
 use crate::{
     console::Console,
     error::CliError,
@@ -16,6 +18,8 @@ use futures::{
 };
 use pontoon_client::{ClientError, messages::LogsRequest};
 use std::time::Duration;
+
+pub use search::Logs;
 
 /// Arguments of `logs`.
 #[derive(Debug, clap::Args)]

@@ -1,0 +1,192 @@
+//! `logs --grep`: a search on all nodes, also in the logs of pods that are gone.
+
+use super::LogsArgs;
+use crate::verbs::history::printable;
+use crate::{console::Console, error::CliError, exit, pods, session::Session};
+use clap::{Arg, ArgAction, ArgMatches, Command, FromArgMatches};
+use futures::StreamExt as _;
+use jiff::Timestamp;
+use pontoon_client::messages::{FoundLine, SearchLogsRequest};
+
+const VERB: &str = "logs";
+const GREP: &str = "grep";
+const IGNORE_CASE: &str = "ignore-case";
+/// Servers take an age. For `--since-time` it is longer by this, in case the clocks differ.
+const CLOCK_SLACK_SECONDS: i64 = 300;
+
+/// `logs` with the flags that [`LogsArgs`] lacks: programs may build that whole.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct Logs {
+    /// All other arguments.
+    pub args: LogsArgs,
+    /// The text to search for. Without one, the verb is kubectl's.
+    pub grep: Option<String>,
+    /// Whether upper and lower case are the same to the search.
+    pub ignore_case: bool,
+}
+
+impl Logs {
+    /// Adds the flags to the verb.
+    pub(crate) fn with_flags(verb: Command) -> Command {
+        let grep = Arg::new(GREP)
+            .long(GREP)
+            .value_name("TEXT")
+            .allow_hyphen_values(true)
+            .conflicts_with_all(["follow", "previous", "limit_bytes"])
+            .help(
+                "Search all pods, also those that are gone, for lines with this text ('' for all)",
+            );
+        let ignore_case = Arg::new(IGNORE_CASE)
+            .long(IGNORE_CASE)
+            .short('i')
+            .action(ArgAction::SetTrue)
+            .requires(GREP)
+            .help("Let --grep match upper and lower case");
+        verb.arg(grep).arg(ignore_case)
+    }
+
+    pub(crate) async fn run(
+        self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<u8, CliError> {
+        if self.grep.is_none() {
+            return Box::pin(self.args.run(session, console)).await;
+        }
+        let since = self.since_time()?;
+        let mut request = self.request(session, since);
+        Box::pin(self.choose_pods(session, &mut request)).await?;
+        if self.args.tail == Some(0) {
+            return Ok(exit::OK);
+        }
+        let mut batches = Box::pin(session.client.search_logs(request)).await?;
+        let (mut has_lines, mut has_gaps) = (false, false);
+        while let Some(found) = batches.next().await.transpose()? {
+            let mut text = Vec::new();
+            for line in &found.lines {
+                let at = Timestamp::from_nanosecond(line.unix_nanos.into()).unwrap_or_default();
+                if since.is_none_or(|since| at >= since) {
+                    text.extend(self.format(line, at, console));
+                    has_lines = true;
+                }
+            }
+            console.bytes(&text)?;
+            for gap in &found.gaps {
+                console.note(&format!("Warning: {}", printable(gap)));
+                has_gaps = true;
+            }
+        }
+        if !has_lines {
+            console.note(&format!(
+                "No lines found in {} namespace.",
+                session.namespace
+            ));
+        }
+        let failed = has_gaps && !self.args.ignore_errors;
+        Ok(if failed { exit::ERROR } else { exit::OK })
+    }
+
+    fn since_time(&self) -> Result<Option<Timestamp>, CliError> {
+        let time = self.args.since_time.as_deref().map(str::parse::<Timestamp>);
+        time.transpose()
+            .map_err(|_| CliError::usage("--since-time needs a time such as 2026-01-31T22:00:00Z"))
+    }
+
+    fn request(&self, session: &Session, since: Option<Timestamp>) -> SearchLogsRequest {
+        let args = &self.args;
+        let age = since.map(|it| session.now().as_second() - it.as_second());
+        let age = age.map(|seconds| (seconds.max(0) + CLOCK_SLACK_SECONDS).unsigned_abs());
+        let container = args.container.as_ref().or(args.target.get(1));
+        SearchLogsRequest {
+            namespace: session.namespace.clone(),
+            container: container.cloned().unwrap_or_default(),
+            since_seconds: age
+                .or(args.since.map(|it| it.as_secs().max(1)))
+                .unwrap_or(0),
+            text: self.grep.clone().unwrap_or_default(),
+            ignore_case: self.ignore_case,
+            tail_lines: args.tail.and_then(|it| u32::try_from(it).ok()).unwrap_or(0),
+            label_selector: args.labels.clone().unwrap_or_default(),
+            ..SearchLogsRequest::default()
+        }
+    }
+
+    /// Only a Service has to exist: nodes know the owners of the pods that they had.
+    async fn choose_pods(
+        &self,
+        session: &Session,
+        request: &mut SearchLogsRequest,
+    ) -> Result<(), CliError> {
+        let Some(target) = self.args.target.first() else {
+            return Ok(());
+        };
+        if self.args.labels.is_some() {
+            return Err(CliError::usage(
+                "only a selector (-l) or a POD name is allowed",
+            ));
+        }
+        let (resource, name) = pods::parse(session, target).await?;
+        match (resource.group.as_str(), resource.kind.as_str()) {
+            ("", "Pod") => request.pod = name,
+            ("", kind) if kind != "ReplicationController" => {
+                let object = session.get(&resource, &name).await?;
+                request.label_selector = pods::selector(&resource, &object.value)?.to_string();
+            }
+            (_, kind) => request.owner = format!("{kind}/{name}"),
+        }
+        Ok(())
+    }
+
+    /// A terminal gets no control characters but tabs, and a pipe gets the bytes as they are.
+    fn format(&self, line: &FoundLine, at: Timestamp, console: &Console) -> Vec<u8> {
+        let mut text = format!("[pod/{}/{}] ", line.pod, line.container).into_bytes();
+        if self.args.timestamps {
+            text.extend_from_slice(format!("{at:.9} ").as_bytes());
+        }
+        text.extend_from_slice(&line.text);
+        if console.terminal().output {
+            let whole = String::from_utf8_lossy(&text).into_owned();
+            let parts: Vec<_> = whole
+                .trim_end_matches('\r')
+                .split('\t')
+                .map(printable)
+                .collect();
+            text = parts.join("\t").into_bytes();
+        }
+        text.push(b'\n');
+        text
+    }
+}
+
+/// It takes the verb over from the list that declares it.
+impl clap::Subcommand for Logs {
+    fn augment_subcommands(command: Command) -> Command {
+        command
+    }
+
+    fn augment_subcommands_for_update(command: Command) -> Command {
+        command
+    }
+
+    fn has_subcommand(name: &str) -> bool {
+        name == VERB
+    }
+}
+
+impl FromArgMatches for Logs {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let missing = || clap::Error::new(clap::error::ErrorKind::MissingSubcommand);
+        let own = matches.subcommand_matches(VERB).ok_or_else(missing)?;
+        Ok(Self {
+            args: LogsArgs::from_arg_matches(own)?,
+            grep: own.get_one::<String>(GREP).cloned(),
+            ignore_case: own.get_flag(IGNORE_CASE),
+        })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        *self = Self::from_arg_matches(matches)?;
+        Ok(())
+    }
+}
