@@ -192,6 +192,7 @@ impl Stage {
         let groups = self.groups.iter().filter(|group| group.exists()).cloned();
         let paths = groups
             .chain(self.agent.files())
+            .filter(|path| path.iter().all(|part| part != "kept-logs"))
             .map(|path| path.display().to_string());
         left.extend(paths.filter(|path| self.uids.iter().any(|uid| path.contains(uid))));
         let shims = processes_of(self.engines.socket("containerd").as_ref(), None).into_iter();

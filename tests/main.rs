@@ -42,6 +42,7 @@ mod network;
 mod network_policies;
 mod nodes;
 mod operating;
+mod past;
 mod plan;
 mod pod_access;
 mod pod_life;

@@ -18,6 +18,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "pontoon/v1/recovery.proto",
         "node/v1/node.proto",
         "node/v1/moves.proto",
+        "node/v1/past.proto",
         "node/v1/relay.proto",
         "node/v1/services.proto",
         "node/v1/backups.proto",

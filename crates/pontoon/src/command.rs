@@ -99,7 +99,9 @@ pub(crate) fn run() -> ExitCode {
         }
         Some(("agent", given)) => with_config(given, "agent", |config| {
             crate::credential_providers::install(given)?;
-            agent::run(&config, &agent::Options::read(given)?)
+            let mut options = agent::Options::read(given)?;
+            options.agent.kept_logs_bytes = config.kept_logs_bytes;
+            agent::run(&config, &options)
         }),
         Some(("unshare", given)) => told(crate::unshare::run(given)),
         Some(("config", given)) => match given.subcommand_matches("show") {

@@ -45,6 +45,7 @@ pub(crate) fn run(
     range::recall(&mut ground, &data_dir);
     ground.agent.gateway = Some(crate::gateway::prepare(&data_dir, gateway)?);
     ground.agent.refuses_host_image = refuses_host_image;
+    ground.agent.kept_logs_bytes = config.kept_logs_bytes;
     // Without root the ranges lie in a namespace of their own.
     if nix::unistd::geteuid().is_root() {
         if !data_dir.join("server").exists() {

@@ -171,6 +171,10 @@ impl Harness {
                 let done = Box::pin(args.run(&session, &mut console)).await;
                 return finish(done, &mut console);
             }
+            Verb::Logs(args) => {
+                let done = Box::pin(args.run(&session, &mut console)).await;
+                return finish(done, &mut console);
+            }
             Verb::History(args) => {
                 let done = Box::pin(args.run(&session, &mut console)).await;
                 return finish(done, &mut console);

@@ -60,10 +60,14 @@ use crate::{
 #[non_exhaustive]
 #[allow(clippy::large_enum_variant, reason = "a process has one")]
 #[command(mut_subcommand("drain", drain::Drain::with_flag))]
+#[command(mut_subcommand("logs", logs::Logs::with_flags))]
 pub enum Verb {
     /// `drain` with all its flags. It comes first, because the closed list has the verb too.
     #[command(flatten)]
     Drain(drain::Drain),
+    /// `logs` with all its flags, in the same way.
+    #[command(flatten)]
+    Logs(logs::Logs),
     /// One of the closed list.
     #[command(flatten)]
     User(UserCommand),
@@ -183,6 +187,9 @@ pub(crate) async fn dispatch(
     let verb = match verb {
         Verb::User(verb) => verb,
         Verb::Drain(args) => {
+            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+        }
+        Verb::Logs(args) => {
             return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
         }
         Verb::History(args) => {

@@ -102,6 +102,8 @@ impl Feeder {
         let mut told = Told::new(Arc::clone(&context));
         let mut checks = interval(GATEWAY_CHECK_PERIOD);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        // The first check also has the requests of the time without an agent.
+        let mut is_first_check = true;
         loop {
             let table = self.table.borrow_and_update().entries.clone();
             if table.is_empty() {
@@ -120,6 +122,10 @@ impl Feeder {
                     let mut problems = call(&self.supervisor, Supervisor::check).await?;
                     problems.extend(told.problems());
                     self.report(problems);
+                    let requests = call(&self.supervisor, |it| Ok(it.take_requests())).await?;
+                    if !std::mem::take(&mut is_first_check) {
+                        context.past.count_requests(requests);
+                    }
                 }
             }
         }

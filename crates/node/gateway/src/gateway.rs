@@ -196,8 +196,14 @@ impl Gateway {
             routes.extend(counts.take().map(|taken| (route.clone(), taken)));
             used
         });
+        let mut requests = Vec::new();
+        for (target, service) in &self.state.lock().compiler.services {
+            let count = service.requests.swap(0, Relaxed);
+            requests.extend((count > 0).then(|| (target.clone(), count)));
+        }
         Tally {
             routes,
+            requests,
             retries: self.shared.retries.swap(0, Relaxed),
             lines_dropped: self.shared.log.as_ref().map_or(0, AccessLog::take_dropped),
             connections: self.connections(),

@@ -27,6 +27,7 @@ pub(crate) struct Counts {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Tally {
     pub(crate) routes: Vec<(String, Counts)>,
+    pub(crate) requests: Vec<(pontoon_routes::Target, u64)>,
     pub(crate) retries: u64,
     pub(crate) lines_dropped: u64,
     pub(crate) connections: usize,

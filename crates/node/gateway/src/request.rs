@@ -125,6 +125,7 @@ async fn follow<'a>(
     }
     let backend = chosen.ok_or(Refusal::NO_BACKEND)?;
     let service = backend.service.as_ref().ok_or(Refusal::NO_BACKEND)?;
+    service.count_request();
     let mut upload = Upload::new(body, rule.options.body_bytes)?;
     // HTTP/2 needs no length, and its streams may flow both ways.
     let needs_length = matches!(backend.protocol, Protocol::Http1 | Protocol::Https);

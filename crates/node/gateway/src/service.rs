@@ -7,11 +7,13 @@ use pontoon_routes::Target;
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
 #[derive(Default)]
 pub(crate) struct Service {
+    /// Requests since the last tally.
+    pub(crate) requests: AtomicU64,
     pods: ArcSwap<Vec<Arc<Pod>>>,
     turn: AtomicUsize,
 }
@@ -65,6 +67,10 @@ impl Service {
     /// Whether it is the host of a URL, and that name leads to the gateway itself.
     pub(crate) fn is_gateway(&self) -> bool {
         matches!(&self.pods.load()[..], [only] if only.address.ip() == Target::OWN_ADDRESS)
+    }
+
+    pub(crate) fn count_request(&self) {
+        self.requests.fetch_add(1, Relaxed);
     }
 
     pub(crate) fn named(&self, id: u64) -> Option<Arc<Pod>> {

@@ -17,6 +17,7 @@ pub struct Supervisor {
     /// Sockets of the network namespace that this process has left.
     outside: Sockets,
     channel: Option<Channel>,
+    requests: Vec<(pontoon_routes::Target, u64)>,
 }
 
 impl Supervisor {
@@ -28,6 +29,7 @@ impl Supervisor {
             settings,
             outside: Sockets::new(),
             channel: None,
+            requests: Vec::new(),
         }
     }
 
@@ -107,6 +109,11 @@ impl Supervisor {
         removed
     }
 
+    /// The requests to each port of a Service between the last two checks.
+    pub fn take_requests(&mut self) -> Vec<(pontoon_routes::Target, u64)> {
+        std::mem::take(&mut self.requests)
+    }
+
     /// Ends the gateway with its connections, and waits for that.
     ///
     /// # Errors
@@ -119,7 +126,8 @@ impl Supervisor {
         let mut channel = self.channel.take().ok_or(ErrorKind::NotConnected)?;
         let (report, _): (Report, _) = channel.ask(order)?;
         self.channel = Some(channel);
-        if let Some(tally) = report.tally {
+        if let Some(mut tally) = report.tally {
+            self.requests = std::mem::take(&mut tally.requests);
             tally.record();
         }
         Ok(report.problems)
