@@ -5,7 +5,6 @@
 //! down or was replaced.
 
 mod address;
-pub(crate) mod host_image;
 mod housekeeping;
 mod options;
 mod power;
@@ -42,16 +41,19 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use options::{Options, RuntimeChoice, arguments};
+pub(crate) use options::{Options, RuntimeChoice};
 
 /// The check that a node has its session with a server.
 const SESSION: &str = "session";
 
 /// Runs one node, or several hollow ones, until told to end.
-pub(crate) fn run(config: &Config, options: &Options) -> anyhow::Result<()> {
+pub(crate) fn run(config: &Config) -> anyhow::Result<()> {
+    let options = &*config.node;
+    options.install_credential_providers()?;
     config.node_ip.map(address::check).transpose()?;
     let data_dir = wiring::make_data_dir(config)?;
     let lock = lock::take(&data_dir, "agent.lock")?;
+    crate::dev::disown(&data_dir)?;
     let runtime = wiring::runtime()?;
     let process = runtime.block_on(async { Process::start(config) })?;
     let ended = runtime.block_on(async {

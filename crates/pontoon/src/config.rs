@@ -1,47 +1,28 @@
-//! Settings: each value, checked, and where it came from. A flag wins over the environment, which
-//! wins over the file, which wins over the default.
+//! The settings of `dev`, `server` and `agent`, checked. `table.rs` lists them, and `values.rs` finds
+//! the text of each.
 
 mod access;
 mod address;
+mod console;
+mod file;
 mod node_timing;
-pub mod settings;
+pub(crate) mod settings;
+pub(crate) mod table;
+mod values;
 
 use crate::limits::{HISTORY_SECONDS, SNAPSHOT_ENTRIES};
 use address::host_and_port;
 use clap::ArgMatches;
 use ipnet::Ipv4Net;
+use pontoon_api::quantity::Quantity;
 use pontoon_identity::{KeySource, Wrapping};
-use serde_json::{Map, Value};
-use settings::{NODE_IP, SECRET, SETTINGS, Setting, variable};
-use std::collections::BTreeMap;
-use std::fmt;
+use pontoon_telemetry::log::Format;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Where a value came from.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Source {
-    /// Given on the command line.
-    Flag,
-    /// Given in this environment variable.
-    Environment(String),
-    /// Given in this file.
-    File(PathBuf),
-    /// Nobody gave it.
-    Default,
-}
-
-impl fmt::Display for Source {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Flag => f.write_str("flag"),
-            Self::Environment(name) => write!(f, "environment {name}"),
-            Self::File(path) => write!(f, "file {}", path.display()),
-            Self::Default => f.write_str("default"),
-        }
-    }
-}
+pub(crate) use settings::Role;
+pub(crate) use values::{Source, Values};
 
 /// A setting that cannot be used: which, where it came from, and what would do.
 #[derive(Debug, thiserror::Error)]
@@ -68,10 +49,17 @@ pub enum ConfigError {
     },
 }
 
-/// The settings of a server, with their sources.
+/// The settings of a command, with their sources.
 #[derive(Debug, Clone)]
 pub struct Config {
-    values: BTreeMap<&'static str, (String, Source)>,
+    pub(crate) values: Values,
+    /// What only a node needs.
+    pub(crate) node: Box<crate::agent::Options>,
+    pub(crate) console: console::Console,
+    /// The directory of manifests that are kept applied.
+    pub(crate) manifests_dir: Option<PathBuf>,
+    /// Room for the logs of pods that are gone. With 0 none are kept.
+    pub(crate) kept_logs_bytes: u64,
     /// Where everything is kept.
     pub data_dir: PathBuf,
     /// Where the API is served.
@@ -115,7 +103,7 @@ pub struct Config {
     /// Addresses of pods.
     pub pod_cidr: String,
     /// How logs look.
-    pub log_format: pontoon_telemetry::log::Format,
+    pub log_format: Format,
     /// What is logged.
     pub log_filter: Option<String>,
     /// Where traces go.
@@ -124,162 +112,66 @@ pub struct Config {
 
 impl Config {
     /// Reads the settings of a command from its flags, `environment` and the file they name.
+    /// Without a `role`, those of all commands are read.
     ///
     /// # Errors
     /// [`ConfigError`] names the setting and where its value came from.
-    pub fn read(
+    pub(crate) fn read(
+        role: Option<Role>,
         matches: &ArgMatches,
         environment: impl Fn(&str) -> Option<String>,
         default_data_dir: &Path,
     ) -> Result<Self, ConfigError> {
-        // A command has not the flags of every setting.
-        let flag = |name: &str| matches.try_get_one::<String>(name).ok().flatten();
-        let file = flag("config")
-            .cloned()
-            .or_else(|| environment("PONTOON_CONFIG"));
-        let (path, from_file) = match file {
-            Some(path) => (PathBuf::from(&path), read_file(Path::new(&path))?),
-            None => (PathBuf::new(), Map::new()),
+        let values = Values::read(role, matches, environment, default_data_dir)?;
+        let given = |name: &'static str| values.given(name);
+        let wrong = |name: &'static str, why: &str| values.wrong(name, why);
+        let address = |name: &'static str| {
+            let parsed = values.text(name).parse::<SocketAddr>();
+            parsed.map_err(|_| wrong(name, "is not ADDRESS:PORT, such as 127.0.0.1:6443"))
         };
-        let mut values = BTreeMap::new();
-        for setting in SETTINGS {
-            let found = if let Some(value) = flag(setting.name) {
-                (value.clone(), Source::Flag)
-            } else if let Some(value) =
-                environment(&variable(setting.name)).filter(|value| !value.is_empty())
-            {
-                (value, Source::Environment(variable(setting.name)))
-            } else if let Some(value) = from_file.get(setting.name).filter(|value| !value.is_null())
-            {
-                (text(value), Source::File(path.clone()))
-            } else {
-                (default_of(setting, default_data_dir), Source::Default)
-            };
-            values.insert(setting.name, found);
-        }
-        Self::typed(values)
-    }
-
-    fn typed(values: BTreeMap<&'static str, (String, Source)>) -> Result<Self, ConfigError> {
-        let text = |name: &'static str| values[name].0.clone();
-        let given = |name: &'static str| Some(text(name)).filter(|value| !value.is_empty());
-        let wrong = |name: &'static str, why: &str| {
-            let (value, from) = values[name].clone();
-            ConfigError::Value {
-                name,
-                from,
-                value,
-                why: why.to_owned(),
-            }
+        let reached = |text: &str| {
+            host_and_port(text).ok_or("write HOST or HOST:PORT, such as 10.0.0.1:6443")
         };
-        let listen: SocketAddr = text("listen")
-            .parse()
-            .map_err(|_| wrong("listen", "is not ADDRESS:PORT, such as 127.0.0.1:6443"))?;
-        let peer_listen = match given("peer-listen") {
-            None => next_port(listen),
-            Some(address) => address
-                .parse()
-                .map_err(|_| wrong("peer-listen", "is not ADDRESS:PORT, such as 10.0.0.1:6444"))?,
+        let network = |name: &'static str| {
+            let text = given(name).filter(|text| ipv4_network(text).is_some());
+            text.ok_or_else(|| wrong(name, "is not an IPv4 network, such as 10.96.0.0/16"))
         };
-        let reached = |name: &'static str| match given(name) {
-            None => Ok(None),
-            Some(address) => host_and_port(&address)
-                .map(Some)
-                .ok_or_else(|| wrong(name, "is not HOST or HOST:PORT, such as 10.0.0.1:6443")),
-        };
-        let mut tls_san = Vec::new();
-        let listed = text("tls-san");
-        for name in listed
-            .split(',')
-            .map(str::trim)
-            .filter(|name| !name.is_empty())
-        {
-            if !pontoon_identity::ServerNames::takes(name) {
-                return Err(wrong(
-                    "tls-san",
-                    "has an entry that is neither a DNS name nor an IP address: separate the entries with commas, without ports",
-                ));
-            }
-            tls_san.push(name.to_owned());
-        }
-        let shared_address = given("shared-address").map(|text| {
-            let address = text
-                .parse::<IpAddr>()
-                .ok()
-                .filter(|ip| pontoon_api::pool::is_unicast(&(*ip..=*ip)));
-            address.ok_or_else(|| {
-                wrong(
-                    "shared-address",
-                    "is not an IP address of a network, without a port, such as 10.0.0.100",
-                )
-            })
-        });
-        let join = given("join");
-        if join
-            .as_ref()
-            .is_some_and(|url| !url.starts_with("https://"))
-        {
-            return Err(wrong("join", "is not a server: use https://HOST:PORT"));
-        }
-        let log_format = match text("log-format").as_str() {
-            "auto" => pontoon_telemetry::log::Format::Auto,
-            "human" => pontoon_telemetry::log::Format::Human,
-            "json" => pontoon_telemetry::log::Format::Json,
-            _ => return Err(wrong("log-format", "is not auto, human or json")),
-        };
-        let is_auto = |name: &'static str| match text(name).as_str() {
-            "auto" => Ok(true),
-            "off" => Ok(false),
-            _ => Err(wrong(name, "is neither auto nor off")),
-        };
-        for name in ["service-cidr", "pod-cidr"] {
-            if ipv4_network(&text(name)).is_none() {
-                return Err(wrong(name, "is not an IPv4 network, such as 10.96.0.0/16"));
-            }
-        }
-        let snapshot_entries = text("snapshot-entries")
-            .parse()
-            .ok()
-            .filter(|entries| SNAPSHOT_ENTRIES.contains(entries))
-            .ok_or_else(|| wrong("snapshot-entries", "is not a number from 100 to 10000000"))?;
-        let history_seconds = text("history-seconds")
-            .parse()
-            .ok()
-            .filter(|seconds| HISTORY_SECONDS.contains(seconds))
-            .ok_or_else(|| wrong("history-seconds", "is not a number from 10 to 604800"))?;
-        let node_name = text("node-name");
-        let fine = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '.';
-        if node_name.is_empty() || node_name.len() > 253 || !node_name.chars().all(fine) {
-            return Err(wrong(
-                "node-name",
-                "is not a DNS name of lower case letters, digits, '-' and '.'",
-            ));
-        }
-        let node_ip = given(NODE_IP).map(|text| text.parse()).transpose();
+        let listen = address("listen")?;
         Ok(Self {
-            data_dir: PathBuf::from(text("data-dir")),
+            node: Box::new(crate::agent::Options::read(&values)?),
+            console: console::Console::read(&values)?,
+            manifests_dir: given("manifests-dir").map(PathBuf::from),
+            kept_logs_bytes: values.parsed("kept-logs", size)?.unwrap_or(0),
+            data_dir: values.text("data-dir").into(),
             listen,
-            peer_listen,
-            advertise: reached("advertise")?,
-            shared_address: shared_address.transpose()?,
-            tls_san,
-            peer_advertise: reached("peer-advertise")?,
-            join,
-            token: given(SECRET),
-            snapshot_entries,
-            history: Duration::from_secs(history_seconds),
-            node_timing: node_timing::read(text, wrong)?,
+            peer_listen: match values.text("peer-listen") {
+                "" => next_port(listen),
+                _ => address("peer-listen")?,
+            },
+            advertise: values.parsed("advertise", reached)?,
+            shared_address: values.parsed("shared-address", unicast)?,
+            tls_san: values.list("tls-san", server_name)?,
+            peer_advertise: values.parsed("peer-advertise", reached)?,
+            join: values.parsed("join", server_url)?,
+            token: given("token"),
+            snapshot_entries: values.number("snapshot-entries", SNAPSHOT_ENTRIES)?,
+            history: Duration::from_secs(values.number("history-seconds", HISTORY_SECONDS)?),
+            node_timing: node_timing::read(|name| values.text(name).replace('_', ""), wrong)?,
             wrapping: wrapping(given, wrong)?,
             access: access::Access::read(given, wrong)?,
-            repair: is_auto("repair")?,
-            new_formats: is_auto("new-formats")?,
-            node_name,
-            node_ip: node_ip
-                .map_err(|_| wrong(NODE_IP, "is not an IPv4 address, such as 10.0.0.2"))?,
-            cluster_domain: text("cluster-domain"),
-            service_cidr: text("service-cidr"),
-            pod_cidr: text("pod-cidr"),
-            log_format,
+            repair: values.is("repair", "auto", "off")?,
+            new_formats: values.is("new-formats", "auto", "off")?,
+            node_name: node_name(&values)?,
+            node_ip: values.parsed("node-ip", str::parse::<Ipv4Addr>)?,
+            cluster_domain: values.text("cluster-domain").to_owned(),
+            service_cidr: network("service-cidr")?,
+            pod_cidr: network("pod-cidr")?,
+            log_format: match values.text("log-format") {
+                "auto" => Format::Auto,
+                "human" => Format::Human,
+                "json" => Format::Json,
+                _ => return Err(wrong("log-format", "is not auto, human or json")),
+            },
             log_filter: given("log-filter"),
             otlp_endpoint: given("otlp-endpoint"),
             values,
@@ -301,39 +193,16 @@ impl Config {
             ("pod-cidr", pod_cidr, &mut self.pod_cidr),
             ("cluster-domain", cluster_domain, &mut self.cluster_domain),
         ] {
-            let (value, from) = self.values[name].clone();
-            if from != Source::Default && value != of_cluster {
-                return Err(ConfigError::Value {
-                    name,
-                    from,
-                    value,
-                    why: format!(
-                        "differs from the cluster's setting, which is {of_cluster}: leave it out"
-                    ),
-                });
+            if *self.values.source(name) != Source::Default && self.values.text(name) != of_cluster
+            {
+                let why = format!(
+                    "differs from the cluster's setting, which is {of_cluster}: leave it out"
+                );
+                return Err(self.values.wrong(name, &why));
             }
             of_cluster.clone_into(mine);
         }
         Ok(())
-    }
-
-    /// Every setting, its value and where it came from, a line each.
-    pub fn show(&self) -> String {
-        let width = SETTINGS
-            .iter()
-            .map(|setting| setting.name.len())
-            .max()
-            .unwrap_or(0);
-        let line = |setting: &Setting| {
-            let (value, source) = &self.values[setting.name];
-            let value = match value.as_str() {
-                "" => "(unset)",
-                _ if setting.name == SECRET => "(not shown)",
-                value => value,
-            };
-            format!("{:width$}  {value}  ({source})\n", setting.name)
-        };
-        SETTINGS.iter().map(line).collect()
     }
 }
 
@@ -362,15 +231,40 @@ fn wrapping(
     Ok(Wrapping { key, old_key })
 }
 
-fn default_of(setting: &Setting, default_data_dir: &Path) -> String {
-    match setting.name {
-        "data-dir" => default_data_dir.display().to_string(),
-        "node-name" => nix::unistd::gethostname().map_or_else(
-            |_| "node".into(),
-            |name| name.to_string_lossy().to_lowercase(),
-        ),
-        _ => setting.default.to_owned(),
-    }
+fn node_name(values: &Values) -> Result<String, ConfigError> {
+    let fine = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '.';
+    let why = "is not a DNS name of lower case letters, digits, '-' and '.'";
+    let name = values.given("node-name");
+    name.filter(|name| name.len() <= 253 && name.chars().all(fine))
+        .ok_or_else(|| values.wrong("node-name", why))
+}
+
+fn server_name(text: &str) -> Result<String, &'static str> {
+    let name = pontoon_identity::ServerNames::takes(text).then(|| text.to_owned());
+    name.ok_or("an entry is neither a DNS name nor an IP address: separate the entries with commas, without ports")
+}
+
+fn server_url(text: &str) -> Result<String, &'static str> {
+    let url = text.starts_with("https://").then(|| text.to_owned());
+    url.ok_or("use https://HOST:PORT")
+}
+
+fn unicast(text: &str) -> Result<IpAddr, &'static str> {
+    let address = text.parse::<IpAddr>().ok();
+    address
+        .filter(|ip| pontoon_api::pool::is_unicast(&(*ip..=*ip)))
+        .ok_or("it is not an IP address of a network, without a port, such as 10.0.0.100")
+}
+
+fn size(text: &str) -> Result<u64, &'static str> {
+    // `1000m` is one byte, and nobody means that.
+    let amount = text
+        .parse::<Quantity>()
+        .ok()
+        .filter(|_| !text.ends_with('m'));
+    amount
+        .and_then(|amount| u64::try_from(amount.units()).ok())
+        .ok_or("write a size such as 512Mi or 2Gi, or 0")
 }
 
 /// The address with the next port; any free one where that is asked for.
@@ -383,14 +277,6 @@ const fn next_port(address: SocketAddr) -> SocketAddr {
     next
 }
 
-fn text(value: &Value) -> String {
-    match value {
-        Value::String(text) => text.clone(),
-        Value::Array(several) => several.iter().map(text).collect::<Vec<_>>().join(","),
-        other => other.to_string(),
-    }
-}
-
 /// The network that `text` names, such as `10.96.0.0/16`, without host bits. One of fewer than four
 /// addresses is refused: it has no room for anybody.
 pub(crate) fn ipv4_network(text: &str) -> Option<Ipv4Net> {
@@ -398,36 +284,5 @@ pub(crate) fn ipv4_network(text: &str) -> Option<Ipv4Net> {
     (network.prefix_len() <= 30).then(|| network.trunc())
 }
 
-fn read_file(path: &Path) -> Result<Map<String, Value>, ConfigError> {
-    let wrong = |why: String| ConfigError::File {
-        path: path.to_owned(),
-        why,
-    };
-    let bytes = std::fs::read(path).map_err(|error| wrong(error.to_string()))?;
-    let text = pontoon_api::text::read(&bytes).map_err(|error| wrong(error.to_string()))?;
-    let document =
-        pontoon_api::decode::yaml(text.as_bytes()).map_err(|error| wrong(error.to_string()))?;
-    if let Some(twice) = document.duplicates.first() {
-        return Err(wrong(format!("{twice} is given twice")));
-    }
-    let Value::Object(settings) = document.value else {
-        return Err(wrong(match document.value.is_null() {
-            true => "is not a map of settings: it is empty. For the defaults, write {}".into(),
-            false => "is not a map of settings: write lines such as `data-dir: /data`".into(),
-        }));
-    };
-    if let Some(unknown) = settings
-        .keys()
-        .find(|name| !SETTINGS.iter().any(|setting| setting.name == *name))
-    {
-        let known: Vec<&str> = SETTINGS.iter().map(|setting| setting.name).collect();
-        return Err(wrong(format!(
-            "no setting is named {unknown:?}; there are {}",
-            known.join(", ")
-        )));
-    }
-    Ok(settings)
-}
-
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

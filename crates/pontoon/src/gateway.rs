@@ -1,49 +1,20 @@
-//! The flags of a node's gateway, which `agent` and `dev` share.
+//! The settings of a node's gateway, which `agent` and `dev` share.
 
 use crate::GATEWAY;
+use crate::config::{ConfigError, Values};
 use anyhow::Context as _;
-use clap::{Arg, ArgMatches};
 use parking_lot::Mutex;
 use pontoon_gateway::{Settings, Supervisor};
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
 
-const PORTS: &str = "gateway-ports";
-const TRUSTED_PROXIES: &str = "gateway-trusted-proxies";
-const ACCESS_LOG: &str = "gateway-access-log";
-
 pub(crate) type Gateway = Arc<Mutex<Supervisor>>;
 
-pub(crate) fn arguments() -> [Arg; 3] {
-    let flag =
-        |name: &'static str, value: &'static str| Arg::new(name).long(name).value_name(value);
-    [
-        flag(PORTS, "PORT=[ADDR:]PORT[,...]")
-            .help("Serve these ports of Ingresses and Gateways elsewhere [default without root: 80=127.0.0.1:8080,443=127.0.0.1:8443]")
-            .value_parser(Settings::parse_port)
-            .value_delimiter(',')
-            .env("PONTOON_GATEWAY_PORTS"),
-        flag(TRUSTED_PROXIES, "CIDR[,CIDR]")
-            .help("Proxies in front of the node whose X-Forwarded headers are believed")
-            .value_parser(Settings::parse_range)
-            .value_delimiter(',')
-            .env("PONTOON_GATEWAY_TRUSTED_PROXIES"),
-        flag(ACCESS_LOG, "WHICH")
-            .help("Which requests are written to gateway/access.log in the data directory")
-            .value_parser(["failed", "all"])
-            .default_value("failed")
-            .env("PONTOON_GATEWAY_ACCESS_LOG"),
-    ]
-}
-
-pub(crate) fn settings(matches: &ArgMatches) -> Settings {
-    let proxies = matches.get_many::<String>(TRUSTED_PROXIES);
+pub(crate) fn settings(values: &Values) -> Result<Settings, ConfigError> {
     let mut settings = Settings {
-        trusted_proxies: proxies.into_iter().flatten().cloned().collect(),
-        access_log: matches
-            .get_one::<String>(ACCESS_LOG)
-            .is_some_and(|which| which == "all"),
+        trusted_proxies: values.list("gateway-trusted-proxies", Settings::parse_range)?,
+        access_log: values.is("gateway-access-log", "all", "failed")?,
         ..Settings::default()
     };
     if !nix::unistd::geteuid().is_root() {
@@ -51,14 +22,21 @@ pub(crate) fn settings(matches: &ArgMatches) -> Settings {
             [80, 443].map(|port| (port, SocketAddr::from((Ipv4Addr::LOCALHOST, 8000 + port)))),
         );
     }
-    settings.ports.extend(
-        matches
-            .get_many::<(u16, SocketAddr)>(PORTS)
-            .into_iter()
-            .flatten()
-            .copied(),
-    );
-    settings
+    let moved = values.list("gateway-ports", Settings::parse_port)?;
+    settings.ports.extend(moved);
+    Ok(settings)
+}
+
+/// Where this machine reaches Ingresses, in words.
+pub(crate) fn urls(settings: &Settings) -> String {
+    let url = |scheme: &str, port: u16| match settings.ports.get(&port) {
+        None => format!("{scheme}://127.0.0.1"),
+        Some(moved) if moved.ip().is_unspecified() => {
+            format!("{scheme}://127.0.0.1:{}", moved.port())
+        }
+        Some(moved) => format!("{scheme}://{moved}"),
+    };
+    format!("{} and {}", url("http", 80), url("https", 443))
 }
 
 /// Call it before the process enters other namespaces.

@@ -73,10 +73,10 @@ impl Directory {
 
     /// The settings of a start, as the command line gives them.
     fn config(&self, more: &[&str]) -> Config {
-        let command = clap::Command::new("server").args(config::settings::arguments());
+        let command = clap::Command::new("server").args(config::settings::arguments(None));
         let arguments = ["server"].iter().chain(more);
         let matches = command.get_matches_from(arguments);
-        Config::read(&matches, |_| None, self.root.path()).unwrap()
+        Config::read(None, &matches, |_| None, self.root.path()).unwrap()
     }
 
     async fn open(&self, place: &ServerRecord, snapshot_entries: u64) -> Arc<Consensus> {

@@ -1,14 +1,16 @@
-//! What `pontoon agent` is told besides the settings that every command has.
+//! The settings of a node, checked.
 
+use crate::config::{ConfigError, Values};
 use crate::runtimes::Engine;
 use anyhow::Context as _;
-use clap::{Arg, ArgMatches};
 use pontoon_api::text;
 use pontoon_containerd::Handler;
+use pontoon_images::providers::Providers;
 use pontoon_runtime::sysctls;
 use std::fmt;
+use std::mem::discriminant;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// What `--runtime` can name.
@@ -42,6 +44,8 @@ pub(crate) struct Options {
     pub(crate) servers: Vec<String>,
     token: Option<String>,
     token_file: Option<PathBuf>,
+    /// The configuration of kubelet's credential providers, and the directory of their programs.
+    credential_providers: Option<(PathBuf, PathBuf)>,
     /// What runs pods.
     pub(crate) runtime: RuntimeChoice,
     /// How long pods have when the machine shuts down. With zero they are left alone.
@@ -56,150 +60,45 @@ pub(crate) struct Options {
     pub(crate) agent: pontoon_agent::Options,
 }
 
-/// The flags.
-pub(crate) fn arguments() -> Vec<Arg> {
-    let flag = |name: &'static str, value: &'static str, help: &'static str| {
-        Arg::new(name).long(name).value_name(value).help(help)
-    };
-    let mut flags = vec![
-        flag(
-            "server",
-            "URL[,URL]",
-            "The servers, each as https://HOST:PORT. One is enough: the agent learns the others from it",
-        )
-        .value_delimiter(',')
-        .env("PONTOON_SERVER"),
-        flag(
-            "token",
-            "TOKEN",
-            "The join token, from `pontoon cluster token create --role agent`. Only the first start needs it",
-        )
-        .env("PONTOON_TOKEN")
-        .hide_env_values(true),
-        flag(
-            "token-file",
-            "FILE",
-            "A file with one token on each line. It keeps tokens out of the process list, and --nodes needs it",
-        )
-        .env("PONTOON_TOKEN_FILE")
-        .conflicts_with("token"),
-        flag(
-            "runtime",
-            "RUNTIME[,RUNTIME]",
-            "The runtimes for pods. A pod chooses one with a RuntimeClass, or gets the first. hollow only simulates pods",
-        )
-        .value_parser(RUNTIMES)
-        .value_delimiter(',')
-        .default_value("process")
-        .env("PONTOON_RUNTIME"),
-        flag(
-            "containerd-socket",
-            "PATH",
-            "With --runtime containerd: its socket",
-        )
-        .default_value("/run/containerd/containerd.sock")
-        .env("PONTOON_CONTAINERD_SOCKET"),
-        flag(
-            "containerd-handler",
-            "NAME=SHIM|NAME=/PROGRAM",
-            "With --runtime containerd: one more handler for RuntimeClasses, with another shim or another program than runc",
-        )
-        .value_parser(str::parse::<Handler>)
-        .value_delimiter(',')
-        .action(clap::ArgAction::Append)
-        .env("PONTOON_CONTAINERD_HANDLERS"),
-        flag("docker-socket", "PATH", "With --runtime docker: its socket")
-            .default_value("/var/run/docker.sock")
-            .env("PONTOON_DOCKER_SOCKET"),
-        flag(
-            "allowed-unsafe-sysctls",
-            "NAME[,PREFIX*]",
-            "Kernel parameters that pods may set beside the safe ones, such as net.core.somaxconn",
-        )
-        .value_parser(unsafe_sysctl)
-        .value_delimiter(',')
-        .env("PONTOON_ALLOWED_UNSAFE_SYSCTLS"),
-        flag(
-            "shutdown-grace",
-            "SECONDS",
-            "How long pods have to end when the machine shuts down; 0 leaves them alone",
-        )
-        // The systemd unit waits for 15 minutes.
-        .value_parser(clap::value_parser!(u64).range(..=840))
-        .default_value("30")
-        .env("PONTOON_SHUTDOWN_GRACE"),
-        flag(
-            "nodes",
-            "N",
-            "With --runtime hollow: the number of simulated nodes, named NODE-NAME-1, NODE-NAME-2 and so on. Each needs its own token",
-        )
-        .value_parser(clap::value_parser!(u32).range(1..=10_000))
-        .default_value("1"),
-        flag(
-            "metrics-listen",
-            "ADDR:PORT",
-            "Serve /metrics, /livez and /readyz at this address, over HTTP without authentication [default: off]",
-        )
-        .value_parser(clap::value_parser!(SocketAddr))
-        .env("PONTOON_METRICS_LISTEN"),
-        flag(
-            "container-logs",
-            "DIR",
-            "Keep the logs of containers in DIR/pods and DIR/containers [default for root: /var/log]",
-        )
-        .env("PONTOON_CONTAINER_LOGS"),
-        flag(
-            "kubelet-dir",
-            "DIR",
-            "Where device plugins, CSI drivers and backup tools look for kubelet [default for root: /var/lib/kubelet]",
-        )
-        .env("PONTOON_KUBELET_DIR"),
-        flag(
-            "kubelet-port",
-            "on|off",
-            "Whether port 10250 of the node's address serves metrics and statistics, over TLS to those whose roles allow it",
-        )
-        .value_parser(["on", "off"])
-        .hide_possible_values(true)
-        .default_value("on")
-        .env("PONTOON_KUBELET_PORT"),
-    ];
-    flags.push(super::runtime_aliases::argument());
-    flags.push(super::host_image::argument());
-    flags.extend(super::housekeeping::arguments());
-    flags.extend(crate::gateway::arguments());
-    flags.extend(crate::credential_providers::arguments());
-    flags
-}
-
 impl Options {
-    /// Reads the flags.
-    ///
-    /// # Errors
-    /// What does not go together.
-    pub(crate) fn read(matches: &ArgMatches) -> anyhow::Result<Self> {
-        let text = |name: &str| matches.get_one::<String>(name).cloned();
-        let servers = matches.get_many::<String>("server").into_iter().flatten();
-        let runtime = runtimes(matches)?;
-        let nodes = matches.get_one::<u32>("nodes").copied().unwrap_or(1);
-        anyhow::ensure!(
-            nodes == 1 || runtime == RuntimeChoice::Hollow,
-            "--nodes {nodes}: only hollow nodes can be several in one process: add --runtime hollow"
-        );
+    pub(crate) fn read(values: &Values) -> Result<Self, ConfigError> {
+        let runtime = runtimes(values)?;
+        let nodes: u32 = values.number("nodes", 1..=10_000)?;
+        if nodes > 1 && runtime != RuntimeChoice::Hollow {
+            let why = "needs --runtime hollow: only hollow nodes can be several in one process";
+            return Err(values.wrong("nodes", why));
+        }
         Ok(Self {
-            servers: servers
-                .map(|server| server.trim().to_owned())
-                .filter(|server| !server.is_empty())
+            servers: values
+                .entries("server")
+                .into_iter()
+                .map(str::to_owned)
                 .collect(),
-            shutdown_grace: Duration::from_secs(*matches.get_one("shutdown-grace").unwrap_or(&0)),
-            token: text("token"),
-            token_file: text("token-file").map(PathBuf::from),
+            // The systemd unit waits for 15 minutes.
+            shutdown_grace: Duration::from_secs(values.number("shutdown-grace", 0..=840)?),
+            token: values.given("token"),
+            token_file: token_file(values)?,
+            credential_providers: values.paths(
+                "image-credential-provider-config",
+                "image-credential-provider-bin-dir",
+            )?,
             runtime,
-            gateway: crate::gateway::settings(matches),
+            gateway: crate::gateway::settings(values)?,
             nodes,
-            agent: agent(matches)?,
-            metrics_listen: matches.get_one("metrics-listen").copied(),
+            agent: agent(values)?,
+            metrics_listen: values.listener("metrics-listen")?,
         })
+    }
+
+    /// Makes all runtimes of this process use the credential providers.
+    pub(crate) fn install_credential_providers(&self) -> anyhow::Result<()> {
+        if let Some((config, bin_dir)) = &self.credential_providers {
+            let providers = Providers::read(config, bin_dir);
+            providers
+                .context("--image-credential-provider-config")?
+                .install();
+        }
+        Ok(())
     }
 
     /// Every token that was given, in order.
@@ -221,56 +120,63 @@ impl Options {
     }
 }
 
-fn agent(matches: &ArgMatches) -> anyhow::Result<pontoon_agent::Options> {
-    let directory = |flag: &str, for_root: &str| {
-        let given = matches.get_one::<String>(flag).map(String::as_str);
-        let usual = nix::unistd::geteuid().is_root().then_some(for_root);
-        let path = given.or(usual).map(std::path::absolute).transpose();
-        path.with_context(|| format!("--{flag} needs a directory"))
+/// The file of tokens, unless a token comes from a stronger source.
+fn token_file(values: &Values) -> Result<Option<PathBuf>, ConfigError> {
+    let file = values.given("token-file").map(PathBuf::from);
+    if file.is_none() || values.given("token").is_none() {
+        return Ok(file);
+    }
+    let (of_file, of_token) = (values.source("token-file"), values.source("token"));
+    if discriminant(of_file) == discriminant(of_token) {
+        return Err(values.wrong("token-file", "cannot be used with token: give one of them"));
+    }
+    Ok(file.filter(|_| of_file < of_token))
+}
+
+fn agent(values: &Values) -> Result<pontoon_agent::Options, ConfigError> {
+    let directory = |name: &'static str, for_root: &str| {
+        let is_usual = values.has(name) && nix::unistd::geteuid().is_root();
+        let given = values.parsed(name, |path| std::path::absolute(Path::new(path)));
+        given.map(|path| path.or_else(|| is_usual.then(|| PathBuf::from(for_root))))
     };
     let mut options = pontoon_agent::Options::default();
-    let allowed = matches.get_many::<String>("allowed-unsafe-sysctls");
-    options.unsafe_sysctls = allowed.into_iter().flatten().cloned().collect();
-    options.runtime_aliases = super::runtime_aliases::read(matches)?;
-    options.refuses_host_image = super::host_image::is_off(matches);
-    options.housekeeping = super::housekeeping::read(matches);
+    options.unsafe_sysctls = values.list("allowed-unsafe-sysctls", unsafe_sysctl)?;
+    options.runtime_aliases = super::runtime_aliases::read(values)?;
+    options.refuses_host_image = !values.is("host-image", "on", "off")?;
+    options.housekeeping = super::housekeeping::read(values)?;
     options.log_root = directory("container-logs", "/var/log")?;
     options.kubelet_dir = directory("kubelet-dir", "/var/lib/kubelet")?;
-    let port = matches.get_one::<String>("kubelet-port");
-    options.serves_kubelet_port = port.is_some_and(|value| value == "on");
+    options.serves_kubelet_port =
+        values.has("kubelet-port") && values.is("kubelet-port", "on", "off")?;
     Ok(options)
 }
 
-fn runtimes(matches: &ArgMatches) -> anyhow::Result<RuntimeChoice> {
-    let names = matches.get_many::<String>("runtime").into_iter().flatten();
-    let names: Vec<&str> = names.map(String::as_str).collect();
-    let handlers = matches.get_many::<Handler>("containerd-handler");
-    let handlers: Vec<Handler> = handlers.into_iter().flatten().cloned().collect();
-    anyhow::ensure!(
-        handlers.is_empty() || names.contains(&"containerd"),
-        "--containerd-handler needs --runtime containerd"
-    );
-    if names == ["hollow"] {
-        return Ok(RuntimeChoice::Hollow);
+fn runtimes(values: &Values) -> Result<RuntimeChoice, ConfigError> {
+    let wrong = |why: &str| Err(values.wrong("runtime", why));
+    let names = values.entries("runtime");
+    let handlers = values.list("containerd-handler", str::parse::<Handler>)?;
+    if !handlers.is_empty() && !names.contains(&"containerd") {
+        return Err(values.wrong("containerd-handler", "needs --runtime containerd"));
+    }
+    match names[..] {
+        [] => return wrong("names no runtime"),
+        ["hollow"] => return Ok(RuntimeChoice::Hollow),
+        _ => {}
     }
     let mut engines = Vec::new();
     for name in names {
         let engine = match name {
             "process" => Engine::Process,
             "containerd" => {
-                let socket = matches.get_one::<String>("containerd-socket");
-                Engine::Containerd(
-                    socket.map(PathBuf::from).unwrap_or_default(),
-                    handlers.clone(),
-                )
+                Engine::Containerd(values.text("containerd-socket").into(), handlers.clone())
             }
-            "docker" => {
-                let socket = matches.get_one::<String>("docker-socket");
-                Engine::Docker(socket.map(PathBuf::from).unwrap_or_default())
-            }
-            _ => anyhow::bail!("--runtime: a hollow node has no other runtime beside hollow"),
+            "docker" => Engine::Docker(values.text("docker-socket").into()),
+            "hollow" => return wrong("cannot be used: a hollow node has no other runtime"),
+            _ => return wrong(&format!("may name only {}", RUNTIMES.join(", "))),
         };
-        anyhow::ensure!(!engines.contains(&engine), "--runtime names {name} twice");
+        if engines.contains(&engine) {
+            return wrong(&format!("names {name} twice"));
+        }
         engines.push(engine);
     }
     Ok(RuntimeChoice::Real(engines))
@@ -287,11 +193,10 @@ fn unsafe_sysctl(pattern: &str) -> Result<String, &'static str> {
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
+    use crate::config::{Role, tests::read_as};
 
-    fn read(flags: &[&str]) -> anyhow::Result<Options> {
-        let command = clap::Command::new("agent").args(arguments());
-        let flags = std::iter::once(&"agent").chain(flags);
-        Options::read(&command.try_get_matches_from(flags).unwrap())
+    fn read(flags: &[&str]) -> Result<Options, ConfigError> {
+        read_as(Some(Role::Agent), flags, &[]).map(|config| *config.node)
     }
 
     #[test]
@@ -323,7 +228,7 @@ mod tests {
         assert_eq!(runtime(&both).unwrap(), RuntimeChoice::Real(engines));
         for wrong in ["process,hollow", "process,process"] {
             let error = runtime(&["--runtime", wrong]).unwrap_err().to_string();
-            assert!(error.starts_with("--runtime"), "{error}");
+            assert!(error.starts_with("runtime (from flag)"), "{error}");
         }
     }
 

@@ -1,328 +1,135 @@
-//! The catalogue of settings: their names, defaults and help texts, and the flags made of them.
+//! What a setting is, and the flags that are made of the table.
 
+use super::table::GROUPS;
 use clap::{Arg, ArgAction};
+
+/// A command that has settings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Role {
+    Dev,
+    Server,
+    Agent,
+}
 
 /// One setting.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Setting {
+pub(crate) struct Setting {
+    pub(crate) roles: &'static [Role],
     /// Its name as a flag and in the file: `data-dir`.
-    pub name: &'static str,
+    pub(crate) name: &'static str,
     /// What stands for its value in help texts.
-    pub value: &'static str,
-    /// What holds when nobody says otherwise; empty for unset.
-    pub default: &'static str,
-    /// What it does, for help texts.
-    pub help: &'static str,
+    pub(crate) value: &'static str,
+    /// Empty where there is none, or where the help text describes it.
+    pub(crate) default: &'static str,
+    pub(crate) help: &'static str,
+    is_list: bool,
+    variable: Option<&'static str>,
 }
 
-/// Settings that `server` has and `dev` has not.
-const SERVER_SETTINGS: &[&str] = &[
-    "shared-address",
-    "peer-listen",
-    "advertise",
-    "peer-advertise",
-    "join",
-    "token",
-    "snapshot-entries",
-    "history-seconds",
-    "node-suspect-seconds",
-    "node-spare-seconds",
-    "node-grace-seconds",
-    "new-formats",
-    "repair",
-];
-
-/// The setting whose value is nobody's business.
-pub(super) const SECRET: &str = "token";
-
-/// The setting that only an agent has.
-pub(super) const NODE_IP: &str = "node-ip";
-
-/// Every setting of `dev`, `server` and `agent`.
-pub(super) const SETTINGS: &[Setting] = &[
-    Setting {
-        name: "data-dir",
-        value: "DIR",
-        default: "",
-        help: "The directory for all data [default for dev: pontoon/dev in the user's data directory]",
-    },
-    Setting {
-        name: "listen",
-        value: "ADDR:PORT",
-        default: "127.0.0.1:6443",
-        help: "The address of the API; port 0 picks a free port",
-    },
-    Setting {
-        name: "peer-listen",
-        value: "ADDR:PORT",
-        default: "",
-        help: "The address to listen on for other servers [default: the API's address, with the next port]",
-    },
-    Setting {
-        name: "advertise",
-        value: "HOST[:PORT]",
-        default: "",
-        help: "The address at which clients reach the API [default: that of --listen]",
-    },
-    Setting {
-        name: "shared-address",
-        value: "IP",
-        default: "",
-        help: "An unused address of the servers' network that one healthy server holds at a time. The same on all servers",
-    },
-    Setting {
-        name: "tls-san",
-        value: "NAME[,NAME]",
-        default: "",
-        help: "More names and addresses for the API's certificate, such as those of a load balancer",
-    },
-    Setting {
-        name: "peer-advertise",
-        value: "HOST[:PORT]",
-        default: "",
-        help: "The address at which other servers reach this server [default: --advertise's host, --peer-listen's port]",
-    },
-    Setting {
-        name: "join",
-        value: "URL",
-        default: "",
-        help: "A server of the cluster to join, such as https://10.0.0.1:6443. A server that has joined asks there for servers that have moved",
-    },
-    Setting {
-        name: "token",
-        value: "TOKEN",
-        default: "",
-        help: "The join token, from `pontoon cluster token create --role server`",
-    },
-    Setting {
-        name: "snapshot-entries",
-        value: "N",
-        default: "100000",
-        help: "Log entries between two snapshots. As many older entries are kept for slow servers. The same on all servers",
-    },
-    Setting {
-        name: "history-seconds",
-        value: "N",
-        default: "300",
-        help: "How long old revisions are kept, for watches that resume and for --at. The same on all servers",
-    },
-    Setting {
-        name: "node-suspect-seconds",
-        value: "N|off",
-        default: "2",
-        help: "A node that neither servers nor other nodes reach for this long gets no traffic. The same on all servers",
-    },
-    Setting {
-        name: "node-spare-seconds",
-        value: "N",
-        default: "5",
-        help: "How long after that ReplicaSets start spare pods on other nodes. The same on all servers",
-    },
-    Setting {
-        name: "node-grace-seconds",
-        value: "N",
-        default: "50",
-        help: "A node that is silent for this long is not ready, and the toleration time of its pods begins. The same on all servers",
-    },
-    Setting {
-        name: "encryption-key-file",
-        value: "FILE",
-        default: "",
-        help: "A file with the key that encrypts the keyring: 32 bytes in base64 or hexadecimal, mode 0600 [default: the keyring is not encrypted]",
-    },
-    Setting {
-        name: "encryption-key-command",
-        value: "COMMAND",
-        default: "",
-        help: "A command that prints this key, for example from a key management service, a TPM or a vault",
-    },
-    Setting {
-        name: "encryption-old-key-file",
-        value: "FILE",
-        default: "",
-        help: "A file with the previous key, while you change the key",
-    },
-    Setting {
-        name: "encryption-old-key-command",
-        value: "COMMAND",
-        default: "",
-        help: "A command that prints the previous key, while you change the key",
-    },
-    Setting {
-        name: "oidc-issuer-url",
-        value: "URL",
-        default: "",
-        help: "An OpenID Connect provider whose ID tokens sign people in",
-    },
-    Setting {
-        name: "oidc-client-id",
-        value: "ID",
-        default: "",
-        help: "The audience that ID tokens must have",
-    },
-    Setting {
-        name: "oidc-ca-file",
-        value: "FILE",
-        default: "",
-        help: "The authorities of the provider's certificate [default: the system's]",
-    },
-    Setting {
-        name: "oidc-username-claim",
-        value: "CLAIM",
-        default: "sub",
-        help: "The claim with the user's name",
-    },
-    Setting {
-        name: "oidc-username-prefix",
-        value: "TEXT",
-        default: "",
-        help: "A prefix for user names, or - for no prefix [default: the issuer and #; no prefix for the claim email]",
-    },
-    Setting {
-        name: "oidc-groups-claim",
-        value: "CLAIM",
-        default: "",
-        help: "The claim with the user's groups",
-    },
-    Setting {
-        name: "oidc-groups-prefix",
-        value: "TEXT",
-        default: "",
-        help: "A prefix for group names",
-    },
-    Setting {
-        name: "audit-log-path",
-        value: "FILE",
-        default: "",
-        help: "The file that records each request as a line of JSON",
-    },
-    Setting {
-        name: "audit-policy-file",
-        value: "FILE",
-        default: "",
-        help: "A Policy of audit.k8s.io/v1 that says which requests are recorded, and with which bodies [default: all, without bodies]",
-    },
-    Setting {
-        name: "new-formats",
-        value: "auto|off",
-        default: "auto",
-        help: "auto uses new forms of stored data when all servers are upgraded; off on one server lets you go back to the old version",
-    },
-    Setting {
-        name: "repair",
-        value: "auto|off",
-        default: "auto",
-        help: "What a server does when it finds its data damaged at the start: auto joins again as a new member, off refuses to start",
-    },
-    Setting {
-        name: "node-name",
-        value: "NAME",
-        default: "",
-        help: "The node's name [default: the host's name]",
-    },
-    Setting {
-        name: NODE_IP,
-        value: "IP",
-        default: "",
-        help: "The IPv4 address of this machine at which other nodes reach it [default: the one on the way to the server that it joins]",
-    },
-    Setting {
-        name: "cluster-domain",
-        value: "DOMAIN",
-        default: "cluster.local",
-        help: "The domain of services' names",
-    },
-    Setting {
-        name: "service-cidr",
-        value: "CIDR",
-        default: "10.96.0.0/16",
-        help: "Addresses of services",
-    },
-    Setting {
-        name: "pod-cidr",
-        value: "CIDR",
-        default: "10.244.0.0/16",
-        help: "Addresses of pods; each node gets a /24 of it",
-    },
-    Setting {
-        name: "log-format",
-        value: "FORMAT",
-        default: "auto",
-        help: "auto, human or json",
-    },
-    Setting {
-        name: "log-filter",
-        value: "FILTER",
-        default: "",
-        help: "The log filter, such as `info,pontoon_agent=debug` [default: RUST_LOG, else info; warn for dev in a terminal]",
-    },
-    Setting {
-        name: "otlp-endpoint",
-        value: "URL",
-        default: "",
-        help: "The OTLP/gRPC endpoint for traces. Without it, tracing is off",
-    },
-];
-
-/// The environment variable of a setting.
-pub(super) fn variable(name: &str) -> String {
-    format!("PONTOON_{}", name.replace('-', "_").to_uppercase())
+impl Role {
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Dev => "dev",
+            Self::Server => "server",
+            Self::Agent => "agent",
+        }
+    }
 }
 
-/// The flags of `dev`: every setting but a server's own, and `--config`.
-pub fn dev_arguments() -> Vec<Arg> {
-    let all = server_arguments().into_iter();
-    all.filter(|argument| !SERVER_SETTINGS.contains(&argument.get_id().as_str()))
-        .collect()
-}
+impl Setting {
+    pub(super) const fn new(
+        roles: &'static [Role],
+        name: &'static str,
+        value: &'static str,
+    ) -> Self {
+        Self {
+            roles,
+            name,
+            value,
+            default: "",
+            help: "",
+            is_list: false,
+            variable: None,
+        }
+    }
 
-/// The flags of `server`.
-pub fn server_arguments() -> Vec<Arg> {
-    let all = arguments().into_iter();
-    all.filter(|argument| argument.get_id() != NODE_IP)
-        .collect()
-}
+    pub(super) const fn or(self, default: &'static str) -> Self {
+        Self { default, ..self }
+    }
 
-/// The flags of every setting, and `--config`.
-pub fn arguments() -> Vec<Arg> {
-    let setting = |setting: &Setting| {
-        let default = if setting.default.is_empty() {
-            String::new()
-        } else {
-            format!(" [default: {}]", setting.default)
+    pub(super) const fn help(self, help: &'static str) -> Self {
+        Self { help, ..self }
+    }
+
+    /// Its value has entries between commas, and its flag may be repeated.
+    pub(super) const fn list(self) -> Self {
+        Self {
+            is_list: true,
+            ..self
+        }
+    }
+
+    /// Its variable was released under a name that does not follow the rule.
+    pub(super) const fn in_variable(self, name: &'static str) -> Self {
+        Self {
+            variable: Some(name),
+            ..self
+        }
+    }
+
+    /// Its environment variable.
+    pub(crate) fn variable(&self) -> String {
+        let by_rule = || format!("PONTOON_{}", self.name.replace('-', "_").to_uppercase());
+        self.variable.map_or_else(by_rule, str::to_owned)
+    }
+
+    /// Whether the command has it. `None` stands for any command.
+    pub(super) fn is_for(&self, role: Option<Role>) -> bool {
+        role.is_none_or(|role| self.roles.contains(&role))
+    }
+
+    /// Whether the command reads it. `dev` has a server inside, which reads all its variables and keys.
+    pub(super) fn is_read_by(&self, role: Option<Role>) -> bool {
+        self.is_for(role) || (role == Some(Role::Dev) && self.is_for(Some(Role::Server)))
+    }
+
+    fn argument(&self) -> Arg {
+        let default = match self.default {
+            "" => String::new(),
+            value => format!(" [default: {value}]"),
         };
-        Arg::new(setting.name)
-            .long(setting.name)
-            .value_name(setting.value)
-            .action(ArgAction::Set)
-            .help(format!(
-                "{}{default} [env: {}]",
-                setting.help,
-                variable(setting.name)
-            ))
-    };
+        let action = if self.is_list {
+            ArgAction::Append
+        } else {
+            ArgAction::Set
+        };
+        Arg::new(self.name)
+            .long(self.name)
+            .value_name(self.value)
+            .action(action)
+            .allow_negative_numbers(true)
+            .help(format!("{}{default} [env: {}]", self.help, self.variable()))
+    }
+}
+
+pub(crate) fn all() -> impl Iterator<Item = &'static Setting> {
+    GROUPS.iter().flat_map(|(_, settings)| settings.iter())
+}
+
+pub(crate) fn named(name: &str) -> Option<&'static Setting> {
+    all().find(|setting| setting.name == name)
+}
+
+/// `--config`, and the flags of one command's settings or of all.
+pub(crate) fn arguments(role: Option<Role>) -> Vec<Arg> {
     let file = Arg::new("config")
         .long("config")
         .value_name("FILE")
         .help("A YAML file of settings. Its keys are the names of the flags [env: PONTOON_CONFIG]");
-    SETTINGS.iter().map(setting).chain([file]).collect()
-}
-
-/// Settings that an agent has too; the cluster says the rest.
-const AGENT_SETTINGS: [&str; 6] = [
-    "data-dir",
-    "node-name",
-    NODE_IP,
-    "log-format",
-    "log-filter",
-    "otlp-endpoint",
-];
-
-/// The flags of an agent's settings.
-pub fn agent_arguments() -> Vec<Arg> {
-    let ours = |argument: &Arg| {
-        let name = argument.get_id().as_str();
-        AGENT_SETTINGS.contains(&name) || name == "config"
-    };
-    arguments().into_iter().filter(ours).collect()
+    let mut flags = vec![file];
+    for (heading, settings) in GROUPS {
+        let own = settings.iter().filter(|setting| setting.is_for(role));
+        flags.extend(own.map(|setting| setting.argument().help_heading(*heading)));
+    }
+    flags
 }

@@ -3,9 +3,28 @@
 
 use super::{settings::arguments, *};
 use proptest::prelude::*;
+use std::collections::BTreeMap;
 
 fn read(flags: &[&str], environment: &[(&str, &str)]) -> Result<Config, ConfigError> {
-    let command = clap::Command::new("dev").args(arguments());
+    read_as(None, flags, environment)
+}
+
+fn read_file(role: Role, text: &str, flags: &[&str]) -> Result<Config, ConfigError> {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(file.path(), text).unwrap();
+    read_as(
+        Some(role),
+        flags,
+        &[("PONTOON_CONFIG", file.path().to_str().unwrap())],
+    )
+}
+
+pub(crate) fn read_as(
+    role: Option<Role>,
+    flags: &[&str],
+    environment: &[(&str, &str)],
+) -> Result<Config, ConfigError> {
+    let command = clap::Command::new("dev").args(arguments(role));
     let matches = command
         .try_get_matches_from(std::iter::once(&"dev").chain(flags))
         .unwrap();
@@ -14,6 +33,7 @@ fn read(flags: &[&str], environment: &[(&str, &str)]) -> Result<Config, ConfigEr
         .map(|(k, v)| ((*k).to_owned(), (*v).to_owned()))
         .collect();
     Config::read(
+        role,
         &matches,
         |name| environment.get(name).cloned(),
         Path::new("/data"),
@@ -96,14 +116,15 @@ fn a_flag_wins_over_the_environment_over_the_file_over_the_default() {
         (config.service_cidr.as_str(), config.pod_cidr.as_str()),
         ("10.1.0.0/16", "10.244.0.0/16")
     );
-    let shown = config.show();
+    let shown = config.values.show();
     assert!(
         shown.contains("127.0.0.1:3  (flag)")
             && shown.contains("environment PONTOON_CLUSTER_DOMAIN"),
         "{shown}"
     );
     assert!(
-        shown.contains(&format!("(file {file})")) && shown.contains("10.244.0.0/16  (default)"),
+        shown.contains(&format!("(file {file}, line 3)"))
+            && shown.contains("10.244.0.0/16  (default)"),
         "{shown}"
     );
 }
@@ -217,7 +238,11 @@ fn the_key_that_wraps_comes_from_one_place() {
 fn a_token_is_not_shown() {
     let config = read(&[], &[("PONTOON_TOKEN", "hush")]).unwrap();
     assert_eq!(config.token.as_deref(), Some("hush"));
-    assert!(!config.show().contains("hush"), "{}", config.show());
+    assert!(
+        !config.values.show().contains("hush"),
+        "{}",
+        config.values.show()
+    );
 }
 
 #[test]
@@ -265,12 +290,119 @@ fn a_file_with_an_unknown_or_repeated_setting_is_refused() {
     );
 }
 
+#[test]
+fn values_in_a_file_are_taken_as_typed() {
+    let text = "---\nnew-formats: off # for now\nrepair: off\nnode-suspect-seconds: off\n\
+        advertise: &own 10.0.0.1\ntls-san: [no, *own]\nsnapshot-entries: 1_000\n---\n";
+    let config = read_file(Role::Server, text, &[]).unwrap();
+    assert!(!config.new_formats && !config.repair && config.node_timing.suspect.is_none());
+    assert_eq!(config.tls_san, ["no", "10.0.0.1"]);
+    assert_eq!(config.snapshot_entries, 1000);
+    for name in ["no", "010", "1.10", "0x1f", "1e3"] {
+        let config = read_file(Role::Agent, &format!("node-name: {name}"), &[]).unwrap();
+        assert_eq!(config.node_name, name);
+    }
+}
+
+#[test]
+fn every_setting_of_every_command_comes_by_flag_variable_and_file() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let config = format!("--config={}", file.path().display());
+    for setting in settings::all() {
+        let name = setting.name;
+        std::fs::write(file.path(), format!("{name}: file")).unwrap();
+        for role in setting.roles.iter().copied().map(Some) {
+            let value = |flag: &str, variable: &str| {
+                let command = clap::Command::new("x").args(arguments(role));
+                let matches = command.try_get_matches_from(["x", flag]).unwrap();
+                let environment = |asked: &str| (asked == variable).then(|| "variable".to_owned());
+                let values = Values::read(role, &matches, environment, Path::new("/data"));
+                values.unwrap().given(name).unwrap()
+            };
+            assert_eq!(value(&config, ""), "file");
+            assert_eq!(value(&config, &setting.variable()), "variable");
+            assert_eq!(
+                value(&format!("--{name}=flag"), &setting.variable()),
+                "flag"
+            );
+        }
+    }
+}
+
+#[test]
+fn released_variables_and_forms_of_flags_hold() {
+    let variables = [
+        ("PONTOON_RUNTIME", "containerd"),
+        ("PONTOON_CONTAINERD_HANDLERS", "kata=/k"),
+        ("PONTOON_RUNTIME_ALIASES", "runc=containerd"),
+    ];
+    let config = read(&["--pod-max-pids", "-1"], &variables).unwrap();
+    assert_eq!(config.values.text("containerd-handler"), "kata=/k");
+    assert_eq!(config.node.agent.runtime_aliases["runc"], "containerd");
+    assert_eq!(config.node.agent.housekeeping.pod_pids, Some(0));
+    let twice = ["--runtime-alias=a=process", "--runtime-alias=b=process"];
+    assert_eq!(
+        read(&twice, &[]).unwrap().node.agent.runtime_aliases.len(),
+        2
+    );
+}
+
+#[test]
+fn a_mistake_in_a_file_has_its_line() {
+    for (line, words) in [
+        ("kubelet-port: false", "neither on nor off"),
+        ("kept-logs: 512m", "512Mi"),
+        ("dataDir: /d", "write data-dir"),
+        ("node-name: b", "also in line 2"),
+        ("system-reserved: {cpu: 1}", "a list of values"),
+        ("image-credential-provider-config: /c", "bin-dir too"),
+        ("--- {nodes: 1}", "second document"),
+    ] {
+        let text = format!("# one\r\nnode-name: a\r\n{line}\r\n");
+        let error = read_file(Role::Agent, &text, &[]).unwrap_err().to_string();
+        assert!(error.contains("line 3") && error.contains(words), "{error}");
+    }
+}
+
+#[test]
+fn a_line_for_another_command_gives_a_warning() {
+    let config = read_file(Role::Server, "runtime: nonsense", &[]).unwrap();
+    let warnings = config.values.warnings.concat();
+    assert!(warnings.ends_with("line 1) is not a setting of `pontoon server`"));
+    assert!(!config.values.show().contains("runtime"));
+}
+
+#[test]
+fn the_stronger_of_token_and_token_file_counts() {
+    let config = read_file(Role::Agent, "token-file: /gone", &["--token=hush"]).unwrap();
+    assert_eq!(config.node.tokens().unwrap(), ["hush"]);
+    let error = read(&["--token=hush", "--token-file=/t"], &[]).unwrap_err();
+    assert!(!error.to_string().contains("hush"), "{error}");
+}
+
+#[test]
+fn dev_has_a_console_and_leaves_kubelets_places_alone() {
+    let of = |role, flags: &[&str]| read_as(Some(role), flags, &[]).unwrap();
+    assert!(of(Role::Server, &[]).console.listen.is_none());
+    assert!(
+        of(Role::Dev, &["--console-listen=off"])
+            .console
+            .listen
+            .is_none()
+    );
+    let dev = of(Role::Dev, &[]);
+    assert!(dev.console.listen.unwrap().ip().is_loopback());
+    assert_eq!(dev.kept_logs_bytes, 512 << 20);
+    let agent = &dev.node.agent;
+    assert!(agent.log_root.is_none() && agent.kubelet_dir.is_none() && !agent.serves_kubelet_port);
+}
+
 proptest! {
     #[test]
-    fn no_file_and_no_value_makes_reading_panic(text in ".{0,200}", setting in 0..64_usize, value in ".{0,40}") {
+    fn no_file_and_no_value_makes_reading_panic(text in ".{0,200}", setting in 0..256_usize, value in ".{0,40}") {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("pontoon.yaml");
-        let settings: Vec<String> = arguments()
+        let settings: Vec<String> = arguments(None)
             .into_iter()
             .filter_map(|argument| argument.get_long().map(str::to_owned))
             .collect();

@@ -29,10 +29,10 @@ fn loopback() -> (TcpListener, String) {
 }
 
 fn settings(directory: &Path) -> Config {
-    let command = clap::Command::new("server").args(config::settings::arguments());
+    let command = clap::Command::new("server").args(config::settings::arguments(None));
     let matches =
         command.get_matches_from(["server", "--listen", "127.0.0.1:0", "--node-name", "n"]);
-    Config::read(&matches, |_| None, directory).unwrap()
+    Config::read(None, &matches, |_| None, directory).unwrap()
 }
 
 /// Stands before a server's port for the others, and counts who comes.

@@ -35,9 +35,9 @@ const AFTERMATH: Duration = Duration::from_secs(10);
 
 const SESSIONS: &str = "pontoon_apiserver_sessions_open";
 
-/// `PONTOON_NODES` names one size in place of the two.
+/// `PONTOON_BENCH_NODES` names one size in place of the two.
 pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
-    if let Ok(nodes) = std::env::var("PONTOON_NODES") {
+    if let Ok(nodes) = std::env::var("PONTOON_BENCH_NODES") {
         return once(nodes.parse()?, report).await.map(drop);
     }
     let small = once(effort.of(500), report).await?;
