@@ -177,3 +177,19 @@ pub const SUBORDINATE_IDS_COUNT: u32 = 65_536;
 /// Lines of a user namespace's map. The kernel takes a map of one page, and a line has up to 33
 /// bytes. People have one or two ranges.
 pub const ID_EXTENTS_COUNT: usize = 120;
+
+/// Ports that a node without root opens on its machine. With [`LOCAL_FLOWS_COUNT`], it leaves the
+/// process a part of the usual 1,024 descriptors. One more is reported as not open.
+pub(crate) const LOCAL_PORTS_COUNT: usize = 128;
+
+/// Connections and UDP clients of all these ports. One more connection waits; a datagram is dropped.
+pub(crate) const LOCAL_FLOWS_COUNT: usize = 256;
+
+/// UDP clients of one such port. A resolver is a new one with each query, so the idlest makes room.
+pub(crate) const LOCAL_UDP_FLOWS_COUNT: usize = 32;
+
+/// How long a UDP client is kept without an answer: Linux's `nf_conntrack_udp_timeout_stream`.
+pub(crate) const LOCAL_UDP_IDLE: Duration = Duration::from_secs(120);
+
+/// The pause after such a port has failed. A person who frees it hardly waits.
+pub(crate) const LOCAL_PORT_RETRY: Duration = Duration::from_secs(1);

@@ -84,6 +84,7 @@ use crate::ledger::{Lease, Ledger};
 use crate::limits::{ETHERNET_MTU_BYTES, NODES_COUNT, PORTS_PER_OBJECT_COUNT, SERVICES_COUNT};
 use crate::metrics;
 use crate::ranges::{first_host, overlap};
+use crate::rootless::{Inside, ports::LocalPorts};
 use crate::upkeep::{Faults, Upkeep};
 use ipnet::Ipv4Net;
 
@@ -139,6 +140,7 @@ pub struct LinuxDataplane {
     shaped: Mutex<BTreeSet<String>>,
     keeper: tokio::sync::Mutex<Keeper>,
     faults: Mutex<Option<Faults>>,
+    local_ports: Option<LocalPorts>,
 }
 
 const LEDGER: &str = "addresses.json";
@@ -219,9 +221,24 @@ impl LinuxDataplane {
             shaped: Mutex::default(),
             keeper: keeper.into(),
             faults: Mutex::default(),
+            local_ports: None,
         };
         plane.take_over(wanted).await?;
         Ok(plane)
+    }
+
+    /// For a node without root: has node ports, host ports and load balancers answer at 127.0.0.1 of the
+    /// machine, for as long as this lives.
+    pub fn open_local_ports(&mut self, inside: &Inside) {
+        let machine = inside.machine_network.clone();
+        self.local_ports = Some(LocalPorts::start(self.node_end(), machine));
+        self.follow_host_ports(&self.ledger.lock());
+    }
+
+    fn follow_host_ports(&self, ledger: &Ledger) {
+        if let Some(ports) = &self.local_ports {
+            ports.change_pods(ledger);
+        }
     }
 
     async fn take_over(&self, host_ports: Wanted) -> Result<(), DataplaneError> {
@@ -485,6 +502,7 @@ impl LinuxDataplane {
             .await?;
         let mut ledger = self.ledger.lock();
         ledger.release(uid)?;
+        self.follow_host_ports(&ledger);
         metrics::pods_count(ledger.iter().count());
         Ok(())
     }
@@ -596,6 +614,7 @@ impl Dataplane for LinuxDataplane {
             }
             return Err(error);
         }
+        self.follow_host_ports(&self.ledger.lock());
         metrics::attached(started.elapsed(), pods);
         Ok(attached_of(&self.names, uid, &lease))
     }
@@ -667,6 +686,9 @@ impl Dataplane for LinuxDataplane {
 
     async fn change_services(&self, change: ServiceChange) -> Result<(), DataplaneError> {
         check_limits(change.upsert.iter().map(|(rule, _)| rule))?;
+        if let Some(ports) = &self.local_ports {
+            ports.change_services(&change);
+        }
         let (kept, gone): (usize, Vec<ServiceKey>) = match change.remove {
             Some(gone) => (self.table.lock().await.services().count(), gone),
             None => (0, self.table.lock().await.services().cloned().collect()),
@@ -703,6 +725,7 @@ impl Dataplane for LinuxDataplane {
         let lease = self.ledger.lock().bind(uid, ports)?;
         self.change_rules(Wanted::from_iter(host_ports(&self.names, uid, &lease)))
             .await?;
+        self.follow_host_ports(&self.ledger.lock());
         // The rules come first: they keep the pod from the node's loopback addresses.
         if ports.iter().any(|port| port.address.is_loopback()) {
             Sysctl::localnet(&self.names.link(uid)).raise()?;
@@ -786,7 +809,10 @@ impl Dataplane for LinuxDataplane {
                 unavailable: outcome.refusal(),
                 ..faults.unwrap_or_default()
             }),
-            _ => faults,
+            _ => faults.map(|faults| Faults {
+                local_ports: self.local_ports.as_ref().map(LocalPorts::outcome),
+                ..faults
+            }),
         }
     }
 

@@ -12,7 +12,7 @@
 //! **Ports outside.** A socket stays in the network namespace it was made in. So a program that is to be reached from
 //! outside (an API server) binds its `std::net::TcpListener` *before* [`enter`] and serves it afterwards: no forwarder is
 //! needed. What runs inside (the agent, pods) reaches the same server through a second listener, bound *after* [`enter`] to the
-//! node's address; 127.0.0.1 inside is not the machine's.
+//! node's address; 127.0.0.1 inside is not the machine's. The ports of pods and services come and go, so `ports.rs` relays them.
 //!
 //! **The way out.** Where slirp4netns is installed, it carries connections from inside to the machine's networks; without it, pods reach
 //! each other and the node only, and [`Entered::outbound`] says so. The process itself needs no such help: each thread has a network
@@ -23,6 +23,8 @@
 mod holder;
 mod ids;
 mod outbound;
+pub(crate) mod ports;
+mod relay;
 mod remedy;
 mod subordinate;
 
@@ -266,8 +268,9 @@ fn alive(state_dir: &Path) -> Option<Record> {
     (started(record.pid)? == record.started).then_some(record)
 }
 
-/// When a process started; `None` when there is none, or only what is left of it until its parent asks.
-fn started(pid: i32) -> Option<u64> {
+/// When a process started, in clock ticks after boot; `None` when there is none, or only what is left of it until its parent asks.
+#[must_use]
+pub fn started(pid: i32) -> Option<u64> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     // The second field, a program's name in brackets, may hold anything; what follows is plain.
     let mut fields = stat.rsplit_once(')')?.1.split_whitespace();

@@ -90,7 +90,7 @@ impl Dataplane for UnavailableDataplane {
     fn faults(&self) -> Option<Faults> {
         Some(Faults {
             unavailable: Some(self.why.clone()),
-            drifted: None,
+            ..Faults::default()
         })
     }
 

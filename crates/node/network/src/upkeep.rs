@@ -22,4 +22,6 @@ pub struct Faults {
     pub unavailable: Option<String>,
     /// Any other difference.
     pub drifted: Option<String>,
+    /// For a node without root: whether all its ports are open on the machine, or why one is not.
+    pub local_ports: Option<Result<(), String>>,
 }

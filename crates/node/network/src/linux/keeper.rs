@@ -156,6 +156,7 @@ impl Keeper {
         Faults {
             unavailable: join(true),
             drifted: join(false),
+            local_ports: None,
         }
     }
 }
