@@ -36,7 +36,7 @@ pub(crate) fn program_of(cluster: &Cluster, seconds: &str) -> Option<Process> {
 }
 
 /// Everything that a cluster with a running pod holds: its processes, and the directories of its control groups.
-fn holdings(cluster: &Cluster) -> (Vec<Process>, Vec<PathBuf>) {
+pub(crate) fn holdings(cluster: &Cluster) -> (Vec<Process>, Vec<PathBuf>) {
     let processes = processes_of(cluster.directory(), Some(cluster.namespace().inode()));
     let groups = control_groups_of(&processes);
     (processes, groups)
@@ -44,7 +44,7 @@ fn holdings(cluster: &Cluster) -> (Vec<Process>, Vec<PathBuf>) {
 
 /// Nothing of the cluster is left: `groups` are the control groups it had.
 #[track_caller]
-fn assert_nothing_left(cluster: &Cluster, groups: &[PathBuf]) {
+pub(crate) fn assert_nothing_left(cluster: &Cluster, groups: &[PathBuf]) {
     eventually("every process of the cluster ends", || {
         let left = processes_of(cluster.directory(), Some(cluster.namespace().inode()));
         if left.is_empty() {

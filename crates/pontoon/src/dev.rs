@@ -5,10 +5,15 @@
 //! reached from outside all the same (see `pontoon_network::rootless`). Where that is forbidden,
 //! pods share the machine's network, and we say what that costs.
 
+mod command;
+mod detach;
+mod directory;
 mod range;
+mod stop;
 
+use self::directory::Run;
 use self::range::RangeDial;
-use crate::config::Config;
+use crate::config::{Config, Source};
 use crate::limits::{END_TIMEOUT, SILENT_END};
 use crate::node::{Ground, Network, NetworkHome, Node, USER_AGENT};
 use crate::ranges;
@@ -26,25 +31,34 @@ use std::sync::Arc;
 use std::time::Instant;
 use tokio::sync::watch;
 
+pub(crate) use command::{command, run};
+pub(crate) use directory::disown;
+
+#[derive(Debug, Clone, Copy)]
+struct Mode {
+    /// Pods run on when the cluster ends.
+    keeps_pods: bool,
+    /// This process is the child of `--detach`.
+    is_detached: bool,
+}
+
 /// Runs a cluster until it is told to end.
-pub(crate) fn run(
-    mut config: Config,
-    refuses_host_image: bool,
-    gateway: pontoon_gateway::Settings,
-    keep_pods: bool,
-) -> anyhow::Result<()> {
+fn serve(mut config: Config, mode: Mode) -> anyhow::Result<()> {
     let began = Instant::now();
-    if std::io::stderr().is_terminal() && std::env::var_os("RUST_LOG").is_none() {
+    config.node.install_credential_providers()?;
+    let is_quiet = mode.is_detached || std::io::stderr().is_terminal();
+    if is_quiet && std::env::var_os("RUST_LOG").is_none() {
         // What a person is told stands below; what goes on is in `pontoon events`.
         config.log_filter.get_or_insert_with(|| "warn".to_owned());
     }
     let data_dir = wiring::make_data_dir(&config)?;
-    let lock = lock::take(&data_dir, "dev.lock")?;
+    let lock = lock::take(&data_dir, directory::LOCK)?;
+    directory::claim(&data_dir).context("the data directory cannot be marked")?;
     let listener = wiring::bind(config.listen, "--listen")?;
     let mut ground = Ground::of_dev(&config)?;
     range::recall(&mut ground, &data_dir);
+    let gateway = config.node.gateway.clone();
     ground.agent.gateway = Some(crate::gateway::prepare(&data_dir, gateway)?);
-    ground.agent.refuses_host_image = refuses_host_image;
     ground.agent.kept_logs_bytes = config.kept_logs_bytes;
     // Without root the ranges lie in a namespace of their own.
     if nix::unistd::geteuid().is_root() {
@@ -57,29 +71,35 @@ pub(crate) fn run(
         }
         ground.watch_ranges();
     }
-    let holder_dir = data_dir.join("holder");
+    let record = Run::of_this_process(&ground)?;
+    record.write(&data_dir)?;
+    let holder_dir = data_dir.join(directory::HOLDER);
     let place = enter(&holder_dir)?;
     ground.agent.restrictions = place.restrictions();
     let inside = matches!(place, NetworkHome::Inside(_));
     let runtime = wiring::runtime()?;
     let process = runtime.block_on(async { Process::start(&config) })?;
     if let NetworkHome::Inside(inside) = &place {
+        ground.agent.local_ingresses = Some(crate::gateway::urls(&config.node.gateway));
         pontoon_images::route::connect_on(inside.machine_network.clone());
         pontoon_images::directory::follow_id_maps(&data_dir.join(PROCESS_IMAGES))?;
     }
     let (ended, empty) = runtime.block_on(Box::pin(cluster(
         &config,
         &process,
-        data_dir,
+        data_dir.clone(),
         listener,
         (ground, place),
-        keep_pods,
+        mode,
         began,
     )));
     drop(process);
     drop(runtime);
     if inside && empty {
         rootless::dissolve(&holder_dir).context("the node's namespaces cannot be taken down")?;
+    }
+    if empty && ended.is_ok() {
+        record.finish(&data_dir);
     }
     drop(lock);
     ended
@@ -110,7 +130,7 @@ async fn cluster(
     data_dir: PathBuf,
     listener: TcpListener,
     (ground, node_place): (Ground, NetworkHome),
-    keep_pods: bool,
+    mode: Mode,
     began: Instant,
 ) -> (anyhow::Result<()>, bool) {
     let requests = match Requests::heed() {
@@ -139,11 +159,11 @@ async fn cluster(
         Err(error) => return (Err(error), Network::abandon(&*plane, &data_dir).await),
     };
     let ended = tokio::select! {
-        ended = run_until_asked(config, &mut control, &node, &requests, keep_pods, began) => ended,
+        ended = run_until_asked(config, &mut control, &node, &requests, mode, began) => ended,
         error = dial.differs() => Err(error),
     };
     // A store that failed says nothing about the pods: they stay.
-    let (stopped, empty) = if keep_pods || ended.is_err() {
+    let (stopped, empty) = if mode.keeps_pods || ended.is_err() {
         node.leave().await;
         (Ok(()), false)
     } else {
@@ -214,12 +234,12 @@ async fn run_until_asked(
     control: &mut ControlPlane,
     node: &Node,
     requests: &Requests,
-    keep_pods: bool,
+    mode: Mode,
     began: Instant,
 ) -> anyhow::Result<()> {
     let told = async {
         node.joined().await;
-        announce(config, control, node, keep_pods, began);
+        announce(config, control, node, mode, began);
         let short = node.shortages().await;
         if !short.is_empty() {
             println!(
@@ -228,12 +248,15 @@ async fn run_until_asked(
                 config.node_name
             );
         }
-        std::future::pending::<()>().await;
+        if mode.is_detached {
+            detach::release_parent().context("the cluster cannot detach")?;
+        }
+        std::future::pending::<anyhow::Result<()>>().await
     };
     tokio::select! {
         () = requests.first() => Ok(()),
         why = control.fatal() => Err(anyhow!("the replica stopped: {why}")),
-        () = told => Ok(()),
+        failed = told => failed,
     }
 }
 
@@ -273,7 +296,7 @@ fn serve_inside(
     }
 }
 
-fn announce(config: &Config, control: &ControlPlane, node: &Node, keep_pods: bool, began: Instant) {
+fn announce(config: &Config, control: &ControlPlane, node: &Node, mode: Mode, began: Instant) {
     let kubeconfig = control.kubeconfig();
     println!(
         "Pontoon {} is ready after {:.2} s.",
@@ -290,10 +313,23 @@ fn announce(config: &Config, control: &ControlPlane, node: &Node, keep_pods: boo
         "  node        {}: pods in {}, services in {}, names in {}",
         config.node_name, config.pod_cidr, config.service_cidr, config.cluster_domain
     );
+    println!(
+        "  Ingresses   {}",
+        crate::gateway::urls(&config.node.gateway)
+    );
+    println!(
+        "  ports       node ports, host ports and load balancers {}",
+        ports(node)
+    );
     for word in node.words() {
         println!("  - {}", word.trim_end_matches('.'));
     }
-    println!("In another terminal:");
+    let next = if mode.is_detached {
+        "Next"
+    } else {
+        "In another terminal"
+    };
+    println!("{next}:");
     let found = pontoon_cli::finds(&kubeconfig, crate::command::variable);
     if found {
         println!("  pontoon get nodes");
@@ -303,10 +339,35 @@ fn announce(config: &Config, control: &ControlPlane, node: &Node, keep_pods: boo
         kubeconfig.display(),
         if found { "    # for kubectl" } else { "" }
     );
-    let pods = if keep_pods {
+    println!("{}", how_to_end(config, mode));
+}
+
+fn ports(node: &Node) -> String {
+    match node.home() {
+        NetworkHome::Machine => format!("answer at {}", node.address()),
+        NetworkHome::Inside(_) => {
+            "answer at 127.0.0.1; add 8000 to a port that only root may open".to_owned()
+        }
+        NetworkHome::Shared(_) | NetworkHome::Unavailable(_) => "are not served".to_owned(),
+    }
+}
+
+fn how_to_end(config: &Config, mode: Mode) -> String {
+    if mode.is_detached {
+        let flag = match config.values.source("data-dir") {
+            Source::Default => String::new(),
+            _ => format!(" --data-dir {}", config.data_dir.display()),
+        };
+        let log = config.data_dir.join(directory::LOG);
+        return format!(
+            "`pontoon dev stop{flag}` ends the cluster. Its log is {}",
+            log.display()
+        );
+    }
+    let pods = if mode.keeps_pods {
         "leaves its pods running"
     } else {
         "ends its pods too (--keep-pods leaves them)"
     };
-    println!("Ctrl-C ends the cluster; it {pods}.");
+    format!("Ctrl-C ends the cluster; it {pods}.")
 }

@@ -11,6 +11,21 @@ pub(crate) const SILENT_END: Duration = Duration::from_secs(1);
 /// How long pods may take to end when dev ends: Kubernetes' default grace period of 30 s, and some.
 pub(crate) const END_TIMEOUT: Duration = Duration::from_secs(35);
 
+/// How long `dev --detach` waits: enough to unpack images again, and a script does not hang for good.
+pub(crate) const DEV_START_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// When `dev stop` kills a process that does not end: [`END_TIMEOUT`], and time to close the store.
+pub(crate) const DEV_KILL_AFTER: Duration = Duration::from_secs(50);
+
+/// When `dev stop` gives up: a killed process needs only its last writes to end.
+pub(crate) const DEV_STOP_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// How often `dev stop` tries the lock. Nobody notices this delay.
+pub(crate) const DEV_LOOK_PERIOD: Duration = Duration::from_millis(10);
+
+/// The time between SIGTERM and SIGKILL for containers without an agent: that of `docker stop`.
+pub(crate) const LEFTOVER_GRACE: Duration = Duration::from_secs(10);
+
 /// How long a node waits for a cluster that cannot be asked before it gives up joining it: a server that was started with it
 /// is up by then, and a wrong address is told soon enough.
 pub(crate) const ENROL_PATIENCE: Duration = Duration::from_secs(60);

@@ -1,5 +1,6 @@
 //! A node of this machine, joined: network, DNS, runtime and agent.
 
+pub(crate) mod leftovers;
 mod name_server;
 
 use self::name_server::{Listener, NameServer, Repairs};
@@ -106,7 +107,7 @@ impl Ground {
             pod_cidr: format!("{}/24", in_range(&config.pod_cidr, 0)?),
             address: None,
             shared: config.listen.ip(),
-            agent: pontoon_agent::Options::default(),
+            agent: config.node.agent.clone(),
         })
     }
 
@@ -139,7 +140,9 @@ impl Network {
         let lacks = match &place {
             NetworkHome::Inside(inside) => {
                 let ids = inside.id_shortage.clone();
-                ids.into_iter().chain(inside.entered.lacks()).collect()
+                ids.into_iter()
+                    .chain(inside.entered.outbound.lacks())
+                    .collect()
             }
             NetworkHome::Machine | NetworkHome::Shared(_) | NetworkHome::Unavailable(_) => {
                 Vec::new()
@@ -165,7 +168,12 @@ impl Network {
             }
             NetworkHome::Machine | NetworkHome::Inside(_) => {
                 match LinuxDataplane::start(linux.clone()).await {
-                    Ok(plane) => Arc::new(plane),
+                    Ok(mut plane) => {
+                        if let NetworkHome::Inside(inside) = &place {
+                            plane.open_local_ports(inside);
+                        }
+                        Arc::new(plane)
+                    }
                     Err(error) => match (lacking(&error), &place) {
                         (None, _) => return Err(error).context(failed),
                         (Some(why), NetworkHome::Machine) => {
@@ -415,6 +423,16 @@ impl Node {
     /// What pods of this node have and lack, a sentence each.
     pub(crate) fn words(&self) -> &[String] {
         &self.words
+    }
+
+    /// The node's own address.
+    pub(crate) fn address(&self) -> IpAddr {
+        self.network.plane.node_address()
+    }
+
+    /// Where its network lies.
+    pub(crate) fn home(&self) -> &NetworkHome {
+        &self.network.place
     }
 
     /// What the node has too little of to be given pods, in words.

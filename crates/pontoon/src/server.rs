@@ -46,6 +46,7 @@ pub(crate) fn run(config: Config) -> anyhow::Result<()> {
         api: wiring::bind(config.listen, "--listen")?,
         peers: wiring::bind(config.peer_listen, "--peer-listen")?,
     };
+    crate::dev::disown(&data_dir)?;
     let runtime = wiring::runtime()?;
     runtime.spawn(crate::huge_pages::use_when_large());
     let process = runtime.block_on(async { Process::start(&config) })?;
