@@ -1,11 +1,11 @@
-//! What docs/guides/observing.md says of metrics is what there is.
+//! What docs/reference/metrics.md says of metrics is what there is.
 
 use pontoon_tests::{Cluster, root};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 fn documented() -> BTreeSet<String> {
-    let text = std::fs::read_to_string(root().join("docs/guides/observing.md")).unwrap();
+    let text = std::fs::read_to_string(root().join("docs/reference/metrics.md")).unwrap();
     let rows = text.lines().filter_map(|line| line.strip_prefix("| `"));
     let names = rows.filter_map(|row| row.split_once('`').map(|(name, _)| name));
     names
