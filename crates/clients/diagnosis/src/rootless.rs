@@ -20,6 +20,18 @@ pub(crate) fn is_restriction(condition: &str) -> bool {
     RESTRICTIONS.iter().any(|(kind, _)| *kind == condition)
 }
 
+/// Adds where the machine reaches the gateway of a node without root.
+pub(crate) fn gateway_urls(look: &Look<'_>, story: Story) -> Story {
+    let nodes = look
+        .all(NODES, "", "")
+        .into_iter()
+        .flat_map(|all| &all.items);
+    nodes
+        .filter_map(|node| fields::condition(node, "LocalPortsUnavailable"))
+        .filter_map(|condition| said(condition).split("Next: ").next())
+        .fold(story, Story::because)
+}
+
 /// Adds the restrictions of a pod's node to a story, if the pod is in trouble.
 pub(crate) fn restrictions(look: &Look<'_>, mut story: Story, pod: &Value) -> Story {
     let on = fields::text(pod, "/spec/nodeName");

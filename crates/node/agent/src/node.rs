@@ -180,6 +180,9 @@ async fn status(context: &Context, conditions: Vec<NodeCondition>) -> NodeStatus
     let mut addresses: Vec<NodeAddress> = ips
         .map(|ip| address("InternalIP", ip.to_string()))
         .collect();
+    if context.options.local_ingresses.is_some() {
+        addresses.push(address("ExternalIP", "127.0.0.1".to_owned()));
+    }
     addresses.push(address("Hostname", context.node.as_str().to_owned()));
     let handlers = context
         .handlers()

@@ -20,6 +20,9 @@ pub struct Options {
     pub ranges: Option<(ipnet::Ipv4Net, ipnet::Ipv4Net)>,
     /// Without it the node serves no Ingress and no Gateway.
     pub gateway: Option<std::sync::Arc<parking_lot::Mutex<pontoon_gateway::Supervisor>>>,
+    /// For a node that only its own machine reaches: the URLs of Ingresses there, in words. Such a node
+    /// has the external address 127.0.0.1.
+    pub local_ingresses: Option<String>,
     /// With an absolute path such as /var/log, the logs of containers are in `pods/` and
     /// `containers/` below it.
     pub log_root: Option<PathBuf>,

@@ -42,6 +42,11 @@ pub(crate) fn observe(context: &Context) -> bool {
         };
         context.observe("MachineDrifted", seen);
     }
+    if let Some(urls) = &context.options.local_ingresses
+        && let Some(outcome) = faults.as_ref().and_then(|it| it.local_ports.as_ref())
+    {
+        context.observe("LocalPortsUnavailable", local_ports(urls, outcome));
+    }
     let other_range = other_range(context);
     let has_range = other_range.is_none();
     let seen = match (other_range, faults.map(|it| it.unavailable)) {
@@ -57,6 +62,16 @@ pub(crate) fn observe(context: &Context) -> bool {
     let unready = seen.holds;
     context.observe(NETWORK_UNAVAILABLE, Observation { unready, ..seen });
     has_range
+}
+
+/// `why` repeats the message for an Ingress, whose status names no port.
+fn local_ports(urls: &str, outcome: &Result<(), String>) -> Observation {
+    let ingresses = format!("Without root, Ingresses answer at {urls}.");
+    let next = "Next: free that port, or choose another.";
+    match outcome {
+        Ok(()) => well("Open", &ingresses),
+        Err(why) => wrong("CannotListen", format!("{why} {ingresses} {next}")),
+    }
 }
 
 fn other_range(context: &Context) -> Option<String> {

@@ -211,8 +211,22 @@ fn location(
     let (host, dialled) = headers::host_and_port(&exchange.host).ok_or(Refusal::BAD_HOST)?;
     let host = to.host.as_deref().unwrap_or(&host);
     let direct = exchange.secure == exchange.client.server_name.is_some();
+    // A client that names the port to which 80 was moved has nothing in front that maps 443 either.
+    let moved = |port: u16| {
+        exchange
+            .client
+            .shared
+            .moved_ports
+            .get(&port)
+            .map(|it| it.port())
+    };
+    let moved_https =
+        moved(443).filter(|_| to.host.is_none() && dialled.is_some() && dialled == moved(80));
     let dialled = dialled.or(direct.then_some(exchange.client.door.port));
     let (scheme, port) = match &to.scheme {
+        Some(scheme) if scheme == "https" && matches!(to.port, None | Some(443)) => {
+            ("https", moved_https)
+        }
         Some(scheme) => (scheme.as_str(), to.port),
         None if exchange.secure => ("https", to.port.or(dialled)),
         None => ("http", to.port.or(dialled)),

@@ -46,6 +46,8 @@ pub(crate) struct Shared {
     pub(crate) workers: Vec<Handle>,
     pub(crate) tls: tls::Configs,
     pub(crate) trusted_proxies: Vec<IpNet>,
+    /// See [`Settings::ports`].
+    pub(crate) moved_ports: BTreeMap<u16, SocketAddr>,
     pub(crate) log: Option<AccessLog>,
     pub(crate) logs_all: bool,
     /// One for each connection that may still come.
@@ -88,6 +90,7 @@ impl Shared {
             trusted_proxies: trusted
                 .collect::<Result<_, _>>()
                 .map_err(io::Error::other)?,
+            moved_ports: settings.ports.clone(),
             log,
             logs_all: settings.access_log,
             places: Arc::new(Semaphore::new(capacity)),

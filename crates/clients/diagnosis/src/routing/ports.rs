@@ -37,6 +37,9 @@ pub(crate) fn unopened_port(event: &Value) -> Option<u64> {
 pub(super) fn served(look: &Look<'_>, addresses: &[&str], ports: &[u64]) -> Story {
     let at = addresses.join(", ");
     let mut story = Story::well(format!("is served at {at}."));
+    if addresses.contains(&"127.0.0.1") {
+        story = crate::rootless::gateway_urls(look, story);
+    }
     let services = look.all(SERVICES, "", "spec.type=LoadBalancer");
     let warnings = look.events_of(NODES.1, "");
     for port in ports {

@@ -76,6 +76,26 @@ async fn paths_are_rewritten_and_redirected_with_their_query() {
 }
 
 #[tokio::test]
+async fn a_client_of_the_moved_http_port_is_sent_to_the_moved_https_port() {
+    let ports = ["80=8080", "443=8443"].map(|text| Settings::parse_port(text).unwrap());
+    let settings = Settings {
+        ports: ports.into(),
+        ..Settings::default()
+    };
+    let secure = Redirect {
+        status: 308,
+        scheme: Some("https".into()),
+        ..Redirect::default()
+    };
+    let rules = vec![rule("/", vec![Filter::Redirect(secure)])];
+    let gateway = serving_with(shared(&settings, RootCertStore::empty()), rules, &[]);
+    let request = "GET / HTTP/1.1\nHost: a.test:8080\nConnection: close\n\n";
+    let answer = talk(gateway.dial(80).await, request).await;
+    has(&answer, "location: https://a.test:8443/\r");
+    has(&gateway.get("/").await, "location: https://a.test/\r");
+}
+
+#[tokio::test]
 async fn rules_match_the_decoded_path_and_rewrites_keep_its_escapes() {
     let rewrite = |change| vec![Filter::RewritePath(change)];
     let expression = |pattern: &str| {
