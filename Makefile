@@ -86,6 +86,10 @@ verify: lint deny engines clients images guest ## Checks format, lints, document
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps
 	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace
 
+.PHONY: reference
+reference: packages ## Writes the pages of docs/reference that follow from the code
+	UPDATE=1 $(CARGO) test --workspace --bin pontoon reference::
+
 .PHONY: fix
 fix: packages ## Formats the code, and applies the suggestions of clippy
 	$(CARGO) clippy --workspace --all-targets --fix --allow-dirty --allow-staged

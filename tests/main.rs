@@ -19,6 +19,7 @@ mod continuity;
 mod crash;
 mod custom_resources;
 mod dev;
+mod dev_detached;
 mod diagnosis;
 mod disks;
 mod doors;

@@ -3,9 +3,9 @@
 mod advice;
 mod switches;
 
-use crate::config::{Config, settings};
+use crate::config::{Config, Role, settings};
 use crate::{agent, dev, restore, server};
-use clap::{Arg, ArgAction, ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
+use clap::{Arg, ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
 use pontoon_cli::verbs::cluster::{RecoverArgs, ReplaceAuthoritiesArgs};
 use pontoon_cli::{Console, Globals, Surroundings, Verb};
 use std::ffi::OsString;
@@ -24,38 +24,29 @@ Defaults for namespaces are stored in the cluster, so they are the same on all s
 
 /// Everything that can be typed.
 pub(crate) fn command() -> Command {
-    let keep_pods = Arg::new("keep-pods")
-        .long("keep-pods")
-        .action(ArgAction::SetTrue)
-        .help("Leave pods running at the end; the next start finds them");
+    let role = Arg::new("role")
+        .value_name("COMMAND")
+        .value_parser(clap::value_parser!(Role))
+        .help("Only the settings of this command, with its defaults");
     let show = Command::new("show")
         .about("Print every setting, its value and where that came from")
-        .args(settings::arguments());
+        .arg(role)
+        .args(settings::arguments(None));
     let command = Command::new("pontoon")
         .version(env!("CARGO_PKG_VERSION"))
         .subcommand_required(true)
         .arg_required_else_help(true)
-        .subcommand(
-            Command::new("dev")
-                .about("Run a whole cluster in this process: no root, no Docker")
-                .after_help(CLUSTER_DEFAULTS)
-                .arg(keep_pods)
-                .arg(agent::host_image::argument())
-                .args(settings::dev_arguments())
-                .args(crate::gateway::arguments())
-                .args(crate::credential_providers::arguments()),
-        )
+        .subcommand(dev::command().after_help(CLUSTER_DEFAULTS))
         .subcommand(
             Command::new("server")
                 .about("Run a server: the replicated store, the API, controllers and the scheduler")
                 .after_help(CLUSTER_DEFAULTS)
-                .args(settings::server_arguments()),
+                .args(settings::arguments(Some(Role::Server))),
         )
         .subcommand(
             Command::new("agent")
                 .about("Run a node of a cluster whose servers are elsewhere")
-                .args(settings::agent_arguments())
-                .args(agent::arguments()),
+                .args(settings::arguments(Some(Role::Agent))),
         )
         .subcommand(crate::unshare::command());
     // Beside the verbs that ask a cluster, where a person looks for it: there is no cluster to ask.
@@ -84,29 +75,16 @@ pub(crate) fn run() -> ExitCode {
         Err(error) => return unread(&command, &error, &words),
     };
     match matches.subcommand() {
-        Some(("dev", given)) => with_config(given, "dev", |config| {
-            crate::credential_providers::install(given)?;
-            dev::run(
-                config,
-                agent::host_image::is_off(given),
-                crate::gateway::settings(given),
-                given.get_flag("keep-pods"),
-            )
-        }),
-        Some(("server", given)) => with_config(given, "dev", server::run),
+        Some(("dev", given)) => with_config(given, Some(Role::Dev), |it| dev::run(it, given)),
+        Some(("server", given)) => with_config(given, Some(Role::Server), server::run),
         Some(("cluster", given)) if let Some(given) = given.subcommand_matches("restore") => {
             told(restore::run(restore::Options::read(given)))
         }
-        Some(("agent", given)) => with_config(given, "agent", |config| {
-            crate::credential_providers::install(given)?;
-            let mut options = agent::Options::read(given)?;
-            options.agent.kept_logs_bytes = config.kept_logs_bytes;
-            agent::run(&config, &options)
-        }),
+        Some(("agent", given)) => with_config(given, Some(Role::Agent), |it| agent::run(&it)),
         Some(("unshare", given)) => told(crate::unshare::run(given)),
         Some(("config", given)) => match given.subcommand_matches("show") {
-            Some(given) => with_config(given, "dev", |config| {
-                print!("{}", config.show());
+            Some(given) => with_config(given, given.get_one("role").copied(), |config| {
+                print!("{}", config.values.show());
                 Ok(())
             }),
             None => verb(&matches),
@@ -145,20 +123,27 @@ fn default_data_dir(command: &str) -> PathBuf {
         .join(command)
 }
 
-/// Runs a command with its settings. `place` is where it keeps things by default: dev's, or the
-/// agent's.
+/// Runs a command with its settings.
 fn with_config(
     matches: &ArgMatches,
-    place: &str,
+    role: Option<Role>,
     run: impl FnOnce(Config) -> anyhow::Result<()>,
 ) -> ExitCode {
-    let config = match Config::read(matches, variable, &default_data_dir(place)) {
+    let place = if role == Some(Role::Agent) {
+        "agent"
+    } else {
+        "dev"
+    };
+    let config = match Config::read(role, matches, variable, &default_data_dir(place)) {
         Ok(config) => config,
         Err(error) => {
             eprintln!("error: {error}");
             return ExitCode::from(2);
         }
     };
+    for warning in &config.values.warnings {
+        eprintln!("warning: {warning}");
+    }
     told(run(config))
 }
 

@@ -10,7 +10,6 @@ mod agent;
 mod certificates;
 mod command;
 mod config;
-mod credential_providers;
 mod dev;
 mod exposition;
 mod fence;
@@ -26,6 +25,8 @@ mod metrics;
 mod node;
 mod ranges;
 mod recovery;
+#[cfg(test)]
+mod reference;
 mod repair;
 mod restore;
 mod runtimes;
