@@ -94,7 +94,7 @@ fn a_users_cluster_answers_on_localhost_and_is_reset_after_a_kill() {
         .iter()
         .find(|it| it.command.ends_with("--detached-child"));
     kill(Pid::from_raw(own.unwrap().pid), Signal::SIGKILL).unwrap();
-    let _ = dev(&cluster, "reset").ok();
+    let _ = dev(&cluster, "reset --yes").ok();
     assert_nothing_left(&cluster, &[]);
     assert_eq!(fs::read_dir(cluster.data_dir()).unwrap().count(), 0);
     assert!(dev(&cluster, "stop").ok().contains("no cluster"));
@@ -106,7 +106,7 @@ fn stop_ends_kept_pods_and_the_next_start_runs_them_again() {
     let notes = cluster.data_dir().join("notes");
     fs::create_dir_all(&notes).unwrap();
     assert!(
-        dev(&cluster, "reset")
+        dev(&cluster, "reset --yes")
             .failed()
             .contains("not the directory")
     );
@@ -129,7 +129,7 @@ fn stop_ends_kept_pods_and_the_next_start_runs_them_again() {
         assert_eq!(cluster.namespace().traces(), before);
     }
     assert!(
-        dev(&cluster, "reset")
+        dev(&cluster, "reset --yes")
             .failed()
             .contains("nothing is deleted")
     );

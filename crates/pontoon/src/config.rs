@@ -58,8 +58,6 @@ pub struct Config {
     pub(crate) console: console::Console,
     /// The directory of manifests that are kept applied.
     pub(crate) manifests_dir: Option<PathBuf>,
-    /// Room for the logs of pods that are gone. With 0 none are kept.
-    pub(crate) kept_logs_bytes: u64,
     /// Where everything is kept.
     pub data_dir: PathBuf,
     /// Where the API is served.
@@ -141,7 +139,6 @@ impl Config {
             node: Box::new(crate::agent::Options::read(&values)?),
             console: console::Console::read(&values)?,
             manifests_dir: given("manifests-dir").map(PathBuf::from),
-            kept_logs_bytes: values.parsed("kept-logs", size)?.unwrap_or(0),
             data_dir: values.text("data-dir").into(),
             listen,
             peer_listen: match values.text("peer-listen") {
@@ -256,7 +253,7 @@ fn unicast(text: &str) -> Result<IpAddr, &'static str> {
         .ok_or("it is not an IP address of a network, without a port, such as 10.0.0.100")
 }
 
-fn size(text: &str) -> Result<u64, &'static str> {
+pub(crate) fn size(text: &str) -> Result<u64, &'static str> {
     // `1000m` is one byte, and nobody means that.
     let amount = text
         .parse::<Quantity>()

@@ -59,7 +59,6 @@ fn serve(mut config: Config, mode: Mode) -> anyhow::Result<()> {
     range::recall(&mut ground, &data_dir);
     let gateway = config.node.gateway.clone();
     ground.agent.gateway = Some(crate::gateway::prepare(&data_dir, gateway)?);
-    ground.agent.kept_logs_bytes = config.kept_logs_bytes;
     // Without root the ranges lie in a namespace of their own.
     if nix::unistd::geteuid().is_root() {
         if !data_dir.join("server").exists() {

@@ -1,6 +1,6 @@
 //! The settings of a node, checked.
 
-use crate::config::{ConfigError, Values};
+use crate::config::{ConfigError, Values, size};
 use crate::runtimes::Engine;
 use anyhow::Context as _;
 use pontoon_api::text;
@@ -144,6 +144,7 @@ fn agent(values: &Values) -> Result<pontoon_agent::Options, ConfigError> {
     options.runtime_aliases = super::runtime_aliases::read(values)?;
     options.refuses_host_image = !values.is("host-image", "on", "off")?;
     options.housekeeping = super::housekeeping::read(values)?;
+    options.kept_logs_bytes = values.parsed("kept-logs", size)?.unwrap_or(0);
     options.log_root = directory("container-logs", "/var/log")?;
     options.kubelet_dir = directory("kubelet-dir", "/var/lib/kubelet")?;
     options.serves_kubelet_port =

@@ -392,7 +392,7 @@ fn dev_has_a_console_and_leaves_kubelets_places_alone() {
     );
     let dev = of(Role::Dev, &[]);
     assert!(dev.console.listen.unwrap().ip().is_loopback());
-    assert_eq!(dev.kept_logs_bytes, 512 << 20);
+    assert_eq!(dev.node.agent.kept_logs_bytes, 512 << 20);
     let agent = &dev.node.agent;
     assert!(agent.log_root.is_none() && agent.kubelet_dir.is_none() && !agent.serves_kubelet_port);
 }

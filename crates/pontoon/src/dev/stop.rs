@@ -29,7 +29,11 @@ pub(super) fn reset(config: Config, is_confirmed: bool) -> anyhow::Result<()> {
         return Ok(());
     };
     directory::check_owned(&data_dir)?;
-    if !is_confirmed && io::stdin().is_terminal() {
+    if !is_confirmed {
+        ensure!(
+            io::stdin().is_terminal(),
+            "without a terminal, confirm with --yes that all data is to be deleted"
+        );
         eprint!(
             "Delete all objects, volumes, images and backups in {}? [y/N] ",
             data_dir.display()
