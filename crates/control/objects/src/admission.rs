@@ -30,6 +30,7 @@ mod pod_view;
 mod pods;
 mod restart_period;
 mod runtimes;
+mod start_and_sleep;
 mod traffic;
 mod two_writers;
 
@@ -60,6 +61,7 @@ const MUTATIONS: &[Mutation] = &[
     classes::mutate,
     // Accounts, priorities, runtime classes and tolerations of pods; taints of nodes.
     pods::mutate,
+    crate::start_order::mutate,
     // The requester of a certificate.
     crate::access::certificates::mutate,
     // The default storage class.
@@ -89,6 +91,7 @@ const VALIDATIONS: &[Validation] = &[
     devices::validate,
     cluster_defaults::validate,
     restart_period::validate,
+    start_and_sleep::validate,
     traffic::validate,
     critical::validate,
     encryption::validate,

@@ -43,6 +43,8 @@ pub mod routing;
 pub mod scale;
 pub mod services;
 pub mod show;
+pub mod sleep;
+pub mod start_order;
 pub mod summaries;
 mod target;
 pub mod traffic;

@@ -126,3 +126,6 @@ pub const OWNER_LEVELS: usize = 16;
 
 /// The message of a note's Event: what `events.k8s.io` allows.
 pub(crate) const NOTE_MESSAGE_BYTES: usize = 1_024;
+
+/// Edits by which the name of an annotation counts as a misspelling. `start` and `sleep` differ by four.
+pub(crate) const MISSPELLING_EDITS: usize = 2;

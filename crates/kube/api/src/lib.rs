@@ -47,6 +47,8 @@ pub mod revision;
 pub mod rollout;
 pub mod schema;
 pub mod selector;
+pub mod sleep;
+pub mod start_order;
 pub mod status;
 pub mod text;
 pub mod usage;

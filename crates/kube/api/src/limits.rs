@@ -114,3 +114,9 @@ pub const TEMPLATE_BYTES: usize = 256 << 20;
 
 /// Ranges in all pools of addresses together. Each is compared with all others.
 pub const POOL_RANGES: usize = 256;
+
+/// Objects that one start order names. Each is judged whenever a workload beside a waiting pod changes.
+pub(crate) const DEPENDENCIES: usize = 64;
+
+/// The longest idle time before sleep: 30 days. A larger value is a mistake in the unit.
+pub(crate) const SLEEP_AFTER_SECONDS: u32 = 720 * 3600;

@@ -22,6 +22,7 @@ mod relay;
 mod secrets;
 mod services;
 mod sites;
+pub mod sleep;
 mod status;
 pub mod steps;
 mod store;
