@@ -138,6 +138,11 @@ impl Look<'_> {
                 "ScalingDisabled",
                 "the target has 0 replicas; scale it up to resume",
             );
+        } else if target.is_asleep(view) {
+            self.idle(
+                "ScalingDisabled",
+                "the target sleeps; scaling resumes when a request wakes it",
+            );
         } else if target::has_rival(view, self.base, &self.spec.scale_target_ref)? {
             self.idle(
                 "AmbiguousSelector",

@@ -28,6 +28,7 @@ use crate::quotas::QuotaController;
 use crate::replica_set::{ReplicaSetController, ReplicationController};
 use crate::root_ca::RootCaPublisher;
 use crate::service_accounts::ServiceAccountController;
+use crate::start_order::StartOrder;
 use crate::successors::SuccessorController;
 use crate::traffic::TrafficController;
 use crate::volumes;
@@ -99,5 +100,6 @@ pub fn all() -> Vec<Box<dyn Controller>> {
         Box::new(DisruptionController),
         Box::new(BuiltInPriorities),
         Box::new(SuccessorController),
+        Box::new(StartOrder),
     ]
 }

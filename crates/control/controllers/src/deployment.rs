@@ -10,9 +10,10 @@ mod history;
 mod progress;
 mod rollout;
 mod scale;
+mod sleep;
 mod trial;
 
-pub(crate) use history::template_hash;
+pub(crate) use history::{present_hash, template_hash};
 pub(crate) use rollout::resolve;
 
 use crate::controller::{Context, Controller, EventType, Intent, Plan, PlanError};
@@ -25,6 +26,7 @@ use pontoon_api::Part;
 use pontoon_api::Resource as _;
 use pontoon_api::rollout::STANDING;
 use pontoon_state::{Change, Key, Object, View};
+use sleep::Sleep;
 use std::sync::Arc;
 
 pub(crate) const RESOURCE: &str = Deployment::RESOURCE;
@@ -212,6 +214,7 @@ pub(crate) struct Rollout<'a> {
     /// Oldest first.
     pub(crate) sets: Vec<Set>,
     pub(crate) context: &'a Context<'a>,
+    sleep: Option<Sleep>,
 }
 
 impl<'a> Rollout<'a> {
@@ -225,6 +228,7 @@ impl<'a> Rollout<'a> {
     ) -> Self {
         sets.sort_by(|a, b| (a.created(), &a.object.key).cmp(&(b.created(), &b.object.key)));
         Self {
+            sleep: Sleep::of(view, owner.object, deployment),
             view,
             owner,
             deployment,
@@ -239,6 +243,10 @@ impl<'a> Rollout<'a> {
         let revisions = Revisions::of(self);
         if self.owner.object.meta.deleting {
             self.write_status(&mut plan, &revisions, None)?;
+            return Ok(plan);
+        }
+        self.wake(&mut plan)?;
+        if !plan.writes.is_empty() {
             return Ok(plan);
         }
         let stage = self.try_revision(&mut plan, &revisions)?;
@@ -263,8 +271,11 @@ impl<'a> Rollout<'a> {
         Ok(plan)
     }
 
-    /// `spec.replicas`.
+    /// `spec.replicas`, or none during sleep.
     pub(crate) fn replicas(&self) -> i32 {
+        if self.sleep.as_ref().is_some_and(Sleep::stays_asleep) {
+            return 0;
+        }
         self.spec.replicas.unwrap_or(1)
     }
 

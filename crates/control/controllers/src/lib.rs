@@ -57,6 +57,7 @@ pub mod root_ca;
 pub mod scheduling;
 pub mod service_accounts;
 pub mod service_ranges;
+pub mod start_order;
 pub mod stateful_set;
 pub mod successors;
 mod summaries;

@@ -166,3 +166,13 @@ pub(crate) const LEASES_PER_PERIOD: u64 = 50;
 
 /// Leases that one plan writes. Those of a cluster that has grown quickly catch up at this pace.
 pub(crate) const LEASES_PER_PLAN: usize = 256;
+
+/// Dependencies that are followed in search of a cycle. A longer cycle shows as ordinary waits.
+pub(crate) const CYCLE_SEARCH_OBJECTS: usize = 128;
+
+/// Nodes with a gateway up to which Deployments sleep. Each confirms with a write of its own.
+pub(crate) const SLEEP_GATEWAYS: usize = 64;
+
+/// How often it is checked whether a request could wake a Deployment. A signal would cost every change
+/// of a node, a Service or a route a pass over the Deployments.
+pub(crate) const SLEEP_CHECK_PERIOD: Duration = Duration::from_secs(5);

@@ -19,9 +19,11 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{PersistentVolume, Pod};
 use pontoon_api::Term;
+use pontoon_api::sleep::Stage;
 use pontoon_controllers::node_health::Survey;
 use pontoon_controllers::scheduling::{Placement, Scheduling};
-use pontoon_controllers::{Context, Controller, EventType, Intent, Liveness, Requeue};
+use pontoon_controllers::{Context, Controller, EventType, Intent, Liveness, Requeue, start_order};
+use pontoon_objects::sleep::Sleeper;
 use pontoon_state::apply::Entry;
 use pontoon_state::{ChangeSet, Command, Key, Machine, MemKv, Outcome, Transaction, View};
 use pontoon_world::{World, manual};
@@ -139,7 +141,7 @@ impl<'a> Trial<'a> {
                 self.plan(work);
             } else if self.scheduling.has_work() {
                 self.place();
-            } else if !self.wait() {
+            } else if !self.start_after_jobs() && !self.wait() {
                 return;
             }
         }
@@ -172,6 +174,7 @@ impl<'a> Trial<'a> {
         // forecast.
         if let Requeue::After(wait) = plan.requeue
             && !work.1.resource.ends_with(".batch")
+            && !self.awaits_only_sleep(&work.1)
         {
             let due = jiff::SignedDuration::try_from(wait)
                 .ok()
@@ -183,6 +186,34 @@ impl<'a> Trial<'a> {
         } else if self.carry_out(plan.writes) {
             *self.successes.entry(work).or_insert(0) += 1;
         }
+    }
+
+    /// Falling asleep later is no part of a change.
+    fn awaits_only_sleep(&self, key: &Key) -> bool {
+        let sleeper = self
+            .view
+            .get(key)
+            .and_then(|it| Sleeper::of(&self.view, it));
+        sleeper.is_some_and(|it| {
+            !matches!(it.stage(), None | Some(Stage::Progressing | Stage::Waking))
+        })
+    }
+
+    /// Takes it that running Jobs complete. Whether that lets a pod start.
+    fn start_after_jobs(&mut self) -> bool {
+        let (view, mut has_started) = (self.view.clone(), false);
+        let gated = view
+            .of::<Pod>()
+            .labelled(None, pontoon_api::start_order::GATE, "true");
+        for pod in gated {
+            if self.touched.contains(pod.key())
+                && let Ok(plan) = start_order::after_jobs(&view, pod)
+                && !plan.writes.is_empty()
+            {
+                has_started |= self.carry_out(plan.writes);
+            }
+        }
+        has_started
     }
 
     /// Whether the writes were made.

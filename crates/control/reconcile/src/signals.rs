@@ -8,6 +8,8 @@
 mod devices;
 mod name_server;
 mod notes;
+mod sleep;
+mod start_order;
 mod traffic;
 mod trials;
 

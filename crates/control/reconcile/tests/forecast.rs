@@ -279,3 +279,35 @@ async fn a_forecast_that_runs_out_of_time_says_so() {
     assert!(!forecast.complete);
     assert_eq!(forecast.pods, []);
 }
+
+#[tokio::test]
+async fn a_pod_with_a_start_order_is_placed_if_its_job_runs() {
+    let today = Today::with_nodes(&["a"]).await;
+    let containers = json!([{"name": "c", "image": "i"}]);
+    let web = json!({
+        "apiVersion": "apps/v1", "kind": "Deployment",
+        "metadata": {"name": "web", "namespace": "default", "annotations": {"pontoon/start-after": "job/migrate"}},
+        "spec": {"selector": {"matchLabels": {"app": "web"}}, "template": {
+            "metadata": {"labels": {"app": "web"}}, "spec": {"containers": containers},
+        }},
+    });
+    let fate = || today.forecast(web.clone()).pods.pop().unwrap().fate;
+    assert!(matches!(fate(), Fate::Made(Err(why)) if why.ends_with("job/migrate does not exist")));
+    let job = json!({
+        "apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "migrate", "namespace": "default"},
+        "spec": {"manualSelector": true, "selector": {"matchLabels": {"app": "migrate"}}, "template": {
+            "metadata": {"labels": {"app": "migrate"}}, "spec": {"restartPolicy": "Never", "containers": containers},
+        }},
+    });
+    let pod = json!({
+        "apiVersion": "v1", "kind": "Pod",
+        "metadata": {
+            "name": "migrate-1", "namespace": "default", "labels": {"app": "migrate"},
+            "ownerReferences": [owner("batch/v1", "Job", "migrate")],
+        },
+        "spec": {"nodeName": "a", "containers": containers}, "status": {"phase": "Running"},
+    });
+    today.put(job).await;
+    today.put(pod).await;
+    assert!(matches!(fate(), Fate::Made(Ok(_))));
+}

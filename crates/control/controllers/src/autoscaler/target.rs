@@ -9,6 +9,7 @@ use k8s_openapi::api::autoscaling::v2::{
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::Part;
 use pontoon_api::selector::LabelSelector;
+use pontoon_objects::sleep::Sleeper;
 use pontoon_objects::{Catalogue, scale};
 use pontoon_state::{Key, Object, View};
 use serde_json::{Value, json};
@@ -69,6 +70,10 @@ impl Target {
             replicas,
             selector: selector.filter(|it| !it.is_empty()),
         })
+    }
+
+    pub(super) fn is_asleep(&self, view: &View) -> bool {
+        Sleeper::of(view, &self.base).is_some_and(|it| it.is_asleep())
     }
 
     /// Its pods that have not ended. `None` if it has no selector.

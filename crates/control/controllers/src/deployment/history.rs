@@ -2,13 +2,15 @@
 
 use super::{DESIRED, EventType, MAX, REVISION, Rollout, Set, TEMPLATE_HASH};
 use crate::controller::{Intent, Plan, PlanError};
+use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
 use k8s_openapi::api::core::v1::PodTemplateSpec;
 use pontoon_api::Part;
 use pontoon_api::deletion::Options;
 use pontoon_api::rollout::{CONFIG, PROMOTE, ROLLED_BACK, STANDING};
 use pontoon_api::schema::Schema;
-use pontoon_state::Key;
+use pontoon_state::{Key, Object, View};
 use serde_json::{Value, json};
+use std::sync::Arc;
 
 /// The alphabet of generated names (Kubernetes' `rand.SafeEncodeString`): no vowels, no
 /// look-alikes.
@@ -68,6 +70,24 @@ impl<'a> Revisions<'a> {
     pub(crate) fn all(&self) -> impl Iterator<Item = &'a Set> + '_ {
         self.old.iter().copied().chain(self.new)
     }
+}
+
+/// The label [`TEMPLATE_HASH`] of the pods that have a Deployment's present template, once it has a set.
+pub(crate) fn present_hash(
+    view: &View,
+    deployment: &Object,
+) -> Result<Option<Arc<str>>, PlanError> {
+    let plain = |template: PodTemplateSpec| without_zeros(&without_hash(&template));
+    let wanted = deployment
+        .content::<Deployment>()?
+        .spec
+        .map(|it| plain(it.template));
+    for set in view.of::<ReplicaSet>().owned_by(&deployment.meta.uid) {
+        if set.content()?.spec.and_then(|it| it.template).map(plain) == wanted {
+            return Ok(set.meta().labels.get(TEMPLATE_HASH).cloned());
+        }
+    }
+    Ok(None)
 }
 
 /// An earlier version stored some zero values, and the next write of an object drops them. That

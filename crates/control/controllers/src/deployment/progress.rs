@@ -76,6 +76,8 @@ impl Rollout<'_> {
             }
         }
         self.set_failure(&mut conditions, revisions);
+        let is_settled = stage.is_none() && self.is_complete(revisions);
+        self.set_sleeping(plan, &mut conditions, revisions, is_settled)?;
         status.conditions = Some(conditions);
         let revision = self.unwritten_revision(revisions);
         if status != before || revision.is_some() {

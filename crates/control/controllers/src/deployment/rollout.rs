@@ -200,7 +200,7 @@ impl Rollout<'_> {
     }
 
     /// The same for counting, where those of suspected nodes are not Ready.
-    fn counted_pods(&self, set: &Set) -> Result<Vec<Summarized<'_>>, PlanError> {
+    pub(super) fn counted_pods(&self, set: &Set) -> Result<Vec<Summarized<'_>>, PlanError> {
         let pods = self.view.of::<Pod>().owned_by(&set.object.meta.uid);
         let pods = pods.map(|object| Summarized::of(self.view, object));
         let mut pods = pods.collect::<Result<Vec<_>, _>>()?;

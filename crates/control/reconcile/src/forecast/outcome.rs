@@ -3,6 +3,7 @@
 use super::Trial;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_api::forecast::{Fate, Forecast, PodForecast};
+use pontoon_controllers::start_order;
 use pontoon_state::{Key, Stored, View};
 
 /// Owners of owners looked through for a name: a Deployment's ReplicaSet's pod needs two.
@@ -49,6 +50,9 @@ fn place(trial: &Trial<'_>, pod: Stored<'_, Pod>) -> Result<String, String> {
     match (&pod.meta().node, trial.reasons.get(pod.key())) {
         (Some(node), _) => Ok(node.to_string()),
         (None, Some(reason)) => Err(reason.clone()),
+        (None, None) if let Ok(Some(why)) = start_order::reason(&trial.view, pod) => {
+            Err(format!("it waits for its turn to start: {why}"))
+        }
         (None, None) if trial.complete => {
             Err("another scheduler places it, or it has scheduling gates".to_owned())
         }

@@ -9,7 +9,7 @@ const DEPLOYMENTS: &str = "deployments.apps";
 
 impl Cluster {
     /// A Deployment with four ready pods of the image `i`, which read the ConfigMap `o1`.
-    fn serving(annotations: &[(&str, &str)], strategy: Value) -> Self {
+    pub(super) fn serving(annotations: &[(&str, &str)], strategy: Value) -> Self {
         let mut cluster = Self::start();
         let mut web = cluster.made("Deployment", 1, true);
         web["spec"]["replicas"] = 4.into();
@@ -27,7 +27,7 @@ impl Cluster {
         cluster
     }
 
-    fn edit(&mut self, resource: &str, part: Part, change: impl Fn(&mut Value)) {
+    pub(super) fn edit(&mut self, resource: &str, part: Part, change: impl Fn(&mut Value)) {
         let writes = self.view.list(resource, None).map(|base| {
             let mut object = base.value().unwrap();
             change(&mut object);
@@ -42,14 +42,14 @@ impl Cluster {
         assert_eq!(self.missed(), Vec::<String>::new());
     }
 
-    fn set_image(&mut self, image: &str) {
+    pub(super) fn set_image(&mut self, image: &str) {
         self.edit(DEPLOYMENTS, Part::Main, |web| {
             web["spec"]["template"]["spec"]["containers"][0]["image"] = image.into()
         });
     }
 
     /// What nodes say of the pods of an image, also of those that a rollout makes in answer.
-    fn report(&mut self, image: &str, ready: bool, restarts: i32) {
+    pub(super) fn report(&mut self, image: &str, ready: bool, restarts: i32) {
         let status = if ready { "True" } else { "False" };
         let conditions = json!([{"type": "Ready", "status": status, "lastTransitionTime": self.world.now().to_string()}]);
         for _ in 0..4 {
@@ -77,7 +77,7 @@ impl Cluster {
     }
 
     /// The images of all pods, sorted and joined.
-    fn images(&self) -> String {
+    pub(super) fn images(&self) -> String {
         let image = |pod: &Arc<Object>| {
             pod.value().unwrap()["spec"]["containers"][0]["image"]
                 .as_str()
