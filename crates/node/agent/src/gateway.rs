@@ -4,6 +4,7 @@
 
 mod external;
 mod inside;
+mod sleepers;
 mod told;
 
 use crate::context::Context;
@@ -13,9 +14,11 @@ use crate::limits::{
 use crate::topics::Known;
 use parking_lot::Mutex;
 use pontoon_gateway::Supervisor;
+use sleepers::Sleepers;
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use tokio::net::UnixDatagram;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
@@ -39,6 +42,7 @@ pub(crate) fn start(
         context
             .topics
             .follow(pontoon_routes::tenancy::EXTERNAL_NAMES_TOPIC);
+        context.topics.follow(pontoon_routes::sleep::TOPIC);
         let feeder = Feeder {
             context: Arc::clone(context),
             supervisor,
@@ -47,6 +51,18 @@ pub(crate) fn start(
         };
         tasks.spawn(feeder.run(synced));
     }
+}
+
+/// What the node declares, in order. Servers put nothing to sleep while a node says nothing of its gateway.
+pub(crate) fn declared_features(context: &Context) -> Vec<String> {
+    let own = match context.options.gateway {
+        Some(_) => pontoon_api::sleep::NODE_WAKES,
+        None => pontoon_api::sleep::NODE_WITHOUT_GATEWAY,
+    };
+    let mut all = pontoon_api::node_features::declared();
+    all.push(own.to_owned());
+    all.sort();
+    all
 }
 
 /// Ends the gateway. Call it after the agent's tasks have ended.
@@ -64,6 +80,20 @@ async fn call<T: Send + 'static>(
 ) -> io::Result<T> {
     let supervisor = Arc::clone(supervisor);
     tokio::task::spawn_blocking(move || work(&mut supervisor.lock())).await?
+}
+
+async fn exchange_reports(
+    supervisor: &Arc<Mutex<Supervisor>>,
+    sleepers: &mut Sleepers,
+) -> io::Result<()> {
+    if sleepers.bell.is_none() {
+        let bell = call(supervisor, Supervisor::bell).await?;
+        sleepers.bell = Some(UnixDatagram::from_std(bell)?);
+    }
+    if sleepers.take_due() {
+        sleepers.tell(call(supervisor, Supervisor::sleep_reports).await?);
+    }
+    Ok(())
 }
 
 impl Feeder {
@@ -90,12 +120,14 @@ impl Feeder {
     async fn feed(&mut self, synced: &mut watch::Receiver<bool>) -> io::Result<()> {
         let context = Arc::clone(&self.context);
         let mut services = context.services.follow();
+        let mut sleepers = Sleepers::new(Arc::clone(&context));
         // A gateway that runs may know more than the ledger, and a table can come before its services.
         let from_server = self.table.borrow().revision.is_some();
         if from_server || call(&self.supervisor, |it| Ok(it.finds_gateway())).await? {
             let fresh = async {
                 let _ = self.table.wait_for(|table| table.revision.is_some()).await;
                 let _ = synced.wait_for(|synced| *synced).await;
+                sleepers.fresh().await;
             };
             let _ = timeout(GATEWAY_SYNC_MAX, fresh).await;
         }
@@ -110,15 +142,23 @@ impl Feeder {
                 self.reported.clear();
                 return call(&self.supervisor, Supervisor::retire).await;
             }
+            if let Some(orders) = sleepers.new_orders() {
+                self.supervisor.lock().set_sleepers(orders);
+            }
             let (dirty, progress) = services.take();
-            if let Some(change) = told.change(table, dirty).await {
+            if let Some(mut change) = told.change(table, dirty).await {
+                sleepers.leave_out_ending_pods(&mut change);
                 call(&self.supervisor, |it| it.apply(change)).await?;
             }
             services.reached(progress);
+            // After the endpoints, so that a gate never opens to pods that are gone.
+            exchange_reports(&self.supervisor, &mut sleepers).await?;
             tokio::select! {
                 Ok(()) = self.table.changed() => {}
                 () = services.changed() => {}
+                () = sleepers.changed() => {}
                 _ = checks.tick() => {
+                    sleepers.repeat();
                     let mut problems = call(&self.supervisor, Supervisor::check).await?;
                     problems.extend(told.problems());
                     self.report(problems);

@@ -91,7 +91,9 @@ pub(crate) async fn serve(
     // The boxes keep a connection small until it needs more.
     match timeout(patience, client.greet(stream)).await?? {
         Greeted::Http(stream) => Box::pin(Arc::new(client).speak_http(stream)).await,
-        Greeted::Pass(stream, read, service) => Box::pin(pass(stream, read, &service)).await?,
+        Greeted::Pass(stream, read, service) => {
+            Box::pin(pass(stream, read, &service, &client.shared)).await?
+        }
         Greeted::Done => {}
     }
     Ok(())
@@ -217,21 +219,39 @@ impl Client {
 }
 
 /// Joins the client with a pod. Each direction ends by itself.
-async fn pass(mut outer: TcpStream, read: Vec<u8>, service: &Service) -> io::Result<()> {
+async fn pass(
+    mut outer: TcpStream,
+    read: Vec<u8>,
+    service: &Service,
+    shared: &Shared,
+) -> io::Result<()> {
+    let mut visit = service.gate.visit();
+    let mut inner = loop {
+        visit.hold(shared).await.map_err(io::Error::other)?;
+        if let Some(inner) = connect(service).await {
+            break inner;
+        } else if !visit.pause(shared).await {
+            return Ok(());
+        }
+    };
+    inner.write_all(&read).await?;
+    drop(read);
+    tokio::io::copy_bidirectional(&mut outer, &mut inner)
+        .await
+        .map(drop)
+}
+
+async fn connect(service: &Service) -> Option<TcpStream> {
     let mut unreachable = Vec::new();
     while unreachable.len() < TRIES_COUNT
         && let Some(pod) = service.next(&unreachable, unreachable.last().copied())
     {
         let patience = service.patience(unreachable.len());
-        if let Ok(Ok(mut inner)) = timeout(patience, pod.connect(DEAD_PEER_TIMEOUT)).await {
-            inner.write_all(&read).await?;
-            drop(read);
-            return tokio::io::copy_bidirectional(&mut outer, &mut inner)
-                .await
-                .map(drop);
+        if let Ok(Ok(inner)) = timeout(patience, pod.connect(DEAD_PEER_TIMEOUT)).await {
+            return Some(inner);
         }
         pod.suspect();
         unreachable.push(pod.address);
     }
-    Ok(())
+    None
 }

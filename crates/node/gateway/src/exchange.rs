@@ -3,6 +3,7 @@
 use crate::answer::Content;
 use crate::client::Client;
 use crate::client_limit::Slot;
+use crate::hold::Visit;
 use crate::limits::{LOG_TEXT_BYTES, REQUESTS_COUNT};
 use crate::refusal::Refusal;
 use crate::rule::Rule;
@@ -35,6 +36,8 @@ pub(crate) struct Exchange {
     pub(crate) admitted: bool,
     /// Its place among the requests of its client.
     pub(crate) slot: Option<Slot>,
+    /// Keeps its service awake.
+    pub(crate) visit: Option<Visit>,
     method: Method,
     uri: Uri,
     waits: bool,
@@ -72,6 +75,7 @@ impl Exchange {
             refusal: None,
             cause: None,
             slot: None,
+            visit: None,
             admitted: client.shared.requests.fetch_add(1, Relaxed) < REQUESTS_COUNT,
             method: head.method.clone(),
             uri: head.uri.clone(),

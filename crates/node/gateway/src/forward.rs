@@ -3,6 +3,7 @@
 use crate::answer::{Content, Deadline, Download};
 use crate::exchange::Exchange;
 use crate::headers;
+use crate::hold::Visit;
 use crate::limits::{IDLE_TIMEOUT, POOL_FRESH_TIMEOUT, SENDS_COUNT, TRIES_COUNT};
 use crate::pod::{Kind, Lease, Pod, Sender};
 use crate::pod_tls::PodTls;
@@ -41,6 +42,8 @@ pub(crate) struct Forward<'a> {
     pub(crate) named: Option<Arc<Pod>>,
 }
 
+type Answered = (Response<Incoming>, Lease, Deadline);
+
 enum Failure {
     /// No connection was made.
     Unreachable(Refusal),
@@ -63,13 +66,45 @@ fn limit(millis: Option<u64>, default: Duration) -> Duration {
 impl Forward<'_> {
     pub(crate) async fn run(mut self) -> Result<Response<Content>, Refusal> {
         let kind = self.frame()?;
-        let (mut unreachable, mut sends) = (Vec::new(), 0);
+        let mut visit = self.service.gate.visit();
+        let (answer, lease, deadline) = if visit.may_wait() {
+            Box::pin(self.try_when_awake(kind, &mut visit)).await?
+        } else {
+            self.try_pods(kind, &mut 0).await?
+        };
+        self.exchange.visit = Some(visit);
+        self.pass_on(answer, lease, deadline)
+    }
+
+    /// The time limits of the route begin after the wait.
+    async fn try_when_awake(&mut self, kind: Kind, visit: &mut Visit) -> Result<Answered, Refusal> {
+        let (shared, mut sends) = (Arc::clone(&self.exchange.client.shared), 0);
+        loop {
+            if visit.hold(&shared).await? {
+                self.named = None;
+            }
+            self.began = Instant::now();
+            let refusal = match self.try_pods(kind, &mut sends).await {
+                Ok(answered) => return Ok(answered),
+                Err(refusal) => refusal,
+            };
+            let is_unsent =
+                sends == 0 && [Refusal::NO_POD, Refusal::UNREACHABLE].contains(&refusal);
+            if !is_unsent || !visit.pause(&shared).await {
+                return Err(refusal);
+            }
+        }
+    }
+
+    /// `sends` counts the failed tries that may have reached a pod.
+    async fn try_pods(&mut self, kind: Kind, sends: &mut usize) -> Result<Answered, Refusal> {
+        let mut unreachable = Vec::new();
         let mut refusal = Refusal::NO_POD;
         for tries in 0..TRIES_COUNT {
             let named = self
                 .named
                 .clone()
-                .filter(|_| unreachable.is_empty() && sends < 2);
+                .filter(|_| unreachable.is_empty() && *sends < 2);
             let Some(pod) = named.or_else(|| self.service.next(&unreachable, self.exchange.pod))
             else {
                 break;
@@ -78,7 +113,7 @@ impl Forward<'_> {
                 self.exchange.client.shared.retries.fetch_add(1, Relaxed);
             }
             match self.try_pod(&pod, kind, &unreachable).await {
-                Ok((answer, lease, deadline)) => return self.pass_on(answer, lease, deadline),
+                Ok(answered) => return Ok(answered),
                 Err(Failure::Final(refusal)) => return Err(refusal),
                 Err(Failure::Unreachable(why)) => {
                     unreachable.push(pod.address);
@@ -87,8 +122,8 @@ impl Forward<'_> {
                 Err(Failure::Unsent) => refusal = Refusal::BROKEN,
                 Err(Failure::Broken) => {
                     refusal = Refusal::BROKEN;
-                    sends += 1;
-                    if sends == SENDS_COUNT || !self.head.method.is_idempotent() {
+                    *sends += 1;
+                    if *sends == SENDS_COUNT || !self.head.method.is_idempotent() {
                         break;
                     }
                 }
@@ -137,7 +172,7 @@ impl Forward<'_> {
         pod: &Arc<Pod>,
         kind: Kind,
         unreachable: &[SocketAddr],
-    ) -> Result<(Response<Incoming>, Lease, Deadline), Failure> {
+    ) -> Result<Answered, Failure> {
         let began = self.began;
         let repeatable = self.head.method.is_idempotent() && self.upload.is_small();
         let (now, age) = match self.exchange.pod.replace(pod.address) {
@@ -278,6 +313,7 @@ impl Forward<'_> {
             .filter(|_| self.head.headers.contains_key(UPGRADE))
             .ok_or(Refusal::BROKEN)?;
         let client = Arc::clone(&self.exchange.client);
+        let visit = self.exchange.visit.take();
         tokio::spawn(async move {
             if let Ok((outer, inner)) = tokio::try_join!(outer, inner) {
                 // An error closes both connections, which tells both sides.
@@ -288,7 +324,7 @@ impl Forward<'_> {
                 .await;
             }
             // The connection counts until here.
-            drop(client);
+            drop((client, visit));
         });
         Ok(())
     }

@@ -1,17 +1,19 @@
 //! The gateway as a whole, and how its table changes.
 
 use crate::access_log::AccessLog;
-use crate::limits::{ALL_GATHERED_COUNT, CONNECTIONS_COUNT};
+use crate::limits::{ALL_GATHERED_COUNT, CONNECTIONS_COUNT, CONNECTIONS_PER_HELD_COUNT};
 use crate::metrics::{Counts, Tally};
 use crate::ports::{Placement, Ports, Sockets, address_of};
 use crate::rule::Compiler;
 use crate::settings::{Settings, range};
+use crate::sleep::{self, Bell, Orders};
 use crate::table::{Entry, Table};
 use crate::tls;
 use arc_swap::ArcSwap;
 use ipnet::IpNet;
 use nix::sys::resource::{Resource, getrlimit};
 use parking_lot::Mutex;
+use pontoon_routes::sleep::Report;
 use pontoon_routes::{self as routes, Target};
 use rustls::{ClientConfig, RootCertStore};
 use serde::{Deserialize, Serialize};
@@ -57,6 +59,9 @@ pub(crate) struct Shared {
     pub(crate) hashing: Arc<Semaphore>,
     /// One for each part of a body that may still be read ahead.
     pub(crate) gathering: Arc<Semaphore>,
+    /// One for each request that may still wait for a sleeping service.
+    pub(crate) holding: Semaphore,
+    pub(crate) bell: Bell,
     /// Those under way.
     pub(crate) requests: AtomicUsize,
     pub(crate) retries: AtomicU64,
@@ -68,6 +73,7 @@ struct State {
     /// By the key of their entry.
     problems: BTreeMap<String, Vec<String>>,
     compiler: Compiler,
+    sleepers: Orders,
     ports: Ports,
 }
 
@@ -96,6 +102,8 @@ impl Shared {
             places: Arc::new(Semaphore::new(capacity)),
             capacity,
             gathering: Arc::new(Semaphore::new(ALL_GATHERED_COUNT)),
+            holding: Semaphore::new(capacity / CONNECTIONS_PER_HELD_COUNT),
+            bell: Bell::new()?,
             requests: AtomicUsize::new(0),
             retries: AtomicU64::new(0),
             unrouted: Counts::default(),
@@ -134,6 +142,7 @@ impl Gateway {
             entries: BTreeMap::new(),
             problems: BTreeMap::new(),
             compiler: Compiler::default(),
+            sleepers: Orders::new(),
             ports,
         };
         Self {
@@ -163,6 +172,8 @@ impl Gateway {
             for (key, entry) in change.entries {
                 state.put(key, entry);
             }
+            // No request may find a sleeping service before its gate is closed.
+            sleep::obey(&state.sleepers, &state.compiler.services);
             self.shared
                 .table
                 .store(Arc::new(Table::new(&state.entries)));
@@ -171,6 +182,13 @@ impl Gateway {
         let mut problems = state.ports.set(&self.shared);
         problems.extend(state.problems.values().flatten().cloned());
         problems
+    }
+
+    /// Puts the orders for all Deployments that may sleep in force.
+    pub(crate) fn order_sleep(&self, orders: Orders) -> Vec<(String, Report)> {
+        let mut state = self.state.lock();
+        state.sleepers = orders;
+        sleep::obey(&state.sleepers, &state.compiler.services)
     }
 
     /// Where a TCP port of the table is served.

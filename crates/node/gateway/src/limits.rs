@@ -75,6 +75,19 @@ pub(crate) const SENDS_COUNT: usize = 3;
 /// Parts of a body that are kept for another try. Each can hold a whole buffer in memory.
 pub(crate) const REPLAY_FRAMES_COUNT: usize = 16;
 
+/// Requests that wait for one port of a sleeping service. More get 503. Its first pod gets all at once.
+pub(crate) const HELD_COUNT: usize = 512;
+/// There is room for one held request for so many connections, so that other sites stay reachable.
+pub(crate) const CONNECTIONS_PER_HELD_COUNT: usize = 4;
+/// How long a request is held. Common load balancers in front give up then.
+pub(crate) const HOLD_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long requests are held though pods are ready. Servers that work answer far sooner.
+pub(crate) const UNANSWERED_TIMEOUT: Duration = Duration::from_secs(3);
+/// The shortest pause between attempts to connect to a woken pod that does not listen yet.
+pub(crate) const LISTEN_PAUSE: Duration = Duration::from_millis(10);
+/// Later the pause is this part of the time waited, so a request makes fewer than 100 attempts.
+pub(crate) const LISTEN_PAUSE_DIVISOR: u32 = 10;
+
 /// For the whole answer of an authentication server, or for a turn to check a password.
 pub(crate) const AUTH_TIMEOUT: Duration = Duration::from_secs(10);
 /// The body of that answer. A page to sign in fits.

@@ -11,11 +11,18 @@ use crate::limits::{DRAIN_PERIOD, DRAIN_TIMEOUT, WORKERS_COUNT};
 use crate::ports::{Placement, Ports, Sockets};
 use control::{Order, Report, Start};
 use pontoon_detached::{Channel, Lifetime};
+use pontoon_routes::sleep;
 use rustix::thread::CapabilitySet;
 use rustls::ClientConfig;
+use socket2::Socket;
+use std::fs::{File, TryLockError};
+use std::os::fd::OwnedFd;
 use std::process::ExitCode;
 use std::{io, thread};
 use tokio::runtime::{Builder, Handle};
+
+/// A gateway that drains holds a shared lock on this file.
+const DRAINING: &str = "draining";
 
 /// The `main` of the process that a [`Supervisor`] starts. Call it before any thread exists.
 /// `to_pods` is for pods that speak TLS.
@@ -41,7 +48,10 @@ fn run(to_pods: &ClientConfig) -> io::Result<()> {
         shared,
         Ports::new(Placement::Node(start.settings.ports), sockets),
     );
+    gateway.order_sleep(start.sleepers);
     lifetime.serve(|agent| obey(agent, &gateway, &start.identity));
+    // Its directory may be gone, and then it has no successor.
+    let _draining = File::create(DRAINING).and_then(|file| file.lock_shared().map(|()| file));
     gateway.with_ports(Ports::leave);
     // The second look is for a connection that was just accepted, and for the last lines of the log.
     let mut empty_looks = 0;
@@ -57,6 +67,17 @@ fn obey(agent: &mut Channel, gateway: &Gateway, identity: &str) -> io::Result<()
         Order::Identify => {
             return gateway.with_ports(|ports| agent.send(&identity, &ports.for_successor()?));
         }
+        Order::Sleep(orders) => {
+            let mut reports = gateway.order_sleep(orders);
+            if has_predecessor() {
+                reports.retain(|(_, report)| !matches!(report, sleep::Report::Idle(_)));
+            }
+            return agent.send(&reports, &Sockets::new());
+        }
+        Order::Bell => {
+            let bell = OwnedFd::from(gateway.shared.bell.heard.try_clone()?);
+            return agent.send(&(), &Sockets::from([(0, Socket::from(bell))]));
+        }
         Order::Apply(change) => (change, false),
         Order::Check => (crate::Change::default(), true),
     };
@@ -65,6 +86,11 @@ fn obey(agent: &mut Channel, gateway: &Gateway, identity: &str) -> io::Result<()
         tally: counts.then(|| gateway.take_tally()),
     };
     agent.send(&report, &Sockets::new())
+}
+
+/// Whether a replaced gateway still has connections. Nobody knows to which services.
+fn has_predecessor() -> bool {
+    File::open(DRAINING).is_ok_and(|file| matches!(file.try_lock(), Err(TryLockError::WouldBlock)))
 }
 
 /// One runtime for each core, so that no request wakes another thread.

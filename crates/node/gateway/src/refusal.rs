@@ -39,6 +39,8 @@ refusals! {
     NO_POD: SERVICE_UNAVAILABLE, "the service has no ready pod";
     FULL: SERVICE_UNAVAILABLE, "too many requests are under way";
     MANY_PASSWORDS: SERVICE_UNAVAILABLE, "too many passwords wait to be checked";
+    MANY_HELD: SERVICE_UNAVAILABLE, "too many requests wait for the service to wake";
+    NOT_AWAKE: GATEWAY_TIMEOUT, "no pod of the service became ready in time";
     SLOW_POD: GATEWAY_TIMEOUT, "the pod did not answer in time";
     LOOP: LOOP_DETECTED, "the route leads back to the gateway";
 }

@@ -1,5 +1,6 @@
 //! The pods behind one port of a service, and whose turn it is.
 
+use crate::hold::Gate;
 use crate::limits::{CONNECT_SHORT_TIMEOUT, CONNECT_TIMEOUT};
 use crate::pod::Pod;
 use arc_swap::ArcSwap;
@@ -16,6 +17,7 @@ pub(crate) struct Service {
     pub(crate) requests: AtomicU64,
     pods: ArcSwap<Vec<Arc<Pod>>>,
     turn: AtomicUsize,
+    pub(crate) gate: Arc<Gate>,
 }
 
 impl Service {
@@ -28,6 +30,7 @@ impl Service {
                 .map_or_else(|| Pod::new(*address), Arc::clone)
         });
         self.pods.store(Arc::new(pods.collect()));
+        self.gate.set_served(!addresses.is_empty());
         left.values().for_each(|pod| pod.retire());
     }
 

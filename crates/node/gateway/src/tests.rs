@@ -7,6 +7,7 @@ mod faults;
 mod protocols;
 mod relays;
 mod routing;
+mod sleep;
 
 use crate::gateway::{Shared, trusting};
 use crate::ports::{Placement, Ports, Sockets};

@@ -60,6 +60,24 @@ impl Services {
         ))
     }
 
+    /// Keeps those of `pods` that are ready endpoints of a service.
+    pub(crate) fn keep_ready(&self, key: &ServiceKey, pods: &mut Vec<SocketAddr>) {
+        let (state, name) = (self.state.lock(), name_of(key));
+        let slices = state
+            .table
+            .get(&name)
+            .map(|known| state.adjusted(&self.node, &name, known));
+        let endpoints = slices
+            .iter()
+            .flatten()
+            .flat_map(|it| it.endpoints.iter().flatten());
+        let ready: BTreeSet<IpAddr> = endpoints
+            .filter(|it| rule::is_ready(it))
+            .filter_map(|it| it.addresses.first()?.parse().ok())
+            .collect();
+        pods.retain(|it| ready.contains(&it.ip()));
+    }
+
     pub(crate) fn cluster_ip(&self, key: &ServiceKey) -> Option<IpAddr> {
         let state = self.state.lock();
         state

@@ -4,6 +4,7 @@
 //! release. All else is spoken only within one program.
 
 use crate::metrics::Tally;
+use crate::sleep::Orders;
 use crate::{Change, Settings};
 use serde::{Deserialize, Serialize};
 
@@ -12,6 +13,7 @@ use serde::{Deserialize, Serialize};
 pub(super) struct Start {
     pub(super) identity: String,
     pub(super) settings: Settings,
+    pub(super) sleepers: Orders,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -22,6 +24,10 @@ pub(super) enum Order {
     Apply(Change),
     /// The answer is a [`Report`] with a tally.
     Check,
+    /// The answer is a list of reports on sleep.
+    Sleep(Orders),
+    /// The answer is empty, with the bell as its only socket.
+    Bell,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -6,7 +6,12 @@ use crate::ports::{Sockets, address_of, stop_listening, unbound};
 use crate::udp::is_udp;
 use crate::{Change, Settings};
 use pontoon_detached::{Channel, Home};
+use pontoon_routes::sleep;
+use serde::de::DeserializeOwned;
+use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
 
 /// Controls the gateway of one directory. Its methods block. Dropping it leaves the gateway running.
@@ -18,6 +23,7 @@ pub struct Supervisor {
     outside: Sockets,
     channel: Option<Channel>,
     requests: Vec<(pontoon_routes::Target, u64)>,
+    sleepers: BTreeMap<String, sleep::Order>,
 }
 
 impl Supervisor {
@@ -30,6 +36,7 @@ impl Supervisor {
             outside: Sockets::new(),
             channel: None,
             requests: Vec::new(),
+            sleepers: BTreeMap::new(),
         }
     }
 
@@ -90,6 +97,31 @@ impl Supervisor {
         self.ask(&Order::Check)
     }
 
+    /// Keeps the orders for Deployments that may sleep. A gateway gets them when it starts, and with
+    /// [`Supervisor::sleep_reports`].
+    pub fn set_sleepers(&mut self, orders: BTreeMap<String, sleep::Order>) {
+        self.sleepers = orders;
+    }
+
+    /// Puts those orders in force, and returns what the servers must be told.
+    ///
+    /// # Errors
+    /// The gateway does not answer.
+    pub fn sleep_reports(&mut self) -> io::Result<Vec<(String, sleep::Report)>> {
+        let order = Order::Sleep(self.sleepers.clone());
+        self.exchange(&order).map(|(reports, _)| reports)
+    }
+
+    /// A socket that does not block, and gets a datagram when a request waits for a sleeping Deployment.
+    ///
+    /// # Errors
+    /// The gateway does not answer.
+    pub fn bell(&mut self) -> io::Result<UnixDatagram> {
+        let ((), mut sockets) = self.exchange::<()>(&Order::Bell)?;
+        let (_, socket) = sockets.pop_first().ok_or(ErrorKind::InvalidData)?;
+        Ok(OwnedFd::from(socket).into())
+    }
+
     /// Closes all ports. The gateway ends after its last connection.
     ///
     /// # Errors
@@ -122,10 +154,15 @@ impl Supervisor {
         self.home.stop(self.channel.take())
     }
 
-    fn ask(&mut self, order: &Order) -> io::Result<Vec<String>> {
+    fn exchange<T: DeserializeOwned>(&mut self, order: &Order) -> io::Result<(T, Sockets)> {
         let mut channel = self.channel.take().ok_or(ErrorKind::NotConnected)?;
-        let (report, _): (Report, _) = channel.ask(order)?;
+        let answer = channel.ask(order)?;
         self.channel = Some(channel);
+        Ok(answer)
+    }
+
+    fn ask(&mut self, order: &Order) -> io::Result<Vec<String>> {
+        let (report, _) = self.exchange::<Report>(order)?;
         if let Some(mut tally) = report.tally {
             self.requests = std::mem::take(&mut tally.requests);
             tally.record();
@@ -149,6 +186,7 @@ impl Supervisor {
             &Start {
                 identity,
                 settings: self.settings.clone(),
+                sleepers: self.sleepers.clone(),
             },
             &sockets,
         )?;
