@@ -42,6 +42,7 @@ mod rootless;
 mod routing;
 mod sample;
 mod service;
+mod sleep;
 mod snapshot;
 mod story;
 mod survey;

@@ -51,3 +51,6 @@ pub(crate) const SAMPLE_TROUBLED_COUNT: usize = 10;
 
 /// Faults that are told and not ended. Their names fit into one ConfigMap.
 pub(crate) const OPEN_ALERTS_COUNT: usize = 1_000;
+
+/// How long nodes may take to confirm that a Deployment is idle. They repeat their answer each second.
+pub(crate) const SLEEP_ANSWER_SECONDS: i64 = 30;

@@ -6,6 +6,7 @@ mod placement;
 mod ready;
 
 pub(crate) use crash::{crashed, last_end, last_words};
+pub(crate) use placement::awaits_only_time;
 pub(crate) use ready::ports;
 
 use crate::{

@@ -61,6 +61,11 @@ pub fn of_deployment(deployment: &Value) -> Result<Progressed, String> {
             "Waiting for deployment spec update to be observed...".to_owned(),
         ));
     }
+    if crate::sleep::is_asleep(deployment) {
+        return Ok(Progressed::Done(format!(
+            "deployment {name:?} successfully rolled out; it sleeps until the next request"
+        )));
+    }
     let stuck = fields::condition(deployment, "Progressing")
         .is_some_and(|condition| fields::text(condition, "/reason") == "ProgressDeadlineExceeded");
     let trial = fields::condition(deployment, TRIAL);

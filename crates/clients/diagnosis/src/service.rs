@@ -105,6 +105,11 @@ fn deserted(look: &Look<'_>, service: &Value, pods: Option<Vec<&Value>>) -> Stor
     let Some(pods) = pods else {
         return story;
     };
+    if pods.iter().all(|it| is_deleted(it) || pod::has_ended(it))
+        && let Some(asleep) = crate::sleep::service(look, service)
+    {
+        return asleep;
+    }
     if pods.is_empty() {
         if let Some(owner) = workload::with_template_for(look, service) {
             let (kind, name) = (fields::text(owner, "/kind"), fields::name(owner));

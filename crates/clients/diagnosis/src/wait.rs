@@ -61,7 +61,8 @@ pub fn obstacle(pod: &Value, now: Timestamp) -> Option<Obstacle> {
                 story.in_short()
             };
             let is_refused = fields::condition(pod, "PodScheduled")
-                .is_some_and(|scheduled| scheduled["status"] == "False");
+                .is_some_and(|scheduled| scheduled["status"] == "False")
+                && !pod::awaits_only_time(pod);
             let cannot_start = pod::statuses(pod).any(pod::cannot_start);
             (
                 format!("pod {name} {}", state.trim_end_matches('.')),

@@ -7,7 +7,7 @@ use crate::{
     look::{Look, NODES, PODS},
     pod,
     rollout::{self, Progressed},
-    rootless,
+    rootless, sleep,
     story::{Story, WELL, counted, holds, is_deleted, said, verb},
 };
 use pontoon_api::rollout::{ON_CONFIG_CHANGE, ROLLED_BACK};
@@ -20,7 +20,10 @@ pub(crate) fn deployment(look: &Look<'_>, deployment: &Value) -> Story {
         sets.unwrap_or_default()
     };
     let story = match rollout::of_deployment(deployment) {
-        Ok(Progressed::Done(_)) => return ready_pods(look, rolled_out(deployment), pods),
+        Ok(Progressed::Done(_)) => {
+            let story = ready_pods(look, rolled_out(deployment), pods);
+            return sleep::deployment(look, story, deployment);
+        }
         Ok(Progressed::Waiting(_)) if fields::is_true(deployment, "/spec/paused") => {
             Story::ill("waits: its rollout is paused.")
                 .because("Nothing is rolled out until it is resumed.")

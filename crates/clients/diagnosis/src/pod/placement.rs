@@ -3,8 +3,9 @@
 use crate::{
     claim, fields,
     look::Look,
-    story::{Story, said},
+    story::{Story, command, said},
 };
+use pontoon_api::start_order::{Dependency, GATE, START_AFTER};
 use serde_json::Value;
 
 /// What nodes say of themselves by taints, behind `node.kubernetes.io/`.
@@ -19,11 +20,44 @@ const TAINTS: [(&str, &str); 5] = [
     ("unreachable", "it does not answer"),
 ];
 
+/// A pod with a start order. Its condition has one clause for each object that it waits for.
+fn awaiting_turn(pod: &Value) -> Story {
+    let why = fields::condition(pod, "PodScheduled").map(said);
+    // A new pod has Kubernetes' words for any gate, which name nothing.
+    let Some(why) = why.filter(|it| it.contains('/')) else {
+        return Story::ill(format!("waits for its turn to start ({START_AFTER})."));
+    };
+    let story = Story::ill(format!("waits for its turn to start: {why}."))
+        .because(format!("The annotation {START_AFTER} sets the order."));
+    why.split("; ")
+        .filter_map(|clause| clause.split_once(' '))
+        .filter(|(_, state)| *state != "does not exist")
+        .filter_map(|(object, _)| Dependency::parse(object).ok())
+        .fold(story, |story, it| {
+            story.next(command(pod, format!("why {it}")))
+        })
+}
+
+/// Whether a pod waits or has waited at the gate of its start order, and nobody needs to act.
+pub(crate) fn awaits_only_time(pod: &Value) -> bool {
+    let faults = ["does not exist", "has failed", "has a cycle", "is wrong"];
+    fields::list(pod, "/spec/schedulingGates")
+        .iter()
+        .all(|it| it["name"] == GATE)
+        && fields::condition(pod, "PodScheduled").is_some_and(|it| {
+            it["reason"] == "SchedulingGated"
+                && !faults.iter().any(|fault| said(it).contains(*fault))
+        })
+}
+
 pub(super) fn unplaced(look: &Look<'_>, pod: &Value) -> Story {
     let gates: Vec<&str> = fields::list(pod, "/spec/schedulingGates")
         .iter()
         .map(|gate| fields::text(gate, "/name"))
         .collect();
+    if gates.contains(&GATE) {
+        return awaiting_turn(pod);
+    }
     if !gates.is_empty() {
         return Story::ill("waits: it has scheduling gates.").because(format!(
             "The scheduler places it when these gates are removed: {}.",
@@ -33,7 +67,9 @@ pub(super) fn unplaced(look: &Look<'_>, pod: &Value) -> Story {
     if let Some(story) = claim::in_the_way(look, pod) {
         return story;
     }
-    let scheduled = fields::condition(pod, "PodScheduled");
+    // The condition outlasts the gates, until the scheduler looks.
+    let scheduled =
+        fields::condition(pod, "PodScheduled").filter(|it| it["reason"] != "SchedulingGated");
     let scheduler = fields::text(pod, "/spec/schedulerName");
     match scheduled.filter(|scheduled| fields::text(scheduled, "/status") == "False") {
         Some(refused) => {
