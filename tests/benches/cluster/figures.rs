@@ -23,6 +23,7 @@ pub mod sharing;
 pub mod start;
 pub mod volume;
 pub mod volume_move;
+pub mod wake;
 pub mod watch;
 pub mod workloads;
 pub mod writes;
@@ -49,6 +50,7 @@ pub enum Figures {
     Reads,
     Sharing,
     Gateway,
+    Wake,
     Watch,
     Bind,
     Workloads,
@@ -85,6 +87,7 @@ pub const ALL: &[(&str, Figures)] = &[
     ("reads", Figures::Reads),
     ("sharing", Figures::Sharing),
     ("gateway", Figures::Gateway),
+    ("wake", Figures::Wake),
     ("watch", Figures::Watch),
     ("bind", Figures::Bind),
     ("workloads", Figures::Workloads),

@@ -102,6 +102,7 @@ fn run(
         Figures::Sharing => runtime.block_on(figures::sharing::measure(effort, report)),
         Figures::Rules => runtime.block_on(figures::rules::measure(effort, report)),
         Figures::Gateway => runtime.block_on(figures::gateway::measure(effort, report)),
+        Figures::Wake => runtime.block_on(figures::wake::measure(effort, report)),
         Figures::Watch => runtime.block_on(figures::watch::measure(effort, report)),
         Figures::Bind => runtime.block_on(figures::bind::measure(effort, report)),
         Figures::Workloads => runtime.block_on(figures::workloads::measure(effort, report)),
