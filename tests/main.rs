@@ -54,6 +54,7 @@ mod rootless;
 mod routes;
 mod runtimes;
 mod scenes;
+mod sleep;
 mod storage;
 mod streams;
 mod survivor;

@@ -6,7 +6,7 @@
 //!
 //! Invariants:
 //! - a session writes only to its own Node and CSINode, and to the pods, claims, volumes and
-//!   ResourceSlices on it;
+//!   ResourceSlices on it; beyond that, it only reports whether Deployments are idle;
 //! - a node has one session on a server: a newer one ends the older;
 //! - liveness is soft state: heartbeats are not written, and reach the leader from whichever server
 //!   has the session;
@@ -44,6 +44,7 @@ mod resources;
 mod services;
 mod session;
 mod settled;
+mod sleep;
 mod streams;
 mod testimony;
 mod topics;

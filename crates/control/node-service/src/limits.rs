@@ -140,6 +140,12 @@ pub const SETTLED_DEADLINE: Duration = Duration::from_secs(5);
 /// 50 microseconds for each. With 1,000 nodes the pause is kube-proxy's `minSyncPeriod`.
 pub const ROUND_PAUSE_PER_SESSION: Duration = Duration::from_millis(1);
 
+/// A gateway's reports on sleep. Those of 10,000 Deployments fit.
+pub(crate) const SLEEP_NOTE_BYTES: usize = 1 << 20;
+
+/// Reports of one such note that are written at once, and so share a sync.
+pub(crate) const SLEEP_WRITES_AT_ONCE: usize = 16;
+
 /// The longest pause between rounds. A node waits three seconds for the others before it ends a pod.
 pub const ROUND_PAUSE: Duration = Duration::from_secs(2);
 

@@ -38,13 +38,14 @@ pub(super) struct Kind {
 }
 
 /// All but network policies, which come to a session as a [`Snapshot`].
-pub(super) static KINDS: [Kind; 8] = [
+pub(super) static KINDS: [Kind; 9] = [
     super::authorities::KIND,
     super::backups::KIND,
     super::encryption::KIND,
     super::pools::KIND,
     super::ingress::EXTERNAL_NAMES,
     super::ingress::KIND,
+    super::sleep::KIND,
     super::volumes::topic::KIND,
     super::zone::KIND,
 ];
@@ -61,6 +62,7 @@ impl Inner {
             pontoon_api::usage::kept::ORIGINS_TOPIC => self.tell_origins(node, &note.body),
             "paths" => self.take_paths(node, &note.body).await,
             pontoon_policy::encryption::TOPIC => Ok(self.take_key(node, &note.body).await?),
+            pontoon_routes::sleep::TOPIC => Box::pin(self.take_sleep_note(node, &note.body)).await,
             "clock" => self.compare_clocks(node, &note.body).await,
             pontoon_csi::notes::TOPIC => Box::pin(self.take_csi_note(node, &note.body)).await,
             pontoon_csi::local::TOPIC => Box::pin(self.take_volume_note(node, &note.body)).await,

@@ -306,6 +306,12 @@ pub(crate) const GATEWAY_CHECK_PERIOD: Duration = Duration::from_secs(1);
 /// How long the gateway waits for a server's table and services before it gets the ledger's.
 pub(crate) const GATEWAY_SYNC_MAX: Duration = Duration::from_secs(5);
 
+/// Notes on sleep that are on their way. Further reports wait for the gateway's next check.
+pub(crate) const SLEEP_NOTES_COUNT: usize = 16;
+
+/// How long a server may take for one such note. An election fits.
+pub(crate) const SLEEP_NOTE_TIMEOUT: Duration = Duration::from_secs(5);
+
 /// Problems of the gateway that become events. The others follow when these are mended.
 pub(crate) const GATEWAY_PROBLEMS_COUNT: usize = 16;
 

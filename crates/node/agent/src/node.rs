@@ -205,7 +205,7 @@ async fn status(context: &Context, conditions: Vec<NodeCondition>) -> NodeStatus
             }),
         }),
         conditions: Some(conditions),
-        declared_features: Some(pontoon_api::node_features::declared()),
+        declared_features: Some(crate::gateway::declared_features(context)),
         node_info: Some(info(context).await),
         runtime_handlers: Some(handlers.collect()),
         ..NodeStatus::default()
