@@ -81,3 +81,17 @@ impl Call for wire::ApplyRequest {
         self.objects.iter().map(|json| memory_of_json(json)).sum()
     }
 }
+
+impl Call for wire::ApplySetRequest {
+    fn request(&self) -> Request<'_> {
+        Request {
+            verb: "patch",
+            namespace: &self.namespace,
+            ..Request::default()
+        }
+    }
+
+    fn memory(&self) -> usize {
+        self.objects.iter().map(|json| memory_of_json(json)).sum()
+    }
+}

@@ -4,7 +4,7 @@ use super::convert::{
     caller, document, from_json, kind_info, manager, named, object, options, target,
 };
 use super::demand::{Call, Demand};
-use super::{exchange, listeners};
+use super::{exchange, listeners, sets};
 use crate::error::VerbError;
 use crate::gates::Holder;
 use crate::gates::Take as _;
@@ -18,8 +18,9 @@ use crate::respond;
 use crate::reviews::Question;
 use crate::selection::Selection;
 use crate::server::ApiServer;
+use crate::verbs::apply::culprit;
 use crate::verbs::managed_by;
-use crate::verbs::{Action, Applied, Event, EventKind, Purpose};
+use crate::verbs::{Action, Applied, Event, EventKind, Planned, Purpose};
 use futures::future::BoxFuture;
 use futures::{Stream, StreamExt as _};
 use pontoon_api::decode::Document;
@@ -38,7 +39,7 @@ use wire::watch_event::Type;
 const LIST_BYTES: usize = MAX_MESSAGE_BYTES / 2;
 
 pub(crate) struct ObjectsFront {
-    server: Arc<ApiServer>,
+    pub(super) server: Arc<ApiServer>,
 }
 
 type Answer<T> = Result<Response<T>, Status>;
@@ -387,13 +388,7 @@ impl ObjectsFront {
         let work = verbs.plan(caller, documents, &request.default_namespace, &options);
         let mut planned = managed_by(manager, work).await?;
         verbs.conceal(&caller.identity, &mut planned.forecast);
-        Ok(wire::PlanResponse {
-            results: planned.applied.into_iter().map(result).collect(),
-            revision: planned.revision.0,
-            pods: planned.forecast.pods.into_iter().map(foretold).collect(),
-            warnings: planned.forecast.warnings,
-            complete: planned.forecast.complete,
-        })
+        Ok(outcome(planned))
     }
 
     async fn write_all(
@@ -415,7 +410,17 @@ impl ObjectsFront {
     }
 }
 
-fn documents(objects: &[bytes::Bytes]) -> Result<Vec<Document>, VerbError> {
+pub(super) fn outcome(planned: Planned) -> wire::PlanResponse {
+    wire::PlanResponse {
+        results: planned.applied.into_iter().map(result).collect(),
+        revision: planned.revision.0,
+        pods: planned.forecast.pods.into_iter().map(foretold).collect(),
+        warnings: planned.forecast.warnings,
+        complete: planned.forecast.complete,
+    }
+}
+
+pub(super) fn documents(objects: &[bytes::Bytes]) -> Result<Vec<Document>, VerbError> {
     objects.iter().map(|json| document(json)).collect()
 }
 
@@ -588,16 +593,14 @@ impl Objects for ObjectsFront {
 
     async fn apply(&self, request: Request<wire::ApplyRequest>) -> Answer<wire::ApplyResponse> {
         let caller = caller(&request)?;
-        self.in_turn(&caller, request.into_inner(), Self::write_all)
-            .await
-            .map(Response::new)
+        let work = self.in_turn(&caller, request.into_inner(), Self::write_all);
+        sets::answer(culprit::of(work).await)
     }
 
     async fn plan(&self, request: Request<wire::ApplyRequest>) -> Answer<wire::PlanResponse> {
         let caller = caller(&request)?;
-        self.in_turn(&caller, request.into_inner(), Self::plan_all)
-            .await
-            .map(Response::new)
+        let work = self.in_turn(&caller, request.into_inner(), Self::plan_all);
+        sets::answer(culprit::of(work).await)
     }
 
     async fn delete(&self, request: Request<wire::DeleteRequest>) -> Answer<wire::DeleteResponse> {

@@ -3,26 +3,33 @@
 //!
 //! Each object gets a server-side apply that takes its fields over ([`Mode::TakeOver`]).
 
+pub(crate) mod culprit;
+mod folder;
+mod input;
+pub(crate) mod set;
+
+pub use folder::Folder;
+
+use super::Verbs;
 use super::repeat::Outcome;
 use super::update::{check_revision, plain_json};
-use super::{Verbs, check_fields, fit_to_target, meta_text};
 use crate::audit;
 use crate::error::VerbError;
-use crate::limits::{
-    APPLY_BYTES_BESIDE_OTHERS, APPLY_OBJECTS, APPLY_OBJECTS_BESIDE_OTHERS, APPLY_STRETCH,
-};
+use crate::limits::{APPLY_BYTES_BESIDE_OTHERS, APPLY_OBJECTS_BESIDE_OTHERS};
 use crate::planner::Forecast;
 use crate::request::{Caller, Target, Verb, WriteOptions};
 use bytes::Bytes;
+use input::{Item, items};
 use pontoon_api::decode::Document;
 use pontoon_api::{Part, Revision};
 use pontoon_objects::fields::{LAST_APPLIED, Mode};
 use pontoon_objects::json::{self, OBJECT_TOO_LARGE};
 use pontoon_objects::write::Current;
-use pontoon_objects::{Draft, Drafted, Effect, Foreseen, Request, Start, Stop};
+use pontoon_objects::{Draft, Drafted, Effect, Request, Start, Stop};
 use pontoon_state::{Change, Key, RequestTag, Transaction, View};
 use serde_json::Value;
-use std::collections::{BTreeSet, HashMap};
+use set::{Leftover, Set};
+use std::collections::HashMap;
 use std::sync::Arc;
 use tokio::sync::SemaphorePermit;
 
@@ -74,10 +81,26 @@ async fn shown(verbs: &Verbs, mut applied: Vec<Applied>) -> Result<Vec<Applied>,
     Ok(applied)
 }
 
-struct Item {
-    target: Target,
-    sent: Arc<Value>,
-    warnings: Vec<String>,
+/// The result of one step of an apply.
+enum Step {
+    Applied(Applied),
+    Pruned(Vec<Leftover>),
+}
+
+/// The index of each item, and one more for the pruning of a set.
+fn steps(items: &[Item], set: Option<&Set>) -> Vec<usize> {
+    (0..items.len() + usize::from(set.is_some())).collect()
+}
+
+fn sorted(results: Vec<Step>) -> (Vec<Applied>, Vec<Leftover>) {
+    let (mut applied, mut leftovers) = (Vec::new(), Vec::new());
+    for result in results {
+        match result {
+            Step::Applied(one) => applied.push(one),
+            Step::Pruned(all) => leftovers = all,
+        }
+    }
+    (applied, leftovers)
 }
 
 impl Verbs {
@@ -101,10 +124,25 @@ impl Verbs {
         default_namespace: &str,
         options: &WriteOptions,
     ) -> Result<(Vec<Applied>, Revision), VerbError> {
+        let (done, _) =
+            Box::pin(self.apply_set(caller, documents, default_namespace, options, None)).await?;
+        Ok((done.applied, done.revision))
+    }
+
+    /// [`Verbs::apply`], with the objects as members of a set. The result has no forecast.
+    pub(crate) async fn apply_set(
+        &self,
+        caller: &Caller,
+        documents: Vec<Document>,
+        default_namespace: &str,
+        options: &WriteOptions,
+        set: Option<&Set>,
+    ) -> Result<(Planned, Vec<Leftover>), VerbError> {
         let items = items(self, caller, documents, default_namespace, options).await?;
         let keys: Vec<String> = items
             .iter()
             .map(|item| item.target.key().to_string())
+            .chain(set.map(Set::tag))
             .collect();
         let tag = caller
             .tag_of("apply", keys.iter().map(String::as_str))
@@ -114,8 +152,8 @@ impl Verbs {
             // be.
             self.replica.read().await?;
         }
-        let work = self.apply_tagged(caller, &items, options, tag);
-        let (applied, revision) = match self.once(tag, work).await? {
+        let work = self.apply_tagged(caller, &items, set, options, tag);
+        let (applied, leftovers, revision) = match self.once(tag, work).await? {
             Outcome::Now(done) => done,
             Outcome::Before(done) => {
                 let view = self.replica.view();
@@ -128,35 +166,48 @@ impl Verbs {
                     self.authorize(caller, Verb::Patch, &item.target)?;
                 }
                 let applied = items.iter().map(|item| reapplied(item, &changes, &view));
-                (applied.collect(), done.revision())
+                let pruned = set.map(|set| set.pruned_by(&view, &changes));
+                (
+                    applied.collect(),
+                    pruned.unwrap_or_default(),
+                    done.revision(),
+                )
             }
         };
-        Ok((shown(self, applied).await?, revision))
+        let done = Planned {
+            applied: shown(self, applied).await?,
+            revision,
+            forecast: Forecast::nothing(),
+        };
+        Ok((done, leftovers))
     }
 
     async fn apply_tagged(
         &self,
         caller: &Caller,
         items: &[Item],
+        set: Option<&Set>,
         options: &WriteOptions,
         tag: Option<RequestTag>,
-    ) -> Result<(Vec<Applied>, Revision), VerbError> {
+    ) -> Result<(Vec<Applied>, Vec<Leftover>, Revision), VerbError> {
         let request = self.apply_request(caller, items, tag, options.dry_run);
         let writer = self.writer();
-        let done = writer.write_all(request, Start::Newest, items, |draft, item| {
-            self.costly
-                .run(self.world.clock(), || self.draft_item(caller, draft, item))
+        let steps = steps(items, set);
+        let done = writer.write_all(request, Start::Newest, steps.as_slice(), |draft, index| {
+            self.costly.run(self.world.clock(), || {
+                self.draft_step(caller, draft, (items, set), *index)
+            })
         });
         let mut done = Box::pin(done)
             .await
             .map_err(|error| too_much(error, items.len()))?;
-        let mut applied = std::mem::take(&mut done.result);
+        let (mut applied, leftovers) = sorted(std::mem::take(&mut done.result));
         for one in &mut applied {
             if let Some(json) = done.stored(&one.target.key()) {
                 one.json = json;
             }
         }
-        Ok((applied, done.revision))
+        Ok((applied, leftovers, done.revision))
     }
 
     /// What [`Verbs::apply`] would do, and what would become of pods because of it. Nothing is
@@ -171,22 +222,40 @@ impl Verbs {
         default_namespace: &str,
         options: &WriteOptions,
     ) -> Result<Planned, VerbError> {
+        let (planned, _) =
+            Box::pin(self.plan_set(caller, documents, default_namespace, options, None)).await?;
+        Ok(planned)
+    }
+
+    /// [`Verbs::plan`] for [`Verbs::apply_set`].
+    pub(crate) async fn plan_set(
+        &self,
+        caller: &Caller,
+        documents: Vec<Document>,
+        default_namespace: &str,
+        options: &WriteOptions,
+        set: Option<&Set>,
+    ) -> Result<(Planned, Vec<Leftover>), VerbError> {
         let items = items(self, caller, documents, default_namespace, options).await?;
         let view = self.replica.read().await?;
         let mut request = self.apply_request(caller, &items, None, true);
         let writer = self.writer();
-        let drafted = writer.draft(&mut request, &view, &items, |draft, item| {
-            self.costly
-                .run(self.world.clock(), || self.draft_item(caller, draft, item))
+        let steps = steps(&items, set);
+        let drafted = writer.draft(&mut request, &view, steps.as_slice(), |draft, index| {
+            self.costly.run(self.world.clock(), || {
+                self.draft_step(caller, draft, (items.as_slice(), set), *index)
+            })
         });
-        let (transaction, applied) = drafted.await?;
+        let (transaction, results) = drafted.await?;
+        let (applied, leftovers) = sorted(results);
         let revision = view.revision();
         let forecast = self.forecast(view, transaction).await?;
-        Ok(Planned {
+        let planned = Planned {
             applied: shown(self, applied).await?,
             revision,
             forecast,
-        })
+        };
+        Ok((planned, leftovers))
     }
 
     /// What would become of pods because of a transaction.
@@ -219,24 +288,42 @@ impl Verbs {
         request
     }
 
+    fn draft_step(
+        &self,
+        caller: &Caller,
+        draft: &mut Draft<'_>,
+        (items, set): (&[Item], Option<&Set>),
+        index: usize,
+    ) -> Result<Step, Stop> {
+        if let Some(set) = set.filter(|_| index == items.len()) {
+            return self.prune(caller, draft, set).map(Step::Pruned);
+        }
+        let drafted = self.draft_item(caller, draft, &items[index], set);
+        if matches!(drafted, Err(Stop::Refused(_))) {
+            culprit::note(index);
+        }
+        drafted.map(Step::Applied)
+    }
+
     fn draft_item(
         &self,
         caller: &Caller,
         draft: &mut Draft<'_>,
         item: &Item,
+        set: Option<&Set>,
     ) -> Result<Applied, Stop> {
-        let target = &item.target;
-        let drafted = match draft.view.get(&target.key()) {
-            Some(current) => {
-                self.authorize(caller, Verb::Patch, target)?;
-                audit::sent(Verb::Patch, target, &item.sent);
-                draft_change(draft, item, &draft.read(target, current)?)?
-            }
-            None => {
-                self.authorize(caller, Verb::Create, target)?;
-                audit::sent(Verb::Create, target, &item.sent);
-                draft.apply(target, None, &item.sent, Part::Main, Mode::TakeOver)?
-            }
+        let (target, view) = (&item.target, draft.view);
+        let current = view.get(&target.key());
+        let verb = current.map_or(Verb::Create, |_| Verb::Patch);
+        self.authorize(caller, verb, target)?;
+        audit::sent(verb, target, &item.sent);
+        let member = set
+            .map(|set| set.admit(view, target, &item.sent))
+            .transpose()?;
+        let sent = member.as_ref().unwrap_or(item.sent.as_ref());
+        let drafted = match current {
+            Some(current) => draft_change(draft, target, sent, &draft.read(target, current)?)?,
+            None => draft.apply(target, None, sent, Part::Main, Mode::TakeOver)?,
         };
         Ok(Applied {
             action: match drafted.effect {
@@ -256,23 +343,17 @@ impl Verbs {
 
 fn draft_change(
     draft: &mut Draft<'_>,
-    item: &Item,
+    target: &Target,
+    sent: &Value,
     current: &Current<'_>,
 ) -> Result<Drafted, Stop> {
-    let target = &item.target;
     if current.object.meta.deleting {
         return Err(target
             .conflict("the object is being deleted; wait until it is gone, then apply again")
             .into());
     }
-    check_revision(target, &item.sent, current.object)?;
-    let mut drafted = draft.apply(
-        target,
-        Some(current),
-        &item.sent,
-        Part::Main,
-        Mode::TakeOver,
-    )?;
+    check_revision(target, sent, current.object)?;
+    let mut drafted = draft.apply(target, Some(current), sent, Part::Main, Mode::TakeOver)?;
     let metadata = &current.value["metadata"];
     let applied =
         json::items(&metadata["managedFields"]).any(|entry| entry["operation"] == "Apply");
@@ -307,13 +388,6 @@ fn reapplied(item: &Item, done: &HashMap<&Key, &Change>, view: &View) -> Applied
     }
 }
 
-/// Gives way to the thread's other tasks, every few objects of an apply.
-async fn let_others_on(index: usize) {
-    if index % APPLY_STRETCH == APPLY_STRETCH - 1 {
-        tokio::task::yield_now().await;
-    }
-}
-
 /// Says of a transaction that is too large how it can be made smaller.
 fn too_much(error: VerbError, count: usize) -> VerbError {
     match error {
@@ -324,129 +398,4 @@ fn too_much(error: VerbError, count: usize) -> VerbError {
         }
         other => other,
     }
-}
-
-async fn items(
-    verbs: &Verbs,
-    caller: &Caller,
-    documents: Vec<Document>,
-    default_namespace: &str,
-    options: &WriteOptions,
-) -> Result<Vec<Item>, VerbError> {
-    if documents.len() > APPLY_OBJECTS {
-        return Err(VerbError::TooLarge(format!(
-            "{} objects cannot be applied at once: at most {APPLY_OBJECTS} are allowed; apply them in several parts",
-            documents.len()
-        )));
-    }
-    let catalogue = kinds_for(verbs, caller, &documents).await?;
-    let mut seen = BTreeSet::new();
-    let mut items = Vec::with_capacity(documents.len());
-    for (index, document) in documents.into_iter().enumerate() {
-        let_others_on(index).await;
-        let kind = document.value["kind"].as_str().unwrap_or("an object");
-        let name = format!("{kind}/{}", meta_text(&document.value, "name"));
-        let item =
-            item(&catalogue, document, default_namespace, options).map_err(
-                |error| match error {
-                    // Others name their object themselves.
-                    VerbError::BadRequest(why) => VerbError::BadRequest(format!("{name}: {why}")),
-                    error => error,
-                },
-            )?;
-        if !seen.insert(item.target.key()) {
-            return Err(VerbError::BadRequest(format!(
-                "{} is in the file twice",
-                item.target.key()
-            )));
-        }
-        items.push(item);
-    }
-    Ok(items)
-}
-
-/// The kinds of the cluster, and those that the documents both define and use.
-async fn kinds_for(
-    verbs: &Verbs,
-    caller: &Caller,
-    documents: &[Document],
-) -> Result<Foreseen, VerbError> {
-    fn text(value: &Value) -> &str {
-        value.as_str().unwrap_or("")
-    }
-    let built_in = Foreseen::default();
-    let (mut used, mut definitions) = (BTreeSet::new(), Vec::new());
-    for Document { value, .. } in documents {
-        let (version, name) = (text(&value["apiVersion"]), text(&value["kind"]));
-        match built_in.by_kind(version, name) {
-            Some(kind) if name == "CustomResourceDefinition" => {
-                definitions.push((Target::new(kind, "", meta_text(value, "name")), value));
-            }
-            Some(_) => {}
-            None => _ = used.insert((version.split('/').next().unwrap_or(""), name)),
-        }
-    }
-    if used.is_empty() {
-        return Ok(built_in);
-    }
-    let view = verbs.replica.read().await?;
-    let mut kinds = Foreseen::of(&view);
-    for (target, sent) in definitions {
-        if used.contains(&(
-            text(&sent["spec"]["group"]),
-            text(&sent["spec"]["names"]["kind"]),
-        )) {
-            let verb = view
-                .get(&target.key())
-                .map_or(Verb::Create, |_| Verb::Patch);
-            verbs.authorize(caller, verb, &target)?;
-            let mut sent = sent.clone();
-            fit_to_target(&target, &mut sent)?;
-            kinds.bring(&target, &sent)?;
-            tokio::task::yield_now().await;
-        }
-    }
-    Ok(kinds)
-}
-
-fn item(
-    catalogue: &Foreseen,
-    document: Document,
-    default_namespace: &str,
-    options: &WriteOptions,
-) -> Result<Item, VerbError> {
-    let mut sent = document.value;
-    let text = |name: &str| sent[name].as_str().unwrap_or("").to_owned();
-    let (version, name) = (text("apiVersion"), text("kind"));
-    let kind = catalogue.by_kind(&version, &name).ok_or_else(|| {
-        VerbError::BadRequest(format!(
-            "no matches for kind \"{name}\" in version \"{version}\""
-        ))
-    })?;
-    let mut target = Target::new(kind, "", meta_text(&sent, "name"));
-    if target.is_namespaced() {
-        let own = meta_text(&sent, "namespace");
-        let default = if default_namespace.is_empty() {
-            "default"
-        } else {
-            default_namespace
-        };
-        target.namespace = if own.is_empty() {
-            default.to_owned()
-        } else {
-            own.to_owned()
-        };
-    }
-    if target.name.is_empty() {
-        return Err(VerbError::BadRequest(format!(
-            "an applied object needs metadata.name (generateName cannot be used with apply): {name}"
-        )));
-    }
-    fit_to_target(&target, &mut sent)?;
-    let warnings = check_fields(&target, &sent, &document.duplicates, options.validation)?;
-    Ok(Item {
-        target,
-        sent: Arc::new(sent),
-        warnings,
-    })
 }
