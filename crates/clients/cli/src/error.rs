@@ -15,12 +15,14 @@ pub enum CliError {
     #[error(transparent)]
     Server(#[from] ClientError),
     /// As [`CliError::Server`], while doing something with an object of a file.
-    #[error("error when {doing} {source_name:?}: {error}")]
+    #[error("error when {doing} {place:?}: {error}")]
     Manifest {
         /// Such as `creating`.
         doing: &'static str,
-        /// The file.
-        source_name: String,
+        /// `FILE:LINE`.
+        place: String,
+        /// What is wrong with single fields, each with its own line. It stands for the refusal.
+        mistakes: Vec<String>,
         /// The server's refusal.
         #[source]
         error: ClientError,
@@ -109,11 +111,13 @@ impl CliError {
             Self::Told(_) => return None,
             Self::Output(error) if error.kind() == io::ErrorKind::BrokenPipe => return None,
             Self::Server(error) => server(error, ""),
+            Self::Manifest { mistakes, .. } if !mistakes.is_empty() => mistakes.join("\n"),
             Self::Manifest {
                 doing,
-                source_name,
+                place,
                 error,
-            } => server(error, &format!("error when {doing} {source_name:?}: ")),
+                ..
+            } => server(error, &format!("error when {doing} {place:?}: ")),
             Self::Usage { message, hint } => with_hint(format!("error: {message}"), hint),
             Self::NoKubeconfig { tried } => {
                 let tried: String = tried
@@ -201,10 +205,11 @@ fn refusal(status: &Status, context: &str) -> String {
         .message
         .as_deref()
         .unwrap_or("the server refused without saying why");
+    let message = pontoon_api::manifest::in_plain_words(message);
     if reason.is_empty() {
         format!("Error from server: {context}{message}")
     } else {
-        let hint = crate::rights::of_refusal(message).unwrap_or_default();
+        let hint = crate::rights::of_refusal(&message).unwrap_or_default();
         with_hint(
             format!("Error from server ({reason}): {context}{message}"),
             &hint,

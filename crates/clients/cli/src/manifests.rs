@@ -1,19 +1,30 @@
 //! Objects from files, directories and standard input: YAML or JSON, many documents each. The items
-//! of lists count as objects of their own.
+//! of lists count as objects of their own, and compose files stand for the objects of their project.
 
+mod flags;
 mod sources;
 
+pub(crate) use flags::VerbFlags;
+
 use crate::{
-    console::Console, error::CliError, fields, files, resources::Resource, session::Session,
+    compose::{self, ComposeArgs, Project},
+    console::Console,
+    error::CliError,
+    fields, files,
+    output::yaml,
+    resources::Resource,
+    session::Session,
 };
-use pontoon_api::decode;
+use pontoon_api::decode::SyntaxError;
+use pontoon_api::manifest::{self, Place};
+use pontoon_client::ClientError;
 use serde_json::Value;
 use std::path::PathBuf;
 
 /// Where manifests come from.
 #[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
 pub struct FileArgs {
-    /// A file, directory or URL with manifests, or - for standard input; may be repeated.
+    /// A file, directory or URL with manifests, a compose file, or - for standard input; may be repeated.
     #[arg(short, long = "filename", value_name = "FILE", value_delimiter = ',')]
     pub filename: Vec<PathBuf>,
     /// Read the directories in a given directory, too.
@@ -22,13 +33,31 @@ pub struct FileArgs {
     /// A directory with a kustomization, which kustomize or kubectl builds.
     #[arg(short, long, value_name = "DIRECTORY", conflicts_with = "filename")]
     pub kustomize: Option<PathBuf>,
+    #[command(flatten)]
+    compose: ComposeArgs,
+    #[command(flatten)]
+    pub(crate) flags: VerbFlags,
+}
+
+/// What the files of a command hold.
+pub(crate) struct Files {
+    /// The objects of all but the compose files.
+    pub(crate) plain: Vec<Manifest>,
+    pub(crate) project: Option<Project>,
+}
+
+/// The set that an apply makes its objects members of.
+pub(crate) struct Set {
+    pub(crate) namespace: String,
+    pub(crate) name: String,
+    pub(crate) prune: bool,
 }
 
 /// One object of a file.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Manifest {
-    /// The file's name, or `STDIN`.
-    pub source: String,
+    /// Where it is written. The file is `STDIN` for standard input, and empty for flags.
+    pub place: Place,
     /// Its kind.
     pub resource: Resource,
     /// As written, with the namespace it goes to.
@@ -45,6 +74,23 @@ impl Manifest {
     pub fn name(&self) -> &str {
         fields::name(&self.value)
     }
+
+    /// A refusal of it, with file and line. `doing` is such as `creating`.
+    pub fn refused(&self, doing: &'static str, error: ClientError) -> CliError {
+        if self.place.file().is_empty() {
+            return CliError::Server(error);
+        }
+        let mistakes = match &error {
+            ClientError::Status(status) => self.place.mistakes(&self.value, status),
+            _ => Vec::new(),
+        };
+        CliError::Manifest {
+            doing,
+            place: self.place.to_string(),
+            mistakes,
+            error,
+        }
+    }
 }
 
 impl FileArgs {
@@ -60,72 +106,132 @@ impl FileArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<Vec<Manifest>, CliError> {
+        let files = Box::pin(self.open(session, console)).await?;
+        Box::pin(files.manifests(session)).await
+    }
+
+    /// As [`FileArgs::read`], for verbs that write objects one by one. Those would leave half of a
+    /// compose project, and build no image.
+    pub async fn read_plain(
+        &self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<Vec<Manifest>, CliError> {
+        let files = Box::pin(self.open(session, console)).await?;
+        if files.project.is_some() {
+            return Err(CliError::hinted(
+                "a compose file is applied whole, not object by object",
+                "use `pontoon apply`",
+            ));
+        }
+        Ok(files.plain)
+    }
+
+    /// Reads the files. It builds no image.
+    pub(crate) async fn open(
+        &self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<Files, CliError> {
         if self.is_empty() {
             return Err(CliError::hinted(
                 "must specify one of -f and -k",
                 "name files or directories with -f, or - for standard input",
             ));
         }
-        let mut files = Vec::new();
+        let (mut values, mut composed) = (Vec::new(), Vec::new());
         for (source, text) in self.sources(session, console).await? {
-            let mut values = Vec::new();
-            for document in parse(&source, &text)? {
-                flatten(document, &mut values);
+            if compose::is_compose(&source, &text) {
+                composed.push((source, text));
+            } else {
+                values.extend(objects(&source, &text)?);
             }
-            files.push((source, values));
         }
-        place_all(session, files).await
+        let plain = place_all(session, values).await?;
+        let project = if composed.is_empty() {
+            None
+        } else {
+            Some(Box::pin(compose::read(session, console, &composed, &self.compose)).await?)
+        };
+        // A project without services is only its namespace, and would prune everything.
+        let mut of_project = project.iter().flat_map(|it| &it.objects);
+        if plain.is_empty() && of_project.all(|it| fields::built_in_kind(&it.0) == "Namespace") {
+            return Err(CliError::usage("the files hold no objects"));
+        }
+        Ok(Files { plain, project })
     }
 }
 
-/// The objects of files, by the names of the files, as manifests.
-pub(crate) async fn place_all(
-    session: &Session,
-    files: Vec<(String, Vec<Value>)>,
-) -> Result<Vec<Manifest>, CliError> {
-    let all = files.iter().flat_map(|(_, values)| values);
-    let defined: Vec<Resource> = all.flat_map(defined_by).collect();
-    let mut manifests = Vec::new();
-    for (source, values) in files {
-        for value in values {
-            manifests.push(place(session, &defined, &source, value).await?);
+impl Files {
+    /// Every object, those of the project first.
+    pub(crate) async fn manifests(&self, session: &Session) -> Result<Vec<Manifest>, CliError> {
+        let mut manifests = self.of_project(session).await?;
+        manifests.extend_from_slice(&self.plain);
+        Ok(manifests)
+    }
+
+    pub(crate) async fn of_project(&self, session: &Session) -> Result<Vec<Manifest>, CliError> {
+        let objects = self.project.iter().flat_map(|it| &it.objects);
+        let placed = objects.map(|(value, file, line)| (value.clone(), Place::at(file, *line)));
+        Box::pin(place_all(session, placed.collect())).await
+    }
+
+    /// The set that the flags name, or else the project.
+    pub(crate) fn set(
+        &self,
+        session: &Session,
+        flags: &VerbFlags,
+    ) -> Result<Option<Set>, CliError> {
+        let project = self.project.as_ref();
+        match flags.set.as_ref().or(project.map(|it| &it.name)) {
+            Some(name) => Ok(Some(Set {
+                namespace: project
+                    .map_or(&session.namespace, |it| &it.namespace)
+                    .clone(),
+                name: name.clone(),
+                prune: flags.prune,
+            })),
+            None if flags.prune => Err(CliError::hinted(
+                "--prune needs the name of a set",
+                "add --applyset NAME. Only objects that were applied under that name are pruned",
+            )),
+            None => Ok(None),
         }
     }
-    if manifests.is_empty() {
-        return Err(CliError::usage("the files hold no objects"));
+}
+
+/// The manifests as documents of one file, with nothing that a server adds.
+pub(crate) fn printed(manifests: &[Manifest]) -> String {
+    let documents: Vec<String> = manifests.iter().map(|it| yaml::block(&it.value)).collect();
+    documents.join("---\n")
+}
+
+/// Objects as manifests.
+pub(crate) async fn place_all(
+    session: &Session,
+    objects: Vec<(Value, Place)>,
+) -> Result<Vec<Manifest>, CliError> {
+    let defined: Vec<Resource> = objects.iter().flat_map(|it| defined_by(&it.0)).collect();
+    let mut manifests = Vec::new();
+    for (value, at) in objects {
+        manifests.push(place(session, &defined, at, value).await?);
     }
     Ok(manifests)
 }
 
 /// The documents of a text. A field given twice is a mistake: one of the two would be lost.
 pub fn parse(source: &str, text: &[u8]) -> Result<Vec<Value>, CliError> {
-    let text = files::text(source, text)?;
-    let documents = decode::documents(&text)
-        .map_err(|error| CliError::usage(format!("error parsing {source}: {error}")))?;
-    documents
-        .into_iter()
-        .map(|document| match document.duplicates.first() {
-            None => Ok(document.value),
-            Some(field) => Err(CliError::usage(format!(
-                "error parsing {source}: field {field:?} is given twice"
-            ))),
-        })
-        .collect()
+    let documents = manifest::documents(source, &files::text(source, text)?).map_err(unparsed)?;
+    Ok(documents.into_iter().map(|(value, _)| value).collect())
 }
 
-/// A List is its items.
-fn flatten(document: Value, values: &mut Vec<Value>) {
-    let is_list = fields::text(&document, "/kind").ends_with("List");
-    match document {
-        Value::Object(mut map) if is_list && map.get("items").is_some_and(Value::is_array) => {
-            if let Some(Value::Array(items)) = map.remove("items") {
-                for item in items {
-                    flatten(item, values);
-                }
-            }
-        }
-        other => values.push(other),
-    }
+/// The objects of a text, with their places.
+pub(crate) fn objects(source: &str, text: &[u8]) -> Result<Vec<(Value, Place)>, CliError> {
+    manifest::objects(source, &files::text(source, text)?).map_err(unparsed)
+}
+
+fn unparsed(error: SyntaxError) -> CliError {
+    CliError::usage(format!("error parsing {error}"))
 }
 
 /// The kinds of a CustomResourceDefinition, one for each version. Other objects define none.
@@ -151,7 +257,7 @@ fn defined_by(object: &Value) -> impl Iterator<Item = Resource> {
 async fn place(
     session: &Session,
     defined: &[Resource],
-    source: &str,
+    at: Place,
     mut value: Value,
 ) -> Result<Manifest, CliError> {
     let (api_version, kind) = (
@@ -165,7 +271,7 @@ async fn place(
         .collect();
     if !missing.is_empty() {
         return Err(CliError::usage(format!(
-            "error validating {source:?}: error validating data: [{}]",
+            "error validating \"{at}\": error validating data: [{}]",
             missing.join(", ")
         )));
     }
@@ -178,7 +284,7 @@ async fn place(
     let Some(resource) = session.of_kind(api_version, kind).await?.or_else(in_files) else {
         return Err(CliError::hinted(
             format!(
-                "resource mapping not found for name: {:?} namespace: {:?} from {source:?}: no matches for kind \
+                "resource mapping not found for name: {:?} namespace: {:?} from \"{at}\": no matches for kind \
                  {kind:?} in version {api_version:?}",
                 fields::name(&value),
                 fields::namespace(&value)
@@ -194,14 +300,15 @@ async fn place(
             }
         } else if session.namespace_is_given && own != session.namespace {
             return Err(CliError::usage(format!(
-                "the namespace from the provided object {own:?} does not match the namespace {:?}. You must pass \
+                "{}: the namespace from the provided object {own:?} does not match the namespace {:?}. You must pass \
                  '--namespace={own}' to perform this operation.",
+                at.of("metadata.namespace"),
                 session.namespace
             )));
         }
     }
     Ok(Manifest {
-        source: source.to_owned(),
+        place: at,
         resource,
         value,
     })
@@ -216,13 +323,10 @@ mod tests {
     #[test]
     fn a_text_has_many_documents_and_lists_are_taken_apart() {
         let text = b"kind: A\n---\n# nothing\n---\nkind: List\nitems: [{kind: B}, {kind: C}]\n---\nkind: D\n";
-        let mut values = Vec::new();
-        for document in parse("x", text).unwrap() {
-            flatten(document, &mut values);
-        }
+        let values = objects("x", text).unwrap();
         let kinds: Vec<_> = values
             .iter()
-            .map(|value| fields::text(value, "/kind"))
+            .map(|(value, _)| fields::text(value, "/kind"))
             .collect();
         assert_eq!(kinds, ["A", "B", "C", "D"]);
     }
@@ -232,7 +336,7 @@ mod tests {
         let error = parse("web.yaml", b"spec:\n  a: 1\n  a: 2\n").unwrap_err();
         assert_eq!(
             error.to_string(),
-            "error parsing web.yaml: field \"spec.a\" is given twice"
+            "error parsing web.yaml:3: field \"spec.a\" is given twice"
         );
     }
 

@@ -1,7 +1,7 @@
 //! Where manifests are read from: files, directories, standard input, URLs and kustomizations.
 
 use super::FileArgs;
-use crate::{console::Console, error::CliError, files, limits, session::Session};
+use crate::{compose, console::Console, error::CliError, files, limits, session::Session};
 use std::{
     ffi::OsStr,
     io,
@@ -23,6 +23,14 @@ impl FileArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<Vec<Source>, CliError> {
+        let is_input = |given: &PathBuf| given.as_os_str() == "-";
+        if session.is_confined()
+            && (self.kustomize.is_some() || !self.filename.iter().all(is_input))
+        {
+            return Err(CliError::usage(
+                "only standard input can be read here: use -f -",
+            ));
+        }
         let mut left = limits::MANIFEST_BYTES;
         let mut sources = Vec::new();
         let mut add = |left: &mut usize, name: String, bytes: Vec<u8>| {
@@ -44,7 +52,21 @@ impl FileArgs {
             } else {
                 for path in paths(given, self.recursive)? {
                     let bytes = files::up_to(&path, left)?;
-                    add(&mut left, path.display().to_string(), bytes);
+                    let name = path.display().to_string();
+                    // Compose files of one directory are often alternatives, and their order counts.
+                    if path != *given && compose::is_compose(&name, &bytes) {
+                        let note =
+                            format!("{name} is a compose file, and is left out: name it with -f");
+                        if self.flags.prune {
+                            return Err(CliError::hinted(
+                                note,
+                                "with --prune, name each file of such a directory",
+                            ));
+                        }
+                        console.note(&format!("Warning: {note}"));
+                    } else {
+                        add(&mut left, name, bytes);
+                    }
                 }
             }
         }

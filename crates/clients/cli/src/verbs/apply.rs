@@ -9,17 +9,15 @@ use crate::{
     error::CliError,
     exit,
     globals::duration,
-    limits,
-    manifests::{FileArgs, Manifest},
-    output::OutputArgs,
-    session::{Found, Session, found},
+    manifests::{FileArgs, Files, Manifest, VerbFlags, printed},
+    output::{Format, OutputArgs},
+    session::{Found, Session},
 };
-use bytes::Bytes;
-use pontoon_client::ClientError;
-use pontoon_client::messages::{Applied, WriteOptions, applied};
+use pontoon_client::messages::WriteOptions;
 use std::time::Duration;
 
 mod readiness;
+pub(super) mod transaction;
 
 /// How unknown and duplicate fields are taken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -47,6 +45,7 @@ impl Validate {
 
 /// Arguments of `apply`.
 #[derive(Debug, clap::Args)]
+#[command(args(VerbFlags::for_sets()))]
 pub struct ApplyArgs {
     #[command(flatten)]
     #[allow(
@@ -86,142 +85,73 @@ impl ApplyArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let manifests = self.files.read(session, console).await?;
+        let dry_run = self.dry_run.dry_run;
+        let mut files = Box::pin(self.files.open(session, console)).await?;
+        let set = files.set(session, &self.files.flags)?;
+        if dry_run == DryRun::Client {
+            return Box::pin(self.preview(session, console, &files)).await;
+        }
+        if let Some(project) = files.project.as_mut().filter(|_| dry_run == DryRun::None) {
+            Box::pin(project.build(session, console)).await?;
+        }
+        let manifests = files.manifests(session).await?;
         let options = WriteOptions {
-            dry_run: self.dry_run.dry_run != DryRun::None,
+            dry_run: dry_run != DryRun::None,
             field_validation: self.validate.field_validation().to_owned(),
             field_manager: self.field_manager.clone(),
         };
-        let applied = if self.dry_run.dry_run == DryRun::Client {
-            guess(session, &manifests).await?
-        } else {
-            send(session, console, &manifests, options).await?
-        };
-        written::report(
-            console,
-            self.output.output.as_ref(),
-            &applied,
-            self.dry_run.dry_run,
-        )?;
-        if self.wait && self.dry_run.dry_run == DryRun::None {
-            return readiness::wait(session, console, &applied, self.timeout).await;
+        let done = transaction::apply(session, console, &manifests, set.as_ref(), options);
+        let done = Box::pin(done).await?;
+        self.report(console, &done)?;
+        if dry_run != DryRun::None {
+            return Ok(exit::OK);
+        }
+        if let Some(project) = &files.project {
+            project.tell(console);
+            if matches!(self.output.output, Some(Format::Yaml | Format::Json)) {
+                console.note("note: the project was applied, and these are the stored objects. `pontoon plan -o yaml` only prints its manifests.");
+            }
+        }
+        if self.wait {
+            return readiness::wait(session, console, &done.applied, self.timeout).await;
         }
         Ok(exit::OK)
     }
-}
 
-/// Sends everything as one transaction, or in as few as the server takes where they are too many
-/// for one.
-pub(super) async fn send(
-    session: &Session,
-    console: &mut Console,
-    manifests: &[Manifest],
-    options: WriteOptions,
-) -> Result<Vec<(Found, &'static str)>, CliError> {
-    let mut written = Vec::with_capacity(manifests.len());
-    let mut most = manifests.len();
-    loop {
-        let rest = &manifests[written.len()..];
-        let bodies = bodies(&rest[..most.min(rest.len())]);
-        let count = fitting(&bodies);
-        let sent = &rest[..count];
-        let applying = session.client.apply(
-            bodies[..count].to_vec(),
-            &session.namespace,
-            options.clone(),
-        );
-        match applying.await {
-            Ok(response) => {
-                if written.is_empty() && count < manifests.len() && !options.dry_run {
-                    console.note(&format!(
-                        "{} objects are too many for one transaction: they are applied in several, {count} at a \
-                         time. If one fails, those before it stay applied.",
-                        manifests.len()
-                    ));
-                }
-                written.extend(results(console, sent, &response.results)?);
-            }
-            Err(error)
-                if count > 1
-                    && error.reason() == Some(TOO_LARGE)
-                    && !error.to_string().contains(ONE_OBJECT) =>
-            {
-                most = count / 2
-            }
-            Err(error) => {
-                if !written.is_empty() {
-                    console.note(&format!(
-                        "{} of {} objects were applied, and the others were not.",
-                        written.len(),
-                        manifests.len()
-                    ));
-                }
-                return Err(failed(sent, error));
+    /// `--dry-run=client`.
+    async fn preview(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        files: &Files,
+    ) -> Result<u8, CliError> {
+        if self.files.flags.prune {
+            return Err(CliError::hinted(
+                "only the server knows what --prune would delete",
+                "use `pontoon plan --prune`, or --dry-run=server",
+            ));
+        }
+        let (manifests, format) = (files.manifests(session).await?, self.output.output.as_ref());
+        if files.project.is_some() && matches!(format, Some(Format::Yaml)) {
+            console.print(&printed(&manifests))?;
+        } else {
+            let guessed = guess(session, &manifests).await?;
+            written::report(console, format, &guessed, DryRun::Client)?;
+        }
+        Ok(exit::OK)
+    }
+
+    fn report(&self, console: &mut Console, done: &transaction::Outcome) -> Result<(), CliError> {
+        let (format, dry_run) = (self.output.output.as_ref(), self.dry_run.dry_run);
+        written::report(console, format, &done.applied, dry_run)?;
+        for pruned in &done.pruned {
+            let line = format!("{} pruned{}", pruned.shown(), dry_run.suffix());
+            match format {
+                None => console.line(&line)?,
+                Some(_) => console.note(&line),
             }
         }
-        if written.len() == manifests.len() {
-            return Ok(written);
-        }
-    }
-}
-
-/// In the refusal of one object that is too large. Smaller transactions would only apply a part.
-const ONE_OBJECT: &str = "too large: the object has";
-
-/// The reason with which a server refuses a transaction of too many objects or bytes (413).
-const TOO_LARGE: &str = "RequestEntityTooLarge";
-
-/// How many of the bodies one request carries: at least one.
-fn fitting(bodies: &[Bytes]) -> usize {
-    let mut bytes = 0;
-    let fits = |body: &&Bytes| {
-        bytes += body.len();
-        bytes <= limits::APPLY_BYTES
-    };
-    bodies.iter().take_while(fits).count().max(1)
-}
-
-/// The manifests as they are sent.
-pub(super) fn bodies(manifests: &[Manifest]) -> Vec<Bytes> {
-    manifests
-        .iter()
-        .map(|manifest| Bytes::from(manifest.value.to_string()))
-        .collect()
-}
-
-/// A refusal, which names the file when there is only one.
-pub(super) fn failed(manifests: &[Manifest], error: ClientError) -> CliError {
-    match manifests {
-        [only] => CliError::Manifest {
-            doing: "applying",
-            source_name: only.source.clone(),
-            error,
-        },
-        _ => CliError::Server(error),
-    }
-}
-
-/// What became of each manifest. Warnings are told at once.
-pub(super) fn results(
-    console: &mut Console,
-    manifests: &[Manifest],
-    results: &[Applied],
-) -> Result<Vec<(Found, &'static str)>, CliError> {
-    let mut written = Vec::with_capacity(results.len());
-    // Results come in the order of what was sent.
-    for (manifest, result) in manifests.iter().zip(results) {
-        written::warn(console, &result.warnings);
-        let object = result.object.clone().unwrap_or_default();
-        written.push((found(&manifest.resource, &object)?, action(result)));
-    }
-    Ok(written)
-}
-
-fn action(result: &Applied) -> &'static str {
-    match result.action() {
-        applied::Action::Created => "created",
-        applied::Action::Unchanged => "unchanged",
-        applied::Action::Configured | applied::Action::Unspecified => "configured",
+        Ok(())
     }
 }
 

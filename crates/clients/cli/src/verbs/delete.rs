@@ -1,6 +1,6 @@
 //! `delete`: objects by name, file or selector; by default until they are gone.
 
-use super::written::{DryRun, DryRunArgs};
+use super::written::{self, DryRun, DryRunArgs};
 use crate::{
     console::Console,
     error::CliError,
@@ -80,7 +80,7 @@ impl DeleteArgs {
         console: &mut Console,
     ) -> Result<u8, CliError> {
         self.decide_grace(console)?;
-        let subjects = self.subjects.find(session, console).await?;
+        let subjects = Box::pin(self.find(session, console)).await?;
         if subjects.is_empty() {
             if !self.ignore_not_found {
                 subjects::nothing_found(console, session, &self.subjects.select, false);
@@ -109,6 +109,35 @@ impl DeleteArgs {
             self.wait_until_gone(session, console, &deleted).await?;
         }
         Ok(code)
+    }
+
+    /// What is named. Of a compose project it is what `docker compose down` removes.
+    async fn find(
+        &mut self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<Vec<Subject>, CliError> {
+        if self.subjects.files.is_empty() || !self.subjects.resources.is_empty() {
+            return self.subjects.find(session, console).await;
+        }
+        let files = Box::pin(self.subjects.files.open(session, console)).await?;
+        self.ignore_not_found |= files.project.is_some();
+        let mut subjects = Vec::new();
+        for manifest in files.of_project(session).await? {
+            let has_data = matches!(
+                fields::built_in_kind(&manifest.value),
+                "Namespace" | "PersistentVolumeClaim" | "PersistentVolume"
+            );
+            let subject = Subject::from(manifest);
+            if has_data {
+                let why = "deleting it could destroy data";
+                written::kept(console, &subject.shown(), &subject.namespace, why);
+            } else {
+                subjects.push(subject);
+            }
+        }
+        subjects.extend(files.plain.into_iter().map(Subject::from));
+        Ok(subjects)
     }
 
     /// Decides the grace period from --now, --force and --grace-period, as kubectl does.

@@ -1,17 +1,18 @@
 //! `diff`: how files differ from the cluster, for eyes and for programs that read differences.
 
-use super::{apply, changes};
+use super::{apply::transaction, changes};
 use crate::{
     console::Console,
     error::CliError,
     exit, fields,
-    manifests::FileArgs,
+    manifests::{FileArgs, VerbFlags},
     session::{Found, Session},
 };
 use serde_json::Value;
 
 /// Arguments of `diff`.
 #[derive(Debug, clap::Args)]
+#[command(args(VerbFlags::for_sets()))]
 pub struct DiffArgs {
     #[command(flatten)]
     #[allow(
@@ -27,24 +28,39 @@ impl DiffArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let manifests = self.files.read(session, console).await?;
+        let files = Box::pin(self.files.open(session, console)).await?;
+        let set = files.set(session, &self.files.flags)?;
+        let manifests = files.manifests(session).await?;
         let before = changes::present(session, &manifests).await?;
         // The server merges and defaults, as it would, and keeps nothing.
         let options = session.write_options(true);
-        let merged = apply::send(session, console, &manifests, options).await?;
-        let mut code = exit::OK;
-        for (before, (after, _)) in before.iter().zip(&merged) {
+        let done = transaction::apply(session, console, &manifests, set.as_ref(), options);
+        let done = Box::pin(done).await?;
+        let mut differs = false;
+        for (before, (after, _)) in before.iter().zip(&done.applied) {
             let old = before.as_ref().map_or(&Value::Null, |before| &before.value);
-            let Some(difference) = changes::unified(old, &after.value) else {
-                continue;
-            };
-            code = exit::DIFFERENT;
-            let name = file_name(after);
-            console.print(&format!("--- live/{name}\n+++ merged/{name}\n"))?;
-            console.print(&changes::coloured(&difference, "", console.colours()))?;
+            differs |= print(console, &file_name(after), old, &after.value)?;
         }
-        Ok(code)
+        for it in &done.pruned {
+            if let Some(live) = session
+                .find_in(&it.resource, &it.namespace, &it.name)
+                .await?
+            {
+                differs |= print(console, &file_name(&live), &live.value, &Value::Null)?;
+            }
+        }
+        Ok(if differs { exit::DIFFERENT } else { exit::OK })
     }
+}
+
+/// Gives whether there was a difference to print.
+fn print(console: &mut Console, name: &str, old: &Value, new: &Value) -> Result<bool, CliError> {
+    let Some(difference) = changes::unified(old, new) else {
+        return Ok(false);
+    };
+    console.print(&format!("--- live/{name}\n+++ merged/{name}\n"))?;
+    console.print(&changes::coloured(&difference, "", console.colours()))?;
+    Ok(true)
 }
 
 /// `apps.v1.Deployment.default.web`, as kubectl calls the two sides.

@@ -3,19 +3,20 @@
 
 mod pods;
 
-use super::{apply, changes};
+use super::{apply::transaction, changes};
 use crate::{
     console::Console,
     error::CliError,
     exit, fields,
-    manifests::{FileArgs, Manifest},
-    session::{Found, Session},
+    manifests::{FileArgs, VerbFlags, printed},
+    session::Session,
 };
-use pontoon_client::messages::{PlanResponse, WriteOptions};
+use pontoon_client::messages::PlanResponse;
 use serde_json::Value;
 
 /// Arguments of `plan`.
 #[derive(Debug, clap::Args)]
+#[command(args(VerbFlags::for_sets()), arg(VerbFlags::for_printing()))]
 pub struct PlanArgs {
     #[command(flatten)]
     #[allow(
@@ -34,16 +35,23 @@ impl PlanArgs {
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let manifests = self.files.read(session, console).await?;
+        let files = Box::pin(self.files.open(session, console)).await?;
+        let set = files.set(session, &self.files.flags)?;
+        let manifests = files.manifests(session).await?;
+        if self.files.flags.print {
+            console.print(&printed(&manifests))?;
+            return Ok(exit::OK);
+        }
         let before = changes::present(session, &manifests).await?;
-        let options = WriteOptions {
-            dry_run: true,
-            field_validation: "Strict".to_owned(),
-            field_manager: "pontoon".to_owned(),
-        };
-        let (after, planned) = ask(session, console, &manifests, options).await?;
+        let done = Box::pin(transaction::plan(
+            session,
+            console,
+            &manifests,
+            set.as_ref(),
+        ))
+        .await?;
         let (mut created, mut changed, mut unchanged) = (0, 0, 0);
-        for (before, after) in before.iter().zip(&after) {
+        for (before, (after, _)) in before.iter().zip(&done.applied) {
             let old = before.as_ref().map_or(&Value::Null, |before| &before.value);
             let difference = changes::unified(old, &after.value);
             let (count, action) = match (before, &difference) {
@@ -61,11 +69,19 @@ impl PlanArgs {
                 console.print(&changes::coloured(&difference, "  ", console.colours()))?;
             }
         }
+        for pruned in &done.pruned {
+            console.line(&format!("{} would be pruned", pruned.shown()))?;
+        }
+        let to_prune = if self.files.flags.prune {
+            format!("{} to prune, ", done.pruned.len())
+        } else {
+            String::new()
+        };
         console.line(&format!(
-            "Plan: {created} to create, {changed} to change, {unchanged} unchanged."
+            "Plan: {created} to create, {changed} to change, {to_prune}{unchanged} unchanged."
         ))?;
-        tell_pods(session, console, &planned, self.summary)?;
-        Ok(if created + changed > 0 {
+        tell_pods(session, console, &done.forecast, self.summary)?;
+        Ok(if created + changed + done.pruned.len() > 0 {
             exit::DIFFERENT
         } else {
             exit::OK
@@ -94,21 +110,4 @@ pub(super) fn tell_pods(
         console.note("note: the forecast of pods is not complete. More pods may change.");
     }
     Ok(())
-}
-
-/// What the server would make of the manifests, and of pods because of them.
-async fn ask(
-    session: &Session,
-    console: &mut Console,
-    manifests: &[Manifest],
-    options: WriteOptions,
-) -> Result<(Vec<Found>, PlanResponse), CliError> {
-    let planned = session
-        .client
-        .plan(apply::bodies(manifests), &session.namespace, options)
-        .await
-        .map_err(|error| apply::failed(manifests, error))?;
-    let after = apply::results(console, manifests, &planned.results)?;
-    let after = after.into_iter().map(|(found, _)| found).collect();
-    Ok((after, planned))
 }
