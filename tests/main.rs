@@ -47,6 +47,7 @@ mod past;
 mod plan;
 mod pod_access;
 mod pod_life;
+mod pruning;
 mod python;
 mod repair;
 mod rollouts;

@@ -6,6 +6,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let root = PathBuf::from("../../../proto");
     let files = [
         "pontoon/v1/objects.proto",
+        "pontoon/v1/sets.proto",
         "pontoon/v1/history.proto",
         "pontoon/v1/pods.proto",
         "pontoon/v1/past.proto",

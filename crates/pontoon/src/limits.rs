@@ -65,6 +65,21 @@ pub(crate) const REMEMBER_PERIOD: Duration = Duration::from_secs(1);
 /// How long a leader that ends waits for its successor: an election, and some.
 pub(crate) const HAND_OVER: Duration = Duration::from_secs(2);
 
+/// Between two looks at `manifests-dir`. Files are applied when two looks agree.
+pub(crate) const FOLDER_POLL: Duration = Duration::from_secs(1);
+
+/// Between two applies of unchanged files. Each asks the admission webhooks of all their objects.
+pub(crate) const FOLDER_PERIOD: Duration = Duration::from_secs(30);
+
+/// Of the manifests in `manifests-dir`: about what one transaction carries.
+pub(crate) const FOLDER_BYTES: u64 = 8 << 20;
+
+/// Files and directories in `manifests-dir`, so that a wrong path does not keep the disk busy.
+pub(crate) const FOLDER_ENTRIES: usize = 10_000;
+
+/// Levels of directories in `manifests-dir`. Links can make a circle.
+pub(crate) const FOLDER_DEPTH: usize = 16;
+
 /// How often a server checks that it is fit to hold the shared address.
 pub(crate) const SHARED_CHECK_PERIOD: Duration = Duration::from_millis(250);
 

@@ -5,6 +5,7 @@ mod authorities;
 mod backups;
 mod liveness;
 mod local_server;
+mod manifests;
 mod planner;
 #[cfg(test)]
 mod rotation;
@@ -132,6 +133,7 @@ pub(crate) struct ControlPlane {
     data_dir: PathBuf,
     place: ServerRecord,
     new_formats: bool,
+    manifests_dir: Option<PathBuf>,
     /// Where it is reached, if it may have other servers beside it.
     addresses: Option<Addresses>,
     peer_tls: Option<TlsParts>,
@@ -291,6 +293,7 @@ impl ControlPlane {
             data_dir,
             place,
             new_formats: config.new_formats,
+            manifests_dir: config.manifests_dir.clone(),
             addresses: reached.addresses,
             peer_tls,
             backups,
@@ -425,6 +428,12 @@ impl ControlPlane {
         pontoon_apiserver::bootstrap(&self.api)
             .await
             .context("the first objects cannot be made")?;
+        let folder = pontoon_apiserver::verbs::Folder::new(self.api.clone(), self.place.member);
+        self.tasks.spawn(manifests::run(
+            folder,
+            self.manifests_dir.clone(),
+            self.stop.clone(),
+        ));
         let server = match &self.shared {
             Some(shared) => shared.url().await,
             None => format!("https://{api}"),

@@ -4,7 +4,7 @@ use crate::{
     console::Console,
     error::CliError,
     fields,
-    manifests::FileArgs,
+    manifests::{FileArgs, Manifest},
     resources::Resource,
     session::{Found, Session, Wanted},
 };
@@ -87,6 +87,18 @@ pub struct Subject {
     pub found: Option<Found>,
 }
 
+impl From<Manifest> for Subject {
+    fn from(manifest: Manifest) -> Self {
+        Self {
+            namespace: manifest.namespace().to_owned(),
+            name: manifest.name().to_owned(),
+            source: manifest.place.file().to_owned(),
+            resource: manifest.resource,
+            found: None,
+        }
+    }
+}
+
 impl Subject {
     /// `deployment.apps/web`.
     pub fn shown(&self) -> String {
@@ -120,16 +132,7 @@ impl SubjectArgs {
                 ));
             }
             let manifests = self.files.read(session, console).await?;
-            return Ok(manifests
-                .into_iter()
-                .map(|manifest| Subject {
-                    namespace: manifest.namespace().to_owned(),
-                    name: manifest.name().to_owned(),
-                    resource: manifest.resource,
-                    source: manifest.source,
-                    found: None,
-                })
-                .collect());
+            return Ok(manifests.into_iter().map(Subject::from).collect());
         }
         match session.asked(&self.resources).await? {
             Wanted::Objects(named) => {

@@ -4,6 +4,7 @@
 mod habits;
 mod rebalance;
 mod rollouts;
+mod sets;
 mod streams;
 
 use rollouts::{deployment, replica_set};
@@ -61,7 +62,9 @@ async fn a_file_is_applied_as_a_whole_and_told_object_by_object() {
         .replace("{a: b}", "{a: d}");
     let told = at.run_with("apply -f -", &bad).await.failed();
     assert!(
-        told.starts_with("The Deployment \"web\" is invalid: spec.replicas: Invalid value: -3"),
+        told.starts_with(
+            "STDIN:5: The Deployment \"web\" is invalid: spec.replicas: Invalid value: -3"
+        ),
         "{told}"
     );
     let kept = at
@@ -246,7 +249,7 @@ async fn objects_are_created_from_flags_and_refused_twice() {
         .failed();
     assert_eq!(
         told,
-        "Error from server (AlreadyExists): error when creating \"STDIN\": namespaces \"other\" already exists\n"
+        "Error from server (AlreadyExists): error when creating \"STDIN:1\": namespaces \"other\" already exists\n"
     );
 }
 
@@ -257,7 +260,7 @@ async fn bad_manifests_are_refused_before_anything_is_sent() {
         ("a: [", "error: error parsing STDIN: "),
         (
             "a: b",
-            "error: error validating \"STDIN\": error validating data: [apiVersion not set, kind not set]",
+            "error: error validating \"STDIN:1\": error validating data: [apiVersion not set, kind not set]",
         ),
         (
             "apiVersion: v1\nkind: Pood\nmetadata: {name: x}",

@@ -27,6 +27,7 @@ pub mod limits;
 mod moves;
 mod past;
 mod recovery;
+pub mod sets;
 pub mod streams;
 pub mod target;
 pub mod transport;

@@ -31,6 +31,7 @@ mod batch;
 mod claim;
 mod collection;
 mod finding;
+mod folders;
 mod limits;
 mod listeners;
 mod look;

@@ -81,6 +81,9 @@ pub(crate) fn of<'a>(pass: &'a Pass<'a>, namespace: &str) -> Survey {
             present.for_each(|it| sorter.add(object::finding(pass, it), &[]));
         }
     }
+    for finding in crate::folders::findings(pass) {
+        sorter.add(finding, &[]);
+    }
     if let Some(finding) = crate::backups::finding(pass, namespace) {
         sorter.add(finding, &[]);
     }

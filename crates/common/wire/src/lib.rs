@@ -38,6 +38,9 @@ pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descrip
 /// room for framing (see the limits of `state`).
 pub const MAX_MESSAGE_BYTES: usize = 16 << 20;
 
+/// The trailer with the index of the object that an apply has refused.
+pub const OBJECT_INDEX_TRAILER: &str = "pontoon-object-index";
+
 /// The metadata of a `Tunnel` call whose agent says how each tunnel ends: see `node.proto`.
 pub const TUNNEL_ENDS: &str = "pontoon-tunnel-ends";
 

@@ -21,6 +21,7 @@ mod past;
 mod pods;
 mod recovery;
 mod session;
+mod sets;
 
 use crate::server::ApiServer;
 use axum::body::Body;
@@ -40,6 +41,7 @@ use pontoon_wire::pontoon::v1::peer_recovery_server::PeerRecoveryServer;
 use pontoon_wire::pontoon::v1::pods_server::PodsServer;
 use pontoon_wire::pontoon::v1::recovery_server::RecoveryServer;
 use pontoon_wire::pontoon::v1::replacement_server::ReplacementServer;
+use pontoon_wire::pontoon::v1::sets_server::SetsServer;
 use pontoon_wire::pontoon::v1::volume_moves_server::VolumeMovesServer;
 use std::sync::Arc;
 use tonic::service::Routes;
@@ -157,6 +159,10 @@ fn routes(server: &Arc<ApiServer>) -> Routes {
         server.clone(),
     )))
     .add_service(RecoveryServer::new(recovery::RecoveryFront(server.clone())))
+    .add_service(
+        SetsServer::new(objects::ObjectsFront::new(server.clone()))
+            .max_decoding_message_size(MAX_MESSAGE_BYTES),
+    )
     .add_service(JoinServer::new(join::JoinFront::new(server.clone())))
     .add_service(
         NodesServer::new(nodes::NodesFront(server.clone()))

@@ -356,6 +356,18 @@ pub const APPLY_OBJECTS_BESIDE_OTHERS: usize = 1_000;
 /// The same for the bytes of its objects.
 pub const APPLY_BYTES_BESIDE_OTHERS: usize = 2 << 20;
 
+/// Of the name of a set, which is the value of a label.
+pub const SET_NAME_BYTES: usize = 63;
+
+/// Objects in a server's folder of manifests. The inventories of five servers share one ConfigMap.
+pub const FOLDER_OBJECTS: usize = 1_000;
+
+/// Problems of a folder that are stored. The next ones appear when these are mended.
+pub const FOLDER_PROBLEMS: usize = 10;
+
+/// Of one such problem, which may quote a long value.
+pub const FOLDER_PROBLEM_BYTES: usize = 1_024;
+
 /// Forecasts of plans made at once, each on a thread of its own; further ones wait. One leaves the
 /// other processors to requests.
 pub const FORECASTS: usize = 1;

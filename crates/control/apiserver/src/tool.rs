@@ -33,7 +33,10 @@ pub(crate) struct Tool {
 impl Tool {
     pub(crate) fn of<B>(request: &Request<B>, connection: Option<u64>) -> Self {
         let headers = request.headers();
-        let is_apply = request.uri().path() == "/pontoon.v1.Objects/Apply";
+        let is_apply = matches!(
+            request.uri().path(),
+            "/pontoon.v1.Objects/Apply" | "/pontoon.v1.Sets/Apply"
+        );
         let apply = is_apply.then_some(HeaderValue::from_static("apply"));
         Self {
             agent: headers.get(USER_AGENT).cloned(),

@@ -3,7 +3,7 @@
 //! A verb authorizes its caller, and then reads a view or drafts a write
 //! ([`pontoon_objects::write`]). Reads are linearizable unless the client asks for less.
 
-mod apply;
+pub(crate) mod apply;
 mod binding;
 mod connect;
 mod costly;
@@ -45,7 +45,7 @@ use serde_json::Value;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::Semaphore;
 
-pub use apply::{Action, Applied, Planned};
+pub use apply::{Action, Applied, Folder, Planned};
 pub use delete::Deleted;
 pub(crate) use items::Items;
 pub(crate) use kinds::Purpose;

@@ -31,6 +31,7 @@ pub mod jsonpath;
 pub mod kind;
 pub mod kinds;
 pub mod limits;
+pub mod manifest;
 pub mod name;
 pub mod node_features;
 pub mod patch;

@@ -98,7 +98,7 @@ async fn what_is_replaced_keeps_nothing_and_what_is_forced_is_made_anew() {
         (told.code, told.errors.as_str()),
         (
             1,
-            "Error from server (NotFound): error when replacing \"STDIN\": configmaps \"settings\" not found\n"
+            "Error from server (NotFound): error when replacing \"STDIN:1\": configmaps \"settings\" not found\n"
         )
     );
     at.run_with("apply -f -", &settings("{a: b}")).await.fine();

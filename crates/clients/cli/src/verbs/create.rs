@@ -110,7 +110,7 @@ impl CreateArgs {
         console: &mut Console,
     ) -> Result<u8, CliError> {
         let (manifests, writing) = match self.generator {
-            None => (self.files.read(session, console).await?, self.writing),
+            None => (self.files.read_plain(session, console).await?, self.writing),
             Some(generator) => {
                 let (value, writing) = generator.make(session).await?;
                 (vec![placed(session, value).await?], writing)
@@ -172,7 +172,7 @@ pub(super) async fn placed(session: &Session, mut value: Value) -> Result<Manife
         value["metadata"]["namespace"] = session.namespace.clone().into();
     }
     Ok(Manifest {
-        source: String::new(),
+        place: pontoon_api::manifest::Place::default(),
         resource,
         value,
     })
@@ -190,7 +190,7 @@ pub(super) async fn create(
     let created = if dry_run == DryRun::Client {
         let mut value = manifest.value.clone();
         // What is made of flags is often piped on, into whichever namespace is named there.
-        if manifest.source.is_empty()
+        if manifest.place.file().is_empty()
             && !session.namespace_is_given
             && let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut)
         {
@@ -213,17 +213,7 @@ pub(super) async fn create(
             .client
             .create(target, body, options)
             .await
-            .map_err(|error| {
-                if manifest.source.is_empty() {
-                    CliError::Server(error)
-                } else {
-                    CliError::Manifest {
-                        doing: "creating",
-                        source_name: manifest.source.clone(),
-                        error,
-                    }
-                }
-            })?;
+            .map_err(|error| manifest.refused("creating", error))?;
         written::warn(console, &response.warnings);
         found(&manifest.resource, &response.object.unwrap_or_default())?
     };

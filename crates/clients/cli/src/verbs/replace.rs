@@ -46,7 +46,7 @@ impl ReplaceArgs {
     ) -> Result<u8, CliError> {
         let mut code = exit::OK;
         let dry_run = self.writing.dry_run.dry_run;
-        for manifest in self.files.read(session, console).await? {
+        for manifest in self.files.read_plain(session, console).await? {
             let replaced = if self.force && dry_run == DryRun::None {
                 self.renew(session, console, &manifest).await
             } else {
@@ -136,9 +136,5 @@ impl ReplaceArgs {
 }
 
 fn refused(manifest: &Manifest, error: ClientError) -> CliError {
-    CliError::Manifest {
-        doing: "replacing",
-        source_name: manifest.source.clone(),
-        error,
-    }
+    manifest.refused("replacing", error)
 }

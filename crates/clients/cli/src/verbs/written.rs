@@ -82,3 +82,11 @@ pub fn warn(console: &mut Console, warnings: &[String]) {
         }
     }
 }
+
+/// Says why an object was not deleted with the others, and how to delete it.
+pub fn kept(console: &mut Console, shown: &str, namespace: &str, why: &str) {
+    let flag = if namespace.is_empty() { "" } else { " -n " };
+    console.note(&format!(
+        "{shown} is kept: {why}. To delete it: pontoon delete {shown}{flag}{namespace}"
+    ));
+}

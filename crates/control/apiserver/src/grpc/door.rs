@@ -14,6 +14,7 @@ use pontoon_objects::rbac;
 use std::sync::Arc;
 
 const EXCHANGE: &str = "/pontoon.v1.Objects/Exchange";
+const SETS: &str = "/pontoon.v1.Sets/";
 const REFLECTION: &str = "/grpc.reflection.";
 
 /// Services that know a caller only by certificate. They hand out a node's secrets and renew its
@@ -72,11 +73,13 @@ async fn within_shares(
         return Ok(services.answer(request).await);
     }
     let gates = &server.gates;
+    // These take the seats of each call themselves, when they have read the target.
+    let is_objects = path.starts_with(OBJECTS) || path.starts_with(SETS);
     let (places, manner) = match path {
         _ if super::is_open(path) => (&gates.open_calls, Manner::Open),
         _ if path.starts_with(REFLECTION) => (&gates.free_streams, Manner::Idling),
         EXCHANGE => (&gates.calls, Manner::Idling),
-        _ if path.starts_with(OBJECTS) => (&gates.calls, Manner::Single),
+        _ if is_objects => (&gates.calls, Manner::Single),
         _ => (&gates.calls, Manner::Streaming),
     };
     let place = (!holder.is_administrator())
@@ -94,8 +97,7 @@ async fn within_shares(
         ),
         None => Ticket::of_stranger(gates, holder),
     };
-    // `Objects` takes the seats of each call itself, when it has read the target.
-    let (is_objects, is_exchange) = (path.starts_with(OBJECTS), path == EXCHANGE);
+    let is_exchange = path == EXCHANGE;
     // No other gate counts the streams of health and reflection.
     let keeps_place = path.starts_with("/grpc.");
     let identity = identity.filter(|_| !holder.is_administrator()).cloned();

@@ -1,6 +1,6 @@
 //! `cluster enable-gateway-api`: the definitions of Gateway API, a class, and roles.
 
-use crate::verbs::{apply, written};
+use crate::verbs::{apply::transaction, written};
 use crate::{console::Console, error::CliError, exit, manifests, session::Session};
 
 const DEFINITIONS: &[u8] = include_bytes!("../../../data/gateway-api.yaml.gz");
@@ -11,9 +11,9 @@ const SOURCE: &str = "Gateway API";
 pub(super) async fn enable(session: &Session, console: &mut Console) -> Result<u8, CliError> {
     let definitions = std::io::read_to_string(flate2::read::GzDecoder::new(DEFINITIONS))
         .expect("the built-in file is gzip");
-    let values = manifests::parse(SOURCE, format!("{definitions}---\n{CLASS}").as_bytes())?;
+    let values = manifests::objects(SOURCE, format!("{definitions}---\n{CLASS}").as_bytes())?;
     let mut missing = Vec::new();
-    for manifest in manifests::place_all(session, vec![(SOURCE.to_owned(), values)]).await? {
+    for manifest in manifests::place_all(session, values).await? {
         match session
             .find_in(&manifest.resource, "", manifest.name())
             .await?
@@ -27,7 +27,8 @@ pub(super) async fn enable(session: &Session, console: &mut Console) -> Result<u
         }
     }
     if !missing.is_empty() {
-        let applied = apply::send(session, console, &missing, session.write_options(false)).await?;
+        let applied =
+            transaction::send(session, console, &missing, session.write_options(false)).await?;
         written::report(console, None, &applied, written::DryRun::None)?;
     }
     Ok(exit::OK)
