@@ -1,0 +1,301 @@
+//! Everything that the console can change, as the words of a `pontoon` command.
+//!
+//! To add an action, add a variant, its name in `Action::read`, its words, and a button on a page.
+
+use crate::problem::Problem;
+use crate::route::{Address, Form, Place};
+use pontoon_diagnosis::fields;
+use serde_json::Value;
+
+#[derive(Debug, Clone)]
+pub enum Action {
+    On(Address, Operation),
+    Apply { text: String, flags: Vec<String> },
+    Undo(u64),
+}
+
+#[derive(Debug, Clone)]
+pub enum Operation {
+    Scale(u32),
+    Restart,
+    Promote,
+    Resume,
+    RollBack,
+    Cordon,
+    Uncordon,
+    Drain,
+    ForceDrain,
+    /// With the name of the Job.
+    Run(String),
+    Delete,
+    /// `opened` is the digest of the object that the editor showed.
+    Edit {
+        text: String,
+        opened: String,
+    },
+}
+
+pub fn has_canary(deployment: &Value) -> bool {
+    let trial = fields::condition(deployment, pontoon_api::rollout::TRIAL);
+    trial.is_some_and(|it| fields::text(it, "/reason").starts_with("Canary"))
+}
+
+/// `VERB TYPE/NAME -n NAMESPACE`.
+pub fn about(verb: &str, address: &Address) -> Vec<String> {
+    let mut words = split(verb);
+    words.push(format!("{}/{}", address.resource, address.name));
+    words.extend(namespace_flag(address));
+    words
+}
+
+/// A command as a POSIX shell takes it.
+pub fn line(words: &[String]) -> String {
+    let quoted = |word: &String| {
+        let is_plain = word
+            .chars()
+            .all(|it| it.is_ascii_alphanumeric() || "-_./=:,".contains(it));
+        if is_plain && !word.is_empty() {
+            word.clone()
+        } else {
+            format!("'{}'", word.replace('\'', "'\\''"))
+        }
+    };
+    format!(
+        "pontoon {}",
+        words.iter().map(quoted).collect::<Vec<_>>().join(" ")
+    )
+}
+
+/// Only for texts without names in them.
+pub fn split(text: &str) -> Vec<String> {
+    text.split(' ').map(str::to_owned).collect()
+}
+
+fn namespace_flag(address: &Address) -> Vec<String> {
+    match address.namespace.as_str() {
+        "" => Vec::new(),
+        namespace => vec!["-n".to_owned(), namespace.to_owned()],
+    }
+}
+
+impl Action {
+    /// The action that a form of this page asks for.
+    pub fn read(place: &Place, form: &Form) -> Result<Self, Problem> {
+        match (place, form.get("do")) {
+            (Place::Object(address, _), _) => {
+                Ok(Self::On(address.clone(), Operation::read(address, form)?))
+            }
+            (Place::Change(revision), "undo") => Ok(Self::Undo(*revision)),
+            (Place::Apply, "apply") => {
+                let given = ["namespace", "project-name"]
+                    .into_iter()
+                    .filter(|it| !form.get(it).is_empty());
+                let flags = given.map(|it| format!("--{it}={}", form.get(it))).collect();
+                Ok(Self::Apply {
+                    text: form.get("text").to_owned(),
+                    flags,
+                })
+            }
+            _ => Err("This page has no such action.".into()),
+        }
+    }
+
+    pub fn words(&self) -> Vec<String> {
+        match self {
+            Self::On(address, operation) => operation.words(address),
+            Self::Apply { flags, .. } => [split("apply -f -"), flags.clone()].concat(),
+            Self::Undo(revision) => split(&format!("undo {revision} --yes")),
+        }
+    }
+
+    /// The command that shows what it would do.
+    pub fn plan(&self) -> Option<Vec<String>> {
+        match self {
+            Self::On(..) => None,
+            Self::Apply { flags, .. } => Some([split("plan -f -"), flags.clone()].concat()),
+            Self::Undo(revision) => Some(split(&format!("undo {revision} --dry-run"))),
+        }
+    }
+
+    /// Its verb, its subject, and what follows from it.
+    pub fn describe(&self) -> (&'static str, String, &'static str) {
+        let (address, operation) = match self {
+            Self::On(address, operation) => (address, operation),
+            Self::Apply { .. } => {
+                return ("Apply", "this plan".to_owned(), "Nothing is changed yet.");
+            }
+            Self::Undo(revision) => {
+                return (
+                    "Undo",
+                    format!("change {revision}"),
+                    "An undo can be undone too.",
+                );
+            }
+        };
+        let (verb, effect) = match operation {
+            Operation::Scale(0) => ("Scale", "All its pods end."),
+            Operation::Scale(_) => ("Scale", "Pods start or end to reach this number."),
+            Operation::Restart => ("Restart", "A rollout replaces each pod."),
+            Operation::Promote => ("Promote", "All pods get the revision of the canary."),
+            Operation::Resume => ("Resume", "The rollout goes on."),
+            Operation::RollBack => (
+                "Roll back",
+                "Its pods return to the revision before this one.",
+            ),
+            Operation::Cordon => ("Cordon", "The node gets no new pods. Those that run stay."),
+            Operation::Uncordon => ("Uncordon", "The node gets new pods again."),
+            Operation::Drain => ("Drain", "The node is cordoned, and its pods are evicted."),
+            Operation::ForceDrain => (
+                "Drain",
+                "Pods without a controller and the data of emptyDir volumes are lost.",
+            ),
+            Operation::Run(_) => ("Run", "A Job starts now. The schedule stays as it is."),
+            Operation::Delete => ("Delete", "What it owns or contains is deleted with it."),
+            Operation::Edit { .. } => {
+                return (
+                    "Apply",
+                    format!("this change to {}", address.name),
+                    "Nothing is changed yet.",
+                );
+            }
+        };
+        (verb, address.name.clone(), effect)
+    }
+
+    /// The page to show when it is done.
+    pub fn next(&self) -> Option<String> {
+        match self {
+            Self::On(address, Operation::Delete) => Some(format!("/r/{}", address.resource)),
+            Self::On(address, Operation::Edit { .. }) => Some(address.path()),
+            Self::On(..) => None,
+            Self::Apply { .. } => Some("/".to_owned()),
+            Self::Undo(_) => Some("/history".to_owned()),
+        }
+    }
+}
+
+impl Operation {
+    fn read(address: &Address, form: &Form) -> Result<Self, Problem> {
+        let Address {
+            resource,
+            namespace,
+            name,
+        } = address;
+        // The names of these kinds begin a word. All others follow `TYPE/`.
+        let bare = if matches!(resource.as_str(), "nodes" | "cronjobs.batch") {
+            name
+        } else {
+            resource
+        };
+        if name.contains('/')
+            || [resource, namespace, bare]
+                .iter()
+                .any(|it| it.starts_with('-') || it.contains(['/', ',']))
+        {
+            return Err("This is not the name of an object.".into());
+        }
+        Ok(match (form.get("do"), resource.as_str()) {
+            ("scale", _) => Self::Scale(
+                form.get("replicas")
+                    .parse()
+                    .map_err(|_| "Replicas must be a whole number, 0 or more.")?,
+            ),
+            ("restart", _) => Self::Restart,
+            ("promote", _) => Self::Promote,
+            ("resume", _) => Self::Resume,
+            ("roll-back", _) => Self::RollBack,
+            ("cordon", "nodes") => Self::Cordon,
+            ("uncordon", "nodes") => Self::Uncordon,
+            ("drain", "nodes") => Self::Drain,
+            ("force-drain", "nodes") => Self::ForceDrain,
+            ("run", "cronjobs.batch") => Self::Run(format!(
+                "{name}-now-{}",
+                pontoon_world::World::real().entropy().name_suffix()
+            )),
+            ("delete", _) => Self::Delete,
+            ("edit", _) => Self::Edit {
+                text: form.get("text").to_owned(),
+                opened: form.get("opened").to_owned(),
+            },
+            _ => return Err("This object has no such action.".into()),
+        })
+    }
+
+    fn words(&self, address: &Address) -> Vec<String> {
+        let node = |verb: &str| vec![verb.to_owned(), address.name.clone()];
+        match self {
+            Self::Scale(count) => {
+                [about("scale", address), vec![format!("--replicas={count}")]].concat()
+            }
+            Self::Restart => about("rollout restart", address),
+            Self::Promote => about("rollout promote", address),
+            Self::Resume => about("rollout resume", address),
+            Self::RollBack => about("rollout undo", address),
+            Self::Cordon => node("cordon"),
+            Self::Uncordon => node("uncordon"),
+            Self::Drain => [node("drain"), split("--ignore-daemonsets --timeout=10m")].concat(),
+            Self::ForceDrain => [
+                Self::Drain.words(address),
+                split("--force --delete-emptydir-data"),
+            ]
+            .concat(),
+            Self::Run(job) => {
+                let names = vec![job.clone(), format!("--from=cronjob/{}", address.name)];
+                [split("create job"), names, namespace_flag(address)].concat()
+            }
+            Self::Delete => [about("delete", address), split("--wait=false")].concat(),
+            Self::Edit { .. } => [split("replace -f -"), namespace_flag(address)].concat(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::route::Route;
+    use clap::{Args as _, Subcommand as _};
+
+    fn words(url: &str) -> Result<Vec<String>, Problem> {
+        let route = Route::parse(url);
+        Ok(Action::read(&route.place, &route.query)?.words())
+    }
+
+    #[test]
+    fn the_command_line_takes_the_words_of_every_action() {
+        let command =
+            pontoon_cli::Globals::augment_args(clap::Command::new("pontoon").no_binary_name(true));
+        let mut command = pontoon_cli::Verb::augment_subcommands(command);
+        for (page, actions) in [
+            (
+                "/r/deployments.apps/a/b",
+                "scale&replicas=2 restart promote resume roll-back delete edit",
+            ),
+            ("/r/nodes/-/a", "cordon uncordon drain force-drain"),
+            ("/r/cronjobs.batch/a/b", "run"),
+            ("/history/7", "undo"),
+            ("/apply", "apply&namespace=a&project-name=b"),
+        ] {
+            for action in actions.split(' ') {
+                let words = words(&format!("{page}?do={action}")).expect(action);
+                command.try_get_matches_from_mut(words).expect(action);
+            }
+        }
+    }
+
+    #[test]
+    fn a_name_becomes_neither_a_flag_nor_shell_syntax() {
+        for url in [
+            "/r/nodes/-/-lx?do=drain",
+            "/r/pods/--all/a?do=delete",
+            "/r/-f/a/b?do=delete",
+            "/r/pods/a/-lx?do=drain",
+        ] {
+            assert!(words(url).is_err(), "{url}");
+        }
+        let words = words("/r/roles/a/--all%20$(b)'?do=delete").expect("a role may have this name");
+        assert_eq!(
+            line(&words),
+            r"pontoon delete 'roles/--all $(b)'\''' -n a --wait=false"
+        );
+    }
+}

@@ -1,0 +1,85 @@
+//! The limits of the console.
+
+use std::time::Duration;
+
+/// Open connections, with those of tabs. More wait in the listener's queue.
+pub const CONNECTIONS: usize = 512;
+/// For a handshake and one request. A stranger holds a connection no longer.
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+/// The head or the body of a request: room for a token with many groups.
+pub const REQUEST_BYTES: usize = 64 << 10;
+/// After a failed `accept`, which mostly means that no file descriptor is left.
+pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// A message of a signed-in tab: a manifest of 3 MiB with its JSON escapes.
+pub const MESSAGE_BYTES: usize = 8 << 20;
+/// Messages that wait for one tab. When it is full, the tab's own tasks wait.
+pub const OUTBOX_MESSAGES: usize = 4;
+/// A tab that takes no message for so long is dropped. It connects again when it wakes.
+pub const SEND_TIMEOUT: Duration = Duration::from_secs(30);
+/// How often a tab's token and the cluster are checked, and how long the answer may take.
+pub const PULSE_PERIOD: Duration = Duration::from_secs(5);
+
+/// A link stays in the terminal's scrollback, so it must soon be worthless.
+pub const CODE_LIFE: Duration = Duration::from_secs(60);
+/// A key from a link ends after so long without an open tab.
+pub const KEY_LIFE: Duration = Duration::from_secs(3600);
+/// For an answer of the OpenID Connect provider. Two fit into [`REQUEST_TIMEOUT`].
+pub const PROVIDER_TIMEOUT: Duration = Duration::from_secs(8);
+/// An answer of the provider. Real ones have some kilobytes.
+pub const PROVIDER_BYTES: usize = 256 << 10;
+
+/// How long a page waits for its data before it shows what it has. The aim is 100 ms in all.
+pub const FIRST_PAINT: Duration = Duration::from_millis(50);
+/// Between two updates of a page. A change may need two, and must show within 0.5 s.
+pub const UPDATE_PAUSE: Duration = Duration::from_millis(200);
+/// How often a quiet page is made again: ages go on, and some data has no watch.
+pub const TICK: Duration = Duration::from_secs(1);
+/// How long an answer counts that seldom changes, such as rights, kinds and usage.
+pub const SLOW_AGE: Duration = Duration::from_secs(10);
+/// How long an answer counts that people wait for, such as a diagnosis.
+pub const QUICK_AGE: Duration = Duration::from_secs(2);
+/// Data that no page has used for so long is dropped. It outlasts a reload and a look elsewhere.
+pub const IDLE: Duration = Duration::from_secs(60);
+/// Watches and answers of one user. The one that was unused for longest goes first.
+pub const CACHE_ENTRIES: usize = 256;
+/// The rows of all users. A list that does not fit says so.
+pub const ROWS_BYTES: usize = 256 << 20;
+/// Objects that are decoded before other tabs get their turn.
+pub const STRETCH_OBJECTS: usize = 8;
+
+/// Rows on one page of a list.
+pub const PAGE_ROWS: usize = 100;
+/// Rows in one section of a page. They keep the first page under 100 kB.
+pub const SECTION_ROWS: usize = 12;
+/// The markup of findings on the first page, for the same reason.
+pub const FINDINGS_BYTES: usize = 32 << 10;
+/// Objects in a tree. Each workload among them costs a watch.
+pub const TREE_OBJECTS: usize = 40;
+/// A cell, label or sentence. The YAML has the whole text.
+pub const TEXT_BYTES: usize = 600;
+/// Coloured lines of a plan. Browsers get slow with more elements.
+pub const PLAN_LINES: usize = 5000;
+
+/// Commands and plans that run at once for one user. More are refused.
+pub const ACTIONS: usize = 8;
+/// Forwarded ports. More are refused.
+pub const FORWARDS: usize = 16;
+/// Connections through one forwarded port. More wait.
+pub const FORWARD_CONNECTIONS: usize = 64;
+
+/// Containers that one tab follows. A search covers all.
+pub const LOG_STREAMS: usize = 20;
+/// Lines from the past of a log, and matches of a search.
+pub const LOG_TAIL_LINES: u32 = 1000;
+/// The rest of a longer line is dropped.
+pub const LOG_LINE_BYTES: usize = 4 << 10;
+/// Lines in one message, and lines that wait. When it is full, the logs are not read.
+pub const LOG_BATCH_LINES: usize = 250;
+/// Between two messages with lines, so that the browser keeps up.
+pub const LOG_PAUSE: Duration = Duration::from_millis(50);
+/// Messages of keys that wait for a shell. When it is full, the shell is ended.
+pub const SHELL_INPUTS: usize = 256;
+/// The text of one such message. The script sends a longer paste in parts.
+pub const SHELL_INPUT_BYTES: usize = 64 << 10;
+/// xterm.js buffers without a limit, so output is paced.
+pub const SHELL_BYTES_PER_MILLISECOND: usize = 512;

@@ -1,0 +1,227 @@
+//! The way from a route over services, workloads and pods to claims, through one object.
+
+use super::object::Shown;
+use crate::row::Row;
+use crate::row::links::{APPLICATIONS, HTTP_ROUTES, INGRESSES};
+use crate::{index::by_labels, limits, route, widgets};
+use maud::{Markup, html};
+use pontoon_client::Selection;
+use std::{collections::HashSet, rc::Rc};
+
+const CLAIMS: &str = "persistentvolumeclaims";
+const CRON_JOBS: &str = "cronjobs.batch";
+const JOBS: &str = "jobs.batch";
+const WORKLOADS: &[&str] = &[APPLICATIONS[0], APPLICATIONS[1], APPLICATIONS[2], JOBS];
+
+#[derive(Clone)]
+struct Node<'a> {
+    resource: &'a str,
+    row: Rc<Row>,
+}
+
+struct Tree<'a> {
+    shown: &'a Shown<'a>,
+    /// The paths of the objects that are drawn.
+    drawn: HashSet<String>,
+}
+
+/// Nothing for an object that is connected with no other.
+pub fn section(shown: &Shown<'_>) -> Markup {
+    let mut tree = Tree {
+        shown,
+        drawn: HashSet::new(),
+    };
+    let roots = tree.roots(Node {
+        resource: &shown.address.resource,
+        row: shown.row.clone(),
+    });
+    let branches = tree.draw(&roots);
+    if tree.drawn.len() < 2 {
+        return Markup::default();
+    }
+    widgets::section(
+        "Connections",
+        Markup::default(),
+        html! { div.tree { (branches) } },
+    )
+}
+
+fn leads(parent: &Node<'_>, child: &Node<'_>) -> bool {
+    if parent.resource == CRON_JOBS {
+        return child
+            .row
+            .links
+            .as_ref()
+            .is_some_and(|it| it.owner == parent.row.name());
+    }
+    parent
+        .row
+        .links
+        .as_ref()
+        .is_some_and(|links| match child.resource {
+            "services" => links
+                .backends
+                .iter()
+                .any(|(service, _)| service == child.row.name()),
+            CLAIMS => links.mounts(child.row.name()),
+            _ => links.selects(&child.row),
+        })
+}
+
+impl<'a> Tree<'a> {
+    fn find(
+        &self,
+        resources: &[&'a str],
+        selection: &Selection,
+        wanted: impl Fn(&Node<'a>) -> bool,
+    ) -> Vec<Node<'a>> {
+        let mut found = Vec::new();
+        for &resource in resources {
+            let index = self
+                .shown
+                .view
+                .select(resource, &self.shown.address.namespace, selection)
+                .unwrap_or_default();
+            found.extend(
+                index
+                    .borrow()
+                    .rows()
+                    .map(|row| Node {
+                        resource,
+                        row: row.clone(),
+                    })
+                    .filter(&wanted),
+            );
+        }
+        found
+    }
+
+    fn roots(&self, node: Node<'a>) -> Vec<Node<'a>> {
+        let above = |resources: &[&'a str]| {
+            self.find(resources, &Selection::default(), |it| leads(it, &node))
+        };
+        let mut parents = match node.resource {
+            "services" => above(&[INGRESSES, HTTP_ROUTES]),
+            "pods" | CLAIMS => above(WORKLOADS),
+            JOBS => above(&[CRON_JOBS]),
+            resource if APPLICATIONS.contains(&resource) => above(&["services"]),
+            _ => Vec::new(),
+        };
+        if parents.is_empty() && node.resource == "pods" {
+            parents = above(&["services"]);
+        }
+        if parents.is_empty() {
+            return vec![node];
+        }
+        let mut roots: Vec<_> = parents
+            .into_iter()
+            .take(limits::SECTION_ROWS)
+            .flat_map(|it| self.roots(it))
+            .collect();
+        let mut seen = HashSet::new();
+        roots.retain(|it| seen.insert(Rc::as_ptr(&it.row)));
+        roots
+    }
+
+    fn children(&self, node: &Node<'a>) -> Vec<Node<'a>> {
+        let below = |resources: &[&'a str]| {
+            self.find(resources, &Selection::default(), |it| leads(node, it))
+        };
+        let mut children = match node.resource {
+            INGRESSES | HTTP_ROUTES => below(&["services"]),
+            "services" => below(&APPLICATIONS),
+            CRON_JOBS => below(&[JOBS]),
+            "pods" => below(&[CLAIMS]),
+            _ => Vec::new(),
+        };
+        if children.is_empty()
+            && let Some(selector) = node.row.links.as_ref().and_then(|it| it.selector.as_ref())
+        {
+            children = self.find(&["pods"], &by_labels(selector.to_string()), |_| true);
+        }
+        children.sort_by_cached_key(|it| (it.row.name() != self.shown.address.name, it.row.tone()));
+        children
+    }
+
+    fn draw(&mut self, nodes: &[Node<'a>]) -> Markup {
+        let mut items = Vec::new();
+        for node in nodes.iter().take(limits::SECTION_ROWS) {
+            if self.drawn.len() < limits::TREE_OBJECTS {
+                items.push(self.branch(node));
+            }
+        }
+        let more = nodes.len() - items.len();
+        html! { ul { @for item in items { (item) } @if more > 0 { li { p.muted { "and " (more) " more" } } } } }
+    }
+
+    fn branch(&mut self, node: &Node<'a>) -> Markup {
+        let path = route::path(node.resource, node.row.namespace(), node.row.name());
+        let children = if self.drawn.insert(path.clone()) {
+            self.children(node)
+        } else {
+            Vec::new()
+        };
+        let below = self.draw(&children);
+        let kind = self
+            .shown
+            .view
+            .kind(node.resource)
+            .map_or("", |it| it.kind.as_str());
+        let backend = node.row.links.as_ref().and_then(|it| it.backends.first());
+        html! {
+            li {
+                p {
+                    span.muted { (kind) } " "
+                    a href=(path) aria-current=[(path == self.shown.address.path()).then_some("page")] { (node.row.name()) } " "
+                    (widgets::state_of(&node.row))
+                    @if let Some((_, url)) = backend { (widgets::outside(url)) }
+                }
+                @if !children.is_empty() { (below) }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    fn node(resource: &'static str, kind: &str, name: &str, spec: Value) -> Node<'static> {
+        let (version, kind) = kind.split_once(' ').expect("a version and a kind");
+        let object =
+            json!({"apiVersion": version, "kind": kind, "metadata": {"name": name}, "spec": spec});
+        Node {
+            resource,
+            row: Rc::new(crate::row::tests::row(&object)),
+        }
+    }
+
+    #[test]
+    fn a_route_leads_to_its_own_claims_only() {
+        let ingress = node(
+            INGRESSES,
+            "networking.k8s.io/v1 Ingress",
+            "a",
+            json!({"defaultBackend": {"service": {"name": "db"}}}),
+        );
+        let service = node(
+            "services",
+            "v1 Service",
+            "db",
+            json!({"selector": {"app": "db"}}),
+        );
+        let manual = node("services", "v1 Service", "other", json!({"selector": {}}));
+        let spec = json!({"template": {"metadata": {"labels": {"app": "db"}}}, "volumeClaimTemplates": [{"metadata": {"name": "data"}}]});
+        let set = node("statefulsets.apps", "apps/v1 StatefulSet", "db", spec);
+        let claim = |name| node(CLAIMS, "v1 PersistentVolumeClaim", name, json!({}));
+        assert!(
+            leads(&ingress, &service) && leads(&service, &set) && leads(&set, &claim("data-db-12"))
+        );
+        assert!(
+            !leads(&ingress, &manual)
+                && !leads(&manual, &set)
+                && !leads(&set, &claim("data-db-b-0"))
+        );
+    }
+}

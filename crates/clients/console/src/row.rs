@@ -1,0 +1,243 @@
+//! What a list keeps of an object: the cells of its kind's table, in one string.
+
+pub mod links;
+
+use crate::{
+    index::Needle,
+    widgets::{Tone, short},
+};
+use jiff::Timestamp;
+use links::Links;
+use pontoon_api::{Kind, jsonpath::Template, kinds::duration::human};
+use pontoon_cli::embed::Resource;
+use pontoon_diagnosis::{
+    events, fields,
+    rollout::{self, Progressed},
+};
+use serde_json::Value;
+
+/// About what the map and the allocator take for a row.
+const OVERHEAD_BYTES: usize = 200;
+
+/// The columns of a kind. The first two are the namespace and the name.
+pub struct Layout {
+    pub headings: Vec<String>,
+    resource: Resource,
+    built_in: Option<&'static dyn Kind>,
+    /// For each further column, its place among the kind's own.
+    places: Vec<usize>,
+}
+
+pub struct Row {
+    /// Separated by tabs.
+    cells: Box<str>,
+    /// The columns that show an age, with their seconds since 1970.
+    times: Box<[(usize, i64)]>,
+    /// For kinds that have one.
+    pub state: Option<(Tone, Box<str>)>,
+    pub links: Option<Box<Links>>,
+}
+
+impl Layout {
+    pub fn of(resource: &Resource) -> Self {
+        let built_in = resource.builtin();
+        let own: Vec<(&str, bool)> = match built_in {
+            Some(kind) => {
+                let columns = kind.descriptor().columns.iter();
+                columns
+                    .map(|it| {
+                        (
+                            it.name,
+                            it.format != "name" && (it.priority == 0 || it.name == "Node"),
+                        )
+                    })
+                    .collect()
+            }
+            None => resource
+                .columns
+                .iter()
+                .map(|it| (&*it.name, it.priority == 0))
+                .collect(),
+        };
+        let places: Vec<usize> = (0..own.len()).filter(|at| own[*at].1).collect();
+        let headings = ["Namespace", "Name"]
+            .into_iter()
+            .chain(places.iter().map(|at| own[*at].0));
+        let headings = headings.map(str::to_owned).collect();
+        Self {
+            headings,
+            resource: resource.clone(),
+            built_in,
+            places,
+        }
+    }
+
+    pub fn column(&self, heading: &str) -> Option<usize> {
+        self.headings.iter().position(|it| it == heading)
+    }
+
+    pub fn row(&self, object: &Value, with_links: bool) -> Row {
+        let now = Timestamp::now();
+        let own: Vec<Value> = match self.built_in {
+            Some(kind) => kind.cells(object, now),
+            None => self
+                .resource
+                .columns
+                .iter()
+                .map(|it| it.cell(object, now))
+                .collect(),
+        };
+        let mut cells = vec![
+            fields::namespace(object).to_owned(),
+            fields::name(object).replace('\t', " "),
+        ];
+        let mut times = Vec::new();
+        for (&place, heading) in self.places.iter().zip(&self.headings[2..]) {
+            let mut text = own.get(place).map(fields::plain).unwrap_or_default();
+            if let Some(time) = self.time(object, place, heading) {
+                times.push((cells.len(), time.as_second()));
+                text.clear();
+            } else if heading == "Restarts" {
+                // The age in "3 (5m ago)" would stand still.
+                text.truncate(text.find(" (").unwrap_or(text.len()));
+            }
+            cells.push(short(&text).replace('\t', " "));
+        }
+        let cell = |heading: &str| self.column(heading).map_or("", |at| cells[at].as_str());
+        let kind = self.built_in.map_or("", |it| it.descriptor().kind);
+        Row {
+            state: state(kind, object, cell("Status"), cell("Ready"))
+                .map(|(tone, word)| (tone, word.into())),
+            cells: cells.join("\t").into(),
+            times: times.into(),
+            links: if with_links {
+                Links::of(&self.resource, object).map(Box::new)
+            } else {
+                None
+            },
+        }
+    }
+
+    fn time(&self, object: &Value, place: usize, heading: &str) -> Option<Timestamp> {
+        if self.built_in.is_none() {
+            let column = self
+                .resource
+                .columns
+                .get(place)
+                .filter(|it| it.kind == "date")?;
+            return Template::relaxed(&column.json_path)
+                .ok()?
+                .render(object)
+                .ok()?
+                .parse()
+                .ok();
+        }
+        match heading {
+            "Age" => fields::time(object, "/metadata/creationTimestamp"),
+            "Last Seen" => events::last_seen(object),
+            "Last Schedule" => fields::time(object, "/status/lastScheduleTime"),
+            "Duration" if fields::integer(object, "/status/active") > Some(0) => {
+                fields::time(object, "/status/startTime")
+            }
+            _ => None,
+        }
+    }
+}
+
+fn state<'a>(kind: &str, object: &Value, status: &'a str, ready: &str) -> Option<(Tone, &'a str)> {
+    let is_short = ready
+        .split_once('/')
+        .is_some_and(|(ready, wanted)| ready != wanted);
+    Some(match kind {
+        "Deployment" | "StatefulSet" | "DaemonSet" => match rollout::of(object) {
+            Err(_) => (Tone::Ill, "Failed"),
+            _ if fields::is_true(object, "/spec/paused") => (Tone::Idle, "Paused"),
+            _ if crate::action::has_canary(object) => (Tone::Busy, "Canary"),
+            Ok(Progressed::Waiting(_)) => (Tone::Busy, "Waiting"),
+            _ if ready == "0/0" => (Tone::Idle, "No pods"),
+            _ if is_short => (Tone::Busy, "Not ready"),
+            _ => (Tone::Well, "Ready"),
+        },
+        "Pod" if status == "Running" && is_short => (Tone::Busy, "Running, not ready"),
+        _ if status.is_empty() => return None,
+        _ => (Tone::of(status), status),
+    })
+}
+
+impl Row {
+    pub fn namespace(&self) -> &str {
+        self.text(0)
+    }
+
+    pub fn name(&self) -> &str {
+        self.text(1)
+    }
+
+    pub fn cell(&self, column: usize, now: Timestamp) -> String {
+        match self.time(column) {
+            Some(time) => human((now.as_second() - time).max(0)),
+            None => self.text(column).to_owned(),
+        }
+    }
+
+    pub fn has(&self, needle: &Needle) -> bool {
+        needle.is_in(&self.cells)
+            || self
+                .state
+                .as_ref()
+                .is_some_and(|(_, word)| needle.is_in(word))
+    }
+
+    pub fn tone(&self) -> Tone {
+        self.state.as_ref().map_or(Tone::Idle, |(tone, _)| *tone)
+    }
+
+    /// The youngest come first, and a leading number counts as a number.
+    pub fn sort_key(&self, column: usize) -> (i64, &str) {
+        if let Some(time) = self.time(column) {
+            return (-time, "");
+        }
+        let text = self.text(column);
+        let digits = text.bytes().take_while(u8::is_ascii_digit).count();
+        (text[..digits].parse().unwrap_or(i64::MAX), text)
+    }
+
+    /// An estimate of its memory.
+    pub fn bytes(&self) -> usize {
+        OVERHEAD_BYTES + 2 * self.cells.len() + self.links.as_ref().map_or(0, |it| it.bytes)
+    }
+
+    fn text(&self, column: usize) -> &str {
+        self.cells.split('\t').nth(column).unwrap_or("")
+    }
+
+    fn time(&self, column: usize) -> Option<i64> {
+        self.times
+            .iter()
+            .find(|(at, _)| *at == column)
+            .map(|(_, time)| *time)
+    }
+}
+
+#[cfg(test)]
+pub mod tests {
+    use super::*;
+
+    pub fn row(object: &Value) -> Row {
+        let kind = pontoon_api::kinds::by_kind(
+            fields::text(object, "/apiVersion"),
+            fields::text(object, "/kind"),
+        );
+        Layout::of(&Resource::from(kind.expect("a built-in kind"))).row(object, true)
+    }
+
+    #[test]
+    fn an_age_goes_on_and_a_secret_leaves_no_value() {
+        let row = row(&serde_json::json!({
+            "apiVersion": "v1", "kind": "Secret", "data": {"key": "dmFsdWU="},
+            "metadata": {"name": "a", "creationTimestamp": "1970-01-01T00:00:10Z"},
+        }));
+        assert_eq!(row.cell(4, Timestamp::constant(40, 0)), "30s");
+        assert!(!row.has(&Needle::new("dmFsdWU")));
+    }
+}

@@ -1,0 +1,272 @@
+//! One tab of a browser: its socket, the page that it shows, and its log or shell.
+
+use crate::cache::{Task, task};
+use crate::route::{Form, Part, Place, Route};
+use crate::{dialog, limits, logs, pages, problem::Problem, shell, sign_in::Gate, user::User};
+use futures::{SinkExt as _, StreamExt as _};
+use serde_json::{Value, json};
+use std::cell::{Cell, RefCell};
+use std::{rc::Rc, time::Instant};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::{sleep, timeout};
+use tokio::{sync::mpsc, task::spawn_local};
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::{
+    Message,
+    protocol::{Role, WebSocketConfig},
+};
+
+pub struct Tab {
+    token: RefCell<String>,
+    user: RefCell<Rc<User>>,
+    outbox: mpsc::Sender<Value>,
+    /// What the open dialog asks about.
+    pub proposal: RefCell<Option<dialog::Proposal>>,
+}
+
+/// A stay on one page.
+pub struct Visit {
+    pub number: u64,
+    pub route: Route,
+    pub began: Instant,
+    /// The user has asked for the values of this page's Secret.
+    pub is_revealed: Cell<bool>,
+}
+
+/// The tasks of a visit. They end with it.
+struct Showing {
+    visit: Rc<Visit>,
+    _page: Task,
+    stream: Option<Task>,
+    question: Option<Task>,
+    keys: Option<mpsc::Sender<shell::Input>>,
+}
+
+#[derive(serde::Deserialize)]
+#[serde(tag = "type", rename_all = "lowercase")]
+enum Request {
+    Open { url: String, visit: u64 },
+    Ask { fields: Form },
+    Confirm { id: String },
+    Attach,
+    Input { text: String },
+    Resize { columns: u16, rows: u16 },
+    Token { token: String },
+}
+
+/// Serves a tab until it leaves, stops reading or is signed out. Nothing is read from a stranger.
+pub async fn serve(gate: &Gate, stream: impl AsyncRead + AsyncWrite + Unpin, token: String) {
+    let most = Some(limits::MESSAGE_BYTES);
+    let config = WebSocketConfig::default()
+        .max_message_size(most)
+        .max_frame_size(most)
+        .max_write_buffer_size(4 * limits::MESSAGE_BYTES);
+    let socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
+    let (mut sink, mut source) = socket.split();
+    let problem = match gate.user(&token).await {
+        Err(problem) => Some(problem),
+        Ok(user) => {
+            let (outbox, mut queued) = mpsc::channel::<Value>(limits::OUTBOX_MESSAGES);
+            let tab = Rc::new(Tab {
+                token: RefCell::new(token),
+                user: RefCell::new(user),
+                outbox,
+                proposal: RefCell::default(),
+            });
+            let write = async {
+                while let Some(message) = queued.recv().await {
+                    let sent = timeout(
+                        limits::SEND_TIMEOUT,
+                        sink.send(Message::text(message.to_string())),
+                    );
+                    if !matches!(sent.await, Ok(Ok(()))) {
+                        break;
+                    }
+                }
+            };
+            let read = async {
+                let mut showing = None;
+                while let Some(Ok(message)) = source.next().await {
+                    let Message::Text(text) = message else {
+                        continue;
+                    };
+                    let Ok(request) = serde_json::from_str(text.as_str()) else {
+                        break;
+                    };
+                    tab.handle(request, &mut showing);
+                }
+            };
+            let problem = tokio::select! {
+                () = write => None,
+                () = read => None,
+                problem = tab.pulse(gate) => Some(problem),
+            };
+            if problem.is_none() {
+                spawn_local(linger(tab.user()));
+            }
+            problem
+        }
+    };
+    let farewell = async {
+        if let Some(Problem { text, is_transient }) = problem {
+            let last = if is_transient {
+                json!({"type": "pulse", "trouble": text})
+            } else {
+                json!({"type": "refused", "text": text})
+            };
+            sink.send(Message::text(last.to_string())).await?;
+        }
+        sink.close().await
+    };
+    let _ = timeout(limits::PULSE_PERIOD, farewell).await;
+}
+
+/// Keeps a user's watches and forwarded ports over a reload.
+async fn linger(user: Rc<User>) {
+    sleep(limits::IDLE).await;
+    drop(user);
+}
+
+impl Tab {
+    pub fn user(&self) -> Rc<User> {
+        self.user.borrow().clone()
+    }
+
+    /// Waits for room. A message for a tab that has left is dropped.
+    pub async fn send(&self, message: Value) {
+        let _ = self.outbox.send(message).await;
+    }
+
+    /// Returns when the token no longer counts.
+    async fn pulse(&self, gate: &Gate) -> Problem {
+        let mut trouble: Option<String> = None;
+        loop {
+            self.send(json!({"type": "pulse", "trouble": trouble}))
+                .await;
+            sleep(limits::PULSE_PERIOD).await;
+            self.user().cache.drop_idle();
+            let token = self.token.borrow().clone();
+            trouble = match gate.user(&token).await {
+                Ok(user) if user.name != self.user().name => {
+                    return "Another user has signed in.".into();
+                }
+                Ok(user) => {
+                    self.user.replace(user);
+                    None
+                }
+                Err(problem) if problem.is_transient => Some(problem.text),
+                Err(problem) => return problem,
+            };
+        }
+    }
+
+    fn handle(self: &Rc<Self>, request: Request, showing: &mut Option<Showing>) {
+        match (request, showing) {
+            (Request::Token { token }, _) => *self.token.borrow_mut() = token,
+            (Request::Open { url, visit }, showing) => {
+                let route = Route::parse(&url[..url.floor_char_boundary(limits::REQUEST_BYTES)]);
+                let visit = Rc::new(Visit {
+                    number: visit,
+                    route,
+                    began: Instant::now(),
+                    is_revealed: Cell::new(false),
+                });
+                let page = task(self.clone().show(visit.clone()));
+                *showing = Some(Showing {
+                    visit,
+                    _page: page,
+                    stream: None,
+                    question: None,
+                    keys: None,
+                });
+            }
+            (_, None) => {}
+            (Request::Ask { fields }, Some(showing)) => {
+                showing.question.replace(task(dialog::ask(
+                    self.clone(),
+                    showing.visit.clone(),
+                    fields,
+                )));
+            }
+            (Request::Confirm { id }, Some(showing)) => {
+                let proposal = self.proposal.borrow_mut().take_if(|it| it.id == id);
+                let runs = proposal.is_some();
+                let work = dialog::confirm(self.clone(), showing.visit.number, proposal);
+                if runs {
+                    // A drain must not stop halfway because its tab closes.
+                    spawn_local(work);
+                } else {
+                    showing.question.replace(task(work));
+                }
+            }
+            (Request::Attach, Some(showing)) => showing.attach(self.clone()),
+            (Request::Input { text }, Some(showing)) => showing.pass(shell::Input::Text(text)),
+            (Request::Resize { columns, rows }, Some(showing)) => {
+                showing.pass(shell::Input::Size(columns, rows))
+            }
+        }
+    }
+
+    /// Sends the page, and again whenever it looks different.
+    async fn show(self: Rc<Self>, visit: Rc<Visit>) {
+        let (mut last, mut complete) = (Value::Null, false);
+        loop {
+            let (user, began) = (self.user(), Instant::now());
+            let mut changed = user.cache.changed.subscribe();
+            let page = pages::render(&user, &visit);
+            let cost = began.elapsed();
+            let patience = limits::FIRST_PAINT.saturating_sub(visit.began.elapsed());
+            complete |= page.as_ref().is_some_and(|it| it.is_complete);
+            if !complete && !patience.is_zero() {
+                let _ = timeout(patience, changed.changed()).await;
+                // Rows come a few at a time, and a page costs more than they do.
+                sleep(cost.min(patience)).await;
+                continue;
+            }
+            // A page takes at most a fifth of the thread.
+            let mut pause = (cost * 4).max(limits::UPDATE_PAUSE / 10);
+            let message = page.map(|it| {
+                json!({
+                    "type": "page", "visit": visit.number, "complete": complete,
+                    "title": it.title, "nav": it.nav, "html": it.html,
+                })
+            });
+            if let Some(message) = message.filter(|it| *it != last) {
+                self.send(message.clone()).await;
+                (last, pause) = (message, pause.max(limits::UPDATE_PAUSE));
+            }
+            sleep(pause).await;
+            let _ = timeout(limits::TICK, changed.changed()).await;
+        }
+    }
+}
+
+impl Showing {
+    fn attach(&mut self, tab: Rc<Tab>) {
+        let visit = self.visit.clone();
+        let stream = match self.visit.route.place.clone() {
+            Place::Object(address, Part::Logs) => task(logs::show(tab, visit, address)),
+            Place::Object(address, Part::Shell) => {
+                let (keys, typed) = mpsc::channel(limits::SHELL_INPUTS);
+                self.keys = Some(keys);
+                task(shell::show(tab, visit, address, typed))
+            }
+            _ => return,
+        };
+        self.stream.replace(stream);
+    }
+
+    /// A command with a part missing could do harm, so a shell gets nothing after a lost input.
+    fn pass(&mut self, input: shell::Input) {
+        let is_too_long =
+            matches!(&input, shell::Input::Text(it) if it.len() > limits::SHELL_INPUT_BYTES);
+        if is_too_long
+            || self
+                .keys
+                .as_ref()
+                .is_some_and(|keys| keys.try_send(input).is_err())
+        {
+            self.keys = None;
+        }
+    }
+}

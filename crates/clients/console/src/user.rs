@@ -1,0 +1,205 @@
+//! A signed-in user: the client, the rights, and what the user's tabs share.
+
+use crate::index::{self, Budget, Index};
+use crate::{cache::Cache, forward::Forward, limits, problem::Problem, route::Address};
+use pontoon_cli::embed::{Cluster, Resource};
+use pontoon_client::messages::{Target, WriteOptions};
+use pontoon_client::{Client, ClientError, Selection};
+use pontoon_diagnosis::fields;
+use serde_json::{Value, json};
+use std::{cell::RefCell, collections::HashSet, rc::Rc};
+use tokio::{sync::Semaphore, time::timeout};
+
+pub struct User {
+    pub cluster: Cluster,
+    pub name: String,
+    /// The console runs on the user's own machine.
+    pub is_local: bool,
+    pub cache: Cache,
+    pub forwards: RefCell<Vec<Forward>>,
+    pub actions: Semaphore,
+    budget: Budget,
+}
+
+/// A SelfSubjectRulesReview. It decides what is offered. The API decides what is done.
+pub struct Rights(Value);
+
+impl User {
+    pub fn new(cluster: Cluster, name: String, is_local: bool, budget: Budget) -> Self {
+        let actions = Semaphore::new(limits::ACTIONS);
+        Self {
+            cluster,
+            name,
+            is_local,
+            cache: Cache::default(),
+            forwards: RefCell::default(),
+            actions,
+            budget,
+        }
+    }
+
+    /// Where a user without rights in the whole cluster begins.
+    pub fn home(&self) -> &str {
+        let account = self.name.strip_prefix("system:serviceaccount:");
+        match (
+            self.cluster.namespace(),
+            account.and_then(|it| it.split_once(':')),
+        ) {
+            ("default", Some((namespace, _))) | (namespace, _) => namespace,
+        }
+    }
+
+    /// The rows of a collection, which a watch keeps up to date.
+    pub fn index(
+        &self,
+        resource: &Resource,
+        namespace: &str,
+        selection: &Selection,
+    ) -> Rc<RefCell<Index>> {
+        let target = resource.target(namespace, "");
+        self.cache
+            .feed(format!("{target:?} {selection:?}"), |feed| {
+                let client = self.cluster.client().clone();
+                index::follow(
+                    client,
+                    resource.clone(),
+                    target,
+                    selection.clone(),
+                    self.budget.clone(),
+                    feed,
+                )
+            })
+    }
+
+    /// An object as it is now, with the values of a Secret.
+    pub async fn read(&self, address: &Address) -> Result<(Resource, Value), Problem> {
+        let kinds = Box::pin(kinds(self.cluster.clone())).await?;
+        let resource = kinds
+            .into_iter()
+            .find(|it| it.qualified_plural() == address.resource);
+        let resource = resource.ok_or("The cluster has no such kind.")?;
+        let object = get(
+            self.cluster.client(),
+            resource.target(&address.namespace, &address.name),
+        )
+        .await?;
+        Ok((resource, object))
+    }
+}
+
+impl Rights {
+    /// In a namespace, or in the whole cluster if it is empty.
+    pub async fn read(cluster: Cluster, namespace: String) -> Result<Self, Problem> {
+        // The review needs a namespace. None can be called "-", so only ClusterRoleBindings count there.
+        let namespace = if namespace.is_empty() {
+            "-"
+        } else {
+            namespace.as_str()
+        };
+        let spec = json!({"namespace": namespace});
+        Ok(Self(
+            review(
+                cluster.client(),
+                "authorization.k8s.io",
+                "SelfSubjectRulesReview",
+                spec,
+            )
+            .await?,
+        ))
+    }
+
+    /// `what` is such as `pods`, `pods/log` or `deployments.apps/scale`.
+    pub fn allow(&self, verb: &str, what: &str, name: &str) -> bool {
+        let (resource, part) = what.split_at(what.find('/').unwrap_or(what.len()));
+        let (plural, group) = resource.split_once('.').unwrap_or((resource, ""));
+        let spellings = [format!("{plural}{part}"), format!("*{part}")];
+        fields::list(&self.0, "/status/resourceRules")
+            .iter()
+            .any(|rule| {
+                let has = |list: &str, wanted: &str| {
+                    fields::list(rule, list)
+                        .iter()
+                        .any(|it| it == "*" || it == wanted)
+                };
+                let names = fields::list(rule, "/resourceNames");
+                has("/verbs", verb)
+                    && has("/apiGroups", group)
+                    && spellings.iter().any(|it| has("/resources", it))
+                    && (names.is_empty() || names.iter().any(|it| it == name))
+            })
+    }
+}
+
+pub async fn get(client: &Client, target: Target) -> Result<Value, Problem> {
+    let object = Box::pin(client.get(target, 0)).await?;
+    Ok(serde_json::from_slice(&object.json)?)
+}
+
+/// The kinds that can be watched, each in its first version.
+pub async fn kinds(cluster: Cluster) -> Result<Vec<Resource>, Problem> {
+    let served = Box::pin(cluster.client().kinds()).await?;
+    let mut kinds: Vec<_> = served.into_iter().map(Resource::from).collect();
+    let mut seen = HashSet::new();
+    kinds.retain(|it| it.group != pontoon_api::usage::GROUP && seen.insert(it.qualified_plural()));
+    Ok(kinds)
+}
+
+/// Who the cluster takes the client for. Only a refusal is a lasting problem.
+pub async fn name(client: &Client) -> Result<String, Problem> {
+    let asked = review(
+        client,
+        "authentication.k8s.io",
+        "SelfSubjectReview",
+        Value::Null,
+    );
+    let answer = timeout(limits::PULSE_PERIOD, asked).await;
+    match answer.unwrap_or(Err(ClientError::Deadline(limits::PULSE_PERIOD))) {
+        Ok(answer) => Ok(fields::text(&answer, "/status/userInfo/username").to_owned()),
+        Err(error) => {
+            let is_refused = matches!(error, ClientError::Refused(_))
+                || matches!(error.reason(), Some("Unauthorized" | "Forbidden"));
+            Err(Problem {
+                text: error.to_string(),
+                is_transient: !is_refused,
+            })
+        }
+    }
+}
+
+async fn review(
+    client: &Client,
+    group: &str,
+    kind: &str,
+    spec: Value,
+) -> Result<Value, ClientError> {
+    let target = Target {
+        group: group.to_owned(),
+        version: "v1".to_owned(),
+        resource: format!("{}s", kind.to_lowercase()),
+        ..Target::default()
+    };
+    let body = json!({"apiVersion": format!("{group}/v1"), "kind": kind, "spec": spec});
+    let answer =
+        Box::pin(client.create(target, body.to_string().into(), WriteOptions::default())).await?;
+    pontoon_client::typed::decode(&answer.object.unwrap_or_default())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rules_tell_groups_parts_and_names_apart() {
+        let rights = Rights(json!({"status": {"resourceRules": [
+            {"verbs": ["get"], "apiGroups": [""], "resources": ["pods"]},
+            {"verbs": ["*"], "apiGroups": ["apps"], "resources": ["*/scale"], "resourceNames": ["web"]},
+        ]}}));
+        assert!(rights.allow("get", "pods", "a"));
+        assert!(!rights.allow("delete", "pods", "a"));
+        assert!(!rights.allow("get", "pods/log", "a"));
+        assert!(!rights.allow("get", "pods.example.com", "a"));
+        assert!(rights.allow("patch", "deployments.apps/scale", "web"));
+        assert!(!rights.allow("patch", "deployments.apps/scale", "db"));
+        assert!(!rights.allow("patch", "deployments.apps", "web"));
+    }
+}

@@ -1,0 +1,163 @@
+//! The parts that all pages are made of. `maud` escapes every text, and nothing here bypasses it.
+
+use crate::{cache::Answer, index::Index, limits, row::Row};
+use maud::{Markup, html};
+
+/// How a state looks: each has a colour and a shape. The worst comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Tone {
+    Ill,
+    Busy,
+    Well,
+    Idle,
+}
+
+impl Tone {
+    /// Of a word in a Status column.
+    pub fn of(status: &str) -> Self {
+        let has = |parts: &[&str]| parts.iter().any(|part| status.contains(part));
+        match status {
+            "Running" | "Ready" | "Active" | "Bound" | "Available" => Self::Well,
+            _ if has(&[
+                "Err", "BackOff", "Fail", "NotReady", "OOM", "Evicted", "Lost", "Unknown",
+                "Invalid", "Exceeded",
+            ]) =>
+            {
+                Self::Ill
+            }
+            _ if has(&["ing", "Init"]) => Self::Busy,
+            _ => Self::Idle,
+        }
+    }
+}
+
+/// Replaces control characters with their pictures, such as ␛.
+pub fn visible(text: &str) -> String {
+    let picture = |it: char| match it {
+        '\0'..='\u{1f}' if !matches!(it, '\n' | '\t' | '\r') => {
+            char::from_u32(0x2400 + u32::from(it)).unwrap_or(' ')
+        }
+        _ => it,
+    };
+    text.chars().map(picture).collect()
+}
+
+pub fn short(text: &str) -> String {
+    match text.split_at(text.floor_char_boundary(limits::TEXT_BYTES)) {
+        (whole, "") => whole.to_owned(),
+        (start, _) => format!("{start}…"),
+    }
+}
+
+pub fn state(tone: Tone, word: &str) -> Markup {
+    let class = match tone {
+        Tone::Ill => "state ill",
+        Tone::Busy => "state busy",
+        Tone::Well => "state well",
+        Tone::Idle => "state idle",
+    };
+    html! { span class=(class) { (word) } }
+}
+
+pub fn state_of(row: &Row) -> Markup {
+    row.state
+        .as_ref()
+        .map(|(tone, word)| state(*tone, word))
+        .unwrap_or_default()
+}
+
+/// Its id lets the script keep it when other sections come and go.
+pub fn section(title: &str, aside: Markup, body: Markup) -> Markup {
+    html! {
+        section id=(title.replace(' ', "-")) aria-label=(title) {
+            header { h2 { (title) } (aside) }
+            div.card { (body) }
+        }
+    }
+}
+
+pub fn table(headings: &[&str], rows: Markup) -> Markup {
+    html! { table { thead { tr { @for heading in headings { th { (heading) } } } } tbody { (rows) } } }
+}
+
+pub fn link(to: &str, text: &str) -> Markup {
+    html! { a href=(to) { (text) } }
+}
+
+/// An address of an application. Only a web address becomes a link.
+pub fn outside(address: &str) -> Markup {
+    match address.split_once("://") {
+        Some(("http" | "https", rest))
+            if !rest.contains('*') && rest.len() < limits::TEXT_BYTES =>
+        {
+            html! {
+                a href=(address) target="_blank" rel="noopener noreferrer" { (rest.trim_end_matches('/')) }
+            }
+        }
+        _ => html! { span.muted { (short(address)) } },
+    }
+}
+
+pub fn quiet(text: &str) -> Markup {
+    html! { p.quiet { (text) } }
+}
+
+pub fn notice(text: &str) -> Markup {
+    html! { p.notice role="alert" { (short(text)) } }
+}
+
+pub fn answered<T>(answer: Answer<T>, show: impl FnOnce(&T) -> Markup) -> Markup {
+    match answer {
+        None => quiet("Reading…"),
+        Some(Err(problem)) => notice(&problem.text),
+        Some(Ok(value)) => show(&value),
+    }
+}
+
+/// Says so if a list is not whole.
+pub fn gaps(index: &Index) -> Markup {
+    match &index.problem {
+        Some(problem) => notice(problem),
+        None if index.is_complete => Markup::default(),
+        None => quiet(&format!("Still reading: {} so far…", index.rows().len())),
+    }
+}
+
+pub fn command(line: &str) -> Markup {
+    html! { div.command { code { (line) } button type="button" data-copy { "Copy" } } }
+}
+
+pub fn button(action: &str, label: &str) -> Markup {
+    html! { form id={ "do-" (action) } data-ask=(action) { button { (label) } } }
+}
+
+/// The output of `plan` or `undo`, which indent differences by two spaces.
+pub fn difference(text: &str) -> Markup {
+    let class = |line: &str| match line.get(..3) {
+        Some("  +") => Some("added"),
+        Some("  -") => Some("removed"),
+        Some("  @") => Some("muted"),
+        _ => None,
+    };
+    let mut lines = text.split_inclusive('\n');
+    let marked: Vec<&str> = lines.by_ref().take(limits::PLAN_LINES).collect();
+    let rest: String = lines.collect();
+    html! { pre.difference tabindex="0" { @for line in marked { span class=[class(line)] { (line) } } (rest) } }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn markup_escapes_and_other_schemes_stay_text() {
+        let shown = visible(&difference("  +<b>\u{1b}[2J").0);
+        assert!(shown.contains("&lt;b&gt;␛[2J"), "{shown}");
+        assert!(!outside("javascript://%0aalert(1)").0.contains("href"));
+        assert!(
+            outside("https://a.example/\"b")
+                .0
+                .contains("href=\"https://a.example/&quot;b\"")
+        );
+    }
+}
