@@ -170,6 +170,10 @@ upgrades: build clients ## Upgrades a cluster under load from the commit FROM=HE
 	PONTOON_VENV=$(abspath $(VENV)) PONTOON_OLD_BIN=$(OLD)/debug/pontoon PONTOON_ROUNDS=$(or $(ROUNDS),20) \
 	  $(CARGO) test -p pontoon-tests --test stories upgrades:: -- --nocapture
 
+.PHONY: xterm
+xterm: ## Builds the console's terminal again, from Debian's node-xterm and esbuild
+	crates/clients/console/assets/xterm/build.sh
+
 .PHONY: build
 build: packages
 	$(CARGO) build -p pontoon

@@ -72,6 +72,8 @@ def main() -> None:
             found.append(standard_text(package, mit))
         for text in found:
             users[text].add(f"{package['name']} {package['version']} ({package['license'] or 'see the text'})")
+    xterm = (ROOT / "crates/clients/console/assets/xterm/LICENSE").read_text().strip()
+    users[xterm].add("xterm.js (MIT), which is no crate: its source is Debian's package node-xterm")
     print("The program pontoon contains the libraries below, and Rust's standard library (MIT OR Apache-2.0).")
     print("The source of each is unchanged, and is at https://crates.io/crates/NAME/VERSION.")
     for text, names in users.items():

@@ -12,6 +12,13 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+const SURROUNDINGS: Surroundings = Surroundings {
+    now: jiff::Timestamp::now,
+    command,
+    version: env!("CARGO_PKG_VERSION"),
+    variable,
+};
+
 /// Settings that people look for among the flags of a server.
 const CLUSTER_DEFAULTS: &str = "\
 Defaults for namespaces are stored in the cluster, so they are the same on all servers. Set one with
@@ -48,6 +55,7 @@ pub(crate) fn command() -> Command {
                 .about("Run a node of a cluster whose servers are elsewhere")
                 .args(settings::arguments(Some(Role::Agent))),
         )
+        .subcommand(pontoon_console::command())
         .subcommand(crate::unshare::command());
     // Beside the verbs that ask a cluster, where a person looks for it: there is no cluster to ask.
     let command = Verb::augment_subcommands(command)
@@ -81,6 +89,10 @@ pub(crate) fn run() -> ExitCode {
             told(restore::run(restore::Options::read(given)))
         }
         Some(("agent", given)) => with_config(given, Some(Role::Agent), |it| agent::run(&it)),
+        Some(("console", given)) => match Globals::from_arg_matches(&matches) {
+            Ok(globals) => pontoon_console::run(given, globals, &SURROUNDINGS),
+            Err(error) => error.exit(),
+        },
         Some(("unshare", given)) => told(crate::unshare::run(given)),
         Some(("config", given)) => match given.subcommand_matches("show") {
             Some(given) => with_config(given, given.get_one("role").copied(), |config| {
@@ -184,12 +196,6 @@ fn verb(matches: &ArgMatches) -> ExitCode {
         Ok(parsed) => parsed,
         Err(error) => error.exit(),
     };
-    let surroundings = Surroundings {
-        now: jiff::Timestamp::now,
-        command,
-        version: env!("CARGO_PKG_VERSION"),
-        variable,
-    };
     let runtime = match tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
@@ -203,7 +209,7 @@ fn verb(matches: &ArgMatches) -> ExitCode {
     let code = runtime.block_on(pontoon_cli::run_verb(
         verb,
         globals,
-        &surroundings,
+        &SURROUNDINGS,
         &mut Console::standard(),
     ));
     // Reading standard input blocks a thread that cannot be stopped: the answer is out, do not wait

@@ -20,7 +20,7 @@ use crate::ranges;
 use crate::runtimes::{Engine, PROCESS_IMAGES};
 use crate::shutdown::Requests;
 use crate::wiring::{ControlPlane, Process, Reached};
-use crate::{HOLD, lock, myself, server_record, wiring};
+use crate::{HOLD, console, lock, myself, server_record, wiring};
 use anyhow::{Context as _, anyhow};
 use pontoon_client::transport::{self, Transport};
 use pontoon_network::rootless::{self, EnterError};
@@ -55,6 +55,7 @@ fn serve(mut config: Config, mode: Mode) -> anyhow::Result<()> {
     let lock = lock::take(&data_dir, directory::LOCK)?;
     directory::claim(&data_dir).context("the data directory cannot be marked")?;
     let listener = wiring::bind(config.listen, "--listen")?;
+    let mut console = console::Port::bind(&config)?;
     let mut ground = Ground::of_dev(&config)?;
     range::recall(&mut ground, &data_dir);
     let gateway = config.node.gateway.clone();
@@ -81,13 +82,16 @@ fn serve(mut config: Config, mode: Mode) -> anyhow::Result<()> {
     if let NetworkHome::Inside(inside) = &place {
         ground.agent.local_ingresses = Some(crate::gateway::urls(&config.node.gateway));
         pontoon_images::route::connect_on(inside.machine_network.clone());
+        if let Some(console) = &mut console {
+            console.machine_network = Some(inside.machine_network.clone());
+        }
         pontoon_images::directory::follow_id_maps(&data_dir.join(PROCESS_IMAGES))?;
     }
     let (ended, empty) = runtime.block_on(Box::pin(cluster(
         &config,
         &process,
         data_dir.clone(),
-        listener,
+        (listener, console),
         (ground, place),
         mode,
         began,
@@ -127,7 +131,7 @@ async fn cluster(
     config: &Config,
     process: &Process,
     data_dir: PathBuf,
-    listener: TcpListener,
+    (listener, console): (TcpListener, Option<console::Port>),
     (ground, node_place): (Ground, NetworkHome),
     mode: Mode,
     began: Instant,
@@ -158,7 +162,7 @@ async fn cluster(
         Err(error) => return (Err(error), Network::abandon(&*plane, &data_dir).await),
     };
     let ended = tokio::select! {
-        ended = run_until_asked(config, &mut control, &node, &requests, mode, began) => ended,
+        ended = run_until_asked(config, &mut control, &node, console, &requests, mode, began) => ended,
         error = dial.differs() => Err(error),
     };
     // A store that failed says nothing about the pods: they stay.
@@ -232,13 +236,18 @@ async fn run_until_asked(
     config: &Config,
     control: &mut ControlPlane,
     node: &Node,
+    console: Option<console::Port>,
     requests: &Requests,
     mode: Mode,
     began: Instant,
 ) -> anyhow::Result<()> {
+    let link = match console {
+        Some(console) => Some(console.serve_dev(config, control).await?),
+        None => None,
+    };
     let told = async {
         node.joined().await;
-        announce(config, control, node, mode, began);
+        announce(config, control, node, link, mode, began);
         let short = node.shortages().await;
         if !short.is_empty() {
             println!(
@@ -295,7 +304,14 @@ fn serve_inside(
     }
 }
 
-fn announce(config: &Config, control: &ControlPlane, node: &Node, mode: Mode, began: Instant) {
+fn announce(
+    config: &Config,
+    control: &ControlPlane,
+    node: &Node,
+    link: Option<String>,
+    mode: Mode,
+    began: Instant,
+) {
     let kubeconfig = control.kubeconfig();
     println!(
         "Pontoon {} is ready after {:.2} s.",
@@ -306,6 +322,9 @@ fn announce(config: &Config, control: &ControlPlane, node: &Node, mode: Mode, be
         "  API         https://{} (Kubernetes v1.36)",
         control.address()
     );
+    if let Some(link) = link {
+        println!("  console     {link}");
+    }
     println!("  kubeconfig  {}", kubeconfig.display());
     println!("  data        {}", config.data_dir.display());
     println!(

@@ -199,3 +199,5 @@ pub(crate) const ALERT_CHARS: usize = 1_500;
 
 /// How long a webhook may take, as for those of admission.
 pub(crate) const ALERT_TIMEOUT: Duration = Duration::from_secs(10);
+/// How often the files of the console's certificate are read. Renewals come days before the end.
+pub(crate) const CONSOLE_CERTIFICATE_PERIOD: Duration = Duration::from_secs(60);

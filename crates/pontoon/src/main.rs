@@ -10,6 +10,7 @@ mod agent;
 mod certificates;
 mod command;
 mod config;
+mod console;
 mod dev;
 mod exposition;
 mod fence;

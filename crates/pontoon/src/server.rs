@@ -6,7 +6,7 @@ use crate::limits::{CERTIFIED_LOOK_PERIOD, LOCAL_BACKUP_SPARE_BYTES, TELL_PERIOD
 use crate::server_record::{self, Found, Repair, ServerRecord};
 use crate::shutdown::{self, Requests};
 use crate::wiring::{ControlPlane, Process, Reached, SharedAddress, ThisServer};
-use crate::{fence, ranges, recovery, repair, wiring};
+use crate::{console, fence, ranges, recovery, repair, wiring};
 use anyhow::{Context as _, anyhow, bail};
 use pontoon_consensus::OpenError;
 use pontoon_consensus::limits::FLOOR_BYTES;
@@ -20,6 +20,7 @@ use std::time::Instant;
 struct Listeners {
     api: TcpListener,
     peers: TcpListener,
+    console: Option<console::Port>,
 }
 
 impl Listeners {
@@ -45,6 +46,7 @@ pub(crate) fn run(config: Config) -> anyhow::Result<()> {
     let listeners = Listeners {
         api: wiring::bind(config.listen, "--listen")?,
         peers: wiring::bind(config.peer_listen, "--peer-listen")?,
+        console: console::Port::bind(&config)?,
     };
     crate::dev::disown(&data_dir)?;
     let runtime = wiring::runtime()?;
@@ -101,7 +103,7 @@ async fn serve(
         why = fatal => Err(anyhow!("the replica stopped: {why}")),
         () = local.ordered.cancelled() => Ok(End::StartsAgain),
         () = moved(&config, bound, &addresses) => Ok(End::StartsAgain),
-        ended = work(&mut control, listeners, shared) => ended,
+        ended = work(&config, &mut control, listeners, shared) => ended,
     };
     let Some(newer) = local.fence.newer() else {
         control.stop().await;
@@ -115,6 +117,7 @@ async fn serve(
 
 /// Serves the other servers and the API. It ends only with an error.
 async fn work(
+    config: &Config,
     control: &mut ControlPlane,
     listeners: Listeners,
     shared: Option<SharedAddress>,
@@ -139,6 +142,9 @@ async fn work(
         control.member(),
         control.kubeconfig().display()
     );
+    if let Some(console) = listeners.console {
+        println!("Console: {}", console.serve_team(config, control).await?);
+    }
     std::future::pending().await
 }
 

@@ -472,6 +472,37 @@ impl ControlPlane {
         self.data_dir.join("admin.kubeconfig")
     }
 
+    /// The API's certificate, and the way to the servers for a client without one.
+    pub(crate) fn console_tls(
+        &self,
+    ) -> anyhow::Result<(
+        Arc<dyn rustls::server::ResolvesServerCert>,
+        pontoon_client::transport::Config,
+    )> {
+        let mut own = self.address();
+        match own {
+            _ if !own.ip().is_unspecified() => {}
+            SocketAddr::V4(_) => own.set_ip([127_u8, 0, 0, 1].into()),
+            SocketAddr::V6(_) => own.set_ip([0_u16, 0, 0, 0, 0, 0, 0, 1].into()),
+        }
+        let api = pontoon_client::transport::Config {
+            servers: [
+                vec![format!("https://{own}")],
+                self.api.registrar().servers(),
+            ]
+            .concat(),
+            server_name: Some("localhost".to_owned()),
+            tls: tls::client(
+                self.authorities.client_roots(),
+                None,
+                tls::GRPC_PROTOCOLS,
+                &self.world,
+            )?,
+            user_agent: pontoon_console::USER_AGENT.to_owned(),
+        };
+        Ok((self.tls.handshake().config.cert_resolver.clone(), api))
+    }
+
     /// What a node of this machine presents to the API.
     pub(crate) fn node_tls(&self, name: &str) -> anyhow::Result<Arc<rustls::ClientConfig>> {
         self.certificates.of_node(name)

@@ -51,6 +51,20 @@ impl Access {
         })
     }
 
+    /// The provider as the console asks it.
+    pub(crate) fn console_provider(&self) -> anyhow::Result<Option<pontoon_console::Provider>> {
+        let Some(Provider { issuer, client, .. }) = self.provider.clone() else {
+            return Ok(None);
+        };
+        let authorities = self.authorities.as_ref().map(std::fs::read).transpose();
+        let authorities = authorities.context("oidc-ca-file cannot be read")?;
+        Ok(Some(pontoon_console::Provider::new(
+            issuer,
+            client,
+            authorities,
+        )))
+    }
+
     /// Opens the files that the settings name, and sets the server up before it serves.
     pub(crate) fn install(&self, api: &ApiServer) -> anyhow::Result<()> {
         if let Some(provider) = &self.provider {
