@@ -1,6 +1,6 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
-use crate::{Authorities, Identity};
+use crate::{Authorities, Identity, pem};
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
 /// A directory with a kubeconfig in it, and that file's path.
@@ -75,12 +75,22 @@ fn mistakes_are_told_with_the_file_and_the_field() {
         ),
         (
             "client-key-data: ",
-            "token: abc\n    x: ",
+            "as: reader\n    client-key-data: ",
+            "DIR/admin.kubeconfig uses as, which Pontoon's client does not support",
+        ),
+        (
+            "client-key-data: ",
+            "token: abc\n    client-key-data: ",
             "DIR/admin.kubeconfig uses token, which Pontoon's client does not support",
         ),
         (
             "    certificate-authority-data",
             "    insecure-skip-tls-verify: true\n    certificate-authority-data",
+            "DIR/admin.kubeconfig is not a kubeconfig: its cluster has both a certificate-authority and insecure-skip-tls-verify",
+        ),
+        (
+            "    certificate-authority-data",
+            "    insecure-skip-tls-verify: true\n    x",
             "DIR/admin.kubeconfig uses insecure-skip-tls-verify, which Pontoon's client does not support",
         ),
         (
@@ -299,4 +309,39 @@ fn folded_data_is_read_and_pem_in_its_place_is_told() {
         "DIR/admin.kubeconfig is not a kubeconfig: client-key-data is PEM: encode it as base64, or name a file \
          with it as client-key"
     );
+}
+
+fn profile_of(user: &str) -> Profile {
+    let text = format!(
+        "current-context: c\ncontexts: [{{name: c, context: {{cluster: k, user: u}}}}, {{name: half}}]\n\
+         clusters: [{{name: k, cluster: {{server: 'h:1'}}}}, {{name: half, cluster: {{}}}}]\n\
+         users: [{{name: u, user: {user}}}, {{name: half, user: null}}]\n"
+    );
+    Profile::parse(Path::new("/kube/config"), text.as_bytes(), None).unwrap()
+}
+
+#[test]
+fn a_token_file_comes_before_a_token_and_that_before_a_plugin() {
+    let exec = "exec: {command: bin/login, apiVersion: client.authentication.k8s.io/v1, env: null, \
+                provideClusterInfo: true}";
+    let all = profile_of(&format!("{{tokenFile: t, token: secret, {exec}}}"));
+    let file = CredentialSource::TokenFile("/kube/t".into(), Some("secret".into()));
+    assert!(all.source == Some(file));
+    assert!(!format!("{all:?}").contains("secret"));
+    let two = profile_of(&format!("{{token: secret, {exec}}}"));
+    assert!(two.source == Some(CredentialSource::Token("secret".into())));
+    let Some(CredentialSource::Plugin(plugin)) = profile_of(&format!("{{{exec}}}")).source else {
+        panic!("the plug-in is not used");
+    };
+    assert_eq!(plugin.command, Path::new("/kube/bin/login"));
+    assert_eq!(plugin.cluster.unwrap()["server"], "https://h:1");
+}
+
+#[test]
+fn an_empty_file_in_a_list_adds_nothing() {
+    let (directory, path) = written();
+    let empty = directory.path().join("empty");
+    fs::write(&empty, "# nothing\n").unwrap();
+    let read = Profile::read(&[&empty, &path], None).unwrap();
+    assert_eq!(read.base, Kubeconfig::read(&path, None).unwrap());
 }
