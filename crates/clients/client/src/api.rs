@@ -5,7 +5,8 @@ use crate::{
     exchange::Exchange,
     failover::{self, Attempt, Call},
     limits,
-    transport::{Connection, Transport},
+    sign_in::Signed,
+    transport::Transport,
 };
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
@@ -414,7 +415,7 @@ impl Client {
     async fn objects<M, T, F, Fut>(&self, call: Call, message: M, send: F) -> Result<T, ClientError>
     where
         M: Clone,
-        F: Fn(ObjectsClient<Connection>, Request<M>) -> Fut,
+        F: Fn(ObjectsClient<Signed>, Request<M>) -> Fut,
         Fut: Future<Output = Result<Response<T>, tonic::Status>>,
     {
         let send = |connection, request| {
@@ -434,7 +435,7 @@ impl Client {
     ) -> Result<T, ClientError>
     where
         M: Clone,
-        F: Fn(PodsClient<Connection>, Request<M>) -> Fut,
+        F: Fn(PodsClient<Signed>, Request<M>) -> Fut,
         Fut: Future<Output = Result<Response<T>, tonic::Status>>,
     {
         let send = |connection, request| send(PodsClient::new(connection), request);
@@ -449,12 +450,12 @@ impl Client {
     ) -> Result<T, ClientError>
     where
         M: Clone,
-        F: Fn(Connection, Request<M>) -> Fut,
+        F: Fn(Signed, Request<M>) -> Fut,
         Fut: Future<Output = Result<Response<T>, tonic::Status>>,
     {
         let send = |attempt: Attempt, message| {
             let request = attempt.request(message);
-            let sent = send(attempt.line.connection, request);
+            let sent = send(attempt.line.signed, request);
             async move { sent.await.map(Response::into_inner) }
         };
         failover::call(&self.transport, call, self.deadline, message, send).await
@@ -467,7 +468,7 @@ fn another_answer() -> ClientError {
 
 /// Makes a call of its own.
 async fn alone(attempt: &Attempt, verb: Verb) -> Result<Said, tonic::Status> {
-    let mut objects = ObjectsClient::new(attempt.line.connection.clone())
+    let mut objects = ObjectsClient::new(attempt.line.signed.clone())
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
     Ok(match verb {

@@ -1,6 +1,6 @@
 //! Replacing the cluster's certificate authorities.
 
-use crate::{api::Client, error::ClientError, failover::Call, transport::Connection};
+use crate::{api::Client, error::ClientError, failover::Call, sign_in::Signed};
 use pontoon_wire::pontoon::v1::{
     AuthoritiesStatus, AuthoritiesStatusRequest, ReplaceAuthoritiesRequest,
     authorities_client::AuthoritiesClient,
@@ -15,7 +15,7 @@ impl Client {
         &self,
         request: ReplaceAuthoritiesRequest,
     ) -> Result<AuthoritiesStatus, ClientError> {
-        let send = |connection: Connection, request| async move {
+        let send = |connection: Signed, request| async move {
             AuthoritiesClient::new(connection).replace(request).await
         };
         // It may be repeated like a read.
@@ -27,7 +27,7 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn authorities_status(&self) -> Result<AuthoritiesStatus, ClientError> {
-        let send = |connection: Connection, request| async move {
+        let send = |connection: Signed, request| async move {
             AuthoritiesClient::new(connection).progress(request).await
         };
         self.call(Call::Read, AuthoritiesStatusRequest {}, send)

@@ -1,6 +1,6 @@
 //! Backups in a target, and restores from them.
 
-use crate::{api::Client, error::ClientError, failover::Call, transport::Connection};
+use crate::{api::Client, error::ClientError, failover::Call, sign_in::Signed};
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::pontoon::v1::{self as wire, backups_client::BackupsClient};
 use pontoon_world::World;
@@ -21,7 +21,7 @@ macro_rules! calls {
             /// # Errors
             /// See [`ClientError`].
             pub async fn $name(&self, request: wire::$request) -> Result<wire::$answer, ClientError> {
-                let send = |connection: Connection, request| async move {
+                let send = |connection: Signed, request| async move {
                     let client = BackupsClient::new(connection);
                     client.max_decoding_message_size(MAX_MESSAGE_BYTES).$method(request).await
                 };

@@ -1,6 +1,6 @@
 //! The cluster's own administration: tokens and members.
 
-use crate::{api::Client, error::ClientError, failover::Call, transport::Connection};
+use crate::{api::Client, error::ClientError, failover::Call, sign_in::Signed};
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
 use pontoon_wire::pontoon::v1::{
@@ -15,7 +15,7 @@ impl Client {
     async fn cluster<M, T, F, Fut>(&self, call: Call, message: M, send: F) -> Result<T, ClientError>
     where
         M: Clone,
-        F: Fn(ClusterClient<Connection>, Request<M>) -> Fut,
+        F: Fn(ClusterClient<Signed>, Request<M>) -> Fut,
         Fut: Future<Output = Result<Response<T>, tonic::Status>>,
     {
         let send = |connection, request| send(ClusterClient::new(connection), request);
@@ -31,7 +31,7 @@ impl Client {
         wanted: CreateTokenRequest,
     ) -> Result<CreateTokenResponse, ClientError> {
         let request = wanted;
-        let send = |mut client: ClusterClient<Connection>, request| async move {
+        let send = |mut client: ClusterClient<Signed>, request| async move {
             client.create_token(request).await
         };
         self.cluster(Call::Write, request, send).await
@@ -43,7 +43,7 @@ impl Client {
     /// See [`ClientError`].
     pub async fn list_tokens(&self) -> Result<Vec<TokenInfo>, ClientError> {
         let request = ListTokensRequest {};
-        let send = |mut client: ClusterClient<Connection>, request| async move {
+        let send = |mut client: ClusterClient<Signed>, request| async move {
             client.list_tokens(request).await
         };
         let answer = self.cluster(Call::Read, request, send).await?;
@@ -56,7 +56,7 @@ impl Client {
     /// See [`ClientError`].
     pub async fn revoke_token(&self, id: &str) -> Result<(), ClientError> {
         let request = RevokeTokenRequest { id: id.to_owned() };
-        let send = |mut client: ClusterClient<Connection>, request| async move {
+        let send = |mut client: ClusterClient<Signed>, request| async move {
             client.revoke_token(request).await
         };
         self.cluster(Call::Write, request, send).await?;
@@ -71,7 +71,7 @@ impl Client {
         &self,
         wanted: RevokeCertificatesRequest,
     ) -> Result<Revocation, ClientError> {
-        let send = |mut client: ClusterClient<Connection>, request| async move {
+        let send = |mut client: ClusterClient<Signed>, request| async move {
             client.revoke_certificates(request).await
         };
         let answer = self.cluster(Call::Write, wanted, send).await?;
@@ -86,7 +86,7 @@ impl Client {
     /// See [`ClientError`].
     pub async fn list_certificates(&self) -> Result<ListCertificatesResponse, ClientError> {
         let request = ListCertificatesRequest {};
-        let send = |mut client: ClusterClient<Connection>, request| async move {
+        let send = |mut client: ClusterClient<Signed>, request| async move {
             client.list_certificates(request).await
         };
         self.cluster(Call::Read, request, send).await
@@ -98,7 +98,7 @@ impl Client {
     /// See [`ClientError`].
     pub async fn promote(&self, id: u64) -> Result<MembershipResponse, ClientError> {
         let request = PromoteRequest { id };
-        let send = |mut client: ClusterClient<Connection>, request| async move {
+        let send = |mut client: ClusterClient<Signed>, request| async move {
             client.promote(request).await
         };
         self.cluster(Call::Write, request, send).await
@@ -110,7 +110,7 @@ impl Client {
     /// See [`ClientError`].
     pub async fn remove(&self, id: u64, force: bool) -> Result<MembershipResponse, ClientError> {
         let request = RemoveRequest { id, force };
-        let send = |mut client: ClusterClient<Connection>, request| async move {
+        let send = |mut client: ClusterClient<Signed>, request| async move {
             client.remove(request).await
         };
         self.cluster(Call::Write, request, send).await
@@ -124,7 +124,7 @@ impl Client {
         &self,
     ) -> Result<impl Stream<Item = Result<Bytes, ClientError>> + Send + Unpin + use<>, ClientError>
     {
-        let send = |mut client: ClusterClient<Connection>, request| async move {
+        let send = |mut client: ClusterClient<Signed>, request| async move {
             client.backup(request).await
         };
         let pieces = self
@@ -139,7 +139,7 @@ impl Client {
     /// See [`ClientError`].
     pub async fn transfer(&self, id: u64) -> Result<MembershipResponse, ClientError> {
         let request = TransferRequest { id };
-        let send = |mut client: ClusterClient<Connection>, request| async move {
+        let send = |mut client: ClusterClient<Signed>, request| async move {
             client.transfer(request).await
         };
         self.cluster(Call::Write, request, send).await
@@ -150,9 +150,8 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn keys(&self) -> Result<Vec<MemberKeys>, ClientError> {
-        let send = |mut client: ClusterClient<Connection>, request| async move {
-            client.keys(request).await
-        };
+        let send =
+            |mut client: ClusterClient<Signed>, request| async move { client.keys(request).await };
         let answer = self.cluster(Call::Read, KeysRequest {}, send).await?;
         Ok(answer.members)
     }
@@ -163,7 +162,7 @@ impl Client {
     /// See [`ClientError`].
     pub async fn rotate_key(&self, known: u32) -> Result<u32, ClientError> {
         let request = RotateKeyRequest { known: Some(known) };
-        let send = |mut client: ClusterClient<Connection>, request| async move {
+        let send = |mut client: ClusterClient<Signed>, request| async move {
             client.rotate_key(request).await
         };
         let answer = self.cluster(Call::Write, request, send).await?;
@@ -177,7 +176,7 @@ impl Client {
     /// See [`ClientError`].
     pub async fn rotate_token_key(&self, retire: bool) -> Result<u64, ClientError> {
         let request = RotateTokenKeyRequest { retire };
-        let send = |mut client: ClusterClient<Connection>, request| async move {
+        let send = |mut client: ClusterClient<Signed>, request| async move {
             client.rotate_token_key(request).await
         };
         Ok(self.cluster(Call::Write, request, send).await?.keys)

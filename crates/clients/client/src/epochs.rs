@@ -1,9 +1,9 @@
 //! Refuses a server of a cluster that a restore or a recovery has superseded (ADR 28).
 
+use crate::http_proxy::Socket;
 use crate::limits::CONNECT_TIMEOUT;
 use pontoon_identity::{Epoch, EpochFile, Refusal};
 use std::io;
-use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
 
 /// What a transport remembers of epochs.
@@ -16,7 +16,7 @@ pub(crate) struct Epochs {
 
 impl Epochs {
     /// Gives the connection back, unless its server is superseded.
-    pub(crate) fn admit(&self, stream: TlsStream<TcpStream>) -> io::Result<TlsStream<TcpStream>> {
+    pub(crate) fn admit(&self, stream: TlsStream<Socket>) -> io::Result<TlsStream<Socket>> {
         let shown = stream
             .get_ref()
             .1
@@ -46,7 +46,7 @@ impl Epochs {
 }
 
 /// Shows a server the newer epoch. A server of 0.1.0 ignores it.
-async fn show(stream: TlsStream<TcpStream>, newer: Epoch) -> Option<()> {
+async fn show(stream: TlsStream<Socket>, newer: Epoch) -> Option<()> {
     let (client, connection) = h2::client::handshake(stream).await.ok()?;
     let request = http::Request::get("https://pontoon/livez");
     let request = request.header(pontoon_wire::NEWER_EPOCH, newer.to_string());

@@ -8,7 +8,7 @@
 //! Not here: which failures are worth another try (`failover`). A call whose stream breaks fails as
 //! if it had been alone.
 
-use crate::{error::STATUS_TRAILER, limits::EXCHANGE_BYTES, transport::Connection};
+use crate::{error::STATUS_TRAILER, limits::EXCHANGE_BYTES, sign_in::Signed};
 use futures::{Stream, stream};
 use parking_lot::Mutex;
 use pontoon_telemetry::trace;
@@ -35,7 +35,7 @@ type Told = Result<Said, Status>;
 
 /// The calls of one connection.
 pub(crate) struct Exchange {
-    connection: Connection,
+    connection: Signed,
     /// The stream that calls go to; `None` before the first.
     talk: Mutex<Option<Arc<Talk>>>,
     /// The server does not know the exchange.
@@ -68,7 +68,7 @@ struct State {
 }
 
 impl Exchange {
-    pub(crate) fn new(connection: Connection) -> Self {
+    pub(crate) fn new(connection: Signed) -> Self {
         Self {
             connection,
             talk: Mutex::new(None),
@@ -151,7 +151,7 @@ impl Drop for PendingCall<'_> {
 }
 
 /// Speaks on a stream until it ends, and says why to whoever still waits.
-async fn run(talk: Arc<Talk>, mut client: ObjectsClient<Connection>, unknown: Arc<AtomicBool>) {
+async fn run(talk: Arc<Talk>, mut client: ObjectsClient<Signed>, unknown: Arc<AtomicBool>) {
     let end = match client.exchange(talk.clone().calls()).await {
         Err(status) => {
             unknown.fetch_or(status.code() == Code::Unimplemented, Ordering::Relaxed);

@@ -141,8 +141,10 @@ where
     F: Fn(Attempt, M) -> Fut,
     Fut: Future<Output = Result<T, tonic::Status>>,
 {
-    let began = Instant::now();
-    let last = began + deadline;
+    transport.sign_in().await?;
+    let mut may_sign_in_again = true;
+    let mut began = Instant::now();
+    let mut last = began + deadline;
     let mut pause = FAILOVER_PAUSE;
     let request_id = if call == Call::Once {
         request_id()
@@ -166,13 +168,30 @@ where
             request_id: request_id.clone(),
             time: whole.then(|| whole_milliseconds(end.saturating_duration_since(now))),
         };
-        let answer = timeout_at(end, send(attempt, message.clone())).await;
+        let checked = match transport.impersonation_check(&line, end) {
+            Some(check) => check.await,
+            None => Ok(()),
+        };
+        let answer = match checked {
+            Ok(()) => timeout_at(end, send(attempt, message.clone())).await,
+            Err(status) => Ok(Err(status)),
+        };
         let error = match answer {
             Ok(Ok(answer)) => return Ok(answer),
             Ok(Err(status)) if timed_out(&status) => ClientError::Deadline(deadline),
             Ok(Err(status)) => explained(status.into(), call, transport.refusal()),
             Err(_) => ClientError::Deadline(deadline),
         };
+        // A call that was refused for its credentials did nothing.
+        if error.reason() == Some("Unauthorized") && std::mem::take(&mut may_sign_in_again) {
+            let asked = Instant::now();
+            let has_others = transport.sign_in_again(&line).await;
+            if has_others.map_err(|error| told(error, unknown))? {
+                began += asked.elapsed();
+                last = began + deadline;
+                continue;
+            }
+        }
         let next = match &error {
             ClientError::Refused(_) if refusals + 1 < transport.servers().len() => {
                 refusals += 1;
@@ -208,9 +227,10 @@ where
 }
 
 /// What is told of a call that failed at last: that the last copy of it did nothing says nothing of an earlier one. What was refused for what
-/// was asked was looked up under its id before, and is told as it is; who has too much to do (429) has not looked.
+/// was asked was looked up under its id before, and is told as it is; who has too much to do (429) or refuses the
+/// credentials (401) has not looked.
 fn told(error: ClientError, unknown: bool) -> ClientError {
-    let judged = matches!(&error, ClientError::Status(status) if matches!(status.code, Some(400..=428 | 430..=499)));
+    let judged = matches!(&error, ClientError::Status(status) if matches!(status.code, Some(400 | 402..=428 | 430..=499)));
     if !unknown || judged || error.is_unknown() {
         return error;
     }

@@ -1,6 +1,6 @@
 //! The history of changes, and their undo.
 
-use crate::{Client, ClientError, Selection, failover::Call, transport::Connection};
+use crate::{Client, ClientError, Selection, failover::Call, sign_in::Signed};
 use pontoon_wire::MAX_MESSAGE_BYTES;
 use pontoon_wire::pontoon::v1::{
     HistoryRequest, HistoryResponse, LocateTimeRequest, LocateTimeResponse, Object, RecallRequest,
@@ -95,7 +95,7 @@ impl Client {
     ) -> Result<T, ClientError>
     where
         M: Clone,
-        F: Fn(HistoryClient<Connection>, Request<M>) -> Fut,
+        F: Fn(HistoryClient<Signed>, Request<M>) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
         let send = |connection, request| {

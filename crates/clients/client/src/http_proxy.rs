@@ -2,7 +2,7 @@
 //! `NO_PROXY`, or the same in lower case.
 //!
 //! They mean what they mean to kubectl: the rules are those of Go's
-//! `golang.org/x/net/http/httpproxy`. A proxy is an HTTP or a SOCKS 5 proxy. This machine's own
+//! `golang.org/x/net/http/httpproxy`. A proxy is an HTTP, HTTPS or SOCKS 5 proxy. This machine's own
 //! loopback is never asked for through one.
 //!
 //! People's programs take the proxy whenever the environment says so. Nodes and servers
@@ -10,9 +10,10 @@
 //! the variables stand there for downloads, and a cluster that works must not begin to depend on
 //! them.
 //!
-//! Not here: proxies that are themselves reached over TLS.
+//! A kubeconfig's `proxy-url` takes the place of both variables, and holds for loopback too.
 
 use crate::limits::{DIRECT_HEAD_START, PROXY_CONNECT_TIMEOUT};
+use crate::transport::ConfigError;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use futures::FutureExt as _;
 use http::{HeaderValue, Uri};
@@ -22,6 +23,9 @@ use hyper_util::{
 };
 use ipnet::IpNet;
 use percent_encoding::percent_decode_str;
+use pontoon_identity::kubeconfig::Profile;
+use pontoon_trust::Trust;
+use rustls::pki_types::ServerName;
 use std::{
     io,
     net::IpAddr,
@@ -29,7 +33,12 @@ use std::{
     time::Duration,
 };
 use tokio::net::TcpStream;
+use tokio_rustls::{TlsConnector, client::TlsStream};
+use tokio_util::either::Either;
 use tower::Service as _;
+
+/// A connection to a server: plain, or within TLS to a proxy.
+pub type Socket = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
 /// Which proxy connections go through, and which go without.
 #[derive(Clone, Default)]
@@ -39,16 +48,21 @@ pub struct ProxySettings {
     direct_first: bool,
 }
 
+#[derive(Clone)]
 struct Proxy {
     protocol: Protocol,
     host: String,
     port: u16,
     user: Option<(String, String)>,
+    is_of_kubeconfig: bool,
+    /// What vouches for an HTTPS proxy, beside the system's authorities.
+    trust: Option<Trust>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Protocol {
     Http,
+    Https,
     Socks,
     /// One that is not known here: whoever is sent to it is told so.
     Unknown,
@@ -106,6 +120,29 @@ impl ProxySettings {
         }
     }
 
+    /// The proxy of a profile, or else of the environment.
+    ///
+    /// # Errors
+    /// [`ConfigError::Proxy`].
+    pub fn of_profile(profile: &Profile) -> Result<Self, ConfigError> {
+        let mut settings = Self::from_env();
+        if let Some(url) = &profile.proxy_url {
+            let proxy = Proxy::parse(url).filter(|it| it.protocol != Protocol::Unknown);
+            settings.proxy = Some(Arc::new(Proxy {
+                is_of_kubeconfig: true,
+                ..proxy.ok_or(ConfigError::Proxy)?
+            }));
+        }
+        if let Some(proxy) = &mut settings.proxy {
+            Arc::make_mut(proxy).trust = if profile.skips_verification {
+                Some(Trust::unverified())
+            } else {
+                Trust::from_pem(profile.authorities_pem().as_bytes()).ok()
+            };
+        }
+        Ok(settings)
+    }
+
     /// The same, for a node or a server: the proxy is taken where there is no direct way.
     #[must_use]
     pub fn direct_first(mut self) -> Self {
@@ -122,7 +159,9 @@ impl ProxySettings {
             let mut exceptions = self.exceptions.iter();
             exceptions.any(|exception| exception.covers(&host, address, port))
         };
-        self.proxy.as_deref().filter(|_| !here && !excepted())
+        self.proxy
+            .as_deref()
+            .filter(|proxy| proxy.is_of_kubeconfig || !(here || excepted()))
     }
 
     /// How long a connection may take that would be given `usual` without a proxy.
@@ -134,18 +173,29 @@ impl ProxySettings {
         }
     }
 
+    /// As [`ProxySettings::open`], for callers that need plain TCP.
+    ///
+    /// # Errors
+    /// Also when the proxy speaks HTTPS.
+    pub async fn connect(&self, host: &str, port: u16) -> io::Result<TcpStream> {
+        match self.open(host, port).await? {
+            Either::Left(stream) => Ok(stream),
+            Either::Right(_) => Err(io::Error::other("an https:// proxy is not supported here")),
+        }
+    }
+
     /// A connection to a server, whichever way. `host` is a name or an address without brackets.
     ///
     /// # Errors
     /// Why there is none; the proxy is named if it is to blame.
-    pub async fn connect(&self, host: &str, port: u16) -> io::Result<TcpStream> {
+    pub async fn open(&self, host: &str, port: u16) -> io::Result<Socket> {
         let Some(proxy) = self.proxy_for(host, port) else {
-            return TcpStream::connect((host, port)).await;
+            return dial(host.to_owned(), port, None).await;
         };
         if !self.direct_first {
             return proxy.connect(host, port).await;
         }
-        let direct = TcpStream::connect((host, port)).boxed();
+        let direct = dial(host.to_owned(), port, None).boxed();
         let proxied = async {
             tokio::time::sleep(DIRECT_HEAD_START).await;
             proxy.connect(host, port).await
@@ -165,6 +215,7 @@ impl Proxy {
             .unwrap_or(("http", text.trim()));
         let (protocol, usual_port) = match scheme.to_ascii_lowercase().as_str() {
             "http" => (Protocol::Http, 80),
+            "https" => (Protocol::Https, 443),
             "socks5" | "socks5h" => (Protocol::Socks, 1080),
             _ => (Protocol::Unknown, 443),
         };
@@ -184,6 +235,8 @@ impl Proxy {
             host: unbracketed(address.host()).to_owned(),
             port: address.port_u16().unwrap_or(usual_port),
             user,
+            is_of_kubeconfig: false,
+            trust: None,
         })
     }
 
@@ -193,10 +246,23 @@ impl Proxy {
         format!("{host}:{}", self.port)
     }
 
-    async fn connect(&self, host: &str, port: u16) -> io::Result<TcpStream> {
+    fn tls(&self) -> TlsConnector {
+        let trust = match self.trust.clone() {
+            Some(own) => own.or(Trust::system()),
+            None => Trust::system(),
+        };
+        Arc::new(trust.tls().with_no_client_auth()).into()
+    }
+
+    async fn connect(&self, host: &str, port: u16) -> io::Result<Socket> {
+        let origin = if self.is_of_kubeconfig {
+            "proxy-url"
+        } else {
+            "HTTPS_PROXY"
+        };
         let failed = |why: String| {
             let name = self.name();
-            io::Error::other(format!("the proxy {name} (HTTPS_PROXY) {why}"))
+            io::Error::other(format!("the proxy {name} ({origin}) {why}"))
         };
         let uri = |scheme, host: &str, port| {
             let built = Uri::builder()
@@ -210,13 +276,14 @@ impl Proxy {
             uri("http", &self.host, self.port)?,
             uri("https", host, port)?,
         );
+        let tls = (self.protocol == Protocol::Https).then(|| self.tls());
         let place = (self.host.clone(), self.port);
         let dial = tower::service_fn(move |_: Uri| {
-            let place = place.clone();
-            async move { TcpStream::connect(place).await.map(TokioIo::new) }
+            let dialled = dial(place.0.clone(), place.1, tls.clone());
+            async move { dialled.await.map(TokioIo::new) }
         });
         let stream = match self.protocol {
-            Protocol::Http => {
+            Protocol::Http | Protocol::Https => {
                 let mut tunnel = Tunnel::new(proxy, dial);
                 if let Some((name, password)) = &self.user {
                     let basic = format!("Basic {}", STANDARD.encode(format!("{name}:{password}")));
@@ -237,12 +304,23 @@ impl Proxy {
                 connected.map_err(|error| failed(refusal(&error, host, port)))?
             }
             Protocol::Unknown => {
-                let why = "is of a kind that is not supported: use http:// or socks5://";
+                let why = "is of a kind that is not supported: use http://, https:// or socks5://";
                 return Err(failed(why.to_owned()));
             }
         };
         Ok(stream.into_inner())
     }
+}
+
+async fn dial(host: String, port: u16, tls: Option<TlsConnector>) -> io::Result<Socket> {
+    let stream = TcpStream::connect((host.as_str(), port)).await?;
+    stream.set_nodelay(true)?;
+    let Some(tls) = tls else {
+        return Ok(Either::Left(stream));
+    };
+    let name = ServerName::try_from(host).map_err(io::Error::other)?;
+    let stream = Box::pin(tls.connect(name, stream)).await?;
+    Ok(Either::Right(Box::new(stream)))
 }
 
 /// What a proxy did not do, and why.

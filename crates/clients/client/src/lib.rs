@@ -28,6 +28,7 @@ mod moves;
 mod past;
 mod recovery;
 pub mod sets;
+pub mod sign_in;
 pub mod streams;
 pub mod target;
 pub mod transport;

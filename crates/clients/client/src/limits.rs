@@ -78,3 +78,10 @@ pub const EXCHANGE_BYTES: usize = 256 << 10;
 /// The largest HTTP/2 frame that a server may send. Each frame costs it a system call, and this is what
 /// TLS buffers for one.
 pub(crate) const FRAME_BYTES: u32 = 63 << 10;
+
+/// Of a token file or a plug-in's answer, in bytes: a chain of certificates has a few thousand.
+pub(crate) const CREDENTIAL_BYTES: u64 = 1 << 20;
+
+/// How long the token of a file is used before the file is read again. A pod's token is replaced
+/// at least two minutes before it expires.
+pub(crate) const TOKEN_FILE_PERIOD: Duration = Duration::from_secs(60);

@@ -1,6 +1,6 @@
 //! What a server answers without a majority.
 
-use crate::{api::Client, error::ClientError, failover::Call, transport::Connection};
+use crate::{api::Client, error::ClientError, failover::Call, sign_in::Signed};
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
 use pontoon_wire::pontoon::v1::{
@@ -15,7 +15,7 @@ impl Client {
     /// # Errors
     /// See [`ClientError`].
     pub async fn server_conditions(&self) -> Result<Vec<ServerCondition>, ClientError> {
-        let send = |connection: Connection, request| async move {
+        let send = |connection: Signed, request| async move {
             RecoveryClient::new(connection).conditions(request).await
         };
         let answer = self
@@ -32,7 +32,7 @@ impl Client {
         &self,
     ) -> Result<impl Stream<Item = Result<Bytes, ClientError>> + Send + Unpin + use<>, ClientError>
     {
-        let send = |connection: Connection, request| async move {
+        let send = |connection: Signed, request| async move {
             RecoveryClient::new(connection).backup(request).await
         };
         let pieces = self
@@ -68,7 +68,7 @@ impl Client {
         call: Call,
         request: RecoverRequest,
     ) -> Result<RecoveryPlan, ClientError> {
-        let send = |connection: Connection, request| async move {
+        let send = |connection: Signed, request| async move {
             RecoveryClient::new(connection).recover(request).await
         };
         self.call(call, request, send).await

@@ -10,11 +10,16 @@
 //! ([`Transport::learn`]). A web proxy that the environment names may lie between: see
 //! [`http_proxy`](crate::http_proxy).
 
+mod signed;
+
+pub use signed::urls_of;
+
 use crate::{
     epochs::Epochs,
     exchange::Exchange,
-    http_proxy::{ProxySettings, bracketed},
+    http_proxy::{ProxySettings, Socket, bracketed},
     limits,
+    sign_in::{SignIn, SignInError, Signed, Signer},
 };
 use hyper_util::rt::TokioIo;
 use parking_lot::RwLock;
@@ -27,7 +32,7 @@ use std::{
     fmt::Write as _,
     sync::{Arc, OnceLock},
 };
-use tokio::{net::TcpStream, time::timeout};
+use tokio::time::timeout;
 use tokio_rustls::{TlsConnector, client::TlsStream};
 use tonic::{
     Request,
@@ -71,6 +76,12 @@ pub enum ConfigError {
     /// The kubeconfig's certificates do not fit.
     #[error(transparent)]
     Tls(#[from] TlsError),
+    /// A token or an impersonation cannot be sent.
+    #[error(transparent)]
+    SignIn(#[from] SignInError),
+    /// The kubeconfig's `proxy-url` is wrong. It is not quoted: it may hold a password.
+    #[error("proxy-url is not a proxy: use http://, https:// or socks5://HOST:PORT")]
+    Proxy,
 }
 
 /// No server could be reached; one line for each that was tried.
@@ -99,8 +110,13 @@ struct Shared {
 /// The shared connection, and how many were left before it.
 #[derive(Debug, Clone)]
 pub struct Line {
-    /// To speak on.
+    /// To speak on. See [`Transport::channel`].
     pub connection: Connection,
+    pub(crate) signed: Signed,
+    /// Of the credentials that it was made with.
+    generation: u64,
+    /// Set when the server has confirmed the impersonation.
+    impersonates: Arc<OnceLock<()>>,
     /// Calls that share a stream of it.
     pub(crate) exchange: Arc<Exchange>,
     number: u64,
@@ -114,9 +130,13 @@ impl Line {
     fn new(endpoint: &Endpoint, servers: &Arc<Servers>, number: u64) -> Self {
         let reached = Reached::default();
         let connection = lazy(endpoint, servers, reached.clone());
+        let signed = Signed::new(connection.clone(), Signer(servers.sign_in.clone()));
         Self {
-            exchange: Arc::new(Exchange::new(connection.clone())),
-            connection,
+            exchange: Arc::new(Exchange::new(signed.clone())),
+            connection: bare(endpoint, servers, connection),
+            signed,
+            generation: servers.sign_in.as_ref().map_or(0, |it| it.generation()),
+            impersonates: Arc::default(),
             number,
             reached,
         }
@@ -158,6 +178,14 @@ impl Transport {
     /// # Errors
     /// See [`ConfigError`].
     pub fn through(config: &Config, proxy: ProxySettings) -> Result<Self, ConfigError> {
+        Self::build(config, proxy, None)
+    }
+
+    fn build(
+        config: &Config,
+        proxy: ProxySettings,
+        sign_in: Option<Arc<SignIn>>,
+    ) -> Result<Self, ConfigError> {
         let parsed = config
             .servers
             .iter()
@@ -185,6 +213,7 @@ impl Transport {
             tls: TlsConnector::from(Arc::clone(&config.tls)),
             telling: Telling::new(Arc::clone(&config.tls), Port::Api),
             proxy,
+            sign_in,
             epochs: OnceLock::new(),
         });
         let current = RwLock::new(Line::new(&endpoint, &servers, 0));
@@ -240,7 +269,8 @@ impl Transport {
         self.0.current.read().clone()
     }
 
-    /// For services that [`Client`](crate::Client) does not know, such as `node.v1`.
+    /// For services that [`Client`](crate::Client) does not know, such as `node.v1`. It signs in
+    /// by certificate only: with a token, a plug-in or an impersonation, its calls fail.
     #[must_use]
     pub fn channel(&self) -> Connection {
         self.line().connection
@@ -249,7 +279,8 @@ impl Transport {
     /// A connection of its own, that nothing else speaks on.
     #[must_use]
     pub fn separate(&self) -> Connection {
-        lazy(&self.0.endpoint, &self.0.servers, Reached::default())
+        let connection = lazy(&self.0.endpoint, &self.0.servers, Reached::default());
+        bare(&self.0.endpoint, &self.0.servers, connection)
     }
 
     /// The server behind this line is of no use at present: the next one is tried from here on.
@@ -291,6 +322,21 @@ impl Transport {
         let turn = self.0.servers.turn.read();
         turn.list.iter().map(ToString::to_string).collect()
     }
+}
+
+/// The connection for callers that add no headers. Where headers are needed it refuses all calls,
+/// which would otherwise be made as the wrong user.
+fn bare(endpoint: &Endpoint, servers: &Servers, connection: Connection) -> Connection {
+    if servers.sign_in.is_none() {
+        return connection;
+    }
+    let refusing = tower::service_fn(|_: Uri| {
+        std::future::ready(Err::<TokioIo<Socket>, _>(ConnectError {
+            failures: " only a Client can use a token or an impersonation".to_owned(),
+            refused: true,
+        }))
+    });
+    InterceptedService::new(endpoint.connect_with_connector_lazy(refusing), Trace)
 }
 
 fn lazy(endpoint: &Endpoint, servers: &Arc<Servers>, reached: Reached) -> Connection {
@@ -351,6 +397,7 @@ struct Servers {
     tls: TlsConnector,
     telling: Telling,
     proxy: ProxySettings,
+    sign_in: Option<Arc<SignIn>>,
     epochs: OnceLock<Epochs>,
 }
 
@@ -404,7 +451,7 @@ impl Servers {
         }
     }
 
-    async fn connect(&self) -> Result<(Told<TlsStream<TcpStream>>, Server), ConnectError> {
+    async fn connect(&self) -> Result<(Told<TlsStream<Socket>>, Server), ConnectError> {
         let Turn { list, first } = self.turn.read().clone();
         let mut failures = String::new();
         let mut refused = true;
@@ -442,9 +489,8 @@ impl Servers {
         }
     }
 
-    async fn dial(&self, server: &Server) -> std::io::Result<Told<TlsStream<TcpStream>>> {
-        let stream = self.proxy.connect(&server.host, server.port).await?;
-        stream.set_nodelay(true)?;
+    async fn dial(&self, server: &Server) -> std::io::Result<Told<TlsStream<Socket>>> {
+        let stream = self.proxy.open(&server.host, server.port).await?;
         let connected = self.tls.connect(server.name.clone(), stream).await;
         let stream = connected.map_err(|error| self.telling.words(error))?;
         let stream = match self.epochs.get() {

@@ -146,6 +146,13 @@ impl Forwarder {
         let uri = request.uri();
         let query = uri.query().unwrap_or("");
         let kind = request::kind(request.method(), uri.path(), query, request.headers());
+        if let Err(failure) = self.sign_in(request.headers()).await {
+            return if kind == Kind::Grpc {
+                unavailable(&failure)
+            } else {
+                failed(&failure)
+            };
+        }
         let mut answer = match kind {
             Kind::Grpc => self.pass(request).await,
             Kind::Upgrade => self.upgrade(request).await,
@@ -156,6 +163,29 @@ impl Forwarder {
         }
         *answer.version_mut() = Version::default();
         answer
+    }
+
+    /// Gets the credentials for a request. It is outside the time that a server has to answer.
+    async fn sign_in(&self, headers: &HeaderMap) -> Result<(), Failure> {
+        let refused = |why: String| Failure {
+            server: "pontoon proxy".to_owned(),
+            why,
+            refused: true,
+        };
+        let sign_in = self.servers.sign_in();
+        if let Some(user) = sign_in.impersonated()
+            && headers
+                .keys()
+                .any(|name| name.as_str().starts_with("impersonate-"))
+        {
+            return Err(refused(format!(
+                "it acts as {user:?}, and cannot impersonate a second user"
+            )));
+        }
+        sign_in
+            .refresh()
+            .await
+            .map_err(|error| refused(error.to_string()))
     }
 
     async fn repeatable(
@@ -232,6 +262,10 @@ impl Forwarder {
         asked: &Repeated,
         tries: &mut Tries,
     ) -> Result<(Arc<Server>, Response<Incoming>), Response<Outgoing>> {
+        // A watch outlives the credentials that it began with.
+        if let Err(failure) = self.sign_in(&asked.headers).await {
+            return Err(failed(&failure));
+        }
         loop {
             let server = self.servers.any(tries.last.as_deref());
             let asking = self.servers.ask(&server, asked.request());

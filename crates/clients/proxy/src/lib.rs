@@ -14,6 +14,7 @@
 //! - a watch delivers every event once and in order, or ends.
 
 mod body;
+mod compat;
 mod forward;
 mod limits;
 mod listen;
@@ -28,7 +29,7 @@ use local_identity::LocalIdentity;
 use pontoon_client::{Client, Transport};
 use pontoon_identity::authority::{IssueError, OpenError};
 use pontoon_identity::tls::TlsError;
-use pontoon_identity::{FileError, Kubeconfig};
+use pontoon_identity::{FileError, kubeconfig::Profile};
 use pontoon_world::World;
 use servers::Servers;
 use std::net::SocketAddr;
@@ -87,7 +88,7 @@ pub struct Proxy {
     address: SocketAddr,
     identity: LocalIdentity,
     forwarder: Arc<Forwarder>,
-    upstream: Kubeconfig,
+    upstream: Profile,
     agent: String,
     stop: CancellationToken,
 }
@@ -98,8 +99,8 @@ impl Proxy {
     ///
     /// # Errors
     /// See [`ProxyError`].
-    pub async fn start(
-        upstream: &Kubeconfig,
+    pub async fn bind(
+        upstream: &Profile,
         address: SocketAddr,
         directory: &Path,
         agent: &str,
@@ -152,13 +153,13 @@ impl Proxy {
     ///
     /// # Errors
     /// [`ProxyError`] when its certificates do not fit.
-    pub async fn serve(
+    pub async fn run(
         self,
-        read: impl Fn() -> Option<Kubeconfig>,
+        read: impl Fn() -> Option<Profile>,
         asked: impl Future<Output = ()>,
     ) -> Result<(), ProxyError> {
         let tls = self.identity.tls()?;
-        let client = asking(&self.upstream, &self.agent)?;
+        let client = asking(&self.upstream, &self.agent, &self.forwarder.servers)?;
         let known = (self.upstream, client);
         let stop = self.stop.clone();
         let forwarder = &self.forwarder;
@@ -177,23 +178,22 @@ impl Proxy {
 }
 
 /// A client that asks the cluster about itself.
-fn asking(upstream: &Kubeconfig, agent: &str) -> Result<Client, ProxyError> {
-    let transport = Transport::from_kubeconfig(upstream, agent)?;
+fn asking(upstream: &Profile, agent: &str, servers: &Servers) -> Result<Client, ProxyError> {
+    let transport = Transport::from_profile(upstream, servers.sign_in(), agent)?;
     Ok(Client::new(&transport).with_deadline(limits::LEARN_PERIOD))
 }
 
 /// Takes another kubeconfig of the same cluster.
-async fn renewed(now: &Kubeconfig, agent: &str, servers: &Servers) -> Result<Client, ProxyError> {
-    let client = asking(now, agent)?;
+async fn renewed(now: &Profile, agent: &str, servers: &Servers) -> Result<Client, ProxyError> {
     servers.renew(now).await?;
-    Ok(client)
+    asking(now, agent, servers)
 }
 
 /// Asks the cluster who its servers are, now and then, and looks whether its kubeconfig has
 /// changed.
 async fn learn(
-    (mut upstream, mut client): (Kubeconfig, Client),
-    read: impl Fn() -> Option<Kubeconfig>,
+    (mut upstream, mut client): (Profile, Client),
+    read: impl Fn() -> Option<Profile>,
     agent: &str,
     servers: &Servers,
     stop: &CancellationToken,

@@ -9,17 +9,17 @@ use crate::limits::{
     KEEP_ALIVE, KEEP_ALIVE_PATIENCE, SERVERS, STREAM_WINDOW_BYTES,
 };
 use crate::{ProxyError, body};
-use http::{Request, Response, Uri};
+use http::{Request, Response, StatusCode, Uri};
 use hyper::body::Incoming;
 use hyper::client::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use parking_lot::{Mutex, RwLock};
-use pontoon_client::http_proxy::ProxySettings;
-use pontoon_identity::{Kubeconfig, Port, Refusal, Told, tls, told::Telling};
+use pontoon_client::http_proxy::{ProxySettings, Socket};
+use pontoon_client::{sign_in::SignIn, transport::urls_of};
+use pontoon_identity::{Port, Refusal, Told, kubeconfig::Profile, tls, told::Telling};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use std::sync::Arc;
-use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -60,6 +60,8 @@ pub(crate) struct Server {
 struct Shared {
     sender: http2::SendRequest<Outgoing>,
     telling: Telling,
+    /// Of the credentials that it was made with.
+    generation: u64,
 }
 
 #[derive(Debug)]
@@ -147,14 +149,13 @@ impl Server {
     async fn dial(
         &self,
         tls: &Arc<ClientConfig>,
-    ) -> Result<(Told<TlsStream<TcpStream>>, Telling), Failure> {
+        proxy: &ProxySettings,
+    ) -> Result<(Told<TlsStream<Socket>>, Telling), Failure> {
         let telling = Telling::new(tls.clone(), Port::Api);
         let tls = TlsConnector::from(tls.clone());
-        let proxy = ProxySettings::from_env();
         let patience = proxy.patience(&self.host, self.port, CONNECT);
         let dialled = async {
-            let stream = proxy.connect(&self.host, self.port).await?;
-            stream.set_nodelay(true)?;
+            let stream = proxy.open(&self.host, self.port).await?;
             let connected = tls.connect(self.name.clone(), stream).await;
             connected.map_err(|error| telling.words(error))
         };
@@ -169,12 +170,16 @@ impl Server {
     }
 
     /// The shared connection, made when there is none.
-    async fn connection(&self, tls: &Arc<ClientConfig>) -> Result<Shared, Failure> {
+    async fn connection(&self, dialling: &Dialling) -> Result<Shared, Failure> {
         let mut kept = self.connection.lock().await;
-        if let Some(connection) = kept.as_ref().filter(|kept| !kept.sender.is_closed()) {
+        let generation = dialling.sign_in.generation();
+        if let Some(connection) = kept
+            .as_ref()
+            .filter(|kept| !kept.sender.is_closed() && kept.generation == generation)
+        {
             return Ok(connection.clone());
         }
-        let (stream, telling) = self.dial(tls).await?;
+        let (stream, telling) = Box::pin(self.dial(&dialling.http2, &dialling.proxy)).await?;
         let mut builder = http2::Builder::new(TokioExecutor::new());
         builder
             .timer(TokioTimer::new())
@@ -194,7 +199,11 @@ impl Server {
                 tracing::debug!(server = authority, %error, "a connection ended");
             }
         });
-        let shared = Shared { sender, telling };
+        let shared = Shared {
+            sender,
+            telling,
+            generation,
+        };
         *kept = Some(shared.clone());
         Ok(shared)
     }
@@ -218,14 +227,28 @@ pub(crate) struct Servers {
 struct Dialling {
     http2: Arc<ClientConfig>,
     http1: Arc<ClientConfig>,
+    proxy: ProxySettings,
+    sign_in: Arc<SignIn>,
 }
 
 impl Dialling {
-    fn new(kubeconfig: &Kubeconfig) -> Result<Self, ProxyError> {
+    fn new(profile: &Profile) -> Result<Self, ProxyError> {
+        let sign_in = SignIn::new(profile)?;
         Ok(Self {
-            http2: kubeconfig.client_config(tls::GRPC_PROTOCOLS)?,
-            http1: kubeconfig.client_config(&[b"http/1.1".as_slice()])?,
+            http2: sign_in.tls(profile, tls::GRPC_PROTOCOLS)?,
+            http1: sign_in.tls(profile, &[b"http/1.1".as_slice()])?,
+            proxy: ProxySettings::of_profile(profile)?,
+            sign_in,
         })
+    }
+
+    /// Notes a refusal of the credentials, so that the next request gets new ones.
+    fn note(&self, answer: &Response<Incoming>, generation: u64) {
+        let grpc = answer.headers().get("grpc-status");
+        // 16 is UNAUTHENTICATED.
+        if answer.status() == StatusCode::UNAUTHORIZED || grpc.is_some_and(|code| code == "16") {
+            self.sign_in.refused(generation);
+        }
     }
 }
 
@@ -242,30 +265,31 @@ impl Servers {
     ///
     /// # Errors
     /// [`ProxyError`] when none of them can be dialled, or the certificates do not fit.
-    pub(crate) fn new(kubeconfig: &Kubeconfig) -> Result<Self, ProxyError> {
-        let given: Vec<String> = std::iter::once(&kubeconfig.server)
-            .chain(&kubeconfig.others)
-            .cloned()
-            .collect();
+    pub(crate) fn new(profile: &Profile) -> Result<Self, ProxyError> {
         let servers = Self {
             list: RwLock::default(),
-            given,
-            demanded: kubeconfig.server_name.clone(),
-            dialling: RwLock::new(Dialling::new(kubeconfig)?),
+            given: urls_of(profile),
+            demanded: profile.base.server_name.clone(),
+            dialling: RwLock::new(Dialling::new(profile)?),
         };
         servers.learn(&[]);
         if servers.list.read().is_empty() {
-            return Err(ProxyError::NoServer(kubeconfig.server.clone()));
+            return Err(ProxyError::NoServer(profile.base.server.clone()));
         }
         Ok(servers)
+    }
+
+    /// Who the proxy is to the servers.
+    pub(crate) fn sign_in(&self) -> Arc<SignIn> {
+        Arc::clone(&self.dialling.read().sign_in)
     }
 
     /// Shows another certificate from now on. What runs over open connections goes on.
     ///
     /// # Errors
-    /// [`ProxyError::Tls`] when it does not fit: then nothing changes.
-    pub(crate) async fn renew(&self, kubeconfig: &Kubeconfig) -> Result<(), ProxyError> {
-        *self.dialling.write() = Dialling::new(kubeconfig)?;
+    /// [`ProxyError`] when it does not fit: then nothing changes.
+    pub(crate) async fn renew(&self, profile: &Profile) -> Result<(), ProxyError> {
+        *self.dialling.write() = Dialling::new(profile)?;
         let list = self.list.read().clone();
         for server in list {
             *server.connection.lock().await = None;
@@ -328,10 +352,23 @@ impl Servers {
         mut request: Asked,
     ) -> Result<Response<Incoming>, Failure> {
         let dialling = self.dialling.read().clone();
+        let generation = dialling.sign_in.generation();
+        dialling.sign_in.sign(request.headers_mut());
+        let answer = Self::send(server, &dialling, request).await?;
+        dialling.note(&answer, generation);
+        Ok(answer)
+    }
+
+    async fn send(
+        server: &Server,
+        dialling: &Dialling,
+        mut request: Asked,
+    ) -> Result<Response<Incoming>, Failure> {
         let Shared {
             mut sender,
             telling,
-        } = server.connection(&dialling.http2).await?;
+            ..
+        } = server.connection(dialling).await?;
         let uri = Uri::builder()
             .scheme("https")
             .authority(server.authority.as_str());
@@ -350,16 +387,20 @@ impl Servers {
     pub(crate) async fn ask_alone(
         &self,
         server: &Server,
-        request: Asked,
+        mut request: Asked,
     ) -> Result<Response<Incoming>, Failure> {
         let dialling = self.dialling.read().clone();
-        let (stream, telling) = server.dial(&dialling.http1).await?;
+        let generation = dialling.sign_in.generation();
+        dialling.sign_in.sign(request.headers_mut());
+        let (stream, telling) = server.dial(&dialling.http1, &dialling.proxy).await?;
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
             .await
             .map_err(|error| server.lost(&error, &telling))?;
         tokio::spawn(connection.with_upgrades());
         let answer = sender.send_request(request).await;
-        answer.map_err(|error| server.lost(&error, &telling))
+        let answer = answer.map_err(|error| server.lost(&error, &telling))?;
+        dialling.note(&answer, generation);
+        Ok(answer)
     }
 
     /// Looks at the health of every server, until `stop`.
@@ -391,7 +432,9 @@ impl Servers {
     async fn is_ready(&self, server: &Server) -> bool {
         let request = Request::get("/readyz").body(body::empty());
         let Ok(request) = request else { return false };
-        match self.ask(server, request).await {
+        // Without the token: its expiry says nothing of the server.
+        let dialling = self.dialling.read().clone();
+        match Self::send(server, &dialling, request).await {
             Ok(answer) => answer.status().is_success(),
             Err(failure) => {
                 tracing::debug!(%failure, "a server is not ready");

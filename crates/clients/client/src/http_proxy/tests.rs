@@ -72,7 +72,8 @@ fn a_proxy_is_a_url_or_a_host_with_a_port() {
         parsed("socks5://me@proxy"),
         (Protocol::Socks, "proxy:1080".into(), user("me", ""))
     );
-    assert_eq!(parsed("https://proxy").0, Protocol::Unknown);
+    assert_eq!(parsed("https://proxy").0, Protocol::Https);
+    assert_eq!(parsed("ftp://proxy").0, Protocol::Unknown);
     for nothing in ["", "http://", "http://a b"] {
         assert!(Proxy::parse(nothing).is_none(), "{nothing:?}");
     }
