@@ -1,5 +1,7 @@
 //! The flags that every verb takes, and what the binary brings.
 
+pub mod impersonation;
+
 use jiff::Timestamp;
 use std::path::PathBuf;
 use std::time::Duration;

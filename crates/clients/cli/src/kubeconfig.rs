@@ -1,17 +1,50 @@
 //! Where the kubeconfig is looked for: `--kubeconfig`, then the files of KUBECONFIG, then the one
-//! that `pontoon dev` writes, then kubectl's.
+//! that `pontoon dev` writes, then kubectl's, then that of this machine's server. The file of a
+//! stopped `pontoon dev` comes last.
+
+mod stopped;
 
 use crate::{
     error::CliError,
-    globals::{Globals, Surroundings},
+    globals::{Globals, Surroundings, impersonation},
 };
-use pontoon_identity::{EpochFile, Kubeconfig, kubeconfig::contexts::Contexts, token};
-use std::path::{Path, PathBuf};
+use pontoon_identity::{
+    EpochFile, Kubeconfig,
+    kubeconfig::{Profile, contexts::Contexts},
+    token,
+};
+use std::{
+    fs::File,
+    io::Write as _,
+    path::{Path, PathBuf},
+    sync::Once,
+};
+
+/// What the server of `pontoon cluster init` writes.
+const OF_MACHINE: &str = "/var/lib/pontoon/admin.kubeconfig";
+
+/// The files that the flags and the environment choose.
+pub fn files(globals: &Globals, surroundings: &Surroundings) -> Result<Vec<PathBuf>, CliError> {
+    static TOLD: Once = Once::new();
+    let places = places(globals.kubeconfig.as_ref(), surroundings.variable);
+    let (paths, note) = places.choose(stopped::is_stopped)?;
+    if let Some(note) = note {
+        // Sessions are opened without a console, and none of them may go without this note.
+        TOLD.call_once(|| drop(writeln!(std::io::stderr(), "{note}")));
+    }
+    Ok(paths)
+}
 
 /// Reads the kubeconfig that the flags and the environment choose.
-pub fn read(globals: &Globals, surroundings: &Surroundings) -> Result<Kubeconfig, CliError> {
-    let places = places(globals.kubeconfig.as_ref(), surroundings.variable);
-    places.read(globals.context.as_deref())
+pub fn read(globals: &Globals, surroundings: &Surroundings) -> Result<Profile, CliError> {
+    read_files(&files(globals, surroundings)?, globals.context.as_deref())
+}
+
+/// Reads a context of files, with the impersonation of the command line.
+pub fn read_files(paths: &[PathBuf], context: Option<&str>) -> Result<Profile, CliError> {
+    let mut profile = Profile::read(paths, context)?;
+    impersonation::apply(&mut profile.impersonation);
+    Ok(profile)
 }
 
 /// The newest epoch that this user has seen through a kubeconfig. `None` without a home that can be
@@ -25,16 +58,7 @@ pub fn epochs(kubeconfig: &Kubeconfig, variable: fn(&str) -> Option<String>) -> 
 
 /// The contexts of the kubeconfigs that the flags and the environment choose.
 pub fn contexts(globals: &Globals, surroundings: &Surroundings) -> Result<Contexts, CliError> {
-    let places = places(globals.kubeconfig.as_ref(), surroundings.variable);
-    let paths = match places {
-        Places::Named(path) => vec![path],
-        Places::Listed(paths) => paths,
-        Places::Usual(paths) => match paths.iter().find(|path| path.exists()) {
-            Some(path) => vec![path.clone()],
-            None => return Err(CliError::NoKubeconfig { tried: paths }),
-        },
-    };
-    Ok(Contexts::read(&paths)?)
+    Ok(Contexts::read(&files(globals, surroundings)?)?)
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -43,22 +67,47 @@ enum Places {
     Named(PathBuf),
     /// The user listed them: they are merged.
     Listed(Vec<PathBuf>),
-    /// The first that exists.
-    Usual(Vec<PathBuf>),
+    /// The user named none.
+    Usual {
+        dev: Option<PathBuf>,
+        kubectl: Option<PathBuf>,
+        machine: PathBuf,
+    },
 }
 
 impl Places {
-    fn read(self, context: Option<&str>) -> Result<Kubeconfig, CliError> {
-        match self {
-            Self::Named(path) => Ok(Kubeconfig::read(&path, context)?),
+    /// The files to merge, and a note if they take the place of a stopped `pontoon dev`.
+    fn choose(
+        self,
+        is_stopped: impl Fn(&Path) -> bool,
+    ) -> Result<(Vec<PathBuf>, Option<String>), CliError> {
+        let (dev, kubectl, machine) = match self {
+            Self::Named(path) => return Ok((vec![path], None)),
             Self::Listed(paths) if paths.iter().any(|path| path.exists()) => {
-                Ok(Kubeconfig::read_merged(&paths, context)?)
+                return Ok((paths, None));
             }
-            Self::Usual(paths) => match paths.iter().find(|path| path.exists()) {
-                Some(path) => Ok(Kubeconfig::read(path, context)?),
-                None => Err(CliError::NoKubeconfig { tried: paths }),
-            },
-            Self::Listed(tried) => Err(CliError::NoKubeconfig { tried }),
+            Self::Listed(tried) => return Err(CliError::NoKubeconfig { tried }),
+            Self::Usual {
+                dev,
+                kubectl,
+                machine,
+            } => (dev, kubectl, machine),
+        };
+        let other = kubectl.clone().filter(|path| path.exists());
+        let other = other.or_else(|| File::open(&machine).is_ok().then(|| machine.clone()));
+        match (dev.clone().filter(|path| path.exists()), other) {
+            (Some(dev), Some(other)) if is_stopped(&dev) => {
+                let note = format!(
+                    "note: `pontoon dev` is stopped, so this command uses {}",
+                    other.display()
+                );
+                Ok((vec![other], Some(note)))
+            }
+            (Some(path), _) | (None, Some(path)) => Ok((vec![path], None)),
+            (None, None) => {
+                let tried = dev.into_iter().chain(kubectl).chain([machine]).collect();
+                Err(CliError::NoKubeconfig { tried })
+            }
         }
     }
 }
@@ -66,9 +115,10 @@ impl Places {
 /// Whether verbs reach the cluster of this kubeconfig, as its user, when no flag names one.
 #[must_use]
 pub fn finds(kubeconfig: &Path, variable: fn(&str) -> Option<String>) -> bool {
-    let found = places(None, variable).read(None);
-    let wanted = Kubeconfig::read(kubeconfig, None);
-    matches!((found, wanted), (Ok(found), Ok(wanted)) if found == wanted)
+    let found = places(None, variable).choose(stopped::is_stopped);
+    let found = found.and_then(|(paths, _)| read_files(&paths, None));
+    let wanted = Profile::read(&[kubeconfig], None);
+    matches!((found, wanted), (Ok(found), Ok(wanted)) if found.base == wanted.base)
 }
 
 fn places(named: Option<&PathBuf>, variable: fn(&str) -> Option<String>) -> Places {
@@ -86,9 +136,11 @@ fn places(named: Option<&PathBuf>, variable: fn(&str) -> Option<String>) -> Plac
         };
     }
     let home = variable("HOME").map(PathBuf::from);
-    let ours = data_home(variable).map(|data| data.join("pontoon/dev/admin.kubeconfig"));
-    let kubectls = home.map(|home| home.join(".kube/config"));
-    Places::Usual(ours.into_iter().chain(kubectls).collect())
+    Places::Usual {
+        dev: data_home(variable).map(|data| data.join("pontoon/dev/admin.kubeconfig")),
+        kubectl: home.map(|home| home.join(".kube/config")),
+        machine: OF_MACHINE.into(),
+    }
 }
 
 /// Where a user's programs keep things (the XDG base directory specification).
@@ -99,6 +151,7 @@ pub fn data_home(variable: fn(&str) -> Option<String>) -> Option<PathBuf> {
 
 #[cfg(test)]
 mod tests {
+    #![allow(clippy::unwrap_used)]
     use super::*;
 
     #[test]
@@ -117,19 +170,37 @@ mod tests {
     }
 
     #[test]
-    fn devs_kubeconfig_comes_before_kubectls() {
-        let home = |name: &str| (name == "HOME").then(|| "/home/a".to_owned());
-        assert_eq!(
-            places(None, home),
-            Places::Usual(vec![
-                "/home/a/.local/share/pontoon/dev/admin.kubeconfig".into(),
-                "/home/a/.kube/config".into()
-            ])
-        );
+    fn devs_kubeconfig_is_in_the_users_data() {
         let data = |name: &str| (name == "XDG_DATA_HOME").then(|| "/data".to_owned());
-        assert_eq!(
-            places(None, data),
-            Places::Usual(vec!["/data/pontoon/dev/admin.kubeconfig".into()])
-        );
+        let usual = Places::Usual {
+            dev: Some("/data/pontoon/dev/admin.kubeconfig".into()),
+            kubectl: None,
+            machine: OF_MACHINE.into(),
+        };
+        assert_eq!(places(None, data), usual);
+    }
+
+    #[test]
+    fn a_stopped_dev_hides_no_other_cluster() {
+        for (present, is_stopped, chosen, is_noted) in [
+            ("dev kubectl machine", false, "dev", false),
+            ("dev kubectl machine", true, "kubectl", true),
+            ("dev machine", true, "machine", true),
+            ("dev", true, "dev", false),
+            ("machine", true, "machine", false),
+        ] {
+            let directory = tempfile::tempdir().unwrap();
+            let at = |name: &str| directory.path().join(name);
+            for name in present.split(' ') {
+                File::create(at(name)).unwrap();
+            }
+            let places = Places::Usual {
+                dev: Some(at("dev")),
+                kubectl: Some(at("kubectl")),
+                machine: at("machine"),
+            };
+            let (paths, note) = places.choose(|_| is_stopped).unwrap();
+            assert_eq!((paths, note.is_some()), (vec![at(chosen)], is_noted));
+        }
     }
 }

@@ -11,6 +11,7 @@ use pontoon_client::{
     Client, ClientError, Selection, Transport,
     history::agent_of_one_run,
     messages::{Object, WriteOptions},
+    sign_in::SignIn,
 };
 use serde_json::Value;
 use std::time::Duration;
@@ -50,15 +51,15 @@ const FOREVER: Duration = Duration::from_secs(86_400);
 impl Session {
     /// Of the cluster that flags and environment choose.
     pub fn open(globals: &Globals, surroundings: &Surroundings) -> Result<Self, CliError> {
-        let kubeconfig = kubeconfig::read(globals, surroundings)?;
+        let profile = kubeconfig::read(globals, surroundings)?;
         let agent = agent_of_one_run(&format!("pontoon/{}", surroundings.version));
-        let transport = Transport::from_kubeconfig(&kubeconfig, &agent)?;
-        if let Some(epochs) = kubeconfig::epochs(&kubeconfig, surroundings.variable) {
+        let transport = Transport::from_profile(&profile, SignIn::new(&profile)?, &agent)?;
+        if let Some(epochs) = kubeconfig::epochs(&profile.base, surroundings.variable) {
             transport.refuse_superseded(epochs);
         }
         Ok(Self::over(
             Client::new(&transport),
-            &kubeconfig.namespace,
+            &profile.base.namespace,
             globals,
             surroundings,
         ))

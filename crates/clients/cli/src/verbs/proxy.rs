@@ -31,7 +31,10 @@ impl ProxyArgs {
         surroundings: &Surroundings,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        let upstream = kubeconfig::read(globals, surroundings)?;
+        let files = kubeconfig::files(globals, surroundings)?;
+        let upstream = kubeconfig::read_files(&files, globals.context.as_deref())?;
+        // It stays with this cluster when the user chooses another.
+        let read = || kubeconfig::read_files(&files, Some(&upstream.context)).ok();
         let directory = match self.data_dir {
             Some(directory) => directory,
             None => kubeconfig::data_home(surroundings.variable)
@@ -43,21 +46,20 @@ impl ProxyArgs {
         let agent = format!("pontoon-proxy/{}", surroundings.version);
         let mut interrupt = signal(SignalKind::interrupt())?;
         let mut terminate = signal(SignalKind::terminate())?;
-        let proxy = Proxy::start(&upstream, self.listen, &directory, &agent).await?;
+        let proxy = Proxy::bind(&upstream, self.listen, &directory, &agent).await?;
         console.line(&format!(
             "Serving https://{} for {}; kubeconfig: {}",
             proxy.address(),
             proxy.servers().join(", "),
             proxy.kubeconfig().display()
         ))?;
-        proxy
-            .serve(|| kubeconfig::read(globals, surroundings).ok(), async {
-                tokio::select! {
-                    _ = interrupt.recv() => {}
-                    _ = terminate.recv() => {}
-                }
-            })
-            .await?;
+        Box::pin(proxy.run(read, async {
+            tokio::select! {
+                _ = interrupt.recv() => {}
+                _ = terminate.recv() => {}
+            }
+        }))
+        .await?;
         Ok(exit::OK)
     }
 }

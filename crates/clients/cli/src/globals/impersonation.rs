@@ -1,0 +1,101 @@
+//! `--as`, `--as-group` and `--as-uid`.
+//!
+//! They hold for the whole process, so that no connection can be opened without them. They are not
+//! in [`Globals`](super::Globals), which programs may build whole.
+
+use crate::Verb;
+use clap::{
+    Arg, ArgAction, ArgMatches, Command, Subcommand as _, builder::NonEmptyStringValueParser,
+};
+use pontoon_identity::kubeconfig::Impersonation;
+use std::sync::OnceLock;
+
+static TYPED: OnceLock<Impersonation> = OnceLock::new();
+
+/// Adds the flags before the verb, and behind every verb that has no `--as` of its own. A program
+/// that calls this must call [`adopt`].
+#[must_use]
+pub fn with_flags(command: Command) -> Command {
+    command.args(flags("before")).mut_subcommands(|verb| {
+        let has_own = verb.get_arguments().any(|it| it.get_long() == Some("as"));
+        if has_own || !Verb::has_subcommand(verb.get_name()) {
+            return verb;
+        }
+        verb.args(flags("behind").map(|flag| flag.global(true)))
+    })
+}
+
+/// Takes the flags of this process's command line. Only the first call counts.
+pub fn adopt(matches: &ArgMatches) {
+    TYPED.get_or_init(|| read(matches));
+}
+
+/// Each flag that was typed replaces its field of a kubeconfig.
+pub(crate) fn apply(wanted: &mut Impersonation) {
+    let typed = TYPED.get().cloned().unwrap_or_default();
+    wanted.user = typed.user.or(wanted.user.take());
+    wanted.uid = typed.uid.or(wanted.uid.take());
+    if !typed.groups.is_empty() {
+        wanted.groups = typed.groups;
+    }
+}
+
+fn flags(place: &str) -> [Arg; 3] {
+    [
+        ("as", "USER", "Act as this user"),
+        (
+            "as-group",
+            "GROUP",
+            "With --as: a group of that user. Can be repeated",
+        ),
+        ("as-uid", "UID", "With --as: the uid of that user"),
+    ]
+    .map(|(name, value, help)| {
+        Arg::new(format!("{place}-{name}"))
+            .long(name)
+            .value_name(value)
+            .value_parser(NonEmptyStringValueParser::new())
+            .action(ArgAction::Append)
+            .help(help)
+            .help_heading("Cluster")
+    })
+}
+
+fn read(matches: &ArgMatches) -> Impersonation {
+    let verb = matches.subcommand().map_or(matches, |(_, verb)| verb);
+    let values = |name: &str| {
+        let mut all: Vec<String> = Vec::new();
+        for (place, level) in [("before", matches), ("behind", verb)] {
+            if let Ok(Some(given)) = level.try_get_many::<String>(&format!("{place}-{name}")) {
+                all.extend(given.cloned());
+            }
+        }
+        all
+    };
+    let mut typed = Impersonation::default();
+    typed.user = values("as").pop();
+    typed.uid = values("as-uid").pop();
+    typed.groups = values("as-group");
+    typed
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used)]
+    use super::*;
+    use clap::CommandFactory as _;
+
+    fn typed(line: &str) -> Impersonation {
+        let command = with_flags(crate::harness::Line::command());
+        read(&command.try_get_matches_from(line.split(' ')).unwrap())
+    }
+
+    #[test]
+    fn the_flags_count_at_every_place_but_not_where_a_verb_has_its_own() {
+        let both = typed("pontoon --as-group a rollout status deploy/web --as ann --as-group b");
+        assert_eq!(both.user.as_deref(), Some("ann"));
+        assert_eq!(both.groups, ["a", "b"]);
+        assert_eq!(typed("pontoon can-i get pods --as ann").user, None);
+        assert!(typed("pontoon --as ann can-i get pods").user.is_some());
+    }
+}
