@@ -2,6 +2,7 @@
 
 mod config;
 mod job;
+mod registry;
 mod variables;
 mod workload;
 
@@ -186,6 +187,18 @@ pub(super) async fn create(
     writing: &WritingArgs,
     done: &str,
 ) -> Result<(), CliError> {
+    let created = write(session, console, manifest, writing).await?;
+    let (format, dry_run) = (writing.output.output.as_ref(), writing.dry_run.dry_run);
+    written::report(console, format, &[(created, done)], dry_run)
+}
+
+/// Creates an object, and prints only warnings.
+pub(super) async fn write(
+    session: &Session,
+    console: &mut Console,
+    manifest: &Manifest,
+    writing: &WritingArgs,
+) -> Result<Found, CliError> {
     let dry_run = writing.dry_run.dry_run;
     let created = if dry_run == DryRun::Client {
         let mut value = manifest.value.clone();
@@ -217,10 +230,5 @@ pub(super) async fn create(
         written::warn(console, &response.warnings);
         found(&manifest.resource, &response.object.unwrap_or_default())?
     };
-    written::report(
-        console,
-        writing.output.output.as_ref(),
-        &[(created, done)],
-        dry_run,
-    )
+    Ok(created)
 }

@@ -110,26 +110,35 @@ impl ExecArgs {
     ) -> Result<(ExecStart, serde_json::Value), CliError> {
         let (resource, name) = pods::parse(session, &self.target).await?;
         let pod = pods::one(session, &resource, &name).await?.value;
-        let phase = fields::text(&pod, "/status/phase");
+        Ok((self.start_in(&pod, console)?, pod))
+    }
+
+    /// What to ask the server for in this pod.
+    pub(super) fn start_in(
+        &self,
+        pod: &serde_json::Value,
+        console: &mut Console,
+    ) -> Result<ExecStart, CliError> {
+        let phase = fields::text(pod, "/status/phase");
         if phase == "Succeeded" || phase == "Failed" {
             return Err(CliError::usage(format!(
                 "cannot exec into a container in a completed pod; current phase is {phase}"
             )));
         }
-        let names = pods::container_names(&pod);
+        let names = pods::container_names(pod);
         let container = match self.container.as_deref() {
             Some(asked) if names.contains(&asked) => asked,
             Some(asked) => {
                 return Err(CliError::hinted(
                     format!(
                         "container {asked} is not valid for pod {}",
-                        fields::name(&pod)
+                        fields::name(pod)
                     ),
                     format!("its containers are {}", names.join(", ")),
                 ));
             }
             None => {
-                let chosen = pods::default_container(&pod);
+                let chosen = pods::default_container(pod);
                 if names.len() > 1 && !self.quiet {
                     console.note(&format!(
                         "Defaulted container {chosen:?} out of: {}",
@@ -144,9 +153,9 @@ impl ExecArgs {
             console.note("Unable to use a TTY - input is not a terminal or the right kind of file");
             tty = false;
         }
-        let start = ExecStart {
-            namespace: fields::namespace(&pod).to_owned(),
-            pod: fields::name(&pod).to_owned(),
+        Ok(ExecStart {
+            namespace: fields::namespace(pod).to_owned(),
+            pod: fields::name(pod).to_owned(),
             container: container.to_owned(),
             command: self.command.clone(),
             stdin: self.stdin,
@@ -154,8 +163,7 @@ impl ExecArgs {
             stdout: true,
             // A terminal has one stream.
             stderr: !tty,
-        };
-        Ok((start, pod))
+        })
     }
 }
 
@@ -165,7 +173,7 @@ fn unreachable_after_input<T>() -> T {
 }
 
 /// Passes input on, and its end. Completes never: the command decides when it is over.
-async fn feed(input: Option<Input>, to: ExecStdin) {
+pub(super) async fn feed(input: Option<Input>, to: ExecStdin) {
     if let Some(mut input) = input {
         let mut buffer = vec![0; INPUT_BYTES];
         loop {

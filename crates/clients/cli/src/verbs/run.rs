@@ -1,7 +1,17 @@
 //! `run`: one pod, made of flags.
 
+mod attached;
+
 use super::create::{self, WritingArgs, bare};
-use crate::{console::Console, error::CliError, exit, session::Session};
+use super::written::DryRun;
+use crate::{
+    console::Console,
+    error::CliError,
+    exit,
+    manifests::Manifest,
+    session::{Found, Session},
+};
+use attached::{Interrupts, Program};
 use serde_json::{Map, Value, json};
 
 /// When the container is started again.
@@ -38,29 +48,31 @@ pub struct RunArgs {
     /// Also create a Service with the same name for the pod.
     #[arg(long, requires = "port")]
     pub expose: bool,
-    /// When to restart the container.
+    /// When to restart the container. With --stdin or --attach the default is Never.
     #[arg(
         long,
         value_enum,
         ignore_case = true,
         default_value = "Always",
+        default_value_if("stdin", "true", "Never"),
+        default_value_if("attach", "true", "Never"),
         value_name = "WHEN"
     )]
     pub restart: Restart,
     /// Use the words after -- as the command, not as its arguments.
     #[arg(long)]
     pub command: bool,
-    /// kubectl's flags that need a way into a pod's first process, which there is not yet.
-    #[arg(short = 'i', long, hide = true)]
+    /// Send standard input to the program. It implies --attach.
+    #[arg(short = 'i', long)]
     pub stdin: bool,
-    /// As `stdin`.
-    #[arg(short = 't', long, hide = true)]
+    /// With --stdin: give the program a terminal.
+    #[arg(short = 't', long, requires = "stdin")]
     pub tty: bool,
-    /// As `stdin`.
-    #[arg(long, hide = true)]
+    /// Print the program's output, and end with its exit code.
+    #[arg(long)]
     pub attach: bool,
-    /// As `stdin`.
-    #[arg(long, hide = true)]
+    /// With --stdin or --attach: delete the pod at the end, also after Ctrl-C.
+    #[arg(long)]
     pub rm: bool,
     #[command(flatten)]
     #[allow(
@@ -75,33 +87,81 @@ pub struct RunArgs {
 
 impl RunArgs {
     pub(crate) async fn run(
-        self,
+        mut self,
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        if self.stdin || self.tty || self.attach || self.rm {
-            return Err(CliError::hinted(
-                "`pontoon run` cannot attach to the new pod",
-                format!(
-                    "create the pod with `pontoon run {0} -- sleep infinity`, open a shell with `pontoon exec -it {0} -- sh`, \
-                     and delete the pod with `pontoon delete pod {0}`",
-                    self.name
-                ),
-            ));
+        let attaches = self.stdin || self.attach;
+        if self.rm && !attaches {
+            return Err(CliError::usage("--rm needs --stdin or --attach"));
         }
+        if attaches && self.writing.dry_run.dry_run == DryRun::None {
+            if self.tty && !console.terminal().input {
+                console.note("Warning: the input is not a terminal, so --tty has no effect");
+                self.tty = false;
+            }
+            return Box::pin(self.attached(session, console)).await;
+        }
+        for manifest in self.manifests(session).await? {
+            create::create(session, console, &manifest, &self.writing, "created").await?;
+        }
+        Ok(exit::OK)
+    }
+
+    async fn attached(&self, session: &Session, console: &mut Console) -> Result<u8, CliError> {
+        let mut interrupts = Interrupts::catch()?;
+        let mut made = Vec::new();
+        // A signal waits for this: only the answer tells what there is to delete.
+        let created = Box::pin(self.create(session, console, &mut made)).await;
+        let Some(pod) = made.first() else {
+            return created.map(|()| exit::ERROR);
+        };
+        let program = Program {
+            session,
+            args: self,
+            pod,
+        };
+        let done = match created {
+            Ok(()) => interrupts.unless(Box::pin(program.follow(console))).await,
+            Err(error) => Err(error),
+        };
+        if !self.rm {
+            return done;
+        }
+        let removal = Box::pin(attached::remove(session, console, &made));
+        let removed = interrupts.unless(removal).await?;
+        let code = done?;
+        if removed == exit::OK {
+            interrupts.unless(attached::gone(session, pod)).await?;
+        }
+        Ok(code.max(removed))
+    }
+
+    async fn create(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        made: &mut Vec<Found>,
+    ) -> Result<(), CliError> {
+        for manifest in self.manifests(session).await? {
+            made.push(create::write(session, console, &manifest, &self.writing).await?);
+        }
+        Ok(())
+    }
+
+    /// The pod, and then its Service.
+    async fn manifests(&self, session: &Session) -> Result<Vec<Manifest>, CliError> {
         let labels = self.labels()?;
-        let pod = create::placed(session, self.pod(&labels)?).await?;
-        create::create(session, console, &pod, &self.writing, "created").await?;
+        let mut all = vec![create::placed(session, self.pod(&labels)?).await?];
         if let Some(port) = self.port.filter(|_| self.expose) {
             let mut service = bare("v1", "Service", &self.name);
             service["spec"] = json!({
                 "selector": labels,
                 "ports": [{"port": port, "protocol": "TCP", "targetPort": port}],
             });
-            let service = create::placed(session, service).await?;
-            create::create(session, console, &service, &self.writing, "created").await?;
+            all.push(create::placed(session, service).await?);
         }
-        Ok(exit::OK)
+        Ok(all)
     }
 
     fn labels(&self) -> Result<Map<String, Value>, CliError> {
@@ -131,6 +191,15 @@ impl RunArgs {
         }
         if let Some(port) = self.port {
             container["ports"] = json!([{"containerPort": port}]);
+        }
+        for (field, is_set) in [
+            ("stdin", self.stdin),
+            ("stdinOnce", self.stdin),
+            ("tty", self.tty),
+        ] {
+            if is_set {
+                container[field] = true.into();
+            }
         }
         // In their order: one may speak of those before it.
         let env: Vec<(String, Value)> = create::pairs(&self.env)?;

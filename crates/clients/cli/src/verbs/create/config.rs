@@ -1,6 +1,6 @@
 //! ConfigMaps and Secrets of texts and files.
 
-use super::{WritingArgs, bare, variables};
+use super::{WritingArgs, bare, registry, variables};
 use crate::{error::CliError, files};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use serde_json::{Map, Value, json};
@@ -47,6 +47,8 @@ pub enum SecretKind {
     Generic(GenericSecretArgs),
     /// A Secret with a certificate and its key.
     Tls(TlsSecretArgs),
+    /// A Secret for pulling images from a private registry.
+    DockerRegistry(registry::RegistrySecretArgs),
 }
 
 /// Arguments of `create secret generic`.
@@ -126,6 +128,11 @@ impl SecretKind {
                 args.data.read(variable)?,
                 args.writing,
             ),
+            Self::DockerRegistry(args) => {
+                let data = vec![(registry::KEY.to_owned(), args.config()?)];
+                let kind = "kubernetes.io/dockerconfigjson".to_owned();
+                (args.name, Some(kind), data, args.writing)
+            }
             Self::Tls(args) => {
                 let data = vec![
                     ("tls.crt".to_owned(), files::bytes(&args.cert)?),
