@@ -56,6 +56,7 @@ mod routes;
 mod runtimes;
 mod scenes;
 mod sleep;
+mod signin;
 mod storage;
 mod streams;
 mod survivor;

@@ -6,6 +6,7 @@ mod switches;
 use crate::config::{Config, Role, settings};
 use crate::{agent, dev, restore, server};
 use clap::{Arg, ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
+use pontoon_cli::globals::impersonation;
 use pontoon_cli::verbs::cluster::{RecoverArgs, ReplaceAuthoritiesArgs};
 use pontoon_cli::{Console, Globals, Surroundings, Verb};
 use std::ffi::OsString;
@@ -66,7 +67,7 @@ pub(crate) fn command() -> Command {
         })
         .mut_subcommand("config", |config| config.subcommand(show));
     // Behind everything that brings a description of its own.
-    Globals::augment_args(command)
+    Globals::augment_args(impersonation::with_flags(command))
         .about("A cluster in one binary: Kubernetes' API, Raft, a scheduler, DNS and service networking")
         .after_help(
             "Begin with `pontoon dev`, a cluster on this machine; then, in another terminal, `pontoon get nodes` and \
@@ -82,6 +83,7 @@ pub(crate) fn run() -> ExitCode {
         Ok(matches) => matches,
         Err(error) => return unread(&command, &error, &words),
     };
+    impersonation::adopt(&matches);
     match matches.subcommand() {
         Some(("dev", given)) => with_config(given, Some(Role::Dev), |it| dev::run(it, given)),
         Some(("server", given)) => with_config(given, Some(Role::Server), server::run),

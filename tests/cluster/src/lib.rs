@@ -27,7 +27,8 @@ pub struct Cluster {
     store: Arc<Solo>,
     faults: Arc<Faults>,
     world: World,
-    authorities: Arc<Authorities>,
+    /// They issue the certificates of its servers and clients.
+    pub authorities: Arc<Authorities>,
     _pki: tempfile::TempDir,
 }
 

@@ -6,7 +6,7 @@
 //! | 1 | an error; a wait that timed out; of `plan` and `diff`: applying would change something |
 //! | 2 | of `plan` and `diff`: an error, so that 1 can only mean a difference; any command line that cannot be read |
 //! | 130 | interrupted while waiting |
-//! | any | of `exec`: the command's own code |
+//! | any | of `exec` and `run -i`: the command's own code |
 
 /// Done.
 pub const OK: u8 = 0;
@@ -19,3 +19,6 @@ pub const DIFFERENT: u8 = 1;
 
 /// `plan` or `diff` could not tell: as `diff` says it.
 pub const TROUBLE: u8 = 2;
+
+/// A signal ended the command, as shells say it of Ctrl-C.
+pub(crate) const INTERRUPTED: u8 = 130;

@@ -183,6 +183,7 @@ impl Harness {
                 let done = Box::pin(args.run(&session, &mut console)).await;
                 return finish(done, &mut console);
             }
+            Verb::Cp(_) | Verb::Complete(_) => unreachable!("they are tested with the program"),
             Verb::Backup(args) => {
                 let done = Box::pin(args.run(&session, &mut console)).await;
                 return finish(done, &mut console);

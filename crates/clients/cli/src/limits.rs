@@ -132,3 +132,23 @@ pub const SURVEY_NAMESPACES: usize = 32;
 
 /// A server that the leader has not heard for so long is down, and not just slow or restarting.
 pub const MEMBER_SILENCE: Duration = Duration::from_secs(10);
+/// For the server of `pontoon dev` to show that it runs. It is on this machine.
+pub const DEV_ANSWER: Duration = Duration::from_millis(250);
+
+/// For the names that completion offers. The shell takes no keys meanwhile.
+pub const COMPLETION_ANSWER: Duration = Duration::from_secs(1);
+
+/// For the pod of `run -i` to start: a large image is pulled within it.
+pub const RUN_START: Duration = Duration::from_secs(300);
+
+/// For a node to report that the program of `run -i` has ended, also across a change of leader.
+pub const RUN_END: Duration = Duration::from_secs(15);
+
+/// Pieces of an archive between the connection and the disk. The faster side waits.
+pub const COPY_CHUNKS: usize = 16;
+
+/// Of the headers of one file in a container's archive: far more than a path and its attributes.
+pub const COPY_HEADER_BYTES: u64 = 1 << 20;
+
+/// Skipped files that `cp` names. The others are counted, to keep it to one screen.
+pub const COPY_WARNINGS: usize = 20;

@@ -10,6 +10,7 @@ pub mod cluster;
 pub mod completion;
 pub mod config;
 pub mod cordon;
+pub mod cp;
 pub mod create;
 pub mod delete;
 pub mod describe;
@@ -88,6 +89,11 @@ pub enum Verb {
     History(history::HistoryArgs),
     /// Show the inverse of a change as a plan, and apply it.
     Undo(undo::UndoArgs),
+    /// Copy files and directories to or from a container.
+    Cp(cp::CpArgs),
+    /// Print what may follow an unfinished command line. Completion scripts call it.
+    #[command(name = "__complete", hide = true)]
+    Complete(completion::CompleteArgs),
 }
 
 /// The closed list of verbs within [`Verb`].
@@ -198,6 +204,10 @@ pub(crate) async fn dispatch(
         Verb::Undo(args) => {
             return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
         }
+        Verb::Cp(args) => {
+            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+        }
+        Verb::Complete(args) => return Box::pin(args.run(surroundings, console)).await,
         Verb::Backup(args) => {
             return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
         }

@@ -27,11 +27,13 @@ async fn a_pod_is_run_from_flags_and_exposed() {
     assert_eq!(service["spec"]["selector"], made["metadata"]["labels"]);
     let told = at.run("run hello --image=host").await.failed();
     assert!(told.starts_with("error: the pod has no command to run\nhint: "));
-    let told = at
-        .run("run -it --rm sh --image=busybox -- sh")
-        .await
-        .failed();
-    assert!(told.contains("pontoon exec -it sh -- sh"), "{told}");
+    let told = at.run("run --rm sh -- sh").await.failed();
+    assert_eq!(told, "error: --rm needs --stdin or --attach\n");
+    let pod = at.run("run -i sh --dry-run -o yaml -- sh").await.fine();
+    assert!(
+        pod.contains("restartPolicy: Never") && pod.contains("stdinOnce: true"),
+        "{pod}"
+    );
 }
 
 #[tokio::test]

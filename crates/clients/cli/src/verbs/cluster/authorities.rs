@@ -153,7 +153,7 @@ impl Caller<'_> {
         let Ok(announced) = pem::certificates("the cluster", status.certificates.as_bytes()) else {
             return Ok(false);
         };
-        let present = kubeconfig::read(self.globals, self.surroundings)?;
+        let present = kubeconfig::read(self.globals, self.surroundings)?.base;
         // The kubeconfig of a proxy has an authority of its own.
         if !present
             .authorities

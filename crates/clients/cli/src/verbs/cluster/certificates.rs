@@ -8,6 +8,7 @@ use crate::{
     session::Session,
 };
 use pontoon_client::messages::{AuthorityInfo, Revocation, RevokeCertificatesRequest};
+use pontoon_identity::kubeconfig::Profile;
 use pontoon_identity::{CertificateSummary, Kubeconfig, pem};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
@@ -229,7 +230,7 @@ fn summary(file: &Path) -> Result<CertificateSummary, CliError> {
             .map_err(|_| nothing())?
             .swap_remove(0)
     } else {
-        let credentials = Kubeconfig::parse(file, &bytes, None)?.credentials;
+        let credentials = Profile::parse(file, &bytes, None)?.base.credentials;
         credentials.ok_or_else(nothing)?.chain()[0].clone()
     };
     CertificateSummary::of(&certificate).map_err(|_| nothing())

@@ -124,11 +124,17 @@ impl InitArgs {
         self.set_addresses(Role::Server)?;
         SERVER.start(&self.root, console).await?;
         let url = self.add_node(surroundings, console).await?;
+        let kubeconfig = self.root.join(SERVER.proof);
+        let usage = if crate::finds(&kubeconfig, surroundings.variable) {
+            "As root, `pontoon apply -f FILE` uses this cluster. For kubectl"
+        } else {
+            "To use the cluster"
+        };
         console.line(&format!(
-            "\nTo use the cluster:\n  export KUBECONFIG={}\nTo add a machine:\n  \
+            "\n{usage}:\n  export KUBECONFIG={}\nTo add a machine:\n  \
              here:  pontoon cluster token create --role server    (or agent, for only a node)\n  \
              there: pontoon cluster join {url} TOKEN",
-            self.root.join(SERVER.proof).display()
+            kubeconfig.display()
         ))?;
         Ok(exit::OK)
     }
