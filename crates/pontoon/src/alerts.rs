@@ -8,15 +8,16 @@ mod webhook;
 
 use crate::limits::{ALERT_MESSAGES, ALERT_PERIOD, ALERT_REST};
 use pontoon_cli::embed::Cluster;
-use pontoon_client::Client;
+use pontoon_client::{Client, Transport, transport};
 use pontoon_diagnosis::Health;
 use pontoon_diagnosis::alerts::{Alert, NAME, NAMESPACE, Timers};
+use pontoon_identity::{Kubeconfig, tls};
 use pontoon_objects::Writer;
 use pontoon_state::{Key, Replica};
 use pontoon_world::World;
 use record::Record;
 use serde_json::Value;
-use std::sync::Arc;
+use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use webhook::{Message, Webhook};
@@ -27,8 +28,10 @@ pub(crate) struct Alerts {
     pub(crate) replica: Arc<dyn Replica>,
     pub(crate) writer: Writer,
     pub(crate) world: World,
-    /// Makes a client that may read all that `why` reads.
-    pub(crate) connect: Arc<dyn Fn() -> anyhow::Result<Client> + Send + Sync>,
+    /// Where this process reaches its API. A survey asks it as the command does.
+    pub(crate) api: SocketAddr,
+    /// The administrator's.
+    pub(crate) kubeconfig: PathBuf,
 }
 
 impl Alerts {
@@ -65,6 +68,18 @@ impl Alerts {
         self.replica.view().get(&key)?.value().ok()
     }
 
+    /// The file is read each time, because its certificate is renewed.
+    fn connect(&self) -> anyhow::Result<Cluster> {
+        let kubeconfig = Kubeconfig::read(&self.kubeconfig, None)?;
+        let transport = Transport::new(&transport::Config {
+            servers: vec![format!("https://{}", self.api), kubeconfig.server.clone()],
+            server_name: Some("localhost".to_owned()),
+            tls: kubeconfig.client_config(tls::GRPC_PROTOCOLS)?,
+            user_agent: concat!("pontoon-alerts/", env!("CARGO_PKG_VERSION")).to_owned(),
+        })?;
+        Ok(Cluster::new(Client::new(&transport)))
+    }
+
     async fn lead(&self, mut record: Record<'_>, settings: Option<Value>) {
         let Some(settings) = settings else {
             return record.remove().await;
@@ -78,27 +93,47 @@ impl Alerts {
         loop {
             let began = Instant::now();
             match Box::pin(self.round(&webhook, &mut timers, &mut record)).await {
-Ok(()) => record.recover().await,
-Err(error) => record.fail(&error).await,
-}
+                Ok(()) => record.recover().await,
+                Err(error) => record.fail(&error).await,
+            }
             sleep(period.max(began.elapsed() * ALERT_REST)).await;
         }
     }
 
-    async fn round(&self, webhook: &Webhook, timers: &mut Timers, record: &mut Record<'_>) -> anyhow::Result<()> {
+    async fn round(
+        &self,
+        webhook: &Webhook,
+        timers: &mut Timers,
+        record: &mut Record<'_>,
+    ) -> anyhow::Result<()> {
         if !record.has_reached(&webhook.version) {
             let text = "Alerts of this Pontoon cluster come here.".to_owned();
-            webhook.send(Message { status: "test", about: None, text }).await?;
+            webhook
+                .send(Message {
+                    status: "test",
+                    about: None,
+                    text,
+                })
+                .await?;
             record.reached(&webhook.version).await;
         }
-        let cluster = Cluster::new((self.connect)()?);
+        let cluster = self.connect()?;
         let mut survey = cluster.survey("").await?;
-// That messages do not arrive is untrue as soon as it arrives.
-survey.causes.retain(|(cause, _)| cause.subject.kind != "Secret");
-        let due = timers.due(&survey, &record.open, webhook.after.try_into()?, self.world.now());
+        // That messages do not arrive is untrue as soon as it arrives.
+        survey
+            .causes
+            .retain(|(cause, _)| cause.subject.kind != "Secret");
+        let due = timers.due(
+            &survey,
+            &record.open,
+            webhook.after.try_into()?,
+            self.world.now(),
+        );
         let mut sent = 0;
         for alert in &due {
-            if sent < ALERT_MESSAGES && let Some(message) = message(&cluster, alert).await? {
+            if sent < ALERT_MESSAGES
+                && let Some(message) = message(&cluster, alert).await?
+            {
                 webhook.send(message).await?;
                 record.told(alert).await;
                 sent += 1;
@@ -116,9 +151,16 @@ async fn message<'a>(cluster: &Cluster, alert: &'a Alert) -> anyhow::Result<Opti
         None => match cluster.diagnose_again(&subject).await? {
             Some(now) if now.health == Health::Ill || !now.unchecked.is_empty() => return Ok(None),
             Some(now) => ("resolved", format!("{subject} {}", now.summary)),
-            None => ("resolved", format!("{subject} has no fault any more, or is gone.")),
+            None => (
+                "resolved",
+                format!("{subject} has no fault any more, or is gone."),
+            ),
         },
     };
     let about = Some(&alert.key);
-    Ok(Some(Message { status, about, text }))
+    Ok(Some(Message {
+        status,
+        about,
+        text,
+    }))
 }

@@ -7,6 +7,7 @@
 //! - only [`wiring`] connects services.
 
 mod agent;
+mod alerts;
 mod certificates;
 mod command;
 mod config;

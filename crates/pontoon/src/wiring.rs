@@ -147,6 +147,8 @@ pub(crate) struct ControlPlane {
     world: World,
     /// Of the first listener.
     address: Option<SocketAddr>,
+    /// Where pods and nodes reach the API, if they can.
+    inside: Option<SocketAddr>,
     shared: Option<SharedAddress>,
     stop: CancellationToken,
     reconcile: watch::Sender<bool>,
@@ -305,6 +307,7 @@ impl ControlPlane {
             tls,
             world,
             address: None,
+            inside: reached.inside,
             shared: None,
             stop,
             reconcile,
@@ -448,6 +451,17 @@ impl ControlPlane {
         file.write(&others)?;
         self.tasks
             .spawn(file.keep(self.api.clone(), others, self.stop.clone()));
+        let alerts = crate::alerts::Alerts {
+            replica: self.consensus.clone(),
+            writer: pontoon_objects::Writer::new(
+                self.consensus.clone(),
+                self.api.verbs().webhooks(),
+            ),
+            world: self.world.clone(),
+            api: self.inside.unwrap_or(self.address()),
+            kubeconfig: self.kubeconfig(),
+        };
+        self.tasks.spawn(alerts.run(self.stop.clone()));
         Ok(())
     }
 

@@ -85,7 +85,9 @@ impl Cluster {
     /// # Errors
     /// When there is no kubeconfig that can be used.
     pub fn open(globals: &Globals, surroundings: &Surroundings) -> Result<Self, Error> {
-        let session = Session::open(globals, surroundings)?;
+        // It names no session, so each verb is a change of its own in the history.
+        let agent = format!("pontoon-console/{}", surroundings.version);
+        let session = Session::open_as(&agent, globals, surroundings)?;
         session.learn_servers();
         let Session {
             client, namespace, ..
@@ -138,7 +140,7 @@ impl Cluster {
                 let open = || Ok(self.session_with(&globals));
                 let done = Box::pin(verbs::dispatch_with(
                     verb,
-                    open,
+                    &open,
                     &globals,
                     &CONFINED,
                     &mut console,

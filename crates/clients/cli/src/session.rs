@@ -51,9 +51,18 @@ const FOREVER: Duration = Duration::from_secs(86_400);
 impl Session {
     /// Of the cluster that flags and environment choose.
     pub fn open(globals: &Globals, surroundings: &Surroundings) -> Result<Self, CliError> {
-        let profile = kubeconfig::read(globals, surroundings)?;
         let agent = agent_of_one_run(&format!("pontoon/{}", surroundings.version));
-        let transport = Transport::from_profile(&profile, SignIn::new(&profile)?, &agent)?;
+        Self::open_as(&agent, globals, surroundings)
+    }
+
+    /// The same, with this user agent.
+    pub fn open_as(
+        agent: &str,
+        globals: &Globals,
+        surroundings: &Surroundings,
+    ) -> Result<Self, CliError> {
+        let profile = kubeconfig::read(globals, surroundings)?;
+        let transport = Transport::from_profile(&profile, SignIn::new(&profile)?, agent)?;
         if let Some(epochs) = kubeconfig::epochs(&profile.base, surroundings.variable) {
             transport.refuse_superseded(epochs);
         }

@@ -190,50 +190,60 @@ pub(crate) async fn dispatch(
     surroundings: &Surroundings,
     console: &mut Console,
 ) -> Result<u8, CliError> {
+    let open = || Session::open(&globals, surroundings);
+    dispatch_with(verb, &open, &globals, surroundings, console).await
+}
+
+/// The same, where `open` gives the session to a verb that needs one.
+pub(crate) async fn dispatch_with(
+    verb: Verb,
+    open: &dyn Fn() -> Result<Session, CliError>,
+    globals: &Globals,
+    surroundings: &Surroundings,
+    console: &mut Console,
+) -> Result<u8, CliError> {
     let verb = match verb {
         Verb::User(verb) => verb,
         Verb::Drain(args) => {
-            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+            return Box::pin(args.run(&open()?, console)).await;
         }
         Verb::Logs(args) => {
-            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+            return Box::pin(args.run(&open()?, console)).await;
         }
         Verb::History(args) => {
-            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+            return Box::pin(args.run(&open()?, console)).await;
         }
         Verb::Undo(args) => {
-            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+            return Box::pin(args.run(&open()?, console)).await;
         }
         Verb::Cp(args) => {
-            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+            return Box::pin(args.run(&open()?, console)).await;
         }
         Verb::Complete(args) => return Box::pin(args.run(surroundings, console)).await,
         Verb::Backup(args) => {
-            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+            return Box::pin(args.run(&open()?, console)).await;
         }
         Verb::Restore(args) => {
-            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+            return Box::pin(args.run(&open()?, console)).await;
         }
         Verb::Recover(args) => {
-            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+            return Box::pin(args.run(&open()?, console)).await;
         }
         Verb::ReplaceAuthorities(args) => {
-            return Box::pin(args.run(&globals, surroundings, console)).await;
+            return Box::pin(args.run(globals, surroundings, console)).await;
         }
         Verb::Rebalance(args) => {
-            return Box::pin(args.run(&Session::open(&globals, surroundings)?, console)).await;
+            return Box::pin(args.run(&open()?, console)).await;
         }
     };
     let compares = matches!(verb, UserCommand::Plan(_) | UserCommand::Diff(_));
     let done = match verb {
         UserCommand::Completion(args) => args.run(surroundings, console),
-        UserCommand::Explain(args) => {
-            Box::pin(args.run(|| Session::open(&globals, surroundings), console)).await
-        }
-        UserCommand::Config(config) => config.run(&globals, surroundings, console),
-        UserCommand::Proxy(args) => Box::pin(args.run(&globals, surroundings, console)).await,
+        UserCommand::Explain(args) => Box::pin(args.run(open, console)).await,
+        UserCommand::Config(config) => config.run(globals, surroundings, console),
+        UserCommand::Proxy(args) => Box::pin(args.run(globals, surroundings, console)).await,
         UserCommand::Version(args) => {
-            let session = Session::open(&globals, surroundings);
+            let session = open();
             args.run(session, surroundings.version, console).await
         }
         UserCommand::Cluster(cluster::Cluster::Init(args)) => {
@@ -243,13 +253,13 @@ pub(crate) async fn dispatch(
             Box::pin(args.run(surroundings, console)).await
         }
         UserCommand::Cluster(cluster::Cluster::Check(args)) => {
-            Box::pin(args.run(Session::open(&globals, surroundings), surroundings, console)).await
+            Box::pin(args.run(open(), surroundings, console)).await
         }
         // A file is all there is to look at.
         UserCommand::Cluster(cluster::Cluster::Backup(args)) if args.verify.is_some() => {
             args.check(console)
         }
-        verb => match Session::open(&globals, surroundings) {
+        verb => match open() {
             Ok(session) => Box::pin(perform(verb, &session, console)).await,
             Err(error) => Err(error),
         },

@@ -20,7 +20,7 @@ pub fn connect_on(runtime: Handle) {
 }
 
 /// Makes a client obey [`connect_on`].
-pub(crate) fn follow(client: reqwest::ClientBuilder) -> reqwest::ClientBuilder {
+pub fn follow(client: reqwest::ClientBuilder) -> reqwest::ClientBuilder {
     match OUTSIDE.get() {
         Some(runtime) => connect_with(client, runtime.clone()),
         None => client,

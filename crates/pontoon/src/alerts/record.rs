@@ -26,10 +26,17 @@ impl<'a> Record<'a> {
         let stored = server.stored("configmaps");
         let data = stored.and_then(|it| serde_json::from_value::<ConfigMap>(it).ok()?.data);
         let mut data = data.unwrap_or_default();
-        let [open, reached, failure] = [OPEN, REACHED, FAILURE].map(|key| data.remove(key).unwrap_or_default());
+        let [open, reached, failure] =
+            [OPEN, REACHED, FAILURE].map(|key| data.remove(key).unwrap_or_default());
         // If somebody has spoiled the list, its faults are told again.
         let open = serde_json::from_str(&open).unwrap_or_default();
-        Self { server, term, open, reached, failure }
+        Self {
+            server,
+            term,
+            open,
+            reached,
+            failure,
+        }
     }
 
     pub(super) fn has_reached(&self, version: &str) -> bool {
@@ -71,13 +78,19 @@ impl<'a> Record<'a> {
     async fn save(&self) {
         let data = json!({OPEN: json!(self.open).to_string(), REACHED: self.reached, FAILURE: self.failure});
         let metadata = json!({"namespace": NAMESPACE, "name": NAME});
-        let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data});
+        let object =
+            json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data});
         self.write(Some(object)).await;
     }
 
     /// A store that takes no write, as with a full disk, must not hold up the alert about it.
     async fn write(&self, object: Option<Value>) {
-        let Alerts { replica, writer, world, .. } = self.server;
+        let Alerts {
+            replica,
+            writer,
+            world,
+            ..
+        } = self.server;
         let kind = Catalogue::of(&replica.view()).by_kind("v1", "ConfigMap");
         let target = Target::new(kind.expect("the kind is built in"), NAMESPACE, NAME);
         let mut request = Request::new(User::controller("alerts"), Origin::Controller, world);
@@ -87,7 +100,9 @@ impl<'a> Record<'a> {
             let current = is_stored.then(|| draft.current(&target)).transpose()?;
             match (current, object.clone()) {
                 (None, Some(object)) => _ = draft.create(&target, object)?,
-                (Some(current), Some(object)) => _ = draft.update(&target, &current, object, Part::Main)?,
+                (Some(current), Some(object)) => {
+                    _ = draft.update(&target, &current, object, Part::Main)?
+                }
                 (Some(current), None) => draft.remove(current.object),
                 (None, None) => {}
             }

@@ -36,17 +36,24 @@ impl Webhook {
             let text = text.trim();
             match key.as_str() {
                 "url" => url = Url::parse(text).ok(),
-                "after" => after = pontoon_cli::globals::duration(text).map_err(|why| anyhow!("after: {why}"))?,
+                "after" => {
+                    after = pontoon_cli::globals::duration(text)
+                        .map_err(|why| anyhow!("after: {why}"))?
+                }
                 "authorization" => {
                     let value = text.parse().context("authorization must be one line")?;
                     headers.insert(AUTHORIZATION, value);
                 }
-                "ca.crt" => trust = Trust::from_pem(text.as_bytes()).context("ca.crt holds no certificate")?,
+                "ca.crt" => {
+                    trust =
+                        Trust::from_pem(text.as_bytes()).context("ca.crt holds no certificate")?
+                }
                 _ => bail!("its key {key:?} is none of url, after, authorization and ca.crt"),
             }
         }
         let url = url.filter(|url| ["http", "https"].contains(&url.scheme()));
-        let url = url.context("its key url must hold an address that begins with https:// or http://")?;
+        let url =
+            url.context("its key url must hold an address that begins with https:// or http://")?;
         let client = Client::builder()
             .user_agent(concat!("pontoon/", env!("CARGO_PKG_VERSION")))
             .timeout(ALERT_TIMEOUT)
@@ -56,11 +63,19 @@ impl Webhook {
         // Without root, the server has a network of its own.
         let client = pontoon_images::route::follow(client).build()?;
         let version = secret.metadata.resource_version.unwrap_or_default();
-        Ok(Self { url, client, after, version })
+        Ok(Self {
+            url,
+            client,
+            after,
+            version,
+        })
     }
 
     pub(super) async fn send(&self, message: Message<'_>) -> anyhow::Result<()> {
-        let request = self.client.post(self.url.clone()).header(CONTENT_TYPE, "application/json");
+        let request = self
+            .client
+            .post(self.url.clone())
+            .header(CONTENT_TYPE, "application/json");
         let answer = request.body(message.body().to_string()).send().await;
         let answer = answer.map_err(|error| {
             let error = anyhow!(error.without_url());
@@ -76,8 +91,15 @@ impl Message<'_> {
     fn body(&self) -> Value {
         let message = self.text.trim_end();
         // A finding quotes logs. In a code block, chats make no links or mentions of them.
-        let quoted: String = message.replace('`', "'").chars().take(ALERT_CHARS).collect();
-        let quoted = quoted.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+        let quoted: String = message
+            .replace('`', "'")
+            .chars()
+            .take(ALERT_CHARS)
+            .collect();
+        let quoted = quoted
+            .replace('&', "&amp;")
+            .replace('<', "&lt;")
+            .replace('>', "&gt;");
         json!({
             "status": self.status,
             "object": self.about,
@@ -94,16 +116,31 @@ mod tests {
     #[test]
     fn a_line_of_a_log_cannot_call_a_channel() {
         let text = "``` <!channel>".to_owned();
-        let body = Message { status: "firing", about: None, text }.body();
-        assert_eq!(body["text"], "Pontoon, firing:\n```\n''' &lt;!channel&gt;\n```");
+        let body = Message {
+            status: "firing",
+            about: None,
+            text,
+        }
+        .body();
+        assert_eq!(
+            body["text"],
+            "Pontoon, firing:\n```\n''' &lt;!channel&gt;\n```"
+        );
         assert_eq!(body["message"], "``` <!channel>");
     }
 
     #[test]
     fn a_wrong_setting_is_named() {
-        for (key, complaint) in [("URL", "\"URL\" is none of"), ("url", "https://"), ("after", "not a duration")] {
+        for (key, complaint) in [
+            ("URL", "\"URL\" is none of"),
+            ("url", "https://"),
+            ("after", "not a duration"),
+        ] {
             let refusal = Webhook::read(json!({"data": {key: "c29vbg=="}})).err();
-            assert!(refusal.is_some_and(|it| it.to_string().contains(complaint)), "{key}");
+            assert!(
+                refusal.is_some_and(|it| it.to_string().contains(complaint)),
+                "{key}"
+            );
         }
     }
 }

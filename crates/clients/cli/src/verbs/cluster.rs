@@ -5,7 +5,7 @@ mod authorities;
 mod backup;
 mod certificates;
 mod check;
-pub(super) mod conditions;
+pub(crate) mod conditions;
 mod gateway_api;
 mod keys;
 mod members;
