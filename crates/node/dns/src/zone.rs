@@ -236,13 +236,26 @@ impl Zone {
         let found = match name.iter().count().checked_sub(labels) {
             None if self.namespaces.contains_key(name) => Some(Found::NoData),
             None => self.nodes.get(name).map(|node| node.find(kind)),
-            Some(0) => self.services.get(name).map(|it| it.find(name, 0, kind)),
+            Some(0) => match self.services.get(name) {
+                Some(service) => Some(service.find(name, 0, kind)),
+                None => self.find_dashed(name, kind),
+            },
             Some(depth) => {
                 let service = self.services.get(&LowerName::new(&name.trim_to(labels)));
                 service.map(|it| it.find(name, depth, kind))
             }
         };
         found.unwrap_or_else(|| self.find_pod(name, kind))
+    }
+
+    /// `my_db` is an alias of the service `my-db`. Compose files have such names, and no Service can.
+    fn find_dashed(&self, name: &Name, kind: RecordType) -> Option<Found> {
+        let first = name.iter().next().filter(|label| label.contains(&b'_'))?;
+        let dashed = std::str::from_utf8(first).ok()?.replace('_', "-");
+        let target = under(&name.base_name(), &[dashed.as_str()]).ok()?;
+        self.services.get(&LowerName::new(&target))?;
+        let alias = Record::from_rdata(name.clone(), TTL_SECONDS, RData::CNAME(CNAME(target)));
+        Some(Node::new(vec![service::plain(vec![alias])]).find(kind))
     }
 
     /// `a-b-c-d.NAMESPACE.pod.DOMAIN`

@@ -76,6 +76,21 @@ fn find(zone: &Zone, name: &str, kind: RecordType) -> String {
 }
 
 #[test]
+fn an_underscore_stands_for_a_dash_in_the_name_of_a_service() {
+    let mut zone = zone();
+    zone.upsert(&cluster("my-db", "10.96.0.20")).unwrap();
+    let ask = |name: &str| {
+        find(
+            &zone,
+            &format!("{name}.shop.svc.cluster.local."),
+            RecordType::A,
+        )
+    };
+    assert_eq!(ask("my_db"), "alias my-db.shop.svc.cluster.local.");
+    assert_eq!(ask("no_db"), "no name");
+}
+
+#[test]
 fn a_service_with_an_address_has_a_srv_and_ptr_records() {
     let mut zone = zone();
     zone.upsert(&cluster("web", "10.96.0.20")).unwrap();
