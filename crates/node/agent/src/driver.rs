@@ -31,6 +31,7 @@ use tokio::sync::mpsc;
 
 mod bounds;
 mod host_ports;
+mod image_files;
 mod options;
 pub(crate) mod pulls;
 mod resize;
@@ -317,6 +318,9 @@ impl Driver {
         self.check_volumes(&current, wanted)
             .await
             .map_err(refused)?;
+        let changed = Box::pin(self.use_image_files(&sandbox, &current.pod, wanted)).await;
+        let changed = changed.map_err(refused)?;
+        let wanted = changed.as_deref().unwrap_or(wanted);
         let options = nfs::may_hang(&current, || self.start_options(&current, wanted));
         let mut options = options.map_err(refused)?;
         let spec = nfs::may_hang(&current, || {

@@ -2,6 +2,9 @@
 
 use std::time::Duration;
 
+/// Depth of the directories that fill a volume from an image. Each level holds three open files.
+pub(crate) const FILL_DEPTH_LEVELS: usize = 128;
+
 /// How often the clock is compared with a server's, and from which difference on it counts as
 /// wrong. NTP keeps clocks far closer.
 pub(crate) const CLOCK_PERIOD: Duration = Duration::from_secs(60);

@@ -26,6 +26,7 @@ use std::path::{Component, Path, PathBuf};
 
 mod atomic;
 pub(crate) mod claims;
+pub(crate) mod fill;
 pub(crate) mod local;
 mod memory;
 mod nested;

@@ -1,0 +1,134 @@
+//! What a pod takes from the files of its image when it asks to: a user by name, and the first
+//! content of its claims. Containers of Docker get both, so compose files count on them.
+
+use super::Driver;
+use crate::container::mount_path;
+use crate::volumes::{self, claims, fill};
+use k8s_openapi::api::core::v1::{Container, Pod};
+use pontoon_runtime::SandboxId;
+use pontoon_runtime::runc::account::{Account, Accounts};
+use pontoon_runtime::runc::volumes::read_below;
+use sha2::{Digest, Sha256};
+use std::io;
+use std::os::fd::OwnedFd;
+use std::path::{Path, PathBuf};
+
+/// `USER[:GROUP]` in place of the image's. `runAsUser` goes before it, and `runAsNonRoot` checks it.
+const USER: &str = "pontoon/user";
+/// Volumes of the pod, with commas between them.
+const FILL: &str = "pontoon/fill-volumes";
+
+fn annotation<'a>(pod: &'a Pod, key: &str) -> Option<&'a str> {
+    pod.metadata
+        .annotations
+        .as_ref()?
+        .get(key)
+        .map(String::as_str)
+}
+
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> Result<T, String> {
+    let done = tokio::task::spawn_blocking(work).await;
+    done.map_err(|error| error.to_string())?
+        .map_err(|error| error.to_string())
+}
+
+impl Driver {
+    /// Fills the container's empty claims. Gives a changed container if the pod names its user.
+    pub(super) async fn use_image_files(
+        &self,
+        sandbox: &SandboxId,
+        pod: &Pod,
+        container: &Container,
+    ) -> Result<Option<Box<Container>>, String> {
+        let Some(spec) = pod.spec.as_ref() else {
+            return Ok(None);
+        };
+        let is_main = spec.containers.iter().any(|it| it.name == container.name);
+        if !is_main || !self.view.runtime.uses_files() {
+            return Ok(None);
+        }
+        for (volume, path) in self.fillable(pod, container) {
+            let shown = format!("{FILL}: {}", path.display());
+            let failed = |error: String| format!("{shown}: {error}");
+            let looked_at = volume.clone();
+            if blocking(move || fill::is_due(&looked_at))
+                .await
+                .map_err(failed)?
+            {
+                let image = self.image_root(sandbox, container).await.map_err(failed)?;
+                blocking(move || fill::from_image(&image, &path, &volume))
+                    .await
+                    .map_err(failed)?;
+            }
+        }
+        let (all, own) = (
+            spec.security_context.as_ref(),
+            container.security_context.as_ref(),
+        );
+        let number = own
+            .and_then(|it| it.run_as_user)
+            .or(all.and_then(|it| it.run_as_user));
+        let (None, Some(user)) = (number, annotation(pod, USER).map(str::to_owned)) else {
+            return Ok(None);
+        };
+        let failed = |error: String| format!("{USER}: {error}");
+        let image = self.image_root(sandbox, container).await.map_err(failed)?;
+        let account = blocking(move || account(&image, &user))
+            .await
+            .map_err(failed)?;
+        let mut changed = Box::new(container.clone());
+        let context = changed.security_context.get_or_insert_default();
+        let group = context.run_as_group.or(all.and_then(|it| it.run_as_group));
+        context.run_as_user = Some(i64::from(account.uid));
+        context.run_as_group = group.or(Some(i64::from(account.gid)));
+        Ok(Some(changed))
+    }
+
+    /// The named claims that the container may write to as a whole, and where it has them.
+    fn fillable(&self, pod: &Pod, container: &Container) -> Vec<(PathBuf, PathBuf)> {
+        let (names, mut all) = (annotation(pod, FILL).unwrap_or_default(), Vec::new());
+        for (mount, volume) in volumes::mounted(pod, container) {
+            if names.split(',').any(|it| it.trim() == volume.name)
+                && volume.persistent_volume_claim.is_some()
+                && !claims::is_read_only(volume)
+                && mount.read_only != Some(true)
+                && mount.sub_path.is_none()
+                && mount.sub_path_expr.is_none()
+            {
+                all.push((
+                    volumes::path_of(&self.volumes_directory(), volume),
+                    mount_path(&mount.mount_path),
+                ));
+            }
+        }
+        all
+    }
+
+    async fn image_root(
+        &self,
+        sandbox: &SandboxId,
+        container: &Container,
+    ) -> Result<PathBuf, String> {
+        let image = container.image.as_deref().unwrap_or_default();
+        if image == "host" {
+            return Err("image: host has no files of its own".to_owned());
+        }
+        let name = format!("image-{:.32x}", Sha256::digest(image));
+        let _turn = self.volumes_turn.lock().await;
+        let root = self.view.runtime.image_volume(sandbox, &name, image).await;
+        root.map_err(|error| error.to_string())
+    }
+}
+
+fn account(image: &Path, user: &str) -> io::Result<Account> {
+    let root = OwnedFd::from(std::fs::File::open(image)?);
+    let users = read_below(&root, Path::new("/etc/passwd"))?;
+    let groups = read_below(&root, Path::new("/etc/group"))?;
+    let accounts = Accounts {
+        users: &users,
+        groups: &groups,
+    };
+    accounts.resolve(None, user).map_err(io::Error::other)
+}
