@@ -1,0 +1,39 @@
+//! Turns files of the Compose specification into manifests.
+//!
+//! [`load`] gives the merged [`Model`], and [`render`] its objects. The crate is pure: files and
+//! variables come through [`Machine`].
+//!
+//! Invariants:
+//! - each key of a service is translated, warned about or refused, with its file and line;
+//! - a protection without a counterpart is refused;
+//! - the same input gives the same objects.
+#![cfg_attr(
+    not(test),
+    deny(
+        clippy::disallowed_macros,
+        clippy::disallowed_methods,
+        clippy::disallowed_types
+    )
+)]
+
+mod dotenv;
+mod limits;
+mod long_form;
+mod machine;
+mod merge;
+mod model;
+mod node;
+mod render;
+mod running;
+#[cfg(test)]
+mod tests;
+mod units;
+mod variables;
+mod yaml;
+
+pub use machine::{Entry, Machine};
+pub use model::{Choices, Model, load};
+pub use node::{Place, Remark};
+pub use render::{Build, Manifests, PROJECT_LABEL, Target, render};
+pub use running::built_images;
+pub use yaml::is_compose;

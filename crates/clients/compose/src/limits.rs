@@ -1,0 +1,18 @@
+//! What one project may cost.
+
+/// Memory of one file with its aliases expanded. Aliases of aliases grow exponentially.
+pub(crate) const TREE_BYTES: usize = 32 << 20;
+/// Nesting of YAML, defaults, `extends`, `include` and directories. Each level takes stack.
+pub(crate) const DEPTH_LEVELS: usize = 32;
+/// Compose files that one project reads. Includes of includes grow exponentially.
+pub(crate) const PROJECT_FILES: usize = 1000;
+/// What variables may add to one file. Variables of variables grow exponentially.
+pub(crate) const EXPANDED_BYTES: usize = 8 << 20;
+/// Published ports of one service. Each is an entry of a Service, and a rule on every node.
+pub(crate) const SERVICE_PORTS: usize = 1024;
+/// Files of one mount that go into a Secret. In base64 they must stay below 1 MiB.
+pub(crate) const COPIED_BYTES: usize = 700 << 10;
+/// Files and directories of such a mount. Each file is listed in the pod.
+pub(crate) const COPIED_ENTRIES: usize = 256;
+/// A name that leaves room for a suffix within the 63 bytes of a DNS label.
+pub(crate) const NAME_BYTES: usize = 52;

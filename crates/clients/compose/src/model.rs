@@ -1,0 +1,365 @@
+//! Loads a project: variables, `extends`, `include`, several files and profiles.
+
+use crate::limits::{DEPTH_LEVELS, PROJECT_FILES};
+use crate::long_form::{Origin, widen};
+use crate::machine::{Entry, Machine, join};
+use crate::merge::{merge, settle};
+use crate::node::{Content, Map, Node, Place, Remark, Result};
+use crate::variables::{Expander, Lookup};
+use crate::{dotenv, units, yaml};
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+/// What the command line says. Empty fields leave the choice to the files.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Choices {
+    /// The project's name.
+    pub name: Option<String>,
+    /// Active profiles; `*` means all.
+    pub profiles: Vec<String>,
+    /// Files in place of `.env`.
+    pub env_files: Vec<PathBuf>,
+}
+
+/// The active services of all files, merged and in their long form.
+#[derive(Debug)]
+pub struct Model {
+    /// The project's name, as a DNS label.
+    pub name: String,
+    pub(crate) directory: PathBuf,
+    pub(crate) root: Node,
+    /// Services whose profiles are not active.
+    pub(crate) inactive: BTreeSet<String>,
+}
+
+struct Loader<'a> {
+    machine: &'a dyn Machine,
+    warnings: &'a mut BTreeSet<Remark>,
+    profiles: Vec<String>,
+    files: usize,
+    extended_bytes: usize,
+}
+
+impl Model {
+    /// Much like `docker compose config`, with every scalar as a string.
+    #[must_use]
+    pub fn json(&self) -> serde_json::Value {
+        self.root.json()
+    }
+}
+
+/// Merges files, each a path and its text. Paths count from `working_directory`.
+///
+/// # Errors
+/// The first mistake. The warnings until then often explain it.
+pub fn load(
+    machine: &dyn Machine,
+    working_directory: &Path,
+    files: &[(String, String)],
+    choices: &Choices,
+    warnings: &mut BTreeSet<Remark>,
+) -> Result<Model> {
+    let first = files.first().map_or("-", |(name, _)| name);
+    let (at, directory) = (
+        Place::new(first, 1),
+        join(&working_directory.join(first), ".."),
+    );
+    let mut loader = Loader {
+        machine,
+        warnings,
+        profiles: choices.profiles.clone(),
+        files: 0,
+        extended_bytes: 0,
+    };
+    let env_files = Vec::from_iter(
+        choices
+            .env_files
+            .iter()
+            .map(|it| join(working_directory, it)),
+    );
+    let shell = |name: &str| machine.variable(name);
+    let variables = loader.variables(&at, &directory, &env_files, &shell)?;
+    let given = |name: &str| shell(name).or_else(|| value(&variables, name));
+    if let Some(profiles) = given("COMPOSE_PROFILES").filter(|_| choices.profiles.is_empty()) {
+        loader.profiles = profiles.split(',').map(|it| it.trim().to_owned()).collect();
+    }
+    let mut documents = Vec::new();
+    for (file, text) in files {
+        documents.extend(yaml::parse(file, text)?);
+    }
+    let mut written = documents
+        .iter()
+        .rev()
+        .find_map(|it| it.get("name"))
+        .cloned()
+        .unwrap_or_else(|| at.text(""));
+    Expander::new(loader.warnings).tree(&mut written, &given)?;
+    let folder = directory
+        .file_name()
+        .map(|it| it.to_string_lossy().into_owned());
+    let names = [
+        choices.name.clone(),
+        given("COMPOSE_PROJECT_NAME"),
+        Some(written.text()?.to_owned()),
+        folder,
+    ];
+    let mut name = names
+        .into_iter()
+        .flatten()
+        .find(|it| !it.is_empty())
+        .unwrap_or_default()
+        .to_lowercase();
+    name.retain(|c| c.is_ascii_alphanumeric() || "-_".contains(c));
+    if name.is_empty() {
+        return Err(
+            at.says("the project needs a name in Latin letters: add `name:` or --project-name")
+        );
+    }
+    let lookup = |key: &str| {
+        (key == "COMPOSE_PROJECT_NAME")
+            .then(|| name.clone())
+            .or_else(|| given(key))
+    };
+    let mut root = loader.project(&at, documents, &directory, &lookup, 0)?;
+    let mut inactive = BTreeSet::new();
+    if let Some(services) = root.get_mut("services").and_then(Node::map_mut) {
+        inactive.extend(
+            services
+                .extract_if(.., |_, it| !loader.is_active(it))
+                .map(|(name, _)| name),
+        );
+    }
+    Ok(Model {
+        name: units::label(&name),
+        directory,
+        root,
+        inactive,
+    })
+}
+
+fn value(variables: &Map, name: &str) -> Option<String> {
+    Some(variables.get(name)?.scalar()?.to_owned())
+}
+
+impl Loader<'_> {
+    fn is_active(&self, service: &Node) -> bool {
+        let own = service.items("profiles");
+        let fits =
+            |active: &String| active == "*" || own.iter().any(|it| it.scalar() == Some(active));
+        own.is_empty() || self.profiles.iter().any(fits)
+    }
+
+    fn text(&self, at: &Place, path: &Path) -> Result<String> {
+        self.machine
+            .text(path)
+            .map_err(|error| at.says(format!("{} cannot be read: {error}", path.display())))
+    }
+
+    fn lacks(&self, file: &Path) -> bool {
+        match self.machine.entry(file) {
+            Ok(entry) => matches!(entry, Entry::Missing | Entry::Directory),
+            Err(error) => error.kind() == ErrorKind::Unsupported,
+        }
+    }
+
+    fn variables(
+        &mut self,
+        at: &Place,
+        directory: &Path,
+        files: &[PathBuf],
+        outer: Lookup<'_>,
+    ) -> Result<Map> {
+        let usual = Some(directory.join(".env")).filter(|it| files.is_empty() && !self.lacks(it));
+        let mut all = Map::new();
+        for path in files.iter().chain(&usual) {
+            let text = self.text(at, path)?;
+            dotenv::read(
+                &path.to_string_lossy(),
+                &text,
+                outer,
+                Some(Expander::new(self.warnings)),
+                &mut all,
+            )?;
+        }
+        Ok(all)
+    }
+
+    fn documents(&mut self, at: &Place, path: &Path) -> Result<Vec<Node>> {
+        self.files += 1;
+        if self.files > PROJECT_FILES {
+            return Err(at.says(format!(
+                "a project reads at most {PROJECT_FILES} compose files"
+            )));
+        }
+        yaml::parse(&path.to_string_lossy(), &self.text(at, path)?)
+    }
+
+    fn prepare(&mut self, document: &mut Node, directory: &Path, lookup: Lookup<'_>) -> Result<()> {
+        Expander::new(self.warnings).tree(document, lookup)?;
+        Origin {
+            directory,
+            home: self.machine.variable("HOME"),
+        }
+        .document(document)
+    }
+
+    fn project(
+        &mut self,
+        at: &Place,
+        documents: Vec<Node>,
+        directory: &Path,
+        lookup: Lookup<'_>,
+        depth: usize,
+    ) -> Result<Node> {
+        let mut root = at.fields(&[]);
+        for mut document in documents {
+            self.prepare(&mut document, directory, lookup)?;
+            for include in document.take("include").iter().flat_map(Node::as_list) {
+                merge(
+                    &mut root,
+                    self.include(include.clone(), directory, lookup, depth + 1)?,
+                    "",
+                );
+            }
+            let written = document.clone();
+            for (_, service) in document
+                .get_mut("services")
+                .into_iter()
+                .flat_map(Node::entries_mut)
+            {
+                *service = self.extend(service, &written, lookup, 0)?;
+            }
+            merge(&mut root, document, "");
+            settle(&mut root, "");
+        }
+        for (section, all) in root.entries_mut() {
+            for (_, node) in all.entries_mut() {
+                match section.as_str() {
+                    "services" if self.is_active(node) => self.complete(node, directory, lookup)?,
+                    "secrets" | "configs" if node.get("environment").is_some() => {
+                        if let Some(content) = lookup(node.word("environment")?) {
+                            node.set("content", node.at.text(content));
+                        }
+                    }
+                    _ => {}
+                }
+            }
+        }
+        Ok(root)
+    }
+
+    fn include(
+        &mut self,
+        mut include: Node,
+        from: &Path,
+        outer: Lookup<'_>,
+        depth: usize,
+    ) -> Result<Node> {
+        if depth > DEPTH_LEVELS {
+            return include.refuse("include leads in a cycle");
+        }
+        widen(&mut include, "path");
+        let paths = |key| {
+            include
+                .words(key)
+                .map(|all| Vec::from_iter(all.iter().map(|it| join(from, it))))
+        };
+        let files = paths("path")?;
+        let directory = paths("project_directory")?
+            .pop()
+            .or_else(|| Some(join(files.first()?, "..")));
+        let directory = directory.ok_or_else(|| include.at.says("path is missing"))?;
+        let variables = self.variables(&include.at, &directory, &paths("env_file")?, outer)?;
+        let mut documents = Vec::new();
+        for file in &files {
+            documents.extend(self.documents(&include.at, file)?);
+        }
+        let lookup = |name: &str| outer(name).or_else(|| value(&variables, name));
+        self.project(&include.at, documents, &directory, &lookup, depth)
+    }
+
+    fn extend(
+        &mut self,
+        service: &Node,
+        document: &Node,
+        lookup: Lookup<'_>,
+        depth: usize,
+    ) -> Result<Node> {
+        yaml::spend(&mut self.extended_bytes, service, 0)?;
+        let mut own = service.clone();
+        let Some(extends) = own.take("extends") else {
+            return Ok(own);
+        };
+        if depth > DEPTH_LEVELS {
+            return extends.refuse("extends leads in a cycle");
+        }
+        let mut other = None;
+        if let Some(file) = extends.get("file") {
+            let (path, all) = (Path::new(file.text()?), other.insert(file.at.fields(&[])));
+            for mut document in self.documents(&file.at, path)? {
+                self.prepare(&mut document, &join(path, ".."), lookup)?;
+                merge(all, document, "");
+            }
+        }
+        let (document, name) = (
+            other.as_ref().unwrap_or(document),
+            extends.need("service")?.text()?,
+        );
+        let Some((_, base)) = document.entries("services").find(|it| it.0 == name) else {
+            return extends.refuse(format!(
+                "extends names the service {name}, which is not defined"
+            ));
+        };
+        let mut base = self.extend(base, document, lookup, depth + 1)?;
+        settle(&mut base, "");
+        base.at = own.at.clone();
+        merge(&mut base, own, "");
+        Ok(base)
+    }
+
+    /// Adds what a merged service takes from its surroundings.
+    fn complete(&mut self, service: &mut Node, directory: &Path, lookup: Lookup<'_>) -> Result<()> {
+        let inherit = |pairs: Option<&mut Node>| {
+            for (name, node) in pairs
+                .into_iter()
+                .flat_map(Node::entries_mut)
+                .filter(|it| it.1.is_null())
+            {
+                node.content = lookup(name).map_or(Content::Null, Content::Text);
+                node.is_private = true;
+            }
+        };
+        inherit(service.get_mut("environment"));
+        if let Some(build) = service.get_mut("build") {
+            inherit(build.get_mut("args"));
+            if build.get("context").is_none() {
+                build.set("context", build.at.text(directory.to_string_lossy()));
+            }
+        }
+        let own: Map = service
+            .entries("environment")
+            .map(|(name, it)| (name.clone(), it.clone()))
+            .collect();
+        let mut all = Map::new();
+        for file in service.take("env_file").iter().flat_map(Node::as_list) {
+            let path = file.need("path")?.text()?;
+            if file.is_required()? || !self.lacks(Path::new(path)) {
+                let text = self.text(&file.at, Path::new(path))?;
+                let expander =
+                    (file.word("format")? != "raw").then(|| Expander::new(self.warnings));
+                dotenv::read(
+                    path,
+                    &text,
+                    &|name| lookup(name).or_else(|| value(&own, name)),
+                    expander,
+                    &mut all,
+                )?;
+            }
+        }
+        all.extend(own);
+        service.set("environment", service.at.node(Content::Map(all)));
+        Ok(())
+    }
+}

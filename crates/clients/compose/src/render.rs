@@ -1,0 +1,231 @@
+//! From a model to objects. Each module adds its part to the [`Draft`] of a service.
+//!
+//! To translate another key, read it in the module of its subject and move it in `keys.rs`.
+
+mod binds;
+mod build;
+mod container;
+mod files;
+mod keys;
+mod networks;
+mod order;
+mod placement;
+mod ports;
+mod security;
+mod volumes;
+mod workload;
+
+use crate::node::{Node, Place, Remark, Result};
+use crate::{Machine, Model, units::label};
+pub use build::Build;
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The label with the project's name, on all its objects.
+pub const PROJECT_LABEL: &str = "compose.pontoon/project";
+pub(crate) const SERVICE_LABEL: &str = "compose.pontoon/service";
+pub(crate) const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
+
+/// What is known of the cluster. Nodes are named by their label `kubernetes.io/hostname`.
+#[derive(Debug, Clone, Default)]
+#[non_exhaustive]
+pub struct Target {
+    /// A namespace in place of the project's own.
+    pub namespace: Option<String>,
+    /// The node that is the machine with the files.
+    pub local_node: Option<String>,
+    /// The node of a cluster that has only one.
+    pub only_node: Option<String>,
+    /// The images that were built, by [`Build::service`].
+    pub images: BTreeMap<String, String>,
+}
+
+/// A project as objects.
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Manifests {
+    /// Each object, and the line that asks for it.
+    pub objects: Vec<(Value, Place)>,
+    /// Images to build. Render again with their names in [`Target::images`].
+    pub builds: Vec<Build>,
+    /// Sentences that say where services answer.
+    pub addresses: Vec<String>,
+    /// A line that takes port 80 or 443 from the gateway.
+    pub gateway_port: Option<Place>,
+}
+
+struct Renderer<'a> {
+    model: &'a Model,
+    target: &'a Target,
+    machine: &'a dyn Machine,
+    namespace: &'a str,
+    warnings: &'a mut BTreeSet<Remark>,
+    out: Manifests,
+    published: Vec<ports::Port<'a>>,
+    /// The workload of each finished service as `KIND/NAME`, and the digest of its pods.
+    finished: BTreeMap<&'a str, (String, String)>,
+}
+
+/// A service on its way to a workload.
+struct Draft<'a> {
+    key: &'a str,
+    service: &'a Node,
+    name: String,
+    labels: Value,
+    annotations: Value,
+    pod: Value,
+    container: Value,
+    /// What is not in the pod, and restarts it when it changes.
+    inputs: String,
+    /// A mount to which it writes lasting data.
+    data: Option<&'a Node>,
+    claims: BTreeSet<String>,
+    holds_node_ports: bool,
+    /// Ports that everyone may reach, as in a NetworkPolicy.
+    open_ports: Vec<Value>,
+}
+
+/// Makes the objects of a project.
+///
+/// # Errors
+/// The first mistake, or the first thing that cannot be done safely.
+pub fn render(
+    machine: &dyn Machine,
+    model: &Model,
+    target: &Target,
+    warnings: &mut BTreeSet<Remark>,
+) -> Result<Manifests> {
+    let namespace = target.namespace.as_ref().unwrap_or(&model.name);
+    let mut it = Renderer {
+        model,
+        target,
+        machine,
+        namespace,
+        warnings,
+        out: Manifests::default(),
+        published: Vec::new(),
+        finished: BTreeMap::new(),
+    };
+    it.check_keys(&model.root, "")?;
+    if target.namespace.is_none() {
+        let own = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
+        it.out.objects.push((own, model.root.at.clone()));
+    }
+    let mut drafts = Vec::new();
+    for (key, service) in it.start_order()? {
+        let mut draft = it.draft(key, service);
+        it.image(&mut draft)?;
+        it.container(&mut draft)?;
+        it.security(&mut draft)?;
+        placement::constrain(&mut draft)?;
+        it.volumes(&mut draft)?;
+        it.grants(&mut draft)?;
+        it.ports(&mut draft)?;
+        it.networks(&mut draft)?;
+        drafts.push(draft);
+    }
+    it.names(&drafts)?;
+    it.keep_together(&mut drafts)?;
+    drafts
+        .into_iter()
+        .try_for_each(|draft| it.workload(draft))?;
+    Ok(it.out)
+}
+
+impl<'a> Renderer<'a> {
+    fn draft(&self, key: &'a str, service: &'a Node) -> Draft<'a> {
+        let name = label(key);
+        Draft {
+            key,
+            service,
+            labels: self.selector(&name),
+            annotations: json!({}),
+            pod: json!({"enableServiceLinks": false, "automountServiceAccountToken": false}),
+            container: json!({"name": name}),
+            name,
+            inputs: String::new(),
+            data: None,
+            claims: BTreeSet::new(),
+            holds_node_ports: false,
+            open_ports: Vec::new(),
+        }
+    }
+
+    fn selector(&self, name: &str) -> Value {
+        json!({PROJECT_LABEL: self.model.name, SERVICE_LABEL: name})
+    }
+
+    fn services(&self) -> impl Iterator<Item = (&'a String, &'a Node)> + use<'a> {
+        self.model.root.entries("services")
+    }
+
+    /// The entry of a top-level section that `user` names.
+    fn defined(&self, section: &str, name: &str, user: &Node) -> Result<&'a Node> {
+        let found = self.model.root.entries(section).find(|it| it.0 == name);
+        found.map(|it| it.1).ok_or_else(|| {
+            user.at.says(format!(
+                "{name} is not defined under the top-level key {section}"
+            ))
+        })
+    }
+
+    fn warn(&mut self, node: &Node, message: impl Into<String>) {
+        self.warnings.insert(node.at.says(message));
+    }
+
+    /// Adds an object, unless an equal one is there.
+    fn add(&mut self, from: &Node, kind: &str, name: &str, mut object: Value) -> Result<()> {
+        object["apiVersion"] = json!(match kind {
+            "Deployment" | "DaemonSet" => "apps/v1",
+            "Job" => "batch/v1",
+            "Ingress" | "NetworkPolicy" => "networking.k8s.io/v1",
+            _ => "v1",
+        });
+        object["kind"] = json!(kind);
+        let metadata = &mut object["metadata"];
+        metadata["name"] = json!(name);
+        metadata["namespace"] = json!(self.namespace);
+        metadata["labels"][PROJECT_LABEL] = json!(self.model.name);
+        match self.out.find(kind, name) {
+            None => self.out.objects.push((object, from.at.clone())),
+            Some((known, _)) if *known == object => {}
+            Some((_, at)) => {
+                return from.refuse(format!(
+                    "the {kind} {name} is also made for {}:{}; rename one",
+                    at.file, at.line
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Manifests {
+    pub(crate) fn find(&self, kind: &str, name: &str) -> Option<&(Value, Place)> {
+        self.objects
+            .iter()
+            .find(|(it, _)| it["kind"] == kind && it["metadata"]["name"] == name)
+    }
+}
+
+/// Adds to a list that may not exist yet, unless it has the item.
+fn push(list: &mut Value, item: Value) {
+    match list {
+        Value::Array(items) if items.contains(&item) => {}
+        Value::Array(items) => items.push(item),
+        _ => *list = json!([item]),
+    }
+}
+
+/// The name of a volume, network, secret or config that exists outside the project.
+fn external(key: &str, definition: &Node) -> Result<Option<String>> {
+    let old_form = definition.get("external.name");
+    if old_form.is_none() && !definition.flag("external")? {
+        return Ok(None);
+    }
+    Ok(Some(label(
+        old_form
+            .or(definition.get("name"))
+            .map_or(Ok(key), Node::text)?,
+    )))
+}

@@ -1,0 +1,102 @@
+//! `depends_on`, and the dependencies that other keys imply.
+
+use super::{Draft, Renderer, container};
+use crate::node::{Node, Result};
+use serde_json::json;
+use std::collections::BTreeMap;
+
+pub(super) const COMPLETED: &str = "service_completed_successfully";
+
+impl<'a> Renderer<'a> {
+    /// The active services that one needs, each with the line that says so.
+    fn dependencies(&self, service: &'a Node) -> Result<BTreeMap<&'a str, &'a Node>> {
+        let mut all = BTreeMap::new();
+        for link in service
+            .items("links")
+            .iter()
+            .chain(service.items("volumes_from"))
+        {
+            all.insert(link.text()?.split(':').next().unwrap_or_default(), link);
+        }
+        for (name, node) in service.entries("depends_on") {
+            if node.is_required()? || self.defined("services", name, node).is_ok() {
+                all.insert(name, node);
+            }
+        }
+        for (name, node) in &all {
+            if self.model.inactive.contains(*name) {
+                return node.refuse(format!(
+                    "the service {name} is in no active profile; add --profile"
+                ));
+            }
+            self.defined("services", name, node)?;
+        }
+        Ok(all)
+    }
+
+    /// All services, each after those that it needs.
+    pub(super) fn start_order(&self) -> Result<Vec<(&'a str, &'a Node)>> {
+        let (mut waiting, mut order) = (BTreeMap::new(), Vec::new());
+        for (key, service) in self.services() {
+            waiting.insert(key.as_str(), (service, self.dependencies(service)?));
+        }
+        while let Some(mut key) = waiting.keys().next().copied() {
+            let mut path = vec![key];
+            while let Some((next, line)) =
+                waiting[key].1.iter().find(|it| waiting.contains_key(it.0))
+            {
+                if let Some(start) = path.iter().position(|it| it == next) {
+                    return line.refuse(format!(
+                        "depends_on has a cycle: {} -> {next}",
+                        path[start..].join(" -> ")
+                    ));
+                }
+                key = next;
+                path.push(key);
+            }
+            order.extend(waiting.remove(key).map(|(service, _)| (key, service)));
+        }
+        match (order.is_empty(), self.model.inactive.is_empty()) {
+            (false, _) => Ok(order),
+            (_, true) => self.model.root.refuse("the project has no services"),
+            (_, false) => self
+                .model
+                .root
+                .refuse("no service is in an active profile; add --profile"),
+        }
+    }
+
+    pub(super) fn start_after(&mut self, draft: &mut Draft<'a>) -> Result<()> {
+        let mut waits = Vec::new();
+        for (name, node) in self.dependencies(draft.service)? {
+            let other = self.defined("services", name, node)?;
+            let condition = match node.word("condition")? {
+                "" | "service_started" => "started",
+                "service_healthy" => "ready",
+                COMPLETED => "completed",
+                other => {
+                    return node.refuse(format!(
+                        "{other:?} is not service_started, service_healthy or {COMPLETED}"
+                    ));
+                }
+            };
+            if condition == "ready" && container::probe(other)?.is_none() {
+                self.warn(node, format!("{name} has no healthcheck.test, and that of its image is not run: it counts as healthy once it has started"));
+            }
+            if other.get("x-pontoon.sleep-after").is_some() {
+                return node.refuse(format!("{name} has sleep-after, and only requests to its host wake it; no service can depend on it"));
+            }
+            let Some((workload, digest)) = self.finished.get(name) else {
+                continue;
+            };
+            waits.push(format!("{workload}={condition}"));
+            if node.flag("restart")? {
+                draft.inputs += digest;
+            }
+        }
+        if !waits.is_empty() {
+            draft.annotations["pontoon/start-after"] = json!(waits.join(","));
+        }
+        Ok(())
+    }
+}

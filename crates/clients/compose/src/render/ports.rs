@@ -1,0 +1,267 @@
+//! How a service is reached from outside: `ports`, and the host of `x-pontoon`.
+
+use super::{Draft, Renderer, push};
+use crate::long_form::port_range;
+use crate::node::{Node, Result};
+use serde_json::{Value, json};
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::num::NonZeroU16;
+
+#[derive(Clone)]
+pub(super) struct Port<'a> {
+    node: &'a Node,
+    service: &'a str,
+    /// `None` means all addresses.
+    address: Option<IpAddr>,
+    /// Zero means any free port.
+    published: u16,
+    target: NonZeroU16,
+    protocol: String,
+}
+
+impl<'a> Renderer<'a> {
+    pub(super) fn ports(&mut self, draft: &mut Draft<'a>) -> Result<()> {
+        self.ingress(draft)?;
+        let (mut fixed, mut chosen) = (Vec::new(), Vec::new());
+        for node in draft.service.items("ports") {
+            if matches!(draft.service.word("network_mode")?, "host" | "none") {
+                self.warn(node, "ports are ignored with this network_mode");
+                break;
+            }
+            let Some(port) = self.reserve(draft.key, node)? else {
+                continue;
+            };
+            if self.yields_to_gateway(draft, &port)? {
+                continue;
+            }
+            let Port {
+                address,
+                published,
+                target,
+                protocol,
+                ..
+            } = port;
+            let entry = |number: u16| {
+                json!({
+                    "name": format!("{}-{number}", protocol.to_lowercase()),
+                    "port": number, "targetPort": target, "protocol": protocol,
+                })
+            };
+            if address.is_some_and(|it| it.is_ipv6() || published == 0) {
+                self.warn(node, "the port is not published: one address needs IPv4 and a fixed port; use pontoon port-forward");
+                continue;
+            } else if published == 0 {
+                chosen.push(entry(target.get()));
+            } else if address.is_some() || node.word("mode")? == "host" {
+                let mut entry =
+                    json!({"containerPort": target, "hostPort": published, "protocol": protocol});
+                let mut place = format!("port {published}");
+                if let Some(address) = address {
+                    entry["hostIP"] = json!(address);
+                    place = format!("{address}:{published}");
+                }
+                push(&mut draft.container["ports"], entry);
+                draft.holds_node_ports = true;
+                self.out
+                    .addresses
+                    .push(format!("{} answers at {place} of its node.", draft.key));
+            } else {
+                fixed.push(entry(published));
+            }
+            if !address.is_some_and(|it| it.is_loopback()) {
+                draft
+                    .open_ports
+                    .push(json!({"port": target, "protocol": protocol}));
+            }
+        }
+        let balancer = json!({"type": "LoadBalancer", "allocateLoadBalancerNodePorts": false});
+        for (suffix, ports, mut spec) in [
+            ("ports", fixed, balancer),
+            ("any-port", chosen, json!({"type": "NodePort"})),
+        ] {
+            let Some(first) = ports.first().map(|it| it["port"].clone()) else {
+                continue;
+            };
+            spec["ports"] = json!(ports);
+            // Programs that trust private addresses must see the client's own.
+            spec["externalTrafficPolicy"] = json!("Local");
+            let name = self.entrance(draft, suffix, spec)?;
+            let service = format!("-n {} service/{name}", self.namespace);
+            self.out.addresses.push(format!("{} is published. Its address: pontoon get {service}\n  For localhost: pontoon port-forward {service} {first}", draft.key));
+        }
+        Ok(())
+    }
+
+    /// Reads a port, and takes the first free one of its range. `None` if the service has it already.
+    fn reserve(&mut self, service: &'a str, node: &'a Node) -> Result<Option<Port<'a>>> {
+        let address = match node.word("host_ip")? {
+            "" | "0.0.0.0" | "::" => None,
+            text => Some(
+                text.parse()
+                    .or_else(|_| node.refuse(format!("{text:?} is not an IP address")))?,
+            ),
+        };
+        let range = match node.word("published")? {
+            "" => 0..=0,
+            text => {
+                port_range(text).ok_or_else(|| node.at.says(format!("{text:?} is not a port")))?
+            }
+        };
+        let (target, protocol) = (
+            node.need("target")?.number()?,
+            node.word("protocol")?.to_uppercase(),
+        );
+        if !matches!(&*protocol, "TCP" | "UDP" | "SCTP") {
+            return node.refuse(format!("{protocol:?} is not TCP, UDP or SCTP"));
+        }
+        for published in range.clone() {
+            let meets = |it: &&Port<'_>| {
+                published != 0
+                    && it.published == published
+                    && it.protocol == protocol
+                    && it.address.zip(address).is_none_or(|(a, b)| a == b)
+            };
+            match self.published.iter().find(meets) {
+                Some(it) if (it.service, it.target, it.address) == (service, target, address) => {
+                    break;
+                }
+                Some(_) if published < *range.end() => {}
+                Some(it) => {
+                    return node.refuse(format!(
+                        "{service} publishes port {published}, which {} has at {}:{}",
+                        it.service, it.node.at.file, it.node.at.line
+                    ));
+                }
+                None => {
+                    self.published.push(Port {
+                        node,
+                        service,
+                        address,
+                        published,
+                        target,
+                        protocol,
+                    });
+                    return Ok(self.published.last().cloned());
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn yields_to_gateway(&mut self, draft: &Draft<'_>, port: &Port<'_>) -> Result<bool> {
+        let Port {
+            node, published, ..
+        } = *port;
+        if port.protocol != "TCP" || port.address.is_some_and(|it| it.is_loopback()) {
+            return Ok(false);
+        }
+        if matches!(published, 22 | 10250) && port.address.is_none() && node.word("mode")? != "host"
+        {
+            return node.refuse(format!(
+                "port {published} belongs to the nodes themselves; publish another"
+            ));
+        }
+        if !matches!(published, 80 | 443) {
+            return Ok(false);
+        }
+        if draft.service.get("x-pontoon.host").is_some() {
+            return Ok(true);
+        }
+        if let Some((other, _)) = self
+            .services()
+            .find(|it| it.1.get("x-pontoon.host").is_some())
+        {
+            return node.refuse(format!("the gateway needs port {published} for the host of {other}; give {} a host too, or another port", draft.key));
+        }
+        self.warn(node, format!("port {published} is taken from the gateway, which only an administrator may do; x-pontoon: {{host: NAME}} shares it, and gives HTTPS"));
+        self.out.gateway_port = Some(node.at.clone());
+        Ok(false)
+    }
+
+    /// A Service for clients outside. It selects by a label of its own, so it leads nowhere once the
+    /// file stops asking for it, also when it is not pruned.
+    fn entrance(&mut self, draft: &mut Draft<'_>, suffix: &str, mut spec: Value) -> Result<String> {
+        let (name, mark) = (
+            format!("{}-{suffix}", draft.name),
+            format!("compose.pontoon/{suffix}"),
+        );
+        spec["selector"] = self.selector(&draft.name);
+        spec["selector"][&mark] = json!("true");
+        draft.labels[&mark] = json!("true");
+        self.add(draft.service, "Service", &name, json!({"spec": spec}))?;
+        Ok(name)
+    }
+
+    fn ingress(&mut self, draft: &mut Draft<'_>) -> Result<()> {
+        let Some(own) = draft.service.get("x-pontoon") else {
+            return Ok(());
+        };
+        let (line, hosts) = (own.need("host")?, own.words("host")?);
+        let is_label = |it: &str| {
+            !it.is_empty()
+                && it
+                    .bytes()
+                    .all(|c| matches!(c, b'a'..=b'z' | b'0'..=b'9' | b'-'))
+        };
+        for host in &hosts {
+            if !host.trim_start_matches("*.").split('.').all(is_label) {
+                return line.refuse(format!(
+                    "{host:?} is not a host name in lower case, such as shop.example.com"
+                ));
+            }
+            let has_it = |it: &Node| {
+                it.words("x-pontoon.host")
+                    .is_ok_and(|all| all.contains(host))
+            };
+            if let Some((other, _)) = self.services().find(|it| it.0 != draft.key && has_it(it.1)) {
+                return line.refuse(format!("{host} is also the host of {other}"));
+            }
+        }
+        let port = http_port(draft.service, own)?;
+        let name = self.entrance(
+            draft,
+            "http",
+            json!({"ports": [{"name": "http", "port": port}]}),
+        )?;
+        let backend = json!({"service": {"name": name, "port": {"number": port}}});
+        let http = json!({"paths": [{"path": "/", "pathType": "Prefix", "backend": backend}]});
+        let rules = Value::from_iter(hosts.iter().map(|host| json!({"host": host, "http": http})));
+        let (mut ingress, mut scheme) = (json!({"spec": {"rules": rules}}), "http");
+        let authority = own.get("authority").map_or(Ok("default"), Node::text)?;
+        if authority != "none" {
+            ingress["metadata"] = json!({"annotations": {"acme.pontoon/authority": authority}});
+            ingress["spec"]["tls"] =
+                json!([{"hosts": hosts, "secretName": format!("{}-tls", draft.name)}]);
+            scheme = "https";
+        }
+        self.out.addresses.extend(
+            hosts
+                .iter()
+                .map(|host| format!("{} answers at {scheme}://{host}", draft.key)),
+        );
+        self.add(line, "Ingress", &draft.name, ingress)
+    }
+}
+
+fn http_port(service: &Node, own: &Node) -> Result<u16> {
+    if let Some(port) = own.get("port") {
+        return port.number().map(NonZeroU16::get);
+    }
+    let tcp = service
+        .items("ports")
+        .iter()
+        .filter(|it| it.word("protocol") == Ok("tcp"));
+    let named = tcp
+        .filter_map(|it| it.get("target"))
+        .chain(service.items("expose"));
+    let ports: BTreeSet<u16> = named
+        .filter_map(|it| it.scalar()?.trim_end_matches("/tcp").parse().ok())
+        .collect();
+    match ports.first() {
+        Some(only) if ports.len() == 1 => Ok(*only),
+        Some(_) if !ports.contains(&80) => own
+            .refuse("the service has several ports; name the one for HTTP with port: in x-pontoon"),
+        _ => Ok(80),
+    }
+}

@@ -1,0 +1,210 @@
+//! The mounts of a service, and named volumes.
+
+use super::{Draft, Renderer, external, keys::unenforced, push};
+use crate::node::{Node, Result};
+use crate::units::{label, size, unique_label};
+use serde_json::{Value, json};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// An entry of `volumes`, also one that `volumes_from` brings.
+#[derive(Clone, Copy)]
+pub(super) struct Mount<'a> {
+    pub node: &'a Node,
+    owner: &'a str,
+    pub is_read_only: bool,
+}
+
+impl Draft<'_> {
+    /// Shows a volume, or the part of it at `sub_path`, as `mount` says.
+    pub(super) fn attach(&mut self, volume: Value, sub_path: &str, mut mount: Value) {
+        mount["name"] = volume["name"].clone();
+        if !sub_path.is_empty() {
+            mount["subPath"] = json!(sub_path);
+        }
+        push(&mut self.pod["volumes"], volume);
+        push(&mut self.container["volumeMounts"], mount);
+    }
+}
+
+fn memory(target: &str, limit: Option<&Node>) -> Result<Value> {
+    let mut source = json!({"medium": "Memory"});
+    if let Some(limit) = limit {
+        source["sizeLimit"] = json!(size(limit)?);
+    }
+    Ok(json!({"name": unique_label(&format!("tmpfs{target}")), "emptyDir": source}))
+}
+
+impl<'a> Renderer<'a> {
+    pub(super) fn volumes(&mut self, draft: &mut Draft<'a>) -> Result<()> {
+        let (mounts, mut filled) = (self.mounts(draft)?, BTreeSet::new());
+        for (target, &mount) in &mounts {
+            let (node, source) = (mount.node, mount.node.word("source")?);
+            let (volume, sub_path) = match node.need("type")?.text()? {
+                "bind" => self.bind(draft, mount)?,
+                "tmpfs" => (memory(target, node.get("tmpfs.size"))?, String::new()),
+                "image" => (
+                    json!({"name": unique_label(source), "image": {"reference": source}}),
+                    node.word("image.subpath")?.to_owned(),
+                ),
+                "volume" => {
+                    let volume = self.named(draft, mount)?;
+                    if !node.flag("volume.nocopy")? {
+                        filled.extend(volume["name"].as_str().map(str::to_owned));
+                    }
+                    (volume, node.word("volume.subpath")?.to_owned())
+                }
+                other => {
+                    return node.refuse(format!("a volume of the type {other} is not supported"));
+                }
+            };
+            let mut entry = json!({"mountPath": target});
+            if mount.is_read_only {
+                entry["readOnly"] = json!(true);
+            }
+            match node.word("bind.propagation")?.trim_start_matches('r') {
+                "shared" if draft.service.flag("privileged")? => {
+                    entry["mountPropagation"] = json!("Bidirectional")
+                }
+                "shared" => {
+                    return node
+                        .refuse("shared propagation needs privileged: true; rslave does not");
+                }
+                "slave" => entry["mountPropagation"] = json!("HostToContainer"),
+                _ => {}
+            }
+            draft.attach(volume, &sub_path, entry);
+        }
+        if !filled.is_empty() {
+            draft.annotations["pontoon/fill-volumes"] = json!(Vec::from_iter(filled).join(","));
+        }
+        if let Some(limit) = draft
+            .service
+            .get("shm_size")
+            .filter(|_| !mounts.contains_key("/dev/shm"))
+        {
+            draft.attach(
+                memory("/dev/shm", Some(limit))?,
+                "",
+                json!({"mountPath": "/dev/shm"}),
+            );
+        }
+        draft
+            .service
+            .items("tmpfs")
+            .iter()
+            .try_for_each(|it| self.tmpfs(draft, it))
+    }
+
+    /// By their targets. A service's own hide those of others.
+    fn mounts(&self, draft: &Draft<'a>) -> Result<BTreeMap<&'a str, Mount<'a>>> {
+        let (mut all, mut seen) = (BTreeMap::new(), BTreeSet::new());
+        let mut owners = vec![(draft.key, draft.service, false)];
+        while let Some((owner, service, is_read_only)) = owners.pop() {
+            for node in service.items("volumes") {
+                let is_read_only = is_read_only || node.flag("read_only")?;
+                all.entry(node.word("target")?).or_insert(Mount {
+                    node,
+                    owner,
+                    is_read_only,
+                });
+            }
+            for from in service.items("volumes_from") {
+                let (name, mode) = from.text()?.split_once(':').unwrap_or((from.text()?, "rw"));
+                if seen.insert(name) {
+                    owners.push((
+                        name,
+                        self.defined("services", name, from)?,
+                        is_read_only || mode != "rw",
+                    ));
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    fn tmpfs(&mut self, draft: &mut Draft<'_>, node: &Node) -> Result<()> {
+        let (target, options) = node.text()?.split_once(':').unwrap_or((node.text()?, ""));
+        let mut limit = None;
+        for option in options.split(',') {
+            match option.split_once('=').unwrap_or((option, "")) {
+                ("size", value) => limit = Some(node.at.text(value)),
+                ("" | "rw" | "exec" | "nosuid" | "nodev", _) => {}
+                ("ro" | "noexec", _) => {
+                    return unenforced(node, &format!("the tmpfs option {option}"));
+                }
+                _ => self.warn(node, format!("the tmpfs option {option} is ignored")),
+            }
+        }
+        draft.attach(
+            memory(target, limit.as_ref())?,
+            "",
+            json!({"mountPath": target}),
+        );
+        Ok(())
+    }
+
+    fn named(&mut self, draft: &mut Draft<'a>, mount: Mount<'a>) -> Result<Value> {
+        let (node, key) = (mount.node, mount.node.word("source")?);
+        if key.is_empty() {
+            // Compose keeps an anonymous volume when it replaces the container.
+            let name = unique_label(&format!("{}{}", mount.owner, node.word("target")?));
+            self.add_claim(node, &name)?;
+            return Ok(mount.claim(draft, &name));
+        }
+        let volume = self.defined("volumes", key, node)?;
+        if let Some(name) = external(key, volume)? {
+            self.warn(
+                volume,
+                format!(
+                    "the external volume {key} needs a claim named {name} in the namespace {}",
+                    self.namespace
+                ),
+            );
+            return Ok(mount.claim(draft, &name));
+        }
+        if !matches!(volume.word("driver")?, "" | "local") {
+            return volume.need("driver")?.refuse("volume drivers are not supported; name a storage class with x-pontoon: {class: NAME}");
+        }
+        if let Some(options) = volume.get("driver_opts") {
+            let (device, flags) = (options.word("device")?, options.word("o")?);
+            if matches!(flags, "bind" | "rbind" | "bind,rw" | "rw,bind") && device.starts_with('/')
+            {
+                return Ok(
+                    json!({"name": label(key), "hostPath": self.host_path(draft, mount, device, "Directory")?}),
+                );
+            }
+            return options.refuse("driver_opts can only bind an absolute path; make a claim for this storage, and set external: true");
+        }
+        let name = label(volume.get("name").map_or(Ok(key), Node::text)?);
+        if volume.get("x-pontoon").is_none() {
+            self.warn(self.model.root.need("volumes")?, "a volume without a size cannot be frozen for backups; give that of a database x-pontoon: {size: 10g} before it is made");
+        }
+        self.add_claim(volume, &name)?;
+        Ok(mount.claim(draft, &name))
+    }
+
+    pub(super) fn add_claim(&mut self, volume: &Node, name: &str) -> Result<()> {
+        let limit = volume.get("x-pontoon.size").map(size).transpose()?;
+        let requests = json!({"storage": limit.as_deref().unwrap_or("1Gi")});
+        let mut spec =
+            json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": requests}});
+        match volume.get("x-pontoon.class") {
+            Some(class) => spec["storageClassName"] = json!(class.text()?),
+            // Like Docker's volumes, it reserves nothing and has no limit.
+            None if limit.is_none() => spec["storageClassName"] = json!("pontoon-directory"),
+            None => {}
+        }
+        self.add(volume, "PersistentVolumeClaim", name, json!({"spec": spec}))
+    }
+}
+
+impl<'a> Mount<'a> {
+    /// The pod's volume for a claim.
+    pub(super) fn claim(self, draft: &mut Draft<'a>, name: &str) -> Value {
+        draft.claims.insert(name.to_owned());
+        if !self.is_read_only {
+            draft.data = Some(self.node);
+        }
+        json!({"name": name, "persistentVolumeClaim": {"claimName": name}})
+    }
+}
