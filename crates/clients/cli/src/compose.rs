@@ -1,0 +1,329 @@
+//! Compose files in `apply` and `plan`: gives `pontoon-compose` this machine's files, and what it
+//! must know of the cluster.
+
+mod docker;
+
+use crate::{console::Console, error::CliError, fields, files, session::Session};
+use k8s_openapi::api::core::v1::Node;
+use pontoon_client::Selection;
+use pontoon_compose::{Choices, Entry, Machine, Manifests, Model, PROJECT_LABEL, Remark, Target};
+use serde_json::Value;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+// What `docker compose` takes beside its files.
+#[derive(Debug, Clone, Default, PartialEq, Eq, clap::Args)]
+pub(crate) struct ComposeArgs {
+    /// Also run the services of this profile; may be repeated.
+    #[arg(long, value_name = "NAME", help_heading = "Compose files")]
+    profile: Vec<String>,
+    /// Take variables from this file in place of .env; may be repeated.
+    #[arg(long, value_name = "FILE", help_heading = "Compose files")]
+    env_file: Vec<PathBuf>,
+    /// The project's name, in place of that in the file or of its directory.
+    #[arg(long, value_name = "NAME", help_heading = "Compose files")]
+    project_name: Option<String>,
+}
+
+/// All compose files of one command.
+#[derive(Debug)]
+pub(crate) struct Project {
+    pub name: String,
+    pub namespace: String,
+    /// Each with its file and line.
+    pub objects: Vec<(Value, String, usize)>,
+    model: Model,
+    target: Target,
+    /// The project's workloads in the cluster.
+    running: Vec<Value>,
+    manifests: Manifests,
+}
+
+/// This machine. A confined session sees nothing of it.
+struct Here<'a>(&'a Session);
+
+pub(crate) fn is_compose(source: &str, text: &[u8]) -> bool {
+    files::text(source, text).is_ok_and(|text| pontoon_compose::is_compose(&text))
+}
+
+/// Merges the files and prints their warnings. It builds and writes nothing.
+pub(crate) async fn read(
+    session: &Session,
+    console: &mut Console,
+    files: &[(String, Vec<u8>)],
+    args: &ComposeArgs,
+) -> Result<Project, CliError> {
+    let mut warnings = BTreeSet::new();
+    let project = match load(session, files, args, &mut warnings) {
+        Ok(model) => Box::pin(Project::of(session, model, &mut warnings)).await,
+        Err(error) => Err(error),
+    };
+    for warning in warnings {
+        console.note(&format!("Warning: {warning}"));
+    }
+    project
+}
+
+fn load(
+    session: &Session,
+    given: &[(String, Vec<u8>)],
+    args: &ComposeArgs,
+    warnings: &mut BTreeSet<Remark>,
+) -> Result<Model, CliError> {
+    let mut texts = Vec::new();
+    for (source, bytes) in given {
+        if source.contains("://") {
+            return Err(CliError::hinted(
+                format!(
+                    "{source} is a compose file, which can read this machine's files and variables"
+                ),
+                "download it, read it, and apply the copy",
+            ));
+        }
+        texts.push((source.clone(), files::text(source, bytes)?.into_owned()));
+    }
+    let is_absolute = given.iter().all(|it| Path::new(&it.0).is_absolute())
+        && args.env_file.iter().all(|it| it.is_absolute());
+    let directory = if session.is_confined() || is_absolute {
+        PathBuf::from("/")
+    } else {
+        std::env::current_dir().map_err(|error| CliError::File {
+            path: ".".into(),
+            error,
+        })?
+    };
+    let mut choices = Choices::default();
+    choices.name.clone_from(&args.project_name);
+    choices.profiles.clone_from(&args.profile);
+    choices.env_files.clone_from(&args.env_file);
+    pontoon_compose::load(&Here(session), &directory, &texts, &choices, warnings).map_err(refused)
+}
+
+fn refused(remark: Remark) -> CliError {
+    CliError::usage(remark.to_string())
+}
+
+impl Project {
+    async fn of(
+        session: &Session,
+        model: Model,
+        warnings: &mut BTreeSet<Remark>,
+    ) -> Result<Self, CliError> {
+        let mut target = target(session).await?;
+        let name = model.name.clone();
+        let namespace = target.namespace.as_ref().unwrap_or(&name).clone();
+        let mut running = Vec::new();
+        for kind in ["deployments", "daemonsets", "jobs"] {
+            running.extend(
+                visible(session, kind, &namespace, format!("{PROJECT_LABEL}={name}")).await?,
+            );
+        }
+        target.images = pontoon_compose::built_images(&running);
+        let mut project = Self {
+            name,
+            namespace,
+            objects: Vec::new(),
+            model,
+            target,
+            running,
+            manifests: Manifests::default(),
+        };
+        project.render(session, warnings)?;
+        project.spare_gateway(session).await?;
+        if session.namespace_is_given {
+            project.spare_claims(session).await?;
+        }
+        Ok(project)
+    }
+
+    fn render(
+        &mut self,
+        session: &Session,
+        warnings: &mut BTreeSet<Remark>,
+    ) -> Result<(), CliError> {
+        self.manifests =
+            pontoon_compose::render(&Here(session), &self.model, &self.target, warnings)
+                .map_err(refused)?;
+        self.manifests.succeed(&self.running).map_err(refused)?;
+        let objects = std::mem::take(&mut self.manifests.objects).into_iter();
+        self.objects = objects
+            .map(|(object, at)| (object, at.file.to_string(), at.line))
+            .collect();
+        Ok(())
+    }
+
+    /// In a shared namespace, two applications may both call a volume `data`.
+    async fn spare_claims(&self, session: &Session) -> Result<(), CliError> {
+        let labels = format!("{PROJECT_LABEL}!={}", self.name);
+        let others = visible(session, "persistentvolumeclaims", &self.namespace, labels).await?;
+        for (object, file, line) in &self.objects {
+            let name = fields::name(object);
+            if object["kind"] == "PersistentVolumeClaim"
+                && others.iter().any(|it| fields::name(it) == name)
+            {
+                return Err(CliError::hinted(
+                    format!("{file}:{line}: the claim {name} exists, and is not this project's"),
+                    "give the volume another name, or set external: true to use that claim",
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// The server gives an administrator ports 80 and 443, also when that hides other sites.
+    async fn spare_gateway(&self, session: &Session) -> Result<(), CliError> {
+        const ALLOWED: &str = "pontoon/gateway-ports=allowed";
+        let Some(at) = &self.manifests.gateway_port else {
+            return Ok(());
+        };
+        let others = visible(
+            session,
+            "ingresses",
+            "",
+            format!("{PROJECT_LABEL}!={}", self.name),
+        )
+        .await?;
+        let Some(other) = others.first() else {
+            return Ok(());
+        };
+        let allowed = visible(session, "namespaces", "", ALLOWED.to_owned()).await?;
+        if allowed.iter().any(|it| fields::name(it) == self.namespace) {
+            return Ok(());
+        }
+        Err(CliError::hinted(
+            at.says(format!(
+                "this port would hide the gateway, which serves the Ingress {}",
+                fields::name(other)
+            ))
+            .to_string(),
+            format!(
+                "use x-pontoon: {{host: NAME}} or another port, or give the namespace {} the label {ALLOWED}",
+                self.namespace
+            ),
+        ))
+    }
+
+    /// Builds images, loads them on the nodes, and puts their names into `objects`.
+    pub(crate) async fn build(
+        &mut self,
+        session: &Session,
+        console: &mut Console,
+    ) -> Result<(), CliError> {
+        if self.manifests.builds.is_empty() {
+            return Ok(());
+        }
+        self.target.images =
+            Box::pin(docker::build_all(session, console, &self.manifests.builds)).await?;
+        self.render(session, &mut BTreeSet::new())
+    }
+
+    /// Says where the project runs and answers.
+    pub(crate) fn tell(&self, console: &mut Console) {
+        let (name, namespace) = (&self.name, &self.namespace);
+        console.note(&format!("The project {name} is in the namespace {namespace}. Its state: pontoon why -n {namespace}"));
+        for address in &self.manifests.addresses {
+            console.note(address);
+        }
+    }
+}
+
+/// The objects of a kind; none for a user who may not list them.
+async fn visible(
+    session: &Session,
+    kind: &str,
+    namespace: &str,
+    labels: String,
+) -> Result<Vec<Value>, CliError> {
+    let selection = Selection {
+        labels,
+        ..Selection::default()
+    };
+    match Box::pin(session.list(&session.builtin(kind), namespace, &selection)).await {
+        Ok((found, _)) => Ok(found.into_iter().map(|it| it.value).collect()),
+        Err(CliError::Server(error)) if error.reason() == Some("Forbidden") => Ok(Vec::new()),
+        Err(error) => Err(error),
+    }
+}
+
+async fn target(session: &Session) -> Result<Target, CliError> {
+    let nodes = visible(session, "nodes", "", String::new()).await?;
+    let nodes: Vec<Node> = nodes
+        .into_iter()
+        .filter_map(|it| serde_json::from_value(it).ok())
+        .collect();
+    let own = |path: &str| Here(session).text(Path::new(path)).unwrap_or_default();
+    // Cloned machines share the second, and containers of one machine the first.
+    let (boot, machine) = (
+        own("/proc/sys/kernel/random/boot_id"),
+        own("/etc/machine-id"),
+    );
+    let is_here = |node: &&Node| {
+        let info = node.status.as_ref().and_then(|it| it.node_info.as_ref());
+        !boot.is_empty()
+            && info.is_some_and(|it| it.boot_id == boot.trim() && it.machine_id == machine.trim())
+    };
+    let name = |node: &Node| {
+        node.metadata
+            .labels
+            .as_ref()?
+            .get("kubernetes.io/hostname")
+            .cloned()
+    };
+    let mut target = Target::default();
+    target.namespace = session
+        .namespace_is_given
+        .then(|| session.namespace.clone());
+    target.local_node = nodes.iter().find(is_here).and_then(name);
+    target.only_node = nodes.first().filter(|_| nodes.len() == 1).and_then(name);
+    Ok(target)
+}
+
+impl Here<'_> {
+    fn permit(&self) -> io::Result<()> {
+        if self.0.is_confined() {
+            return Err(io::Error::new(
+                io::ErrorKind::Unsupported,
+                "the console has no files; use pontoon apply",
+            ));
+        }
+        Ok(())
+    }
+}
+
+impl Machine for Here<'_> {
+    fn variable(&self, name: &str) -> Option<String> {
+        self.permit().ok()?;
+        (self.0.variable)(name)
+    }
+
+    fn entry(&self, path: &Path) -> io::Result<Entry> {
+        self.permit()?;
+        Entry::of(fs::metadata(path))
+    }
+
+    fn names(&self, path: &Path) -> io::Result<Vec<String>> {
+        self.permit()?;
+        let name = |entry: io::Result<fs::DirEntry>| -> io::Result<String> {
+            entry?
+                .file_name()
+                .into_string()
+                .map_err(|_| io::Error::other("a name in it is not UTF-8"))
+        };
+        fs::read_dir(path)?.map(name).collect()
+    }
+
+    fn bytes(&self, path: &Path) -> io::Result<Vec<u8>> {
+        self.permit()?;
+        // Its error does not repeat the path.
+        fs::metadata(path)?;
+        files::bytes(path).map_err(|error| io::Error::other(error.to_string()))
+    }
+
+    fn text(&self, path: &Path) -> io::Result<String> {
+        let bytes = self.bytes(path)?;
+        let text =
+            pontoon_api::text::read(&bytes).map_err(|error| io::Error::other(error.to_string()))?;
+        Ok(text.into_owned())
+    }
+}

@@ -1,0 +1,113 @@
+//! Builds the images of a project with Docker's command, and loads them on the nodes.
+
+use super::refused;
+use crate::verbs::image::{Images, LoadArgs, PlaceArgs};
+use crate::{console::Console, error::CliError, exit, session::Session};
+use pontoon_compose::Build;
+use std::{collections::BTreeMap, io, path::Path, process::Stdio};
+use tokio::process::Command;
+
+/// The names of the images, by service.
+pub(super) async fn build_all(
+    session: &Session,
+    console: &mut Console,
+    builds: &[Build],
+) -> Result<BTreeMap<String, String>, CliError> {
+    let has_docker = !session.is_confined() && run(&mut docker(&["version"])).await.is_ok();
+    let mut images = BTreeMap::new();
+    for build in builds {
+        if !has_docker {
+            let Some(image) = &build.image else {
+                return Err(refused(build.at.says("build needs Docker, which does not answer here; build the image elsewhere, and name it with image:")));
+            };
+            let warning = build.at.says(format!(
+                "build is ignored, because Docker does not answer here; nodes pull {image}"
+            ));
+            console.note(&format!("Warning: {warning}"));
+            continue;
+        }
+        console.note(&format!("Building {}.", build.service));
+        let failed = |error: io::Error| {
+            refused(
+                build
+                    .at
+                    .says(format!("the build of {} failed: {error}", build.service)),
+            )
+        };
+        let scratch = tempfile::tempdir().map_err(failed)?;
+        let file = scratch.path().join("image.tar");
+        let name = archive(build, &file).await.map_err(failed)?;
+        let place = PlaceArgs {
+            nodes: Vec::new(),
+            runtime: None,
+        };
+        // Standard output may carry the manifests.
+        let mut aside = Console::new(
+            Box::new(io::stderr()),
+            Box::new(io::stderr()),
+            Box::new(tokio::io::empty()),
+            console.terminal(),
+        );
+        let load = Images::Load(LoadArgs { file, place });
+        if Box::pin(load.run(session, &mut aside)).await? != exit::OK {
+            return Err(refused(build.at.says(format!(
+                "{name} did not reach every node, so nothing was applied"
+            ))));
+        }
+        images.insert(build.service.clone(), name);
+    }
+    Ok(images)
+}
+
+/// Writes the image to `file`. Its tag comes from its id, so only a change replaces pods.
+async fn archive(build: &Build, file: &Path) -> io::Result<String> {
+    let mut command = docker(&["build", "--tag", &build.repository]);
+    // An attestation has the time of the build, and would change the id.
+    command
+        .env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1")
+        .stdout(io::stderr());
+    if let Some(text) = &build.dockerfile {
+        let path = file.with_file_name("Dockerfile");
+        tokio::fs::write(&path, text).await?;
+        command.arg("--file").arg(path);
+    }
+    run(command.args(&build.arguments)).await?;
+    let id = run(&mut docker(&[
+        "image",
+        "inspect",
+        "--format={{.Id}}",
+        &build.repository,
+    ]))
+    .await?;
+    let name = format!(
+        "{}:{:.16}",
+        build.repository,
+        id.trim_start_matches("sha256:")
+    );
+    run(&mut docker(&["tag", &id, &name])).await?;
+    run(docker(&["save", &name, "--output"]).arg(file)).await?;
+    // With this tag, `docker image prune` would keep every version.
+    run(&mut docker(&["image", "rm", &name])).await?;
+    Ok(name)
+}
+
+fn docker(words: &[&str]) -> Command {
+    let mut command = Command::new("docker");
+    command
+        .args(words)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .kill_on_drop(true);
+    command
+}
+
+async fn run(command: &mut Command) -> io::Result<String> {
+    let output = command.spawn()?.wait_with_output().await?;
+    if !output.status.success() {
+        return Err(io::Error::other(format!(
+            "docker ended with {}",
+            output.status
+        )));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}

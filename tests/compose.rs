@@ -1,0 +1,87 @@
+//! The compose files of the examples run as they are.
+
+use pontoon_tests::{Cluster, Engines, Output, binary, eventually, root, shop_images};
+use std::{fs, path::Path};
+
+fn apply(cluster: &Cluster, variable: &str, file: &Path) -> Output {
+    let (program, file) = (binary().display().to_string(), file.display().to_string());
+    cluster.call("env", [variable, &program, "apply", "-f", &file], "")
+}
+
+fn answers(expected: &str, ask: impl Fn() -> Output) {
+    eventually(&format!("the answer has {expected}"), || {
+        let said = ask();
+        said.stdout
+            .contains(expected)
+            .then_some(())
+            .ok_or(format!("{said:?}"))
+    });
+}
+
+#[test]
+fn three_applications_run_from_their_compose_files() {
+    let (images, cluster) = (shop_images(), Cluster::start());
+    cluster.wait_for_node();
+    for image in ["web.tar", "api.tar", "db.tar"] {
+        let archive = images.join(image).display().to_string();
+        let _ = cluster.pontoon(["image", "load", &archive]).ok();
+    }
+    let example = |name: &str| root().join(format!("examples/compose/{name}/compose.yaml"));
+    let pontoon = |words: &str| cluster.pontoon(words.split(' '));
+    let curl = |words: &str| cluster.call("curl", format!("-sSk -m 5 {words}").split(' '), "");
+    let refusal = apply(&cluster, "DB_PASSWORD=", &example("orders")).failed();
+    assert!(
+        refusal.contains("compose.yaml:7: the variable DB_PASSWORD"),
+        "{refusal}"
+    );
+    let _ = pontoon("get namespace orders").failed();
+    for name in ["orders", "pages", "hello"] {
+        let _ = apply(&cluster, "DB_PASSWORD=a$(b)$$c", &example(name)).ok();
+    }
+
+    answers("Hello from hello", || {
+        curl("--resolve hello.example.com:443:127.0.0.1 https://hello.example.com")
+    });
+
+    let page = |name: &str| {
+        pontoon(&format!(
+            "exec -n pages deploy/page-server -- wget -qO- page_server:8000/{name}"
+        ))
+    };
+    answers("News", || page("title.txt"));
+    answers("Welcome to nginx", || page("index.html"));
+    let _ = apply(&cluster, "TITLE=Later", &example("pages")).ok();
+
+    let address = pontoon("get service -n orders web-ports -o jsonpath={.spec.clusterIP}").ok();
+    let orders = format!("{}:8080/orders", address.trim());
+    answers("[]", || curl(&orders));
+    assert_eq!(curl(&format!("-d tea {orders}")).ok(), r#"["tea"]"#);
+    let _ = pontoon("delete pod -n orders -l compose.pontoon/service=db").ok();
+    answers(r#"["tea"]"#, || curl(&orders));
+    answers("Later", || page("title.txt"));
+}
+
+#[test]
+fn a_built_image_runs_as_the_named_user_and_follows_its_files() {
+    let (engines, cluster) = (Engines::start(&root()), Cluster::start());
+    cluster.wait_for_node();
+    let project = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| fs::write(project.path().join(name), text).unwrap();
+    fs::copy("/bin/busybox", project.path().join("busybox")).unwrap();
+    write("Dockerfile", "FROM scratch\nCOPY busybox passwd /etc/\n");
+    write(
+        "compose.yaml",
+        "\u{feff}name: built\r\nservices:\r\n  app: {build: ., user: app, command: /etc/busybox sleep 600}\r\n",
+    );
+    let docker = format!("DOCKER_HOST=unix://{}", engines.socket("docker"));
+    let up = || apply(&cluster, &docker, &project.path().join("compose.yaml")).ok();
+    for id in ["1234", "4321"] {
+        write("passwd", &format!("app:x:{id}:{id}::/:/bin/sh\n"));
+        up();
+        answers(&format!("uid={id}"), || {
+            cluster.pontoon("exec -n built deploy/app -- /etc/busybox id".split(' '))
+        });
+    }
+    let again = up();
+    assert!(again.contains("deployment.apps/app unchanged"), "{again}");
+}
