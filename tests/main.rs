@@ -14,6 +14,7 @@ mod backup_hooks;
 mod backups;
 mod bad_input;
 mod certificates;
+mod compose;
 mod containers;
 mod continuity;
 mod crash;

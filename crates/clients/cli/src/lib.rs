@@ -21,6 +21,7 @@ pub mod output;
 pub mod verbs;
 
 mod compat;
+mod compose;
 mod diagnosis;
 mod error;
 mod files;
