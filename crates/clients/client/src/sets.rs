@@ -58,7 +58,7 @@ fn object_index(status: &Status) -> Option<usize> {
 }
 
 async fn send(
-    connection: Connection,
+    connection: Signed,
     request: Request<ApplySetRequest>,
 ) -> Result<Response<ApplySetResponse>, Status> {
     if request.get_ref().name.is_empty() && !request.get_ref().prune {
@@ -79,7 +79,7 @@ async fn send(
 }
 
 async fn send_unnamed(
-    connection: Connection,
+    connection: Signed,
     request: Request<ApplySetRequest>,
 ) -> Result<Response<PlanResponse>, Status> {
     let mut objects = ObjectsClient::new(connection).max_decoding_message_size(MAX_MESSAGE_BYTES);

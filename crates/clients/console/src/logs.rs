@@ -166,6 +166,7 @@ impl Reader {
             text: self.asked("q").to_owned(),
             ignore_case: true,
             tail_lines: limits::LOG_TAIL_LINES,
+            owner: String::new(),
         };
         let (client, mut end, mut count) = (
             self.tab.user().cluster.client().clone(),

@@ -9,7 +9,7 @@ use crate::{
 };
 use pontoon_client::messages::{AuthorityInfo, Revocation, RevokeCertificatesRequest};
 use pontoon_identity::kubeconfig::Profile;
-use pontoon_identity::{CertificateSummary, Kubeconfig, pem};
+use pontoon_identity::{CertificateSummary, pem};
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 
@@ -275,7 +275,7 @@ mod tests {
         let summary = CertificateSummary::of(&issued.chain()[0]).unwrap();
         let file = directory.path().join("leaked.kubeconfig");
         let server = "https://127.0.0.1:1";
-        Kubeconfig::write(
+        pontoon_identity::Kubeconfig::write(
             &file,
             server,
             &[],
