@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 """Prints the licences and notices of all libraries that are linked into the program.
 
+The argument names its package. The default is pontoon.
+
 Each text is printed once, after the libraries that have it. The script fails if a library has
 neither a licence file nor a licence whose standard text is known.
 """
@@ -17,6 +19,7 @@ from typing import Any
 Package = dict[str, Any]
 
 ROOT = Path(__file__).resolve().parent.parent
+PROGRAM = sys.argv[1] if len(sys.argv) > 1 else "pontoon"
 NOTICE = re.compile(r"(un)?licen[cs]e|copying|copyright|notice", re.IGNORECASE)
 # Bundled C libraries come with programs and tests that are not linked.
 NOT_LINKED = {".github", "contrib", "examples", "go-pathrs", "programs", "resources", "tests"}
@@ -30,7 +33,7 @@ def cargo(*words: str) -> str:
 
 
 def libraries() -> list[Package]:
-    tree = cargo("tree", "--package=pontoon", "--edges=normal,no-proc-macro", "--prefix=none")
+    tree = cargo("tree", f"--package={PROGRAM}", "--edges=normal,no-proc-macro", "--prefix=none")
     linked = {tuple(line.split()[:2]) for line in tree.splitlines()}
     metadata = cargo("metadata", "--format-version=1", "--filter-platform=host-tuple")
     packages = json.loads(metadata)["packages"]
@@ -76,6 +79,8 @@ def main() -> None:
     users[xterm].add("xterm.js (MIT), which is no crate: its source is Debian's package node-xterm")
     print("The program pontoon contains the libraries below, and Rust's standard library (MIT OR Apache-2.0).")
     print("The source of each is unchanged, and is at https://crates.io/crates/NAME/VERSION.")
+    if PROGRAM == "pontoon":
+        print("A release also contains parts of libstdc++ (GPL-3.0-or-later WITH GCC-exception-3.1).")
     for text, names in users.items():
         print("", "=" * 100, *sorted(names), "-" * 100, text, sep="\n")
 

@@ -1,19 +1,22 @@
 #!/usr/bin/env bash
 # Makes the Debian package pontoon_VERSION_ARCH.deb from a built program, in the directory that is
-# given. PONTOON names the program. The default is target/release/pontoon.
+# given. PONTOON names the program. The default is target/release/pontoon. For a program of another
+# processor, deploy/release/pack.sh sets ARCH, LIBRARIES, STRIP and RUNNER.
 set -euo pipefail
+umask 022
 out=$(realpath "${1:?usage: build.sh DIRECTORY}")
 cd "$(dirname "$0")"
 
 pontoon=$(realpath "${PONTOON:-../../target/release/pontoon}")
-version=$("$pontoon" version --client | grep -oE '[0-9]+\.[0-9]+\.[0-9]+[^ ]*' | head -1)
-architecture=$(dpkg --print-architecture)
+version=$(${RUNNER:-} "$pontoon" version --client | grep -oE '[0-9]+\.[0-9]+\.[0-9]+[^ ]*' | head -1)
+architecture=${ARCH:-$(dpkg --print-architecture)}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 root=$work/root
 
 install -D -m 755 "$pontoon" "$root/usr/bin/pontoon"
-strip "$root/usr/bin/pontoon"
+"${STRIP:-strip}" "$root/usr/bin/pontoon"
+install -m 755 ../uninstall.sh "$root/usr/bin/pontoon-uninstall"
 for unit in ../systemd/*.service; do
   install -D -m 644 "$unit" "$root/lib/systemd/system/$(basename "$unit")"
 done
@@ -31,13 +34,13 @@ for shell in bash zsh fish; do
     fish) place=usr/share/fish/vendor_completions.d/pontoon.fish ;;
   esac
   mkdir -p "$root/$(dirname "$place")"
-  "$pontoon" completion "$shell" > "$root/$place"
+  ${RUNNER:-} "$pontoon" completion "$shell" > "$root/$place"
 done
 
 # The packages that have the libraries the program was linked with.
 mkdir -p "$work/debian"
 printf 'Source: pontoon\n\nPackage: pontoon\nArchitecture: any\n' > "$work/debian/control"
-libraries=$(cd "$work" && dpkg-shlibdeps -O "$root/usr/bin/pontoon" 2>/dev/null | sed -n 's/^shlibs:Depends=//p')
+libraries=${LIBRARIES:-$(cd "$work" && dpkg-shlibdeps -O "$root/usr/bin/pontoon" 2>/dev/null | sed -n 's/^shlibs:Depends=//p')}
 
 install -d "$root/DEBIAN"
 sed -e "s|@VERSION@|$version|; s|@ARCHITECTURE@|$architecture|; s|@LIBRARIES@|$libraries|" \

@@ -1,0 +1,10 @@
+/* Debian 12's libstdc++.a calls arc4random for std::random_device, and glibc has it only since 2.36. */
+#include <stdint.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+__attribute__((visibility("hidden"))) uint32_t arc4random(void) {
+  uint32_t value;
+  if (getentropy(&value, sizeof value) != 0) abort();
+  return value;
+}

@@ -1,0 +1,49 @@
+#!/usr/bin/env bash
+# image.sh DIRECTORY: makes the disk, kernel and initramfs of a fresh Debian 12 with systemd, from this
+# machine's package sources. Needs root.
+set -euo pipefail
+mkdir -p "${1:?usage: image.sh DIRECTORY}"
+cd "$1"
+rm -rf --one-file-system root disk disk.new
+
+system=systemd-sysv,udev,dbus,linux-image-cloud-amd64,zstd,nftables,iproute2,e2fsprogs,ca-certificates,procps,curl
+# The machine has no network, so it is its own registry and ACME authority.
+outside=pebble,docker-registry,skopeo,busybox
+shopt -s nullglob
+# shellcheck disable=SC2016 # mmdebstrap gives the hook its $1.
+unshare --mount mmdebstrap --quiet --variant=minbase --include="$system,$outside" --dpkgopt=force-unsafe-io \
+  --setup-hook='mkdir -p "$1/etc/apt/apt.conf.d" && cp /etc/apt/apt.conf.d/* "$1/etc/apt/apt.conf.d"' \
+  bookworm root /etc/apt/sources.lis[t] /etc/apt/sources.list.d/debian.source[s]
+rm -f root/etc/apt/{sources.list,sources.list.d/*,apt.conf.d/*} root/etc/systemd/system/*.wants/{docker-registry.service,*.timer}
+
+echo fresh >root/etc/hostname
+echo '127.0.0.1 localhost fresh' >root/etc/hosts
+echo 'nameserver 192.0.2.1' >root/etc/resolv.conf
+systemd_units=root/etc/systemd/system
+tr -d - </proc/sys/kernel/random/uuid >root/etc/machine-id
+printf '/dev/vda / ext4 defaults 0 0\n/dev/vdb /mnt ext4 ro 0 0\n' >root/etc/fstab
+# A real machine has its address before Pontoon starts.
+cat >$systemd_units/address.service <<'END'
+[Unit]
+Before=network-online.target
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=sh -ec 'ip link add wan type dummy; ip address add 192.0.2.10/24 dev wan; ip link set wan up; ip route add default via 192.0.2.1'
+END
+cat >$systemd_units/drill.service <<'END'
+[Unit]
+After=address.service
+SuccessAction=poweroff
+FailureAction=poweroff
+[Service]
+User=root
+ExecStart=sh -c '/mnt/inside.sh 2>&1 | cat >/dev/ttyS1'
+END
+ln -s ../{address,drill}.service $systemd_units/multi-user.target.wants
+
+cp root/boot/vmlinuz-* kernel
+cp root/boot/initrd.img-* initramfs
+/sbin/mke2fs -q -t ext4 -d root disk.new 40G
+rm -rf --one-file-system root
+mv disk.new disk
