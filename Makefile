@@ -1,5 +1,6 @@
 # All commands for people and for CI. Each target installs what it needs: Debian packages, Python
-# clients in target/venv, and an emulated machine in target/guest.
+# clients in target/venv, and an emulated machine in target/guest. `needs-GROUP` stands for a group of
+# deploy/packages.sh. With INSTALL_PACKAGES=no, missing Debian packages are only named.
 
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
@@ -15,10 +16,10 @@ SEMVER ?= $(TARGET)/semver/bin/cargo-semver-checks
 
 .PHONY: help
 help: ## Shows this list
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-12s %s\n", $$1, $$2}'
+	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | awk -F':.*## ' '{printf "  make %-16s %s\n", $$1, $$2}'
 
 .PHONY: demo
-demo: packages build ## Runs a guestbook on this machine and changes it, then a container from an image, then two nodes
+demo: needs-demo build ## Runs a guestbook on this machine and changes it, then a container from an image, then two nodes
 	PONTOON=$(TARGET)/debug/pontoon examples/guestbook/demo.sh
 	PONTOON=$(TARGET)/debug/pontoon examples/hello/demo.sh
 
@@ -27,45 +28,49 @@ images: ## Builds nginx, an API and PostgreSQL from Debian's packages into image
 	examples/shop/build.sh $(TARGET)/images
 
 .PHONY: test
-test: engines clients images guest ## Runs all tests: unit, property, scripted, and end to end with real clients
+test: needs-test clients images guest ## Runs all tests: unit, property, scripted, and end to end with real clients
 	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace --no-fail-fast
 
 .PHONY: test-guest
-test-guest: guest ## Runs the whole suites of the runtimes with control groups v2. CASES="limits:: stop::" runs a part
+test-guest: needs-build needs-cluster needs-registry needs-engines guest ## Runs the whole suites of the runtimes with control groups v2. CASES="limits:: stop::" runs a part
 	PONTOON_GUEST_CASES="$(or $(CASES),all)" $(CARGO) test --workspace --test '*_conformance' version_2 -- --nocapture
 
 .PHONY: test-doors
-test-doors: build clients ## Gives every port its largest inputs, and checks what they cost: some minutes, as root
+test-doors: needs-cluster build clients ## Gives every port its largest inputs, and checks what they cost: some minutes, as root
 	PONTOON_VENV=$(abspath $(VENV)) PONTOON_DOORS=$(or $(DOORS),all) $(CARGO) test --workspace --test stories doors:: -- --nocapture
 
 .PHONY: test-authorities
-test-authorities: build clients ## Replaces the certificate authorities while servers die, as root
+test-authorities: needs-cluster build clients ## Replaces the certificate authorities while servers die, as root
 	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test -p pontoon-tests --test authority_drills
 
 .PHONY: test-encryption
-test-encryption: guest build ## Captures what crosses between nodes that encrypt, in a guest with WireGuard: some minutes
+test-encryption: needs-cluster guest build ## Captures what crosses between nodes that encrypt, in a guest with WireGuard: some minutes
 	$(CARGO) test --workspace --test wireguard in_a_guest -- --nocapture
 
 .PHONY: test-nfs
-test-nfs: packages build ## Mounts NFS shares in pods, in a user-mode Linux: some minutes
+test-nfs: needs-demo build ## Mounts NFS shares in pods, in a user-mode Linux: some minutes
 	PONTOON=$(TARGET)/debug/pontoon tests/guest/nfs.sh $(TARGET)/nfs
 
 .PHONY: test-s3
-test-s3: engines $(RCLONE) ## Runs the tests of backups against a real S3 server
+test-s3: needs-build needs-cluster needs-engines $(RCLONE) ## Runs the tests of backups against a real S3 server
 	PONTOON_RCLONE=$(abspath $(RCLONE)) $(CARGO) test --workspace --test s3
 
 .PHONY: differences
-differences: build clients ## Compares answers with those of the kube-apiserver at KUBE=PATH, as root. KINDS="Pod Job" compares a part
+differences: needs-node build clients ## Compares answers with those of the kube-apiserver at KUBE=PATH, as root. KINDS="Pod Job" compares a part
 	@test -x "$(KUBE)" && command -v etcd >/dev/null || { echo "Set KUBE to the path of a kube-apiserver, and install etcd" >&2; exit 1; }
 	unshare --net sh -c 'ip link set lo up && exec "$$@"' - \
 	  $(VENV)/bin/python -B tests/differences/compare.py $(TARGET)/debug/pontoon $(KUBE) $(TARGET)/differences.jsonl $(KINDS)
 
 .PHONY: quick
-quick: packages ## Runs the tests that need no cluster: about a minute after the build
+quick: needs-compiler ## Gives a first test result without RocksDB or root. CRATES="api controllers" chooses the crates
+	$(CARGO) test --lib $(addprefix -p pontoon-,$(or $(CRATES),scheduler lifecycle diagnosis))
+
+.PHONY: test-unit
+test-unit: needs-unit ## Runs the tests of all crates that need no cluster
 	$(CARGO) test --workspace --lib
 
 .PHONY: lint
-lint: packages ## Checks format and lints, and changes nothing
+lint: needs-build ## Checks format and lints, and changes nothing
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy --workspace --all-targets -- -D warnings
 
@@ -78,11 +83,11 @@ advisories: $(DENY) ## Looks for libraries with known faults in the RustSec data
 	$(DENY) --locked check advisories
 
 .PHONY: compat
-compat: packages $(SEMVER) ## Holds the public API of all library crates against the commit RELEASED=ddb9ecc
+compat: needs-build needs-python $(SEMVER) ## Holds the public API of all library crates against the commit RELEASED=ddb9ecc
 	CARGO="$(CARGO)" python3 -B tests/compat/check.py $(SEMVER) $(or $(RELEASED),ddb9ecc) $(TARGET)
 
 .PHONY: verify
-verify: lint deny engines clients images guest ## Checks format, lints, documentation and tests, and changes nothing
+verify: lint deny needs-test clients images guest ## Checks format, lints, documentation and tests, and changes nothing
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps
 	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace
 
@@ -91,7 +96,7 @@ reference: packages ## Writes the pages of docs/reference that follow from the c
 	UPDATE=1 $(CARGO) test --workspace --bin pontoon reference::
 
 .PHONY: fix
-fix: packages ## Formats the code, and applies the suggestions of clippy
+fix: needs-build ## Formats the code, and applies the suggestions of clippy
 	$(CARGO) clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	$(CARGO) fmt --all
 
@@ -99,19 +104,18 @@ fix: packages ## Formats the code, and applies the suggestions of clippy
 MEASURED := -p pontoon -p pontoon-campaign -p pontoon-dns -p pontoon-scheduler -p pontoon-state -p pontoon-tests
 
 .PHONY: bench
-bench: $(if $(findstring --guest,$(BENCH)),guest) ## Measures speed and memory (docs/reference/benchmarks.md). BENCH="writes --quick" measures a part
-	@deploy/packages.sh --bench
+bench: needs-bench $(if $(findstring --guest,$(BENCH)),guest) ## Measures speed and memory (docs/reference/benchmarks.md). BENCH="writes --quick" measures a part
 	$(CARGO) build --release $(MEASURED) --bin pontoon --bin chaos-nodes --bench throughput --bench apply --bench queries --bench cluster
 	$(CARGO) bench $(MEASURED) --bench throughput --bench apply --bench queries
 	$(CARGO) bench $(MEASURED) --bench cluster -- $(BENCH)
 
 # The known faults are built in, but none is active. So `make seeded-bugs` needs no build of its own.
 .PHONY: sim
-sim: packages ## Runs simulated clusters with faults. SEEDS=10000 sets their number
+sim: needs-build ## Runs simulated clusters with faults. SEEDS=10000 sets their number
 	$(CARGO) run --profile sim -p pontoon-sim --features seeded-bugs -- --seeds $(or $(SEEDS),1000) --keep-going $(SIM)
 
 .PHONY: seeded-bugs
-seeded-bugs: packages ## Builds in known faults, one after the other: the simulation must find each
+seeded-bugs: needs-build ## Builds in known faults, one after the other: the simulation must find each
 	$(CARGO) test --profile sim -p pontoon-sim --features seeded-bugs --test seeded_bugs
 
 # libFuzzer on stable Rust: the flags count coverage, and --target keeps them from build scripts. The
@@ -123,7 +127,7 @@ COVERAGE := -Cpasses=sancov-module $(addprefix -Cllvm-args=-sanitizer-coverage-,
 PARSERS ?= body yaml protobuf patch query spdy cel schema token gateway routes neighbour
 
 .PHONY: fuzz
-fuzz: packages ## Fuzzes the parsers of the API and the network: each of PARSERS="body cel" for FUZZ_SECONDS=60
+fuzz: needs-build ## Fuzzes the parsers of the API and the network: each of PARSERS="body cel" for FUZZ_SECONDS=60
 	RUSTC_WORKSPACE_WRAPPER=$(abspath chaos/fuzz/instrument.sh) $(CARGO) build -p pontoon-fuzz --features libfuzzer
 	for parser in $(PARSERS); do \
 	  PARSER=$$parser CORPUS=$(FUZZED)/corpus/$$parser $(TARGET)/debug/fuzz $(FUZZED)/corpus/$$parser -artifact_prefix=$(FUZZED)/$$parser- \
@@ -131,7 +135,7 @@ fuzz: packages ## Fuzzes the parsers of the API and the network: each of PARSERS
 	done
 
 .PHONY: fuzz-images
-fuzz-images: packages ## Fuzzes the readers of images: each of READERS="layer archive manifest hosts" for FUZZ_SECONDS=60
+fuzz-images: needs-build ## Fuzzes the readers of images: each of READERS="layer archive manifest hosts" for FUZZ_SECONDS=60
 	cp Cargo.lock $(FUZZ)/
 	RUSTFLAGS="$(COVERAGE)" $(CARGO) build --manifest-path $(FUZZ)/Cargo.toml --target host-tuple --target-dir $(FUZZED)
 	crates/node/images/tests/readers/seeds.sh $(FUZZED)/corpus
@@ -144,18 +148,18 @@ fuzz-images: packages ## Fuzzes the readers of images: each of READERS="layer ar
 CHAOTIC := -p pontoon -p pontoon-campaign
 
 .PHONY: chaos
-chaos: packages ## Injects faults into five real servers for ten minutes, as root. CHAOS="--servers 3 --seconds 60 --some" changes the run
+chaos: needs-build needs-chaos ## Injects faults into five real servers for ten minutes, as root. CHAOS="--servers 3 --seconds 60 --some" changes the run
 	$(CARGO) build --release $(CHAOTIC)
 	$(TARGET)/release/chaos $(or $(CHAOS),--servers 5 --seconds 600) --out $(TARGET)/chaos
 
 .PHONY: chaos-nodes
-chaos-nodes: packages ## Breaks the machines of three real nodes for ten minutes, then their disks, as root. CHAOS="--seed 1 --faults power,cut" changes the run
+chaos-nodes: needs-build needs-chaos ## Breaks the machines of three real nodes for ten minutes, then their disks, as root. CHAOS="--seed 1 --faults power,cut" changes the run
 	$(CARGO) build --release $(CHAOTIC)
 	$(TARGET)/release/chaos-nodes --out $(TARGET)/chaos $(CHAOS)
 	$(TARGET)/release/chaos-nodes --out $(TARGET)/chaos $(CHAOS) disks
 
 .PHONY: power-cuts
-power-cuts: packages ## Cuts the power of three real servers as often as possible for ten minutes, as root
+power-cuts: needs-build needs-chaos ## Cuts the power of three real servers as often as possible for ten minutes, as root
 	$(CARGO) build --release $(CHAOTIC)
 	$(TARGET)/release/chaos --servers 3 --seconds 600 --dense --faults power-cut,power-cut-all --out $(TARGET)/chaos $(CHAOS)
 
@@ -163,7 +167,7 @@ power-cuts: packages ## Cuts the power of three real servers as often as possibl
 OLD := $(abspath $(TARGET))/old
 
 .PHONY: upgrades
-upgrades: build clients ## Upgrades a cluster under load from the commit FROM=HEAD~20 and back, ROUNDS=20 times, as root
+upgrades: needs-cluster build clients ## Upgrades a cluster under load from the commit FROM=HEAD~20 and back, ROUNDS=20 times, as root
 	rm -rf $(OLD)/source && mkdir -p $(OLD)/source
 	git archive $(or $(FROM),HEAD~20) | tar -xm -C $(OLD)/source
 	$(CARGO) build --manifest-path $(OLD)/source/Cargo.toml --target-dir $(OLD) -p pontoon
@@ -175,12 +179,22 @@ xterm: ## Builds the console's terminal again, from Debian's node-xterm and esbu
 	crates/clients/console/assets/xterm/build.sh
 
 .PHONY: build
-build: packages
+build: needs-build ## Builds target/debug/pontoon
 	$(CARGO) build -p pontoon
 
+.PHONY: release
+release: $(if $(filter program,$(or $(PARTS),program)),needs-build,needs-compiler) needs-release ## Builds what people download, in target/dist. ARCH=arm64 cross-builds; PARTS=client builds only the client
+	CARGO="$(CARGO)" deploy/release/build.sh $(TARGET)
+
+.PHONY: test-install
+test-install: needs-fresh-machine $(if $(DIST),,release) guest $(TARGET)/fresh/disk ## Installs, serves HTTPS, reboots and uninstalls in an emulated Debian, as root. DIST=DIR takes a release that is built
+	tests/install/run.sh $(TARGET)/guest/qemu $(TARGET)/fresh $(or $(DIST),$(TARGET)/dist)
+
+$(TARGET)/fresh/disk: tests/install/image.sh | needs-fresh-machine
+	tests/install/image.sh $(TARGET)/fresh
+
 .PHONY: package
-package: packages ## Builds a Debian package with systemd units, and the container image, in target/package
-	@deploy/packages.sh --package
+package: needs-build needs-package ## Builds a Debian package with systemd units, and the container image, in target/package
 	$(CARGO) build --release -p pontoon
 	mkdir -p $(TARGET)/package
 	PONTOON=$(abspath $(TARGET))/release/pontoon deploy/debian/build.sh $(TARGET)/package
@@ -188,18 +202,20 @@ package: packages ## Builds a Debian package with systemd units, and the contain
 	  PONTOON=$(abspath $(TARGET))/release/pontoon deploy/container/build.sh; \
 	else echo "Docker does not run here: the container image was not made"; fi
 
+# All that `make test` needs.
 .PHONY: packages
-packages:
-	@deploy/packages.sh
+packages: needs-test
 
-.PHONY: engines
-engines:
-	@deploy/packages.sh --test
+needs-%:
+	@deploy/packages.sh $*
+
+# Two runs of apt would meet. Cargo uses all cores by itself.
+.NOTPARALLEL:
 
 .PHONY: guest
 guest: $(TARGET)/guest/initramfs
 
-$(TARGET)/guest/initramfs: tests/guest/build.sh tests/guest/init.sh | packages
+$(TARGET)/guest/initramfs: tests/guest/build.sh tests/guest/init.sh | needs-guest
 	tests/guest/build.sh $(TARGET)/guest
 
 $(TARGET)/s3/bin/rclone:
@@ -207,7 +223,7 @@ $(TARGET)/s3/bin/rclone:
 	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/s3 --channel conda-forge rclone
 
 # conda-forge has it built. Compiling it takes some minutes.
-$(TARGET)/deny/bin/cargo-deny:
+$(TARGET)/deny/bin/cargo-deny: | needs-compiler
 	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/deny --channel conda-forge cargo-deny=0.19 2>/dev/null || \
 	  $(CARGO) install --locked --debug --root $(TARGET)/deny cargo-deny@^0.19
 
@@ -219,7 +235,7 @@ $(TARGET)/semver/bin/cargo-semver-checks:
 .PHONY: clients
 clients: $(VENV)/.ready
 
-$(VENV)/.ready: tests/clients.txt tests/client-versions.txt
+$(VENV)/.ready: tests/clients.txt tests/client-versions.txt | needs-python
 	python3 -m venv $(VENV)
 	$(VENV)/bin/pip install --quiet --requirement tests/clients.txt
 	touch $@

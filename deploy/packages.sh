@@ -1,50 +1,122 @@
 #!/usr/bin/env bash
-# Installs missing Debian packages for the build, the tests and the demo. --test adds Docker where
-# there is none, --bench also the peers of benchmarks, --package what makes a Debian package.
+# packages.sh [GROUP...]: installs the Debian packages that these groups lack. The default is `test`.
+# It leaves no service enabled or started. Where it cannot install, it names what is missing and succeeds.
 set -euo pipefail
-
-packages=(
-  g++ make libclang-dev             # for the bindings of RocksDB; its C++ code is in the crate
-  libseccomp-dev                    # filters of system calls
-  python3-venv curl                 # clients of the API, for tests
-  iproute2 nftables                 # the data plane
-  iptables                          # other firewalls, for tests
-  ca-certificates                   # registries, and the container image
-  slirp4netns                       # outbound traffic of a cluster without root
-  uidmap                            # other users than root in such a cluster
-  redis-server                      # the guestbook's database
-  openssl                           # certificates of webhooks, for tests
-  nghttp2-client                    # h2load, for tests
-  prometheus                        # reads the metrics of nodes, for tests
-  faketime                          # wrong clocks, for tests
-  xfsprogs                          # xfs_io, which cuts a disk in chaos-nodes
-  e2fsprogs mount btrfs-progs       # volumes with a size, for tests
-  docker-registry apache2-utils     # a registry with logins, for tests
-  skopeo umoci busybox-static       # images, for tests
-  wireguard-tools                   # shows the peers of nodes, for tests
-  restic                            # reads backups, for tests
-)
-# The runtimes, for tests. Debian's packages would replace those that came from Docker's repository.
-has() { PATH="$PATH:/usr/sbin" command -v "$1" >/dev/null; }
-has containerd && has runc || packages+=(containerd runc)
-[ "${1:-}" != --test ] && [ "${1:-}" != --bench ] || has dockerd || packages+=(docker.io)
-[ "${1:-}" != --test ] || packages+=(pebble bind9) # an ACME authority and a name server
-[ "${1:-}" != --bench ] || packages+=(etcd-server nginx-light haproxy) # measured beside Pontoon
-[ "${1:-}" != --package ] || packages+=(binutils dpkg-dev)
-# A build that has its own libclang needs only the library.
-[ -z "${BINDGEN_EXTRA_CLANG_ARGS:-}" ] || packages=("${packages[@]/libclang-dev/libclang1-14}")
-
+PATH=$PATH:/usr/sbin:/sbin
 missing=()
-for package in "${packages[@]}"; do
-  dpkg-query -W -f='${Status}' "$package" 2>/dev/null | grep -q 'install ok installed' || missing+=("$package")
-done
-[ ${#missing[@]} -eq 0 ] && exit 0
 
-command -v apt-get >/dev/null || { echo "Pontoon builds on Debian; install these yourself: ${missing[*]}" >&2; exit 1; }
-as_root=()
+has() { command -v "$1" >/dev/null; }
+
+# need PACKAGE[:SIGN]...: without dpkg, SIGN is the program or the pattern of files that stands for it.
+need() {
+  local item package sign
+  for item; do
+    package=${item%%:*} sign=${item#*:}
+    if has dpkg-query; then
+      [ "$(dpkg-query -W -f='${db:Status-Status}\n' "$package" 2>/dev/null | grep -cx installed)" = 0 ] || continue
+    elif has "$sign" || { [[ $sign = /* ]] && compgen -G "$sign" >/dev/null; }; then
+      continue
+    fi
+    [[ " ${missing[*]:-} " = *" $package "* ]] || missing+=("$package")
+  done
+}
+
+groups() {
+  local group
+  for group; do
+    case ${group#--} in
+      compiler) need gcc:cc libc6-dev:cc ;;
+      build)
+        groups compiler
+        need g++:c++ libseccomp-dev:/usr/include/seccomp.h
+        # For the bindings of RocksDB. A build that names its own headers needs only the library.
+        if [ -n "${BINDGEN_EXTRA_CLANG_ARGS:-}" ]; then need libclang1-14:clang; else need libclang-dev:clang; fi ;;
+      python) need python3-venv:python3 ;;
+      node) need iproute2:ip nftables:nft ca-certificates:/etc/ssl/certs e2fsprogs:mke2fs mount ;;
+      demo)
+        groups node
+        need slirp4netns uidmap:newuidmap # a cluster without root
+        need redis-server python3 curl busybox-static:busybox ;;
+      guest) need busybox-static:busybox e2fsprogs:mke2fs ;;
+      chaos)
+        groups node
+        need faketime xfsprogs:xfs_io ;; # wrong clocks, and a disk that is cut
+      cluster) # what tests and benchmarks of clusters call
+        groups demo chaos
+        need iptables openssl nghttp2-client:h2load btrfs-progs:btrfs wireguard-tools:wg restic procps:ps ;;
+      registry) need docker-registry apache2-utils:htpasswd skopeo umoci ;;
+      engines) # Debian's packages would replace those that came from Docker's repository.
+        { has containerd && has runc; } || need containerd runc
+        has dockerd || need docker.io:dockerd ;;
+      unit)
+        groups build cluster registry
+        need pebble bind9:named ;; # an ACME authority and a name server
+      test)
+        groups unit python engines
+        need prometheus chromium chromium-driver:chromedriver ;;
+      bench)
+        groups build cluster registry engines
+        need etcd-server:etcd nginx-light:nginx haproxy ;; # measured beside Pontoon
+      release) need binutils:readelf python3 ;;
+      package)
+        groups release
+        need dpkg-dev:dpkg-shlibdeps nftables:nft busybox-static:busybox ca-certificates:/etc/ssl/certs ;;
+      arm64)
+        need g++-aarch64-linux-gnu:aarch64-linux-gnu-g++
+        has qemu-aarch64 || need qemu-user:qemu-aarch64 ;;
+      fresh-machine)
+        groups guest
+        need mmdebstrap openssl ;;
+      xterm) need node-xterm:/usr/share/nodejs/xterm esbuild ;;
+      *) echo "packages.sh: there is no group $group" >&2; exit 2 ;;
+    esac
+  done
+}
+
+installed() { dpkg-query -W -f='${db:Status-Status} ${binary:Package}\n' | sed -n 's/^installed //p' | sort; }
+
+# Disables the services of all packages that were not there before, dependencies included.
+disable_new_services() {
+  local file
+  for file in $(comm -13 <(echo "$before") <(installed) | xargs -r dpkg-query -L |
+    grep -E '^/etc/init\.d/.|/lib/systemd/system/[^/@]+\.(service|socket|timer|path)$'); do
+    if [[ $file = /etc/* ]]; then
+      # It fails for a script that is in no runlevel.
+      "${as_root[@]}" update-rc.d "${file##*/}" disable >/dev/null 2>&1 || true
+    elif [ -d /run/systemd/system ]; then
+      "${as_root[@]}" systemctl disable --now --quiet "${file##*/}" || echo "${file##*/} may still be enabled" >&2
+    else
+      "${as_root[@]}" rm -f /etc/systemd/system/*.wants/"${file##*/}"
+    fi
+  done
+}
+
+groups "${@:-test}"
+[ ${#missing[@]} -gt 0 ] || exit 0
+
+as_root=(env)
 [ "$(id -u)" -eq 0 ] || as_root=(sudo)
-echo "Installing Debian packages: ${missing[*]}"
-export DEBIAN_FRONTEND=noninteractive
-# The services of packages must not start, because the demo runs redis-server in a pod.
-install() { "${as_root[@]}" env RUNLEVEL=1 apt-get -o DPkg::Lock::Timeout=300 install -y --no-install-recommends "${missing[@]}" >/dev/null; }
-install 2>/dev/null || { "${as_root[@]}" apt-get -o DPkg::Lock::Timeout=300 update -qq && install; }
+if ! has apt-get || ! has "${as_root[0]}" || [ "${INSTALL_PACKAGES:-}" = no ]; then
+  echo "This machine seems to lack what Debian calls: ${missing[*]}. Going on without." >&2
+  exit 0
+fi
+echo "Installing Debian packages, with their services off: ${missing[*]}"
+echo "(INSTALL_PACKAGES=no installs nothing.)"
+
+before=$(installed)
+trap disable_new_services EXIT
+# Packages ask this program whether they may start a service (invoke-rc.d(8)).
+policy=/usr/sbin/policy-rc.d
+if [ ! -e $policy ] && [ ! -L $policy ]; then
+  trap '"${as_root[@]}" rm -f $policy; disable_new_services' EXIT
+  # It refuses only while this script runs, in case that the script is killed and leaves it.
+  printf '#!/bin/sh\n! grep -qs packages.sh /proc/%s/cmdline || exit 101\n' $$ | "${as_root[@]}" tee $policy >/dev/null
+  "${as_root[@]}" chmod 755 $policy
+fi
+apt() { "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=300 "$@" >/dev/null; }
+add() { apt install -y --no-install-recommends --no-remove "${missing[@]}"; }
+add 2>/dev/null || { apt update && add; } || {
+  echo "Not installed: ${missing[*]}" >&2
+  # Debian's relatives have other names for some.
+  if grep -qx ID=debian /etc/os-release; then exit 1; fi
+}
