@@ -75,10 +75,19 @@ fn machines_become_a_cluster_with_two_commands_each_and_are_drained_within_budge
         &["192.168.77.9 is no address", "203.0.113.1 (uplink)"],
     );
     says(
-        &on(1, &["init", "--advertise", "192.168.77.1"]),
+        &on(1, &["init", "--acme", "letsencrpyt"]),
+        1,
+        &["directory"],
+    );
+    assert!(!fs::exists(format!("{}/var/lib/pontoon", machines[0].1)).unwrap());
+    let acme = "--acme=https://192.168.77.100/directory";
+    says(
+        &on(1, &["init", "--advertise", "192.168.77.1", acme]),
         0,
         &[&format!("pontoon cluster join {FIRST} TOKEN")],
     );
+    let secrets = admin.pontoon(["get", "secrets", "-n", "kube-system"]);
+    says(&secrets, 0, &["acme-authority-default"]);
     says(
         &on(1, &["init", "--advertise", "203.0.113.1"]),
         1,

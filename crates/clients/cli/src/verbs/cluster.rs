@@ -5,6 +5,8 @@ mod authorities;
 mod backup;
 mod certificates;
 mod check;
+#[cfg(not(feature = "machine"))]
+mod client_alone;
 pub(crate) mod conditions;
 mod gateway_api;
 mod keys;

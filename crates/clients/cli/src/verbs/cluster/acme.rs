@@ -4,11 +4,14 @@ use crate::{console::Console, error::CliError, exit, fields, files, session::Ses
 use pontoon_acme::{AUTHORITY, NAMESPACE, Settings};
 use std::path::PathBuf;
 
+/// The name of the authority that has no other name.
+pub(super) const DEFAULT: &str = "default";
+
 /// Arguments of `cluster acme`.
-#[derive(Debug, clap::Args)]
+#[derive(Debug, Default, clap::Args)]
 pub struct AcmeArgs {
     /// The name by which objects ask this authority.
-    #[arg(default_value = "default")]
+    #[arg(default_value = DEFAULT)]
     name: String,
     /// letsencrypt, letsencrypt-staging, or the URL of a directory. You agree to its terms of service.
     #[arg(long, value_name = "URL")]
@@ -57,6 +60,33 @@ pub struct AcmeArgs {
     cloudflare_url: Option<String>,
 }
 
+// The flags of `cluster init` that name the default authority.
+#[derive(Debug, clap::Args)]
+pub(super) struct FirstAuthority {
+    /// Get HTTPS certificates from letsencrypt, letsencrypt-staging, or the URL of an ACME directory. You agree to its terms of service.
+    #[arg(long, value_name = "AUTHORITY")]
+    acme: Option<String>,
+    /// Where that authority reaches you.
+    #[arg(long, value_name = "ADDRESS", requires = "acme")]
+    acme_email: Option<String>,
+    /// The roots of the directory's own certificate in PEM [default: the system's].
+    #[arg(long, value_name = "FILE", requires = "acme")]
+    acme_ca_file: Option<PathBuf>,
+}
+
+impl FirstAuthority {
+    /// Reads and checks the flags, so that a mistake shows before the machine is changed.
+    pub(super) fn settings(self) -> Result<Option<Settings>, CliError> {
+        let args = self.acme.map(|directory| AcmeArgs {
+            directory,
+            email: self.acme_email,
+            ca_file: self.acme_ca_file,
+            ..AcmeArgs::default()
+        });
+        args.map(AcmeArgs::settings).transpose()
+    }
+}
+
 impl AcmeArgs {
     pub(crate) async fn run(
         self,
@@ -65,27 +95,7 @@ impl AcmeArgs {
     ) -> Result<u8, CliError> {
         let name = self.name.clone();
         let settings = self.settings()?;
-        settings
-            .check()
-            .map_err(|error| CliError::usage(error.to_string()))?;
-        let (secret, secrets) = (settings.to_secret(&name), session.builtin("secrets"));
-        let (body, options) = (secret.to_string().into(), session.write_options(false));
-        let stored = fields::name(&secret);
-        match session.find_in(&secrets, NAMESPACE, stored).await? {
-            Some(_) => {
-                session
-                    .client
-                    .update(secrets.target(NAMESPACE, stored), body, options)
-                    .await?
-            }
-            None => {
-                session
-                    .client
-                    .create(secrets.target(NAMESPACE, ""), body, options)
-                    .await?
-            }
-        };
-        console.line(&format!("secret/{stored} configured in {NAMESPACE}"))?;
+        store(&name, &settings, session, console).await?;
         console.note(&format!(
             "An Ingress or a Gateway asks with the annotation `{AUTHORITY}: {name}`."
         ));
@@ -119,6 +129,38 @@ impl AcmeArgs {
         let given = all
             .into_iter()
             .filter_map(|(key, value)| Some((key.to_owned(), value?)));
-        Ok(Settings(given.collect()))
+        let settings = Settings(given.collect());
+        settings
+            .check()
+            .map_err(|error| CliError::usage(error.to_string()))?;
+        Ok(settings)
     }
+}
+
+/// Makes or replaces the Secret of an authority.
+pub(super) async fn store(
+    name: &str,
+    settings: &Settings,
+    session: &Session,
+    console: &mut Console,
+) -> Result<(), CliError> {
+    let (secret, secrets) = (settings.to_secret(name), session.builtin("secrets"));
+    let (body, options) = (secret.to_string().into(), session.write_options(false));
+    let stored = fields::name(&secret);
+    match session.find_in(&secrets, NAMESPACE, stored).await? {
+        Some(_) => {
+            session
+                .client
+                .update(secrets.target(NAMESPACE, stored), body, options)
+                .await?
+        }
+        None => {
+            session
+                .client
+                .create(secrets.target(NAMESPACE, ""), body, options)
+                .await?
+        }
+    };
+    console.line(&format!("secret/{stored} configured in {NAMESPACE}"))?;
+    Ok(())
 }

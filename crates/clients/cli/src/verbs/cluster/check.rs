@@ -4,14 +4,19 @@ mod admission;
 mod authorities;
 mod backups;
 mod encryption;
+#[cfg(feature = "machine")]
 mod firewall;
+#[cfg(feature = "machine")]
 mod machine;
 mod members;
+#[cfg(feature = "machine")]
 mod networks;
 mod server;
 mod traffic;
 
+#[cfg(feature = "machine")]
 pub(super) use machine::Machine;
+#[cfg(feature = "machine")]
 pub(super) use networks::Networks;
 
 use crate::{console::Console, error::CliError, exit, globals::Surroundings, session::Session};
@@ -64,25 +69,30 @@ impl CheckArgs {
             || has_range
             || self.server.is_some()
             || self.role.is_some()
-            || has_no_cluster
+            || (has_no_cluster && cfg!(feature = "machine"))
         {
-            let machine = Machine {
-                is_server: self.role.as_deref() != Some("agent"),
-                is_node: self.role.as_deref() != Some("server"),
-                data_dir: self.data_dir,
-                server: self.server,
-                networks: Networks {
-                    root: "/".into(),
-                    services: self.service_cidr,
-                    pods: self.pod_cidr,
-                    ..Networks::default()
-                },
-            };
-            machine.check(surroundings.now).await
+            self.this_machine(surroundings).await?
         } else {
             members::check(&session?, surroundings.now).await?
         };
         findings.print(console)
+    }
+
+    #[cfg(feature = "machine")]
+    async fn this_machine(self, surroundings: &Surroundings) -> Result<Findings, CliError> {
+        let machine = Machine {
+            is_server: self.role.as_deref() != Some("agent"),
+            is_node: self.role.as_deref() != Some("server"),
+            data_dir: self.data_dir,
+            server: self.server,
+            networks: Networks {
+                root: "/".into(),
+                services: self.service_cidr,
+                pods: self.pod_cidr,
+                ..Networks::default()
+            },
+        };
+        Ok(machine.check(surroundings.now).await)
     }
 }
 

@@ -1,19 +1,25 @@
 //! `cluster init` and `cluster join`: check this machine, write the settings of the package's
 //! systemd units, start them and wait. Both can be run again after a failure.
 
-use super::check::{Machine, Networks, server_url};
-use crate::globals::{Globals, Surroundings};
-use crate::limits::{SETUP_PAUSE, SETUP_TIMEOUT};
-use crate::{console::Console, error::CliError, exit, session::Session};
-use pontoon_client::messages::{self, CreateTokenRequest};
-use pontoon_identity::{JoinToken, Role};
+#[cfg(feature = "machine")]
+mod units;
+
+use super::acme::FirstAuthority;
+use super::check::server_url;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::path::{Path, PathBuf};
-use std::time::Instant;
+use std::path::PathBuf;
 
 /// Arguments of `cluster init`.
 #[derive(Debug, clap::Args)]
 pub struct InitArgs {
+    #[command(flatten)]
+    machine: MachineArgs,
+    #[command(flatten)]
+    authority: FirstAuthority,
+}
+
+#[derive(Debug, clap::Args)]
+struct MachineArgs {
     /// Run only a server here, and no pods.
     #[arg(long)]
     no_node: bool,
@@ -41,303 +47,7 @@ pub struct JoinArgs {
     #[arg(env = "PONTOON_TOKEN", hide_env_values = true)]
     token: String,
     #[command(flatten)]
-    machine: InitArgs,
-}
-
-/// A unit of the package.
-struct Unit {
-    name: &'static str,
-    settings: &'static str,
-    /// How the lines with the server and with the token begin.
-    keys: [&'static str; 2],
-    /// It appears when the unit is part of a cluster.
-    proof: &'static str,
-}
-
-const SERVER: Unit = Unit {
-    name: "pontoon-server",
-    settings: "etc/pontoon/server.yaml",
-    keys: ["join: ", "token: "],
-    proof: "var/lib/pontoon/admin.kubeconfig",
-};
-
-const AGENT: Unit = Unit {
-    name: "pontoon-agent",
-    settings: "etc/pontoon/agent.env",
-    keys: ["PONTOON_SERVER=", "PONTOON_TOKEN="],
-    proof: "var/lib/pontoon-agent/enrolment.json",
-};
-
-impl JoinArgs {
-    pub(crate) async fn run(
-        self,
-        surroundings: &Surroundings,
-        console: &mut Console,
-    ) -> Result<u8, CliError> {
-        let token =
-            JoinToken::parse(&self.token).map_err(|error| CliError::usage(error.to_string()))?;
-        let (machine, url) = (self.machine, self.url.origin().ascii_serialization());
-        if token.role == Role::Agent && machine.no_node {
-            return Err(CliError::usage(
-                "--no-node needs a server's token, and this one is for an agent",
-            ));
-        }
-        if token.role == Role::Agent && machine.advertise.is_some() {
-            return Err(CliError::usage(
-                "--advertise needs a server's token, and this one is for an agent: give its address with --node-ip",
-            ));
-        }
-        machine
-            .check(token.role, Some(self.url), surroundings, console)
-            .await?;
-        let unit = if token.role == Role::Server {
-            SERVER
-        } else {
-            AGENT
-        };
-        unit.configure(&machine.root, [&url, &token.reveal()])?;
-        machine.set_addresses(token.role)?;
-        if token.role == Role::Server {
-            SERVER.start(&machine.root, console).await?;
-            machine.add_node(surroundings, console).await?;
-        } else {
-            machine.start_node(console).await?;
-        }
-        Ok(exit::OK)
-    }
-}
-
-impl InitArgs {
-    pub(crate) async fn run(
-        self,
-        surroundings: &Surroundings,
-        console: &mut Console,
-    ) -> Result<u8, CliError> {
-        if self.root.join(AGENT.proof).exists() && !self.root.join(SERVER.proof).exists() {
-            return Err(CliError::hinted(
-                "this machine is a node of a cluster already",
-                "`pontoon cluster join` with a server's token adds a server here",
-            ));
-        }
-        self.check(Role::Server, None, surroundings, console)
-            .await?;
-        self.set_addresses(Role::Server)?;
-        SERVER.start(&self.root, console).await?;
-        let url = self.add_node(surroundings, console).await?;
-        let kubeconfig = self.root.join(SERVER.proof);
-        let usage = if crate::finds(&kubeconfig, surroundings.variable) {
-            "As root, `pontoon apply -f FILE` uses this cluster. For kubectl"
-        } else {
-            "To use the cluster"
-        };
-        console.line(&format!(
-            "\n{usage}:\n  export KUBECONFIG={}\nTo add a machine:\n  \
-             here:  pontoon cluster token create --role server    (or agent, for only a node)\n  \
-             there: pontoon cluster join {url} TOKEN",
-            kubeconfig.display()
-        ))?;
-        Ok(exit::OK)
-    }
-
-    async fn check(
-        &self,
-        role: Role,
-        server: Option<reqwest::Url>,
-        surroundings: &Surroundings,
-        console: &mut Console,
-    ) -> Result<(), CliError> {
-        AGENT.read(&self.root)?;
-        let machine = Machine {
-            is_server: role == Role::Server,
-            is_node: !self.no_node,
-            data_dir: self.root.join("var/lib/pontoon"),
-            server,
-            networks: self.networks(),
-        };
-        if self.skip_checks || machine.check(surroundings.now).await.print(console)? == exit::OK {
-            return Ok(());
-        }
-        Err(CliError::hinted(
-            "this machine has problems, and nothing was changed",
-            "mend them, or add --skip-checks",
-        ))
-    }
-
-    fn networks(&self) -> Networks {
-        Networks {
-            root: self.root.clone(),
-            node_ip: self.node_ip,
-            is_advertised: self.advertise.is_some() || self.node_ip.is_some(),
-            ..Networks::default()
-        }
-    }
-
-    /// Writes `--advertise` and `--node-ip` into the units' settings.
-    fn set_addresses(&self, role: Role) -> Result<(), CliError> {
-        let networks = self.networks();
-        let is_open = !networks.has_server_address() && !self.root.join(SERVER.proof).exists();
-        let node_ip = self.node_ip.map(|ip| ip.to_string());
-        let advertise = self
-            .advertise
-            .as_ref()
-            .or(node_ip.as_ref().filter(|_| is_open));
-        if let Some(address) = advertise.filter(|_| role == Role::Server)
-            && networks.setting("advertise").as_ref() != Some(address)
-        {
-            let cure = "a server keeps its address: remove it from the cluster, and join it again";
-            SERVER.set(&self.root, "advertise:", &format!(" \"{address}\""), cure)?;
-        }
-        if let Some(ip) = node_ip {
-            let cure = "set PONTOON_NODE_IP in /etc/pontoon/agent.env, and run `systemctl restart pontoon-agent`";
-            AGENT.set(&self.root, "PONTOON_NODE_IP=", &ip, cure)?;
-        }
-        Ok(())
-    }
-
-    async fn start_node(&self, console: &mut Console) -> Result<(), CliError> {
-        let is_new = !self.root.join(AGENT.proof).exists();
-        let started = AGENT.enable(&self.root).await;
-        if is_new && let Some(overlap) = self.networks().refusal() {
-            return Err(CliError::hinted(
-                format!("{} does not start: {overlap}", AGENT.name),
-                "move that network out of the range, and run `systemctl restart pontoon-agent`",
-            ));
-        }
-        started?;
-        Ok(console.line(&format!("{} runs.", AGENT.name))?)
-    }
-
-    /// Starts a node beside this machine's server. Gives the server's URL.
-    async fn add_node(
-        &self,
-        surroundings: &Surroundings,
-        console: &mut Console,
-    ) -> Result<String, CliError> {
-        let globals = Globals {
-            kubeconfig: Some(self.root.join(SERVER.proof)),
-            context: None,
-            namespace: None,
-            request_timeout: None,
-        };
-        let client = Session::open(&globals, surroundings)?.client;
-        let status = client.status().await?;
-        let own = status
-            .members
-            .into_iter()
-            .find(|member| member.id == status.answered_by);
-        let url = own.map(|member| member.api).unwrap_or_default();
-        if self.no_node {
-            return Ok(url);
-        }
-        if !self.root.join(AGENT.proof).exists() {
-            let wanted = CreateTokenRequest {
-                role: messages::Role::Agent.into(),
-                ..CreateTokenRequest::default()
-            };
-            AGENT.configure(
-                &self.root,
-                [&url, &client.create_token(wanted).await?.token],
-            )?;
-        }
-        self.start_node(console).await?;
-        Ok(url)
-    }
-}
-
-impl Unit {
-    fn read(&self, root: &Path) -> Result<String, CliError> {
-        let path = root.join(self.settings);
-        std::fs::read_to_string(&path).map_err(|error| {
-            CliError::hinted(
-                format!("{}: {error}", path.display()),
-                "install Pontoon's package, and run this as root",
-            )
-        })
-    }
-
-    /// Sets server and token. Other lines stay, and so do the file's owner and mode.
-    fn configure(&self, root: &Path, [url, token]: [&str; 2]) -> Result<(), CliError> {
-        let (old, proof) = (self.read(root)?, root.join(self.proof));
-        if proof.exists() && !old.contains(token) {
-            return Err(CliError::usage(format!(
-                "this machine is part of a cluster already: {} exists",
-                proof.display()
-            )));
-        }
-        let kept: Vec<_> = old
-            .lines()
-            .filter(|line| !self.keys.iter().any(|key| line.starts_with(key)))
-            .collect();
-        let [url_key, token_key] = self.keys;
-        let (path, text) = (
-            root.join(self.settings),
-            format!("{}\n{url_key}{url}\n{token_key}{token}\n", kept.join("\n")),
-        );
-        std::fs::write(&path, text).map_err(|error| CliError::File { path, error })
-    }
-
-    /// Sets one line. A unit that has joined takes no other value; `cure` says what to do then.
-    fn set(&self, root: &Path, key: &str, value: &str, cure: &str) -> Result<(), CliError> {
-        let (old, wanted) = (self.read(root)?, format!("{key}{value}"));
-        if old.lines().any(|line| line == wanted) {
-            return Ok(());
-        }
-        if root.join(self.proof).exists() {
-            let message = format!(
-                "{} is part of a cluster already, without `{wanted}`",
-                self.name
-            );
-            return Err(CliError::hinted(message, cure));
-        }
-        let kept: Vec<_> = old.lines().filter(|line| !line.starts_with(key)).collect();
-        let (path, text) = (
-            root.join(self.settings),
-            format!("{}\n{wanted}\n", kept.join("\n")),
-        );
-        std::fs::write(&path, text).map_err(|error| CliError::File { path, error })
-    }
-
-    async fn start(&self, root: &Path, console: &mut Console) -> Result<(), CliError> {
-        self.enable(root).await?;
-        Ok(console.line(&format!("{} runs.", self.name))?)
-    }
-
-    /// Starts the unit, and waits until it has joined.
-    async fn enable(&self, root: &Path) -> Result<(), CliError> {
-        let name = self.name;
-        let failed = |what: &str| {
-            CliError::hinted(
-                format!("{name} {what}"),
-                format!("`journalctl -u {name} -n 20` says why"),
-            )
-        };
-        if !self.systemctl(&["enable", "--now"])? {
-            return Err(failed("cannot be started"));
-        }
-        let began = Instant::now();
-        while !root.join(self.proof).exists() {
-            tokio::time::sleep(SETUP_PAUSE).await;
-            if !self.systemctl(&["is-active"])? || began.elapsed() > SETUP_TIMEOUT {
-                // The next run starts it with the settings of that run.
-                self.systemctl(&["stop"])?;
-                return Err(failed("has not joined"));
-            }
-        }
-        Ok(())
-    }
-
-    fn systemctl(&self, verb: &[&str]) -> Result<bool, CliError> {
-        let status = std::process::Command::new("systemctl")
-            .args(verb)
-            .args(["--quiet", self.name])
-            .status();
-        Ok(status
-            .map_err(|error| CliError::File {
-                path: "systemctl".into(),
-                error,
-            })?
-            .success())
-    }
+    machine: MachineArgs,
 }
 
 /// Reads `HOST`, `HOST:PORT`, `[V6]` or `[V6]:PORT`.

@@ -37,6 +37,10 @@ const KERNEL_OPTIONS: [(&str, &str); 6] = [
     ("OVERLAY_FS", "images cannot be mounted"),
 ];
 
+/// The version with mount_setattr(2), the newest system call that containers cannot do without.
+/// `PIDFD_NONBLOCK` came in 5.10, close_range(2) in 5.9 and openat2(2) in 5.6.
+const OLDEST_KERNEL: (u32, u32) = (5, 12);
+
 /// `TMPFS_MAGIC` of statfs(2).
 const TMPFS: rustix::fs::FsWord = 0x0102_1994;
 
@@ -149,6 +153,7 @@ fn ports(needed: &[Port], findings: &mut Findings) {
 fn kernel(findings: &mut Findings) {
     let release = read("/proc/sys/kernel/osrelease").unwrap_or_default();
     let release = release.trim();
+    kernel_version(release, findings);
     match read(&format!("/boot/config-{release}")).or_else(|| output("zcat", &["/proc/config.gz"]))
     {
         Some(options) => kernel_options(&options, findings),
@@ -180,6 +185,24 @@ fn kernel(findings: &mut Findings) {
         "kernel",
         format!("Linux {release} has namespaces, nftables, VXLAN, overlayfs and cgroups."),
     );
+}
+
+fn kernel_version(release: &str, findings: &mut Findings) {
+    let parts = release.split(|c: char| !c.is_ascii_digit());
+    let mut numbers = parts.map_while(|part| part.parse::<u32>().ok());
+    let (major, minor) = OLDEST_KERNEL;
+    let needed = format!("A node needs Linux {major}.{minor} or later");
+    match numbers.next().zip(numbers.next()) {
+        Some(version) if version >= OLDEST_KERNEL => {}
+        Some(_) => findings.problem(
+            "kernel",
+            format!("{needed}, and this is {release}. Install a newer kernel."),
+        ),
+        None => findings.warning(
+            "kernel",
+            format!("{needed}. The version of this one is not known."),
+        ),
+    }
 }
 
 fn kernel_options(options: &str, findings: &mut Findings) {
@@ -231,4 +254,26 @@ fn sync_time(directory: &Path) -> std::io::Result<Duration> {
     }
     times.sort();
     Ok(times[SYNC_PROBES / 2])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Verdict;
+    use super::*;
+
+    #[test]
+    fn a_kernel_without_the_system_calls_of_containers_is_a_problem() {
+        for (release, verdict) in [
+            ("4.18.0-553.el8_10.x86_64", Some(Verdict::Problem)),
+            ("5.4.0-200-generic", Some(Verdict::Problem)),
+            ("5.11.22", Some(Verdict::Problem)),
+            ("5.12-rc8", None),
+            ("6.1.0-28-amd64", None),
+            ("", Some(Verdict::Warning)),
+        ] {
+            let mut findings = Findings::default();
+            kernel_version(release, &mut findings);
+            assert_eq!(findings.0.first().map(|it| it.0), verdict, "{release}");
+        }
+    }
 }
