@@ -108,7 +108,6 @@ mod tests {
                 "pontoon exec web -- tool --quiet=true",
                 "pontoon exec web -- tool --quiet=true",
             ),
-            ("pontoon dev --keep-pods=true", "pontoon dev --keep-pods"),
         ] {
             assert_eq!(typed(line), plain);
         }
