@@ -1,24 +1,14 @@
 //! The command line.
 
-mod advice;
-mod switches;
-
 use crate::config::{Config, Role, settings};
 use crate::{agent, dev, restore, server};
-use clap::{Arg, ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
-use pontoon_cli::globals::impersonation;
-use pontoon_cli::verbs::cluster::{RecoverArgs, ReplaceAuthoritiesArgs};
-use pontoon_cli::{Console, Globals, Surroundings, Verb};
-use std::ffi::OsString;
+use clap::{Arg, ArgMatches, Command, FromArgMatches as _};
+use pontoon_cli::Globals;
+use pontoon_cli::command::{parse, surroundings, verb, with_verbs};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-const SURROUNDINGS: Surroundings = Surroundings {
-    now: jiff::Timestamp::now,
-    command,
-    version: env!("CARGO_PKG_VERSION"),
-    variable,
-};
+pub(crate) use pontoon_cli::command::variable;
 
 /// Settings that people look for among the flags of a server.
 const CLUSTER_DEFAULTS: &str = "\
@@ -41,10 +31,7 @@ pub(crate) fn command() -> Command {
         .arg(role)
         .args(settings::arguments(None));
     let command = Command::new("pontoon")
-        .version(env!("CARGO_PKG_VERSION"))
-        .subcommand_required(true)
-        .arg_required_else_help(true)
-        .subcommand(dev::command().after_help(CLUSTER_DEFAULTS))
+.subcommand(dev::command().after_help(CLUSTER_DEFAULTS))
         .subcommand(
             Command::new("server")
                 .about("Run a server: the replicated store, the API, controllers and the scheduler")
@@ -59,15 +46,7 @@ pub(crate) fn command() -> Command {
         .subcommand(pontoon_console::command())
         .subcommand(crate::unshare::command());
     // Beside the verbs that ask a cluster, where a person looks for it: there is no cluster to ask.
-    let command = Verb::augment_subcommands(command)
-        .mut_subcommand("cluster", |cluster| {
-            let recover = RecoverArgs::augment_args(Command::new("recover"));
-            let replace = ReplaceAuthoritiesArgs::augment_args(Command::new("replace-authorities"));
-            cluster.subcommands([restore::command(), recover, replace])
-        })
-        .mut_subcommand("config", |config| config.subcommand(show));
-    // Behind everything that brings a description of its own.
-    Globals::augment_args(impersonation::with_flags(command))
+    with_verbs(command).mut_subcommand("cluster", |cluster| cluster.subcommand(restore::command())).mut_subcommand("config", |config| config.subcommand(show))
         .about("A cluster in one binary: Kubernetes' API, Raft, a scheduler, DNS and service networking")
         .after_help(
             "Begin with `pontoon dev`, a cluster on this machine; then, in another terminal, `pontoon get nodes` and \
@@ -77,13 +56,10 @@ pub(crate) fn command() -> Command {
 
 /// Parses the command line and does what it says.
 pub(crate) fn run() -> ExitCode {
-    let command = command();
-    let words = switches::plain(&command, std::env::args_os());
-    let matches = match command.clone().try_get_matches_from(&words) {
+    let matches = match parse(&command()) {
         Ok(matches) => matches,
-        Err(error) => return unread(&command, &error, &words),
+        Err(code) => return code,
     };
-    impersonation::adopt(&matches);
     match matches.subcommand() {
         Some(("dev", given)) => with_config(given, Some(Role::Dev), |it| dev::run(it, given)),
         Some(("server", given)) => with_config(given, Some(Role::Server), server::run),
@@ -92,7 +68,7 @@ pub(crate) fn run() -> ExitCode {
         }
         Some(("agent", given)) => with_config(given, Some(Role::Agent), |it| agent::run(&it)),
         Some(("console", given)) => match Globals::from_arg_matches(&matches) {
-            Ok(globals) => pontoon_console::run(given, globals, &SURROUNDINGS),
+            Ok(globals) => pontoon_console::run(given, globals, &surroundings(command)),
             Err(error) => error.exit(),
         },
         Some(("unshare", given)) => told(crate::unshare::run(given)),
@@ -101,27 +77,10 @@ pub(crate) fn run() -> ExitCode {
                 print!("{}", config.values.show());
                 Ok(())
             }),
-            None => verb(&matches),
+            None => verb(&matches, &surroundings(command)),
         },
-        _ => verb(&matches),
+        _ => verb(&matches, &surroundings(command)),
     }
-}
-
-/// Prints what clap has to say, be it help or a complaint, and what may have been meant.
-fn unread(command: &Command, error: &clap::Error, words: &[OsString]) -> ExitCode {
-    // Nobody reads it: the exit code still tells.
-    let _ = error.print();
-    let typed = words.iter().skip(1);
-    let typed: Vec<String> = typed.map(|word| word.to_string_lossy().into()).collect();
-    if let Some(hint) = advice::hint(command, error, &typed) {
-        eprintln!("hint: {hint}");
-    }
-    ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2))
-}
-
-/// An environment variable that says something.
-pub(crate) fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
 /// Where a command keeps everything unless told otherwise: the XDG base directory specification's
@@ -182,42 +141,6 @@ fn chain(error: &anyhow::Error) -> String {
         }
     }
     parts.join(": ")
-}
-
-fn verb(matches: &ArgMatches) -> ExitCode {
-    let cluster = matches.subcommand_matches("cluster");
-    let verb = match cluster.and_then(ArgMatches::subcommand) {
-        Some(("recover", given)) => RecoverArgs::from_arg_matches(given).map(Verb::Recover),
-        Some(("replace-authorities", given)) => {
-            ReplaceAuthoritiesArgs::from_arg_matches(given).map(Verb::ReplaceAuthorities)
-        }
-        _ => Verb::from_arg_matches(matches),
-    };
-    let parsed = verb.and_then(|verb| Ok((verb, Globals::from_arg_matches(matches)?)));
-    let (verb, globals) = match parsed {
-        Ok(parsed) => parsed,
-        Err(error) => error.exit(),
-    };
-    let runtime = match tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-    {
-        Ok(runtime) => runtime,
-        Err(error) => {
-            eprintln!("error: cannot start: {error}");
-            return ExitCode::FAILURE;
-        }
-    };
-    let code = runtime.block_on(pontoon_cli::run_verb(
-        verb,
-        globals,
-        &SURROUNDINGS,
-        &mut Console::standard(),
-    ));
-    // Reading standard input blocks a thread that cannot be stopped: the answer is out, do not wait
-    // for it.
-    runtime.shutdown_background();
-    code
 }
 
 #[cfg(test)]

@@ -13,6 +13,10 @@
 //! - the exit code says what happened (see [`exit`]);
 //! - a verb that waits uses a watch, and does not poll.
 
+// Flags and limits of the verbs that are left out stay.
+#![cfg_attr(not(feature = "machine"), allow(dead_code))]
+
+pub mod command;
 pub mod console;
 pub mod embed;
 pub mod exit;

@@ -60,6 +60,9 @@ pub const SYNC_SLOW: Duration = Duration::from_millis(10);
 /// How long a unit may take to join. A server copies the whole state first.
 pub const SETUP_TIMEOUT: Duration = Duration::from_secs(600);
 
+/// How long a server that has joined may take to listen. It reads its whole store first.
+pub const SERVER_START_TIMEOUT: Duration = Duration::from_secs(120);
+
 /// Between two looks at a unit. One that has failed is inactive for two seconds.
 pub const SETUP_PAUSE: Duration = Duration::from_millis(200);
 

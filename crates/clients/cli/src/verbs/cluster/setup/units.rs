@@ -98,8 +98,12 @@ impl InitArgs {
             let session = machine.session(surroundings)?;
             acme::store(acme::DEFAULT, &settings, &session, console).await?;
         }
+        let flag = match crate::finds(&kubeconfig, surroundings.variable) {
+true => String::new(),
+false => format!(" --kubeconfig {}", kubeconfig.display()),
+};
         console.line(&format!(
-            "\nTo run an application, as root:\n  pontoon apply -f compose.yaml\n\
+            "\nTo run an application, as root:\n  pontoon{flag} apply -f compose.yaml\n\
              For kubectl:\n  export KUBECONFIG={}\nTo add a machine:\n  \
              here:  pontoon cluster token create --role server    (or agent, for only a node)\n  \
              there: pontoon cluster join {url} TOKEN",
