@@ -38,8 +38,8 @@ kubelet=$(realpath -m /var/lib/kubelet)
 instance=$(fnv "$agent" | cut -c 1-8)
 hash=$(fnv "$instance")
 route_table=$((0x70${hash:2:6}))
-pods=("$agent"/agent/pods/*)
-pods=("${pods[@]##*/}")
+# The uids of pods. One that has ended has only its logs.
+read_pods() { mapfile -t pods < <(for path in "$agent"/agent/{pods,logs}/*; do echo "${path##*[/_]}"; done | sort -u); }
 
 # What there is. Each function prints one line for each thing.
 
@@ -235,6 +235,7 @@ main() {
   done
   [ "$(id -u)" -eq 0 ] || fail "run this as root"
   echo "To be removed from $HOSTNAME:"
+  read_pods
   list
   [ -n "$keep_data" ] || echo "DATA has this server's store, its local backups, and this node's volumes. --keep-data keeps it."
   echo "If the cluster goes on without this machine, first run \`pontoon drain\` and \`pontoon cluster remove\`."
@@ -247,6 +248,7 @@ main() {
   clear_engines
   end_processes
   [ ! -e "$agent/agent.lock" ] || flock --nonblock "$agent/agent.lock" true || fail "an agent that systemd did not start uses $agent: end it"
+  read_pods
   unmount_all
   clear_network
   clear_files
