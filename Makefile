@@ -92,7 +92,7 @@ verify: lint deny needs-test clients images guest ## Checks format, lints, docum
 	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace
 
 .PHONY: reference
-reference: packages ## Writes the pages of docs/reference that follow from the code
+reference: needs-build ## Writes the pages of docs/reference that follow from the code
 	UPDATE=1 $(CARGO) test --workspace --bin pontoon reference::
 
 .PHONY: fix
@@ -175,7 +175,7 @@ upgrades: needs-cluster build clients ## Upgrades a cluster under load from the 
 	  $(CARGO) test -p pontoon-tests --test stories upgrades:: -- --nocapture
 
 .PHONY: xterm
-xterm: ## Builds the console's terminal again, from Debian's node-xterm and esbuild
+xterm: needs-xterm ## Builds the console's terminal again, from Debian's node-xterm and esbuild
 	crates/clients/console/assets/xterm/build.sh
 
 .PHONY: build

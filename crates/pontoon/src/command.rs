@@ -31,7 +31,7 @@ pub(crate) fn command() -> Command {
         .arg(role)
         .args(settings::arguments(None));
     let command = Command::new("pontoon")
-.subcommand(dev::command().after_help(CLUSTER_DEFAULTS))
+        .subcommand(dev::command().after_help(CLUSTER_DEFAULTS))
         .subcommand(
             Command::new("server")
                 .about("Run a server: the replicated store, the API, controllers and the scheduler")

@@ -3,6 +3,7 @@
 mod advice;
 mod switches;
 
+use crate::globals::impersonation;
 use crate::verbs::cluster::{RecoverArgs, ReplaceAuthoritiesArgs};
 use crate::{Console, Globals, Surroundings, Verb};
 use clap::{ArgMatches, Args as _, Command, FromArgMatches as _, Subcommand as _};
@@ -21,7 +22,7 @@ pub fn with_verbs(program: Command) -> Command {
         let replace = ReplaceAuthoritiesArgs::augment_args(Command::new("replace-authorities"));
         cluster.subcommands([recover, replace])
     });
-    Globals::augment_args(command)
+    Globals::augment_args(impersonation::with_flags(command))
         .version(env!("CARGO_PKG_VERSION"))
         .subcommand_required(true)
         .arg_required_else_help(true)
@@ -34,7 +35,9 @@ pub fn with_verbs(program: Command) -> Command {
 pub fn parse(command: &Command) -> Result<ArgMatches, ExitCode> {
     let words = switches::plain(command, std::env::args_os());
     let matches = command.clone().try_get_matches_from(&words);
-    matches.map_err(|error| unread(command, &error, &words))
+    matches
+        .inspect(impersonation::adopt)
+        .map_err(|error| unread(command, &error, &words))
 }
 
 /// The clock and the variables of this process, whose whole command line is `command`.

@@ -99,9 +99,9 @@ impl InitArgs {
             acme::store(acme::DEFAULT, &settings, &session, console).await?;
         }
         let flag = match crate::finds(&kubeconfig, surroundings.variable) {
-true => String::new(),
-false => format!(" --kubeconfig {}", kubeconfig.display()),
-};
+            true => String::new(),
+            false => format!(" --kubeconfig {}", kubeconfig.display()),
+        };
         console.line(&format!(
             "\nTo run an application, as root:\n  pontoon{flag} apply -f compose.yaml\n\
              For kubectl:\n  export KUBECONFIG={}\nTo add a machine:\n  \
