@@ -77,6 +77,11 @@ impl Reader {
 
     async fn read(self: &Rc<Self>) -> Result<(), Problem> {
         let (_, object) = self.tab.user().read(&self.address).await?;
+        if self.address.resource == "cronjobs.batch" {
+            // It has no selector to follow.
+            let owner = format!("CronJob/{}", self.address.name);
+            return Box::pin(self.search("", owner)).await.map(drop);
+        }
         let labels = match self.address.resource.as_str() {
             "pods" => String::new(),
             _ => links::selector(&object)
@@ -87,7 +92,7 @@ impl Reader {
         names.retain(|name| ["", *name].contains(&self.asked("container")));
         let mut after = None;
         if self.asked("previous").is_empty() && [self.asked("q"), self.asked("hours")] != ["", ""] {
-            match Box::pin(self.search(&labels)).await {
+            match Box::pin(self.search(&labels, String::new())).await {
                 Ok(end) => after = Some(end),
                 Err(problem) => {
                     self.note(&format!(
@@ -148,11 +153,11 @@ impl Reader {
     }
 
     /// Gives the time up to which it has searched.
-    async fn search(&self, labels: &str) -> Result<Timestamp, Problem> {
+    async fn search(&self, labels: &str, owner: String) -> Result<Timestamp, Problem> {
         let request = SearchLogsRequest {
             namespace: self.address.namespace.clone(),
             label_selector: labels.to_owned(),
-            pod: if labels.is_empty() {
+            pod: if self.address.resource == "pods" {
                 self.address.name.clone()
             } else {
                 String::new()
@@ -166,7 +171,7 @@ impl Reader {
             text: self.asked("q").to_owned(),
             ignore_case: true,
             tail_lines: limits::LOG_TAIL_LINES,
-            owner: String::new(),
+            owner,
         };
         let (client, mut end, mut count) = (
             self.tab.user().cluster.client().clone(),

@@ -151,8 +151,14 @@ fn state<'a>(kind: &str, object: &Value, status: &'a str, ready: &str) -> Option
     Some(match kind {
         "Deployment" | "StatefulSet" | "DaemonSet" => match rollout::of(object) {
             Err(_) => (Tone::Ill, "Failed"),
+            _ if fields::condition(object, pontoon_api::sleep::CONDITION)
+                .is_some_and(|it| it["status"] == "True") =>
+            {
+                (Tone::Idle, "Asleep")
+            }
             _ if fields::is_true(object, "/spec/paused") => (Tone::Idle, "Paused"),
             _ if crate::action::has_canary(object) => (Tone::Busy, "Canary"),
+            Ok(Progressed::Waiting(_)) if ready.starts_with("0/") => (Tone::Busy, "Not ready"),
             Ok(Progressed::Waiting(_)) => (Tone::Busy, "Waiting"),
             _ if ready == "0/0" => (Tone::Idle, "No pods"),
             _ if is_short => (Tone::Busy, "Not ready"),

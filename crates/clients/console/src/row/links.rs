@@ -1,12 +1,14 @@
 //! How an object is connected with others, and where it answers.
 
 use super::Row;
+use base64::{Engine as _, engine::general_purpose::STANDARD};
 use pontoon_api::{quantity::Quantity, selector::LabelSelector};
 use pontoon_cli::embed::Resource;
 use pontoon_diagnosis::{
     fields,
     rollout::{self, Progressed},
 };
+use pontoon_identity::{CertificateSummary, pem};
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -31,6 +33,8 @@ pub struct Links {
     pub rollout: String,
     /// Cores and bytes of a node.
     pub allocatable: [f64; 2],
+    /// Of a TLS Secret.
+    pub certificate: Option<Box<CertificateSummary>>,
     /// An estimate of its memory.
     pub bytes: usize,
 }
@@ -56,6 +60,13 @@ pub fn amount(object: &Value, pointer: &str) -> f64 {
         .map_or(0.0, |it| it.nanos() as f64 / 1e9)
 }
 
+fn certificate(secret: &Value) -> Option<CertificateSummary> {
+    let text = STANDARD
+        .decode(fields::text(secret, "/data/tls.crt"))
+        .ok()?;
+    CertificateSummary::of(pem::certificates("tls.crt", &text).ok()?.first()?).ok()
+}
+
 impl Links {
     pub fn of(resource: &Resource, object: &Value) -> Option<Self> {
         let mut links = Self::default();
@@ -63,6 +74,7 @@ impl Links {
             INGRESSES => links.read_ingress(object),
             HTTP_ROUTES => links.read_route(object),
             "services" => links.read_service(object),
+            "secrets" => links.certificate = Some(Box::new(certificate(object)?)),
             "nodes" => {
                 links.allocatable = ["/status/allocatable/cpu", "/status/allocatable/memory"]
                     .map(|it| amount(object, it))
