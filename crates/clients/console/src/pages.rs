@@ -1,5 +1,6 @@
 //! The pages. Each is a function of a view, and waits for nothing.
 
+mod cluster;
 mod findings;
 pub mod frame;
 mod history;
@@ -82,8 +83,8 @@ fn apply(view: &View<'_>) -> Markup {
             textarea id="text" name="text" required spellcheck="false" autocapitalize="off" wrap="off"
                 placeholder=(overview::EXAMPLE) {}
             div.tools {
-                label { "Into namespace" input name="namespace" value=(view.scope) placeholder="as the text says"; }
-                label { "Compose project" input name="project-name" placeholder="as the text says"; }
+                label { "Into namespace" input name="namespace" value=(view.scope) placeholder="optional"; }
+                label { "Compose project" input name="project-name" placeholder="optional"; }
                 button.primary { "Plan" }
                 span.muted { "You see the plan before anything changes." }
             }

@@ -137,12 +137,36 @@ pub fn difference(text: &str) -> Markup {
         Some("  +") => Some("added"),
         Some("  -") => Some("removed"),
         Some("  @") => Some("muted"),
+        _ if line.starts_with("Plan: ") => Some("total"),
+        _ if !line.starts_with(' ') && line.contains(" would be ") => Some("subject"),
         _ => None,
     };
     let mut lines = text.split_inclusive('\n');
     let marked: Vec<&str> = lines.by_ref().take(limits::PLAN_LINES).collect();
     let rest: String = lines.collect();
     html! { pre.difference tabindex="0" { @for line in marked { span class=[class(line)] { (line) } } (rest) } }
+}
+
+/// YAML with its keys set apart from their values.
+pub fn yaml(text: &str) -> Markup {
+    let line = |line: &str| match line.split_once(':') {
+        Some((key, rest))
+            if rest.starts_with([' ', '\n'])
+                && !key.trim_start_matches([' ', '-']).contains(' ') =>
+        {
+            html! { span.key { (key) ":" } (rest) }
+        }
+        _ => html! { (line) },
+    };
+    let mut lines = text.split_inclusive('\n');
+    let marked: Vec<_> = lines.by_ref().take(limits::PLAN_LINES).map(line).collect();
+    let rest: String = lines.collect();
+    html! { pre aria-label="YAML" { @for line in marked { (line) } (rest) } }
+}
+
+/// Whether a cell of a kind's table says nothing.
+pub fn is_blank(cell: &str) -> bool {
+    matches!(cell, "" | "<none>" | "<unset>")
 }
 
 #[cfg(test)]

@@ -2,7 +2,12 @@
 
 use crate::cache::{Answer, Feed};
 use crate::widgets::{self, Tone, quiet, short, state};
-use crate::{limits, problem::Problem, route, view::View};
+use crate::{
+    limits,
+    problem::Problem,
+    route::{self, Place},
+    view::View,
+};
 use futures::StreamExt as _;
 use maud::{Markup, html};
 use pontoon_cli::embed::Cluster;
@@ -11,7 +16,7 @@ use serde_json::Value;
 use std::rc::Rc;
 
 /// What is wrong in the chosen namespace.
-pub fn survey(view: &View<'_>) -> Markup {
+pub fn latest(view: &View<'_>) -> Answer<Survey> {
     let latest = view.user.cache.feed(
         format!("survey {}", view.scope),
         |feed: Feed<Answer<Survey>>| {
@@ -25,11 +30,15 @@ pub fn survey(view: &View<'_>) -> Markup {
     );
     let latest = latest.borrow().clone();
     view.wait_if(latest.is_none());
+    latest
+}
+
+pub fn survey(view: &View<'_>, latest: Answer<Survey>) -> Markup {
     let body = match latest {
         None => html! { p.verdict { (state(Tone::Busy, "The first check is still under way")) } },
         known => widgets::answered(known, |survey| causes(view, survey)),
     };
-    widgets::section("Health", html! { code.muted { "pontoon why" } }, body)
+    html! { section.card id="Health" aria-label="Health" { (body) } }
 }
 
 fn causes(view: &View<'_>, survey: &Survey) -> Markup {
@@ -53,7 +62,7 @@ fn causes(view: &View<'_>, survey: &Survey) -> Markup {
         .collect();
     let more = survey.causes.len() - shown.len();
     html! {
-        p.verdict { (verdict) span.muted { (survey.objects) " objects checked" } }
+        p.verdict { (verdict) span.muted { (survey.objects) " objects checked by " code { "pontoon why" } } }
         @for cause in shown { (cause) }
         @if more > 0 { (quiet(&format!("And {more} more. Choose a namespace to see them."))) }
         @for unchecked in survey.unchecked.iter().take(limits::SECTION_ROWS) { (quiet(&short(&unchecked.to_string()))) }
@@ -80,11 +89,8 @@ pub fn diagnosis(view: &View<'_>, object: &Rc<Value>) -> Markup {
             work.await.map_err(|error| error.to_string())?
         },
     );
-    widgets::section(
-        "State",
-        html! { code.muted { "pontoon why" } },
-        widgets::answered(answer, |it| finding(view, it, &[])),
-    )
+    let body = widgets::answered(answer, |it| finding(view, it, &[]));
+    html! { section.card id="State" aria-label="State" { (body) } }
 }
 
 fn finding(view: &View<'_>, found: &Finding, effects: &[Finding]) -> Markup {
@@ -93,22 +99,14 @@ fn finding(view: &View<'_>, found: &Finding, effects: &[Finding]) -> Markup {
         Health::Ill => state(Tone::Ill, "Problem"),
         _ => state(Tone::Idle, "Unknown"),
     };
-    let evidence: Vec<_> = found
-        .evidence
-        .iter()
-        .take(limits::SECTION_ROWS)
-        .map(|it| short(it))
-        .collect();
+    let sentences = found.evidence.iter().take(limits::SECTION_ROWS);
     html! {
         article.finding id=(route::escape(&found.subject.to_string())) {
             (verdict)
             div {
                 p { (subject(view, &found.subject)) " " (short(&found.summary)) }
-                @if !evidence.is_empty() { pre { (evidence.join("\n")) } }
+                @if !found.evidence.is_empty() { p.evidence { @for sentence in sentences { (evidence(sentence)) } } }
                 @if let Some(cause) = &found.cause { p.muted { "Cause: " (subject(view, cause)) } }
-                @for next in found.next.iter().take(3) {
-                    p.muted { "Next: " @if next.starts_with("pontoon ") { code { (short(next)) } } @else { (short(next)) } }
-                }
                 @for unchecked in found.unchecked.iter().take(3) { p.muted { (short(&unchecked.to_string())) } }
                 @if !effects.is_empty() {
                     p.muted {
@@ -117,18 +115,47 @@ fn finding(view: &View<'_>, found: &Finding, effects: &[Finding]) -> Markup {
                         @if effects.len() > 4 { " and " (effects.len() - 4) " more" }
                     }
                 }
+                @for next in found.next.iter().take(3) {
+                    // A command that is cut short must not be copied.
+                    @if next.starts_with("pontoon ") && next.len() <= limits::TEXT_BYTES { (widgets::command(next)) }
+                    @else { p { "Next: " (short(next)) } }
+                }
             }
         }
     }
 }
 
+/// Sets a quoted log apart. A node's words about a back-off only repeat the summary with ids.
+fn evidence(sentence: &str) -> Markup {
+    let sentence = short(sentence);
+    match (
+        sentence.split_once(" ends with:"),
+        sentence.split_once(" times. back-off "),
+    ) {
+        (Some((lead, log)), _) => html! { (lead) " ends with: " samp { (log.trim()) } " " },
+        (_, Some((restarts, _))) => html! { (restarts) " times. " },
+        _ if sentence.contains("BackOff: Back-off restarting") => Markup::default(),
+        _ => html! { (sentence) @if sentence.ends_with('.') { " " } @else { br; } },
+    }
+}
+
+/// Servers and backups have no page, even if a custom kind is called the same.
 fn subject(view: &View<'_>, subject: &Subject) -> Markup {
-    let text = subject.to_string();
-    match view.kinds.iter().find(|it| it.kind == subject.kind) {
-        Some(kind) => widgets::link(
-            &route::path(&kind.qualified_plural(), &subject.namespace, &subject.name),
-            &text,
-        ),
-        None => html! { strong { (text) } },
+    let Subject {
+        kind,
+        namespace,
+        name,
+        ..
+    } = subject;
+    let found = view
+        .kinds
+        .iter()
+        .find(|it| it.kind == *kind && !matches!(kind.as_str(), "Server" | "Backup"));
+    let is_here =
+        |path: &str| matches!(&view.visit.route.place, Place::Object(it, _) if it.path() == path);
+    let path = found.map(|it| route::path(&it.qualified_plural(), namespace, name));
+    match path.filter(|it| !is_here(it)) {
+        Some(path) => widgets::link(&path, &subject.to_string()),
+        None => html! { strong { (subject) } },
     }
 }

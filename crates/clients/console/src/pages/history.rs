@@ -11,7 +11,7 @@ use std::time::Duration;
 
 pub fn page(view: &View<'_>) -> Markup {
     html! {
-        form.tools id="filter" data-query { input name="user" aria-label="User" placeholder="Only of this user" value=(view.query.get("user")); }
+        form.tools id="filter" data-query { input name="user" aria-label="User" placeholder="Filter by user" value=(view.query.get("user")); }
         div.card { (latest(view, None, limits::PAGE_ROWS)) }
     }
 }
@@ -66,7 +66,7 @@ pub fn change(view: &View<'_>, revision: u64) -> Markup {
         };
         let differences = if shown.iter().all(|it| may_undo(view, it)) {
             section(
-                "Differences that an undo would make",
+                "What an undo would change",
                 widgets::button("undo", "Undo"),
                 inverse(view, revision),
             )
@@ -191,8 +191,13 @@ fn resource(view: &View<'_>, object: &HistoryObject) -> Option<String> {
 
 fn named(view: &View<'_>, object: &HistoryObject) -> Markup {
     let is_gone = matches!(object.action.as_str(), "deleted" | "cascaded");
-    let name = short(&format!("{}/{}", object.r#type, object.name));
-    let path = resource(view, object)
+    let resource = resource(view, object);
+    let kind = resource
+        .as_ref()
+        .and_then(|it| view.kind(it))
+        .map_or(&object.r#type, |it| &it.kind);
+    let name = short(&format!("{kind} {}", object.name));
+    let path = resource
         .filter(|_| !is_gone)
         .map(|it| route::path(&it, &object.namespace, &object.name));
     html! {

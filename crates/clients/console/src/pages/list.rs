@@ -15,6 +15,7 @@ pub fn title(kind: &Resource) -> String {
     let mut cased = kind.kind.chars();
     kind.plural
         .chars()
+        .filter(|it| *it != '-')
         .map(|plain| {
             cased
                 .next()
@@ -108,11 +109,21 @@ fn table(view: &View<'_>, kind: &Resource, namespace: &str, rows: &[&Row]) -> Ma
     columns.retain(|column| match column {
         0 => kind.namespaced && namespace.is_empty(),
         1 => resource != "events",
-        _ => true,
+        _ if layout.headings[*column] == "Object"
+            && matches!(view.visit.route.place, Place::Object(..)) =>
+        {
+            false
+        }
+        _ => rows
+            .iter()
+            .any(|row| !widgets::is_blank(&row.cell(*column, view.now))),
     });
+    // A phone shows only the first columns.
+    columns.sort_by_key(|it| !matches!(layout.headings[*it].as_str(), "Name" | "Status"));
     let is_application = APPLICATIONS.contains(&resource.as_str());
-    let has_logs =
-        (is_application || resource == "pods") && view.may("get", "pods/log", namespace, "");
+    let has_logs = (is_application
+        || matches!(resource.as_str(), "pods" | "jobs.batch" | "cronjobs.batch"))
+        && view.may("get", "pods/log", namespace, "");
     let has_shell = resource == "pods" && view.may("create", "pods/exec", namespace, "");
     let used = if resource == "nodes" {
         usage::of_nodes(view)
@@ -122,8 +133,10 @@ fn table(view: &View<'_>, kind: &Resource, namespace: &str, rows: &[&Row]) -> Ma
     html! {
         table id={ "table-" (resource) } aria-label=(title(kind)) {
             thead { tr {
-                @for column in &columns { (heading(view, &layout.headings[*column])) }
-                @if is_application { th { "State" } }
+                @for column in &columns {
+                    (heading(view, &layout.headings[*column]))
+                    @if is_application && *column == 1 { th { "State" } }
+                }
                 @if used.is_some() { th { "CPU" } th { "Memory" } }
                 @if has_logs || has_shell { th aria-label="Shortcuts" {} }
             } }
@@ -131,13 +144,15 @@ fn table(view: &View<'_>, kind: &Resource, namespace: &str, rows: &[&Row]) -> Ma
                 @for row in rows {
                     @let path = route::path(&resource, row.namespace(), row.name());
                     tr id=(path) {
-                        @for column in &columns { (cell(&layout.headings[*column], &row.cell(*column, view.now), row, &path)) }
-                        @if is_application { td { (widgets::state_of(row)) } }
+                        @for column in &columns {
+                            (cell(view, &layout.headings[*column], &row.cell(*column, view.now), row, &path))
+                            @if is_application && *column == 1 { td { (widgets::state_of(row)) } }
+                        }
                         @if let Some(used) = &used { (usage::meters(used, row)) }
                         @if has_logs || has_shell {
                             td.shortcuts {
+                                @if has_shell && row.tone() != Tone::Idle { a href={ (path) "/shell" } { "Shell" } }
                                 @if has_logs { a href={ (path) "/logs" } { "Logs" } }
-                                @if has_shell { a href={ (path) "/shell" } { "Shell" } }
                             }
                         }
                     }
@@ -159,14 +174,32 @@ fn heading(view: &View<'_>, name: &str) -> Markup {
     html! { th aria-sort=[direction] { (link(&view.query.with("sort", next), name)) } }
 }
 
-fn cell(heading: &str, text: &str, row: &Row, path: &str) -> Markup {
+fn cell(view: &View<'_>, heading: &str, text: &str, row: &Row, path: &str) -> Markup {
     match (heading, text) {
         ("Name", _) => html! { th scope="row" { (link(path, text)) } },
-        (_, "" | "<none>") => html! { td.muted { "–" } },
+        _ if widgets::is_blank(text) => html! { td.muted { "–" } },
         ("Status", _) if row.state.is_some() => html! { td { (widgets::state_of(row)) } },
         ("Type", "Warning") => html! { td { (widgets::state(Tone::Busy, text)) } },
+        ("Object", _) if let Some(path) = involved(view, row, text) => {
+            html! { td { (link(&path, text)) } }
+        }
         ("Message", _) => html! { td.prose { (text) } },
         ("Namespace" | "Age" | "Last Seen", _) => html! { td.muted { (text) } },
         _ => html! { td { (text) } },
     }
+}
+
+/// The page of an event's object, which is given as `pod/web`.
+fn involved(view: &View<'_>, event: &Row, object: &str) -> Option<String> {
+    let (kind, name) = object.split_once('/')?;
+    let kind = view
+        .kinds
+        .iter()
+        .find(|it| it.kind.eq_ignore_ascii_case(kind))?;
+    let namespace = if kind.namespaced {
+        event.namespace()
+    } else {
+        ""
+    };
+    Some(route::path(&kind.qualified_plural(), namespace, name))
 }

@@ -133,8 +133,17 @@ impl Shown<'_> {
     fn offers(&self, part: Part) -> bool {
         match part {
             Part::Logs if self.kind == "Pod" => self.may("get", "/log"),
-            Part::Logs => self.owns_pods() && self.may_nearby("get", "pods/log"),
-            Part::Shell => self.kind == "Pod" && self.may("create", "/exec"),
+            Part::Logs => {
+                (self.owns_pods() || self.kind == "CronJob") && self.may_nearby("get", "pods/log")
+            }
+            Part::Shell => {
+                self.kind == "Pod"
+                    && !matches!(
+                        fields::text(&self.object, "/status/phase"),
+                        "Succeeded" | "Failed"
+                    )
+                    && self.may("create", "/exec")
+            }
             Part::Edit => self.may("update", ""),
             Part::Summary | Part::Yaml | Part::History => true,
         }
@@ -211,7 +220,7 @@ impl Shown<'_> {
             Part::Logs => self.logs(),
             Part::Shell => self.shell(),
             Part::Yaml => html! {
-                div.card { pre aria-label="YAML" { (embed::yaml(&self.object)) } }
+                div.card { (widgets::yaml(&embed::yaml(&self.object))) }
                 (self.command("get", action::split("-o yaml")))
             },
             Part::Edit if self.is_concealed => widgets::quiet(
@@ -249,16 +258,22 @@ impl Shown<'_> {
 
     fn logs(&self) -> Markup {
         let query = self.view.query;
-        let is_previous = !query.get("previous").is_empty();
-        let mut flags: Vec<String> = self
-            .flag("q", "grep", "")
-            .into_iter()
-            .chain(self.flag("hours", "since", "h"))
-            .collect();
-        if is_previous {
-            flags = action::split("--previous");
-        } else if flags.is_empty() {
-            flags = action::split("--follow");
+        let is_followed = self.kind != "CronJob";
+        let is_previous = is_followed && !query.get("previous").is_empty();
+        let mut flags = if is_previous {
+            action::split("--previous")
+        } else if is_followed && [query.get("q"), query.get("hours")] == ["", ""] {
+            action::split("--follow")
+        } else {
+            // Only a search covers pods that are gone, even one for no text.
+            let search = [format!("--grep={}", query.get("q")), "-i".to_owned()];
+            search
+                .into_iter()
+                .chain(self.flag("hours", "since", "h"))
+                .collect()
+        };
+        if self.owns_pods() && !flags[0].starts_with("--grep") {
+            flags.push("--all-pods".to_owned());
         }
         flags.extend(self.flag("container", "container", ""));
         let periods = [
@@ -274,7 +289,8 @@ impl Shown<'_> {
                     @for (hours, label) in periods { option value=(hours) selected[hours == query.get("hours")] { (label) } }
                 }
                 select name="container" aria-label="Container" { option value="" { "All containers" } (self.containers()) }
-                label { input type="checkbox" name="previous" checked[is_previous]; "Previous run" }
+                @if is_followed { label { input type="checkbox" name="previous" checked[is_previous]; "Previous run" } }
+                @else { span.count.muted { "The runs so far. Reload for newer lines." } }
             }
             div.card id="log" data-keep role="log" aria-label="Log" aria-live="off" tabindex="0" {}
             (self.command("logs", flags))

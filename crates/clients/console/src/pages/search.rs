@@ -15,7 +15,7 @@ use std::{collections::BTreeMap, rc::Rc};
 pub fn page(view: &View<'_>) -> Markup {
     let asked = view.query.get("q").trim();
     let hint = widgets::quiet(
-        "Enter opens the first result. A name is looked for in the kinds of the menu. KIND/NAME looks in any kind.",
+        "Enter opens the first result. For a kind that is not in the menu, type KIND/NAME, such as role/reader.",
     );
     if asked.is_empty() {
         return hint;
@@ -112,7 +112,7 @@ pub fn kinds(view: &View<'_>) -> Markup {
         groups.entry(&kind.group).or_default().push(kind);
     }
     html! {
-        div.card { dl {
+        div.card { dl.kinds {
             @for (group, members) in groups {
                 dt { @if group.is_empty() { "core" } @else { (group) } }
                 dd.spread { @for kind in members { (link(&format!("/r/{}", kind.qualified_plural()), &title(kind))) } }

@@ -1,14 +1,34 @@
 //! What there is to know about an object, the most urgent first.
 
-use super::{findings, list, object::Shown, tree, usage};
+use super::{findings, frame::GROUPS, list, object::Shown, tree, usage};
 use crate::index::{by_fields, by_labels};
 use crate::widgets::{self, Tone, link, section, short, state};
 use crate::{limits, route, row::links};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use maud::{Markup, html};
 use pontoon_api::kinds::duration::since;
+use pontoon_cli::embed;
 use pontoon_diagnosis::fields;
 use serde_json::Value;
+
+/// A kind, a heading, and the field to show under it.
+const FACTS: [(&str, &str, &str); 7] = [
+    ("Pod", "IP", "/status/podIP"),
+    ("Deployment", "Strategy", "/spec/strategy/type"),
+    (
+        "Deployment",
+        "Revision",
+        "/metadata/annotations/deployment.kubernetes.io~1revision",
+    ),
+    ("Node", "Address", "/status/addresses/0/address"),
+    ("Node", "System", "/status/nodeInfo/osImage"),
+    ("Node", "Kernel", "/status/nodeInfo/kernelVersion"),
+    (
+        "Node",
+        "Runtime",
+        "/status/nodeInfo/containerRuntimeVersion",
+    ),
+];
 
 pub fn page(shown: &Shown<'_>) -> Markup {
     let (view, object) = (shown.view, &shown.object);
@@ -39,12 +59,28 @@ pub fn page(shown: &Shown<'_>) -> Markup {
             (tree::section(shown))
         }
         (containers(shown))
-        (conditions(shown))
+        (content(shown))
         (events)
+        (conditions(shown))
     }
 }
 
-fn details(shown: &Shown<'_>) -> Markup {
+/// What an object says, for the kinds that have no sections of their own.
+fn content(shown: &Shown<'_>) -> Markup {
+    if shown.owns_pods()
+        || GROUPS
+            .iter()
+            .any(|group| group.1.contains(&shown.address.resource.as_str()))
+    {
+        return Markup::default();
+    }
+    let mut rest = shown.object.as_object().cloned().unwrap_or_default();
+    rest.retain(|key, _| !matches!(key.as_str(), "apiVersion" | "kind" | "metadata" | "status"));
+    html! { @if !rest.is_empty() { (section("Definition", Markup::default(), widgets::yaml(&embed::yaml(&Value::Object(rest))))) } }
+}
+
+/// The cells of its row, and what people look for beside them.
+fn facts<'a>(shown: &'a Shown<'_>) -> Vec<(&'a str, String)> {
     let (view, object) = (shown.view, &*shown.object);
     let cells = shown
         .layout
@@ -54,15 +90,21 @@ fn details(shown: &Shown<'_>) -> Markup {
         .skip(2)
         .map(|(at, heading)| (heading.as_str(), shown.row.cell(at, view.now)));
     let mut facts: Vec<(&str, String)> = cells.collect();
-    facts.push(("IP", fields::text(object, "/status/podIP").to_owned()));
-    facts.push((
-        "Revision",
-        fields::text(
-            object,
-            "/metadata/annotations/deployment.kubernetes.io~1revision",
-        )
-        .to_owned(),
-    ));
+    for (_, heading, pointer) in FACTS.into_iter().filter(|it| it.0 == shown.kind) {
+        facts.push((heading, fields::text(object, pointer).to_owned()));
+    }
+    if shown.kind == "Service" {
+        let ports = fields::list(object, "/spec/ports").iter();
+        let targets: Vec<_> = ports
+            .map(|it| {
+                [&it["port"], &it["targetPort"]]
+                    .map(fields::plain)
+                    .join(" → ")
+            })
+            .collect();
+        facts.push(("Target ports", targets.join(", ")));
+        facts.extend(links::selector(object).map(|it| ("Selector", it.to_string())));
+    }
     facts.extend(
         shown
             .row
@@ -70,7 +112,12 @@ fn details(shown: &Shown<'_>) -> Markup {
             .as_ref()
             .map(|it| ("Rollout", it.rollout.clone())),
     );
-    facts.retain(|(_, text)| !matches!(text.as_str(), "" | "<none>"));
+    facts.retain(|(_, text)| !widgets::is_blank(text));
+    facts
+}
+
+fn details(shown: &Shown<'_>) -> Markup {
+    let (view, object) = (shown.view, &*shown.object);
     let owner = fields::controller(object).and_then(|owner| {
         let [version, kind, name] =
             ["/apiVersion", "/kind", "/name"].map(|it| fields::text(owner, it));
@@ -90,7 +137,7 @@ fn details(shown: &Shown<'_>) -> Markup {
     });
     html! {
         dl {
-            @for (heading, text) in facts {
+            @for (heading, text) in facts(shown) {
                 dt { (heading) }
                 dd { @if heading == "Node" && view.may("get", "nodes", "", &text) { (link(&route::path("nodes", "", &text), &text)) } @else { (short(&text)) } }
             }
@@ -105,7 +152,7 @@ fn tags(title: &str, entries: &[(&str, &Value)]) -> Markup {
     html! {
         @if !entries.is_empty() {
             dt { (title) }
-            dd { @for (key, value) in entries { code.tag { (key) "=" (short(&fields::plain(value))) } " " } }
+            dd { @for (key, value) in entries { code.tag { span.muted { (key) "=" } (short(&fields::plain(value))) } " " } }
         }
     }
 }
@@ -149,16 +196,7 @@ fn containers(shown: &Shown<'_>) -> Markup {
             }
         }
     };
-    listing(
-        "Containers",
-        &[
-            "Name",
-            "Image",
-            "CPU request / limit",
-            "Memory request / limit",
-        ],
-        rows,
-    )
+    listing("Containers", &["Name", "Image", "CPU", "Memory"], rows)
 }
 
 fn container(spec: &Value, status: Option<&Value>) -> Markup {
@@ -166,9 +204,13 @@ fn container(spec: &Value, status: Option<&Value>) -> Markup {
         let amount = |list: &str| {
             spec.pointer(&format!("/resources/{list}/{resource}"))
                 .and_then(Value::as_str)
-                .unwrap_or("–")
+                .map(|it| format!("{} {it}", list.trim_end_matches('s')))
         };
-        format!("{} / {}", amount("requests"), amount("limits"))
+        let set: Vec<_> = ["requests", "limits"]
+            .into_iter()
+            .filter_map(amount)
+            .collect();
+        html! { @if set.is_empty() { span.muted { "no limit" } } @else { (set.join(", ")) } }
     };
     let word = status
         .and_then(|it| fields::entries(it, "/state").pop())

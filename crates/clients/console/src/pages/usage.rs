@@ -7,7 +7,7 @@ use crate::row::{
 };
 use crate::{limits, problem::Problem, view::View, widgets};
 use maud::{Markup, html};
-use pontoon_api::{Kind, usage::NODES};
+use pontoon_api::{Kind, kinds::duration::human, usage::NODES};
 use pontoon_cli::embed::Resource;
 use pontoon_client::Selection;
 use pontoon_client::messages::{UsageHistoryRequest, UsageHistoryResponse, UsagePoint};
@@ -56,17 +56,19 @@ const MEASURES: [Measure; 4] = [
 fn cores(value: f64) -> String {
     if value < 1.0 {
         format!("{:.0}m", value * 1000.0)
+    } else if value < 1.05 {
+        "1 core".to_owned()
     } else {
-        format!("{value:.1} cores")
+        format!("{value:.1} cores").replace(".0 ", " ")
     }
 }
 
 fn bytes(value: f64) -> String {
     let mebibytes = value / 1_048_576.0;
     if mebibytes < 1024.0 {
-        format!("{mebibytes:.1} MiB")
+        format!("{mebibytes:.1} MiB").replace(".0 ", " ")
     } else {
-        format!("{:.1} GiB", mebibytes / 1024.0)
+        format!("{:.1} GiB", mebibytes / 1024.0).replace(".0 ", " ")
     }
 }
 
@@ -154,8 +156,13 @@ pub fn charts(shown: &Shown<'_>) -> Markup {
     );
     // Whole minutes keep the page from changing each second.
     let end = (view.now.as_second() / 60 + 1) * 60;
-    let period = end - i64::from(hours) * 3600..end;
     let body = widgets::answered(answer, |history| {
+        // The axis of a young object grows by five minutes, so that its line fills the chart.
+        let age = history
+            .points
+            .first()
+            .map_or(0, |it| (end - it.unix_seconds).max(0));
+        let period = end - ((age / 300 + 1) * 300).min(i64::from(hours) * 3600)..end;
         html! {
             @if history.points.is_empty() { (widgets::quiet("Nothing is measured yet.")) }
             div.charts { @for measure in &MEASURES { (chart(measure, history, &period, limit(shown, measure.resource))) } }
@@ -174,6 +181,7 @@ pub fn charts(shown: &Shown<'_>) -> Markup {
 fn limit(shown: &Shown<'_>, resource: &str) -> Option<f64> {
     let object = &*shown.object;
     let limit = match shown.kind {
+        "Node" if resource == "storage" => amount(object, "/status/capacity/ephemeral-storage"),
         "Node" => amount(object, &format!("/status/allocatable/{resource}")),
         "PersistentVolumeClaim" => amount(object, &format!("/status/capacity/{resource}")),
         _ => {
@@ -234,7 +242,7 @@ fn chart(
                 }
                 @if let Some(limit) = limit { path.limit d=(format!("M0 {:.1}H600", 100.0 - 100.0 * limit / top)) {} }
             }
-            p.axis { span { ((period.end - period.start) / 3600) " h ago" } span { "now" } }
+            p.axis { span { (human(period.end - period.start)) " ago" } span { "now" } }
         }
     }
 }
