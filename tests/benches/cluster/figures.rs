@@ -2,6 +2,7 @@
 
 pub mod backups;
 pub mod bind;
+pub mod console;
 pub mod dead_node;
 pub mod disk;
 pub mod encryption;
@@ -56,6 +57,7 @@ pub enum Figures {
     Workloads,
     Daemons,
     Scale,
+    Console,
     Rollout,
     Churn,
     Pods,
@@ -93,6 +95,7 @@ pub const ALL: &[(&str, Figures)] = &[
     ("workloads", Figures::Workloads),
     ("daemons", Figures::Daemons),
     ("scale", Figures::Scale),
+    ("console", Figures::Console),
     ("rollout", Figures::Rollout),
     ("churn", Figures::Churn),
     ("pods", Figures::Pods),

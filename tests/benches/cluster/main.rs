@@ -18,6 +18,7 @@ mod report;
 mod rest;
 mod samples;
 mod server;
+mod tab;
 
 use anyhow::{Context as _, Result};
 use figures::{Effort, Figures};
@@ -108,6 +109,7 @@ fn run(
         Figures::Workloads => runtime.block_on(figures::workloads::measure(effort, report)),
         Figures::Daemons => runtime.block_on(figures::workloads::daemons(effort, report)),
         Figures::Scale => runtime.block_on(figures::scale::measure(effort, report)),
+        Figures::Console => runtime.block_on(figures::console::measure(effort, report)),
         Figures::Rollout => runtime.block_on(figures::rollout::fail_over(effort, report)),
         Figures::Churn => runtime.block_on(figures::rollout::churn(effort, report)),
         Figures::Pods => runtime.block_on(figures::pods::measure(effort, report)),

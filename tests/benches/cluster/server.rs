@@ -77,6 +77,7 @@ pub fn directory() -> Result<TempDir> {
 pub struct Server {
     child: Child,
     pub kubeconfig: Kubeconfig,
+    pub kubeconfig_path: PathBuf,
     /// From before the process existed until its API said that it was ready.
     pub ready: Duration,
     started: Instant,
@@ -90,17 +91,19 @@ impl Server {
 
     /// The same with more arguments.
     pub async fn start_with(mode: Mode, directory: &TempDir, more: &[&str]) -> Result<Self> {
-        Self::start_at(mode, directory, "127.0.0.1:0", more).await
+        Self::start_at(&binary()?, mode, directory, "127.0.0.1:0", more).await
     }
 
     /// Starts a killed server again, at its address.
     pub async fn restart(&mut self, directory: &TempDir) -> Result<()> {
         let address = self.kubeconfig.server.replace("https://", "");
-        *self = Self::start_at(Mode::Server, directory, &address, &[]).await?;
+        *self = Self::start_at(&binary()?, Mode::Server, directory, &address, &[]).await?;
         Ok(())
     }
 
-    async fn start_at(
+    /// The same with any program, at any address.
+    pub async fn start_at(
+        program: &Path,
         mode: Mode,
         directory: &TempDir,
         address: &str,
@@ -109,10 +112,10 @@ impl Server {
         let data = directory.path().join("data");
         let log_path = directory.path().join("log");
         let log = fs::File::create(&log_path)?;
-        let kubeconfig = data.join("admin.kubeconfig");
+        let kubeconfig_path = data.join("admin.kubeconfig");
         // One of an earlier start names a port that is gone.
-        let _ = fs::remove_file(&kubeconfig);
-        let mut command = Command::new(binary()?);
+        let _ = fs::remove_file(&kubeconfig_path);
+        let mut command = Command::new(program);
         command
             .arg(match mode {
                 Mode::Server => "server",
@@ -128,10 +131,11 @@ impl Server {
             .process_group(0);
         let started = Instant::now();
         let mut child = command.spawn().context("the binary does not start")?;
-        match wait_ready(&mut child, &kubeconfig, started).await {
+        match wait_ready(&mut child, &kubeconfig_path, started).await {
             Ok(kubeconfig) => Ok(Self {
                 child,
                 kubeconfig,
+                kubeconfig_path,
                 ready: started.elapsed(),
                 started,
             }),
