@@ -15,6 +15,7 @@ mod backups;
 mod bad_input;
 mod certificates;
 mod compose;
+mod console;
 mod containers;
 mod continuity;
 mod crash;
