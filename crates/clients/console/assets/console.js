@@ -193,7 +193,7 @@ function go(address, replaces = false) {
   openPage();
 }
 
-const isEdited = () => [...main.querySelectorAll("textarea")].some((it) => it.value !== it.defaultValue);
+const isEdited = () => [...main.querySelectorAll("#editor textarea")].some((it) => it.value !== it.defaultValue);
 const mayLeave = () => !isEdited() || confirm("Discard the text that you have not applied?");
 const parse = (html) => element("template", { innerHTML: html }).content;
 const key = (node) => node.getAttribute?.("id") ?? null;
@@ -429,6 +429,8 @@ addEventListener("storage", (event) => {
   if (event.key === "session" && !(session() && send("token", { token: session().token }))) connect();
 });
 addEventListener("popstate", () => (mayLeave() ? openPage() : history.pushState(null, "", shownUrl)));
+// A plan may show the values of a Secret.
+dialog.addEventListener("close", () => dialog.open || dialog.replaceChildren());
 addEventListener("hashchange", start);
 addEventListener("beforeunload", (event) => isEdited() && event.preventDefault());
 

@@ -22,6 +22,8 @@ struct Entry {
     value: Rc<dyn Any>,
     used: Instant,
     started: Instant,
+    /// When the task before this one started. It has finished.
+    started_before: Option<Instant>,
     task: Task,
 }
 
@@ -88,6 +90,15 @@ impl Cache {
         (answer, is_asking)
     }
 
+    /// Whether the question was asked after this time, was answered, and is asked again.
+    pub fn is_repeated_since(&self, key: &str, time: Instant) -> bool {
+        self.entries
+            .borrow()
+            .get(key)
+            .and_then(|it| it.started_before)
+            >= Some(time)
+    }
+
     pub fn drop_idle(&self) {
         self.entries
             .borrow_mut()
@@ -121,12 +132,14 @@ impl Cache {
             value: value.clone(),
             changed: self.changed.clone(),
         }));
+        let started_before = entries.get(&key).map(|it| it.started);
         entries.insert(
             key,
             Entry {
                 value: value.clone(),
                 used: now,
                 started: now,
+                started_before,
                 task,
             },
         );
@@ -141,7 +154,7 @@ mod tests {
     #[tokio::test]
     async fn an_answer_outlasts_an_outage_but_not_a_refusal() {
         let story = async {
-            let cache = Cache::default();
+            let (cache, began) = (Cache::default(), Instant::now());
             let mut changed = cache.changed.subscribe();
             let ask = |age: Duration, said: Result<u8, Problem>| {
                 cache.answer(String::new(), age.into(), std::future::ready(said))
@@ -155,7 +168,9 @@ mod tests {
                 (Err(outage), Ok(Rc::new(1))),
                 (Err("no".into()), Err(Problem::from("no"))),
             ] {
+                let is_first = said.is_ok();
                 assert!(ask(Duration::ZERO, said).1);
+                assert_eq!(cache.is_repeated_since("", began), !is_first);
                 changed.changed().await.expect("the cache lives");
                 assert_eq!(ask(Duration::MAX, Ok(9)), (Some(kept), false));
             }

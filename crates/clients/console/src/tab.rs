@@ -2,7 +2,9 @@
 
 use crate::cache::{Task, task};
 use crate::route::{Form, Part, Place, Route};
-use crate::{dialog, limits, logs, pages, problem::Problem, shell, sign_in::Gate, user::User};
+use crate::{
+    dialog, limits, logs, pages, problem::Problem, shell, sign_in::Gate, user::User, widgets,
+};
 use futures::{SinkExt as _, StreamExt as _};
 use serde_json::{Value, json};
 use std::cell::{Cell, RefCell};
@@ -210,6 +212,7 @@ impl Tab {
     /// Sends the page, and again whenever it looks different.
     async fn show(self: Rc<Self>, visit: Rc<Visit>) {
         let (mut last, mut complete) = (Value::Null, false);
+        let mut next_part = visit.began;
         loop {
             let (user, began) = (self.user(), Instant::now());
             let mut changed = user.cache.changed.subscribe();
@@ -228,15 +231,27 @@ impl Tab {
             let message = page.map(|it| {
                 json!({
                     "type": "page", "visit": visit.number, "complete": complete,
-                    "title": it.title, "nav": it.nav, "html": it.html,
+                    "title": widgets::visible(&it.title), "nav": it.nav, "html": it.html,
                 })
             });
-            if let Some(message) = message.filter(|it| *it != last) {
+            // A page that still fills is sent ever more seldom, and at once when it is complete.
+            let is_due = complete || next_part <= began;
+            if let Some(message) = message.filter(|it| is_due && *it != last) {
                 self.send(message.clone()).await;
-                (last, pause) = (message, pause.max(limits::UPDATE_PAUSE));
+                last = message;
+                next_part =
+                    began + (began - visit.began).clamp(limits::UPDATE_PAUSE, limits::PART_PAUSE);
+                if complete {
+                    pause = pause.max(limits::UPDATE_PAUSE);
+                }
             }
+            let quiet = if is_due {
+                limits::TICK
+            } else {
+                limits::UPDATE_PAUSE
+            };
             sleep(pause).await;
-            let _ = timeout(limits::TICK, changed.changed()).await;
+            let _ = timeout(quiet, changed.changed()).await;
         }
     }
 }

@@ -75,8 +75,9 @@ impl<'a> View<'a> {
         question: impl FnOnce(Cluster) -> F,
     ) -> Answer<T> {
         let question = question(self.user.cluster.clone());
-        let (answer, is_asking) = self.user.cache.answer(key, expiry.into(), question);
-        self.wait_if(is_asking);
+        let (answer, is_asking) = self.user.cache.answer(key.clone(), expiry.into(), question);
+        // In a cluster that keeps changing, a newer answer is always on its way.
+        self.wait_if(is_asking && !self.user.cache.is_repeated_since(&key, self.visit.began));
         answer
     }
 
