@@ -96,6 +96,7 @@ class BadInput(Story):
         self.shows_as_text("data", within="dialog")
         self.confirm()
         self.find("#Data")
+        self.wait(lambda: "edited: before" not in self.browser.page_source)
         self.assertEqual(get("configmap odd")["data"], {**data, "edited": "after"})
 
     def test_a_wrong_host_origin_or_key_gets_nothing(self):

@@ -57,10 +57,13 @@ class Tasks(Story):
         self.see("got-42", within=".xterm-accessibility-tree")
         until(lambda: run(f"exec {self.web} -- cat /data/typed") == "got-42")
         self.press(Keys.CONTROL, "c")
-        self.wait(lambda: self.texts(".xterm-accessibility-tree")[0].endswith("#"))
+        self.wait(lambda: self.texts(".xterm-accessibility-tree")[0].count("#") > 1)
         self.press("stty size >/data/size; exit 3", Keys.ENTER)
         self.see("code 3", within="#shell-state")
         self.assertGreater(int(run(f"exec {self.web} -- cat /data/size").split()[1]), 80)
+        # What was typed is no edit that leaving would discard.
+        self.press("x")
+        self.follow("Summary")
 
     def test_03_what_is_broken_comes_and_goes(self):
         self.open("/")
