@@ -4,7 +4,6 @@ import json
 import os
 import re
 import signal
-import socket
 import subprocess
 import threading
 import time
@@ -46,8 +45,13 @@ class Program:
 
 
 def start(*settings):
-    assert [name for _, name in socket.if_nameindex()] == ["lo"], "run this in a new network namespace"
-    return Program("dev", "--node-name=node-1", f"--data-dir={DATA}", *settings)
+    assert not run("route", program="ip"), "run this in a new network namespace"
+    # Chromium drops its requests when the machine gets a new address, such as that of a pod's link.
+    if (mode := Path("/proc/sys/net/ipv6/conf/default/addr_gen_mode")).exists():
+        mode.write_text("1")
+    dev = Program("dev", "--node-name=node-1", f"--data-dir={DATA}", *settings)
+    until(lambda: " Ready " in run("get nodes"))
+    return dev
 
 
 def serve(handler, port=0):
