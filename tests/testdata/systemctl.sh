@@ -14,6 +14,6 @@ if [ "$unit" = pontoon-server ]; then
 else
   set -a
   . "$root/etc/pontoon/agent.env"
-  "$PROGRAM" agent --runtime hollow --node-name "$(basename "$root")" --data-dir "$root/var/lib/pontoon-agent" &
+  "$PROGRAM" agent --runtime "${NODE_RUNTIME:-hollow}" --node-name "$(basename "$root")" --data-dir "$root/var/lib/pontoon-agent" &
 fi
 echo $! >"$root/$unit.pid"
