@@ -1,5 +1,5 @@
-//! Both ends of a TLS connection that is refused: the client's tells in words why the server refuses its certificate, the server's
-//! lets it read so.
+//! Explains a refused client certificate. The server lets the client read the TLS alert, and the
+//! client turns the alert into a message.
 //!
 //! In TLS 1.3 the server verifies that certificate when the client's handshake is over already: the alert comes with the first
 //! bytes that are read, to code that knows nothing of certificates.

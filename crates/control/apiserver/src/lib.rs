@@ -3,8 +3,8 @@
 //!
 //! It reads and writes the store through [`pontoon_state::Replica`] only. In memory it keeps what
 //! it can lose: views for the pages of lists, and encoded events. Most rules
-//! of a kind are in [`pontoon_api::Kind`]. Here are those that need the store or the request:
-//! addresses of services, bindings and evictions of pods, `scale`, the end of namespaces.
+//! of a kind are in [`pontoon_api::Kind`]. Those that need the store are in
+//! [`pontoon_objects`]. Subresources such as `binding` and `scale` are served here.
 //!
 //! Invariants:
 //! - both fronts go through [`verbs`], and differ in encoding only;

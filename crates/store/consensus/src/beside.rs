@@ -1,5 +1,5 @@
-//! The peers' port for others than Raft: services of this server reach theirs on another over connections whose both ends have
-//! proved which member they are.
+//! Lets services other than Raft call another server over the peer port. Both ends of each
+//! connection have proved which member they are.
 
 use crate::consensus::Consensus;
 use crate::peers::{Lane, Peers, Unreachable};
