@@ -123,6 +123,7 @@ fn pure_crates_reach_no_clock_file_socket_or_runtime() {
         "controllers",
         "lifecycle",
         "diagnosis",
+        "compose",
         "services",
     ] {
         let manifest = std::fs::read_to_string(crates()[name].join("Cargo.toml")).unwrap();
