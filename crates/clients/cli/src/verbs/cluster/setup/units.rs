@@ -5,7 +5,8 @@ use crate::globals::{Globals, Surroundings};
 use crate::limits::{SERVER_START_TIMEOUT, SETUP_PAUSE, SETUP_TIMEOUT};
 use crate::verbs::cluster::acme;
 use crate::verbs::cluster::check::{Machine, Networks};
-use crate::{console::Console, error::CliError, exit, session::Session};
+use crate::{console::Console, error::CliError, exit, fields, session::Session};
+use pontoon_client::Selection;
 use pontoon_client::messages::{self, CreateTokenRequest};
 use pontoon_identity::{JoinToken, Role};
 use std::path::Path;
@@ -98,6 +99,9 @@ impl InitArgs {
             let session = machine.session(surroundings)?;
             acme::store(acme::DEFAULT, &settings, &session, console).await?;
         }
+        if !machine.no_node {
+            Box::pin(await_node(&machine.session(surroundings)?, console)).await?;
+        }
         let flag = match crate::finds(&kubeconfig, surroundings.variable) {
             true => String::new(),
             false => format!(" --kubeconfig {}", kubeconfig.display()),
@@ -111,6 +115,23 @@ impl InitArgs {
         ))?;
         Ok(exit::OK)
     }
+}
+
+/// The next command may load an image, or ask which node this machine is.
+async fn await_node(session: &Session, console: &mut Console) -> Result<(), CliError> {
+    let (began, nodes) = (Instant::now(), session.builtin("nodes"));
+    while began.elapsed() < SERVER_START_TIMEOUT {
+        let (found, _) = session.list(&nodes, "", &Selection::default()).await?;
+        let mut conditions = found
+            .iter()
+            .filter_map(|it| fields::condition(&it.value, "Ready"));
+        if conditions.any(|ready| fields::text(ready, "/status") == "True") {
+            return Ok(());
+        }
+        tokio::time::sleep(SETUP_PAUSE).await;
+    }
+    console.note("Warning: the node is not ready yet. `pontoon why` says what it lacks.");
+    Ok(())
 }
 
 impl MachineArgs {
