@@ -41,8 +41,21 @@ pub fn survey(view: &View<'_>, latest: Answer<Survey>) -> Markup {
     html! { section.card id="Health" aria-label="Health" { (body) } }
 }
 
+/// `why` calls all that waits ill, also a canary against which it has found nothing.
+pub fn is_on_trial(found: &Finding) -> bool {
+    found.summary.starts_with("is rolling out")
+        && found.summary.contains("canary")
+        && found.cause.is_none()
+        && found.evidence.is_empty()
+        && found.unchecked.is_empty()
+}
+
 fn causes(view: &View<'_>, survey: &Survey) -> Markup {
-    let verdict = match survey.causes.len() {
+    let (trials, problems): (Vec<_>, Vec<_>) = survey
+        .causes
+        .iter()
+        .partition(|(cause, effects)| is_on_trial(cause) && effects.is_empty());
+    let verdict = match problems.len() {
         0 if survey.unchecked.is_empty() => state(Tone::Well, "Nothing is wrong"),
         0 => state(Tone::Idle, "Nothing is wrong in what could be checked"),
         1 => state(Tone::Ill, "1 problem"),
@@ -54,9 +67,9 @@ fn causes(view: &View<'_>, survey: &Survey) -> Markup {
         bytes += it.0.len();
         had_room
     };
-    let shown: Vec<_> = survey
-        .causes
-        .iter()
+    let shown: Vec<_> = problems
+        .into_iter()
+        .chain(trials)
         .map(|(cause, effects)| finding(view, cause, effects))
         .take_while(fits)
         .collect();
@@ -96,6 +109,7 @@ pub fn diagnosis(view: &View<'_>, object: &Rc<Value>) -> Markup {
 fn finding(view: &View<'_>, found: &Finding, effects: &[Finding]) -> Markup {
     let verdict = match found.health {
         Health::Well => state(Tone::Well, "Healthy"),
+        Health::Ill if is_on_trial(found) => state(Tone::Busy, "Canary"),
         Health::Ill => state(Tone::Ill, "Problem"),
         _ => state(Tone::Idle, "Unknown"),
     };
@@ -104,7 +118,7 @@ fn finding(view: &View<'_>, found: &Finding, effects: &[Finding]) -> Markup {
         article.finding id=(route::escape(&found.subject.to_string())) {
             (verdict)
             div {
-                p { (subject(view, &found.subject)) " " (short(&found.summary)) }
+                p { (subject(view, &found.subject)) " " (widgets::without_bar(&found.summary)) }
                 @if !found.evidence.is_empty() { p.evidence { @for sentence in sentences { (evidence(sentence)) } } }
                 @if let Some(cause) = &found.cause { p.muted { "Cause: " (subject(view, cause)) } }
                 @for unchecked in found.unchecked.iter().take(3) { p.muted { (short(&unchecked.to_string())) } }
@@ -132,7 +146,7 @@ fn evidence(sentence: &str) -> Markup {
         sentence.split_once(" ends with:"),
         sentence.split_once(" times. back-off "),
     ) {
-        (Some((lead, log)), _) => html! { (lead) " ends with: " samp { (log.trim()) } " " },
+        (Some((lead, log)), _) => html! { (lead) " ends with: " samp { (log.trim()) } },
         (_, Some((restarts, _))) => html! { (restarts) " times. " },
         _ if sentence.contains("BackOff: Back-off restarting") => Markup::default(),
         _ => html! { (sentence) @if sentence.ends_with('.') { " " } @else { br; } },

@@ -104,8 +104,6 @@ pub fn navigation(view: &View<'_>) -> Markup {
         (item("/", "Overview"))
         (item("/history", "History"))
         @if view.may_apply() { (item("/apply", "Deploy")) }
-        @for each in GROUPS { (group(each)) }
-        (item("/kinds", "All kinds"))
         @if !forwards.is_empty() { p.group { "Forwarded ports" } }
         @for forward in forwards.iter() {
             form.forward data-ask="stop-forward" {
@@ -114,6 +112,8 @@ pub fn navigation(view: &View<'_>) -> Markup {
                 button { "Stop" }
             }
         }
+        @for each in GROUPS { (group(each)) }
+        (item("/kinds", "All kinds"))
         footer id="account" {
             p.muted { (view.user.name) }
             button id="theme" { "Theme" }

@@ -45,14 +45,13 @@ pub fn page(view: &View<'_>, resource: &Resource, address: &Address, part: Part)
             }
         }
     };
-    let object = match read(view, resource, address, is_concealed) {
-        Some(Ok(object)) => object,
+    let (object, row) = match read(view, resource, address, is_concealed) {
+        Some(Ok(both)) => Rc::unwrap_or_clone(both),
         missing => {
             return html! { (title(Markup::default(), Markup::default())) (widgets::answered(missing, |_| Markup::default())) };
         }
     };
     let layout = Layout::of(resource);
-    let row = Rc::new(layout.row(&object, true));
     let kind = resource.builtin().map_or("", |it| it.descriptor().kind);
     let shown = Shown {
         view,
@@ -78,13 +77,14 @@ fn read(
     resource: &Resource,
     address: &Address,
     is_concealed: bool,
-) -> Answer<Value> {
+) -> Answer<(Rc<Value>, Rc<Row>)> {
     // The watch tells when to read again.
     view.select(
         &address.resource,
         &address.namespace,
         &by_fields(&[("metadata.name", &address.name)]),
     );
+    let layout = Layout::of(resource);
     let target = resource.target(&address.namespace, &address.name);
     // Each visit reads for itself, so an editor never begins with an old text.
     let key = format!("{address:?} {is_concealed} {:?}", view.visit.began);
@@ -94,10 +94,12 @@ fn read(
         |cluster| async move {
             let mut object = user::get(cluster.client(), target).await?;
             edit::tidy(&mut object);
+            // A concealed Secret is not valid, and would have no cells.
+            let row = Rc::new(layout.row(&object, true));
             if is_concealed {
                 edit::conceal(&mut object);
             }
-            Ok(object)
+            Ok((Rc::new(object), row))
         },
     )
 }

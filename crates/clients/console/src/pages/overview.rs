@@ -3,7 +3,7 @@
 use super::{cluster, findings, history, list};
 use crate::row::links::{APPLICATIONS, HTTP_ROUTES, INGRESSES};
 use crate::row::{Layout, Row};
-use crate::widgets::{self, Tone, link, section, short, state};
+use crate::widgets::{self, Tone, link, section, state};
 use crate::{limits, route, view::View};
 use maud::{Markup, html};
 use pontoon_client::Selection;
@@ -29,7 +29,7 @@ pub fn page(view: &View<'_>) -> Markup {
         .flatten()
         .flat_map(|it| &it.causes)
         .flat_map(|(cause, effects)| effects.iter().chain([cause]))
-        .filter(|it| it.health == Health::Ill)
+        .filter(|it| it.health == Health::Ill && !findings::is_on_trial(it))
         .map(|it| &it.subject)
         .map(|it| [&*it.kind, &*it.namespace, &*it.name])
         .collect();
@@ -58,10 +58,29 @@ fn applications(view: &View<'_>, ill: &Ill<'_>) -> Markup {
             gap.unwrap_or_else(|| welcome(view)),
         );
     }
-    rows.sort_by_key(|(_, row)| row.tone());
+    let is_ill = |kind: &str, it: &Row| ill.contains(&[kind, it.namespace(), it.name()]);
+    let services = view.list("services", view.scope).unwrap_or_default();
+    let broken: Vec<_> = services
+        .borrow()
+        .rows()
+        .filter(|it| is_ill("Service", it))
+        .take(limits::PAGE_ROWS)
+        .cloned()
+        .collect();
+    // A workload's own status knows nothing of a crash loop or a wrong port.
+    let problem = |resource: &str, row: &Row| {
+        if view.kind(resource).is_some_and(|it| is_ill(&it.kind, row)) {
+            return Some("Problem");
+        }
+        broken
+            .iter()
+            .any(|it| serves(it, row))
+            .then_some("Service problem")
+    };
+    rows.sort_by_cached_key(|(resource, row)| (problem(resource, row).is_none(), row.tone()));
     let total = rows.len();
     rows.truncate(2 * limits::SECTION_ROWS);
-    let body = html! { @for (resource, row) in &rows { (application(view, ill, resource, row)) } };
+    let body = html! { @for (resource, row) in &rows { (application(view, resource, row, problem(resource, row))) } };
     let table = widgets::table(
         &["Name", "State", "Namespace", "Ready", "Address", "Rollout"],
         body,
@@ -74,32 +93,30 @@ fn applications(view: &View<'_>, ill: &Ill<'_>) -> Markup {
     )
 }
 
-fn application(view: &View<'_>, ill: &Ill<'_>, resource: &str, row: &Row) -> Markup {
+fn application(view: &View<'_>, resource: &str, row: &Row, problem: Option<&str>) -> Markup {
     let path = route::path(resource, row.namespace(), row.name());
     let ready = view
         .kind(resource)
         .and_then(|it| Layout::of(it).column("Ready"));
-    let mut services = neighbours(view, "services", row);
-    services.retain(|it| it.links.as_ref().is_some_and(|links| links.selects(row)));
-    let is_ill = |kind: &str, it: &Row| ill.contains(&[kind, it.namespace(), it.name()]);
-    // Its own status knows nothing of a crash loop or a wrong port.
-    let verdict = if view.kind(resource).is_some_and(|it| is_ill(&it.kind, row)) {
-        state(Tone::Ill, "Problem")
-    } else if services.iter().any(|it| is_ill("Service", it)) {
-        state(Tone::Ill, "Service problem")
-    } else {
-        widgets::state_of(row)
-    };
+    let verdict = problem.map_or_else(|| widgets::state_of(row), |it| state(Tone::Ill, it));
     html! {
         tr id=(path) {
             th scope="row" { (link(&path, row.name())) }
             td { (verdict) }
             td.muted { (row.namespace()) }
             td { @if let Some(column) = ready { (row.cell(column, view.now)) } }
-            td { @for address in addresses(view, row, &services).iter().take(2) { div { (widgets::outside(address)) } } }
-            td.prose.muted { @if let Some(links) = &row.links { (short(&links.rollout)) } }
+            td { @for address in addresses(view, row).iter().take(2) { div { (widgets::outside(address)) } } }
+            td.prose.muted { @if let Some(links) = &row.links { (widgets::without_bar(&links.rollout)) } }
         }
     }
+}
+
+fn serves(service: &Row, workload: &Row) -> bool {
+    service.namespace() == workload.namespace()
+        && service
+            .links
+            .as_ref()
+            .is_some_and(|it| it.selects(workload))
 }
 
 fn neighbours(view: &View<'_>, resource: &str, row: &Row) -> Vec<Rc<Row>> {
@@ -108,7 +125,9 @@ fn neighbours(view: &View<'_>, resource: &str, row: &Row) -> Vec<Rc<Row>> {
 }
 
 /// The URLs of a workload's routes, or else the addresses of its services.
-fn addresses(view: &View<'_>, workload: &Row, services: &[Rc<Row>]) -> Vec<String> {
+fn addresses(view: &View<'_>, workload: &Row) -> Vec<String> {
+    let mut services = neighbours(view, "services", workload);
+    services.retain(|it| serves(it, workload));
     let routes = [INGRESSES, HTTP_ROUTES]
         .map(|it| neighbours(view, it, workload))
         .concat();

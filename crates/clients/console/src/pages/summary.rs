@@ -110,8 +110,23 @@ fn facts<'a>(shown: &'a Shown<'_>) -> Vec<(&'a str, String)> {
             .row
             .links
             .as_ref()
-            .map(|it| ("Rollout", it.rollout.clone())),
+            .map(|it| ("Rollout", widgets::without_bar(&it.rollout))),
     );
+    if let Some(found) = shown
+        .row
+        .links
+        .as_ref()
+        .and_then(|it| it.certificate.as_ref())
+    {
+        facts.extend([
+            ("Issued to", found.user.clone()),
+            ("Issued by", found.issuer.clone()),
+            (
+                "Expires",
+                found.validity.not_after.strftime("%F %R UTC").to_string(),
+            ),
+        ]);
+    }
     facts.retain(|(_, text)| !widgets::is_blank(text));
     facts
 }

@@ -154,15 +154,15 @@ pub fn charts(shown: &Shown<'_>) -> Markup {
         limits::SLOW_AGE,
         |cluster| async move { Ok(Box::pin(cluster.client().usage_history(request)).await?) },
     );
-    // Whole minutes keep the page from changing each second.
-    let end = (view.now.as_second() / 60 + 1) * 60;
+    // Steps of ten seconds keep the page from changing each second.
+    let end = (view.now.as_second() / 10 + 1) * 10;
     let body = widgets::answered(answer, |history| {
-        // The axis of a young object grows by five minutes, so that its line fills the chart.
+        // The axis of a young object grows by the minute, so that its line fills the chart.
         let age = history
             .points
             .first()
             .map_or(0, |it| (end - it.unix_seconds).max(0));
-        let period = end - ((age / 300 + 1) * 300).min(i64::from(hours) * 3600)..end;
+        let period = end - ((age / 60 + 1) * 60).min(i64::from(hours) * 3600)..end;
         html! {
             @if history.points.is_empty() { (widgets::quiet("Nothing is measured yet.")) }
             div.charts { @for measure in &MEASURES { (chart(measure, history, &period, limit(shown, measure.resource))) } }
