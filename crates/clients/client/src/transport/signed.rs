@@ -178,9 +178,8 @@ mod tests {
             user_agent: "test".to_owned(),
         };
         let client = Client::new(&Transport::with_token(config, "wrong").unwrap());
-        assert_eq!(
-            client.kinds().await.unwrap_err().reason(),
-            Some("Unauthorized")
-        );
+        // This server takes nobody without a certificate.
+        let error = client.kinds().await.unwrap_err();
+        assert!(matches!(error, ClientError::Refused(_)), "{error:?}");
     }
 }
