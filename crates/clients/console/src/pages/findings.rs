@@ -44,7 +44,7 @@ pub fn survey(view: &View<'_>, latest: Answer<Survey>) -> Markup {
 /// `why` calls all that waits ill, also a canary against which it has found nothing.
 pub fn is_on_trial(found: &Finding) -> bool {
     found.summary.starts_with("is rolling out")
-        && found.summary.contains("canary")
+        && found.summary.contains("the canary")
         && found.cause.is_none()
         && found.evidence.is_empty()
         && found.unchecked.is_empty()

@@ -222,9 +222,11 @@ fn chart(
         .iter()
         .filter_map(|it| Some((it.unix_seconds, (measure.value)(it)?)))
         .collect();
-    let Some(&(_, last)) = points.last() else {
+    let Some(&(measured, last)) = points.last() else {
         return Markup::default();
     };
+    // An old value must not pass for the present one.
+    let is_current = period.end - measured <= 60 + 2 * i64::from(history.step_seconds);
     let peak = points.iter().map(|it| it.1).fold(0.0, f64::max);
     let top = peak.max(limit.unwrap_or(0.0)).max(1e-3) * 1.1;
     let [last, peak] = [last, peak].map(measure.text);
@@ -232,7 +234,7 @@ fn chart(
     html! {
         figure {
             figcaption {
-                span { (measure.title) " " strong { (last) } }
+                span { (measure.title) " " @if is_current { strong { (last) } } }
                 span.muted { "peak " (peak) @if let Some(limit) = limit.map(measure.text) { ", limit " (limit) } }
             }
             svg viewBox="0 0 600 100" preserveAspectRatio="none" role="img" aria-label={ (measure.title) " over time" } {
