@@ -23,6 +23,7 @@ pub struct Tab {
     visit: u64,
     /// Of all messages so far.
     pub bytes: usize,
+    pub last_bytes: usize,
 }
 
 #[derive(serde::Deserialize)]
@@ -64,6 +65,7 @@ impl Tab {
             socket,
             visit: 0,
             bytes: 0,
+            last_bytes: 0,
         })
     }
 
@@ -94,6 +96,7 @@ impl Tab {
             let message = tokio::time::timeout_at(deadline, self.socket.next()).await?;
             let message = message.context("the console has closed the socket")??;
             self.bytes += message.len();
+            self.last_bytes = message.len();
             if let Ok(page) = serde_json::from_slice::<Page>(&message.into_data())
                 && page.visit == self.visit
                 && is_wanted(&page)

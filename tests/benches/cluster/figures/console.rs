@@ -48,9 +48,14 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         let url = page.0;
         visit(&mut tab, page, 1, &format!("{name}: {url}, cold"), report).await?;
         if url == "/" {
-            let bytes = (tab.bytes + tab.file_bytes().await?) as f64;
-            let what = format!("{name}: the first page's files and messages, until complete");
-            report.add(&figure(what, Unit::Bytes, bytes).aim(100_000.0));
+            let files = tab.file_bytes().await?;
+            for (what, bytes) in [
+                ("once", tab.last_bytes),
+                ("with its partial versions", tab.bytes),
+            ] {
+                let what = format!("{name}: the first page and its files, {what}");
+                report.add(&figure(what, Unit::Bytes, (files + bytes) as f64).aim(100_000.0));
+            }
         }
         visit(
             &mut tab,
