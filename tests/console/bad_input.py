@@ -48,7 +48,12 @@ class BadInput(Story):
             ingress("evil", f"/{NAME}path"),
         )
         apply(manifest("Role", NAME + "name", "rbac.authorization.k8s.io/v1"))
-        run("create configmap evil --as-group=system:masters", f"--as={NAME}user", f"--from-literal=key={hostile('data')}", program="kubectl")
+        run(
+            "create configmap evil --as-group=system:masters",
+            f"--as={NAME}user",
+            f"--from-literal=key={hostile('data')}",
+            program="kubectl",
+        )
         roles, asked = "/r/roles.rbac.authorization.k8s.io", quote(hostile("asked"), safe="")
         role = f"{roles}/default/{quote(NAME)}name"
         for path, fields in {

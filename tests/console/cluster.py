@@ -114,7 +114,9 @@ def ingress(name, path="/"):
 
 
 def claim(name, **spec):
-    return manifest("PersistentVolumeClaim", name, spec={"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "64Mi"}}, **spec})
+    return manifest(
+        "PersistentVolumeClaim", name, spec={"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "64Mi"}}, **spec}
+    )
 
 
 def mounting(name):

@@ -31,7 +31,10 @@ def mistakes():
         ([deployment("dead", httpd + "8080", livenessProbe=probe)], ["default/dead", "Liveness probe failed"]),
         ([ingress("astray")], ["Ingress default/astray", "not exist"]),
         ([deployment("crash", "echo DATABASE_URL is not set; exit 1")], ["default/crash", "DATABASE_URL is not set"]),
-        ([deployment("hungry", "exec dd if=/dev/zero of=/dev/null bs=200M count=1", resources={"limits": {"memory": "16Mi"}})], ["default/hungry", "more memory than its limit", "16Mi"]),
+        (
+            [deployment("hungry", "exec dd if=/dev/zero of=/dev/null bs=200M count=1", resources={"limits": {"memory": "16Mi"}})],
+            ["default/hungry", "more memory than its limit", "16Mi"],
+        ),
         ([deployment("greedy", resources={"requests": {"cpu": "500"}})], ["default/greedy", "asks for 500 cpu"]),
         ([claim("disk", storageClassName="gp2"), deployment("stored", **mounting("disk"))], ["default/disk", "gp2"]),
     ]

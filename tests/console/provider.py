@@ -32,7 +32,13 @@ class Provider(BaseHTTPRequestHandler):
         elif url.path == "/keys":
             self.answer(200, keys=[KEY.as_dict(private=False)])
         else:
-            self.answer(200, issuer=ISSUER, authorization_endpoint=f"{ISSUER}/authorize", token_endpoint=f"{ISSUER}/token", jwks_uri=f"{ISSUER}/keys")
+            self.answer(
+                200,
+                issuer=ISSUER,
+                authorization_endpoint=f"{ISSUER}/authorize",
+                token_endpoint=f"{ISSUER}/token",
+                jwks_uri=f"{ISSUER}/keys",
+            )
 
     def do_POST(self):
         form = dict(parse_qsl(self.rfile.read(int(self.headers["content-length"])).decode()))

@@ -5,12 +5,31 @@ from pathlib import Path
 
 import requests
 from browser import Keys, Story, main
-from cluster import DATA, PATIENCE, apply, boat, claim, cron_job, define_boats, deployment, get, ingress, manifest, mounting, pods, run, service, until
+from cluster import (
+    DATA,
+    PATIENCE,
+    apply,
+    boat,
+    claim,
+    cron_job,
+    define_boats,
+    deployment,
+    get,
+    ingress,
+    manifest,
+    mounting,
+    pods,
+    run,
+    service,
+    until,
+)
 
 DEPLOYMENTS = "/r/deployments.apps/default"
 NAMES = "main tbody th a"
 WEB = "echo ahoy >/data/index.html; exec busybox httpd -f -p 8080 -h /data"
-TALK = "[ -e /data/in ] && echo second run || echo first run; : >/data/in; tail -f /data/in & until grep -q quit /data/in; do sleep 0.5; done"
+TALK = (
+    "[ -e /data/in ] && echo second run || echo first run; : >/data/in; tail -f /data/in & until grep -q quit /data/in; do sleep 0.5; done"
+)
 SCRATCH = {"spec": {"volumes": [{"name": "data", "emptyDir": {}}]}, "volumeMounts": [{"name": "data", "mountPath": "/data"}]}
 COMPOSE = """\
 name: pasted
@@ -148,6 +167,8 @@ class Tasks(Story):
 
     def test_10_an_edit_shows_its_plan_first(self):
         apply(deployment("edited", replicas=0))
+        # An edit is refused if the controller adds the revision meanwhile.
+        until(lambda: "deployment.kubernetes.io/revision" in run("get deployment edited -o json"))
         self.open(f"{DEPLOYMENTS}/edited/edit")
         self.fill("textarea", self.find("textarea").get_property("value").replace("replicas: 0", "replicas: 1"))
         self.click("Plan")

@@ -35,7 +35,9 @@ class Team(Story):
     def setUpClass(cls):
         serve(provider.Provider, provider.PORT)
         super().setUpClass()
-        apply(deployment("web", "echo ahoy; exec sleep 1000"), cron_job("report"), manifest("Secret", "chest", stringData={"key": "treasure"}))
+        apply(
+            deployment("web", "echo ahoy; exec sleep 1000"), cron_job("report"), manifest("Secret", "chest", stringData={"key": "treasure"})
+        )
         cls.pod = f"/r/pods/default/{pods('web', 1)[0]}"
 
     def setUp(self):
@@ -52,7 +54,16 @@ class Team(Story):
         self.wait(lambda: any(self.texts("#refusal")))
         self.sign_in(account("viewer", "view"))
         self.complete()
-        for path, text in {"/": "web", "/r/pods": "web", WEB: "web", self.pod: "Running", f"{self.pod}/logs": "ahoy", "/r/cronjobs.batch/default/report": "@yearly", "/apply": "may not", f"{WEB}/edit": "right"}.items():
+        for path, text in {
+            "/": "web",
+            "/r/pods": "web",
+            WEB: "web",
+            self.pod: "Running",
+            f"{self.pod}/logs": "ahoy",
+            "/r/cronjobs.batch/default/report": "@yearly",
+            "/apply": "may not",
+            f"{WEB}/edit": "right",
+        }.items():
             self.open(path)
             self.see(text)
             self.assertEqual(self.texts("[data-ask], [href$='/shell'], [href$='/edit'], [href='/apply'], [href='/r/secrets']"), [], path)
