@@ -105,6 +105,7 @@ impl Timers {
         let ill: BTreeSet<Key> = findings.map(Key::of).collect();
         let ended = open.difference(&ill).map(|key| (key.clone(), None));
         let begun = (survey.causes.iter())
+            .filter(|(cause, _)| !cause.is_on_trial)
             .map(|(cause, effects)| (Key::of_fault(cause, effects), Some(cause)))
             .filter(|(key, _)| !open.contains(key))
             .take(OPEN_ALERTS_COUNT.saturating_sub(open.len()));
@@ -142,6 +143,7 @@ pub(crate) fn finding<'a>(pass: &'a Pass<'a>, namespace: &str) -> Option<Finding
         next: vec![format!("pontoon -n {NAMESPACE} edit secret/{NAME}")],
         unchecked: Vec::new(),
         cause: None,
+        is_on_trial: false,
     })
 }
 
@@ -167,6 +169,7 @@ pub(crate) mod tests {
                 next: Vec::new(),
                 unchecked: Vec::new(),
                 cause: None,
+                is_on_trial: false,
             }
         };
         let causes = faults.iter().map(|fault| {
@@ -197,6 +200,17 @@ pub(crate) mod tests {
 
     const FIRST: &str = "Pod a/web-1, Deployment a/web, Service a/front";
     const SECOND: &str = "Pod a/web-2, Deployment a/web";
+
+    #[test]
+    fn a_canary_without_a_fault_is_not_told() {
+        let mut survey = survey(&["Deployment a/web"]);
+        survey.causes[0].0.is_on_trial = true;
+        let (open, now) = (BTreeSet::new(), Timestamp::UNIX_EPOCH);
+        assert_eq!(
+            Timers::default().due(&survey, &open, SignedDuration::ZERO, now),
+            []
+        );
+    }
 
     #[test]
     fn a_short_fault_is_not_told() {

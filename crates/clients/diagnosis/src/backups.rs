@@ -69,5 +69,6 @@ pub(crate) fn finding<'a>(pass: &'a Pass<'a>, namespace: &str) -> Option<Finding
         next: story.next,
         unchecked: Vec::new(),
         cause: None,
+        is_on_trial: false,
     })
 }

@@ -36,5 +36,6 @@ fn finding(member: &str, inventory: &Value) -> Option<Finding> {
         next: vec!["pontoon cluster members".to_owned()],
         unchecked: Vec::new(),
         cause: None,
+        is_on_trial: false,
     })
 }

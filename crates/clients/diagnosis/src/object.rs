@@ -43,6 +43,7 @@ pub(crate) fn finding<'a>(pass: &'a Pass<'a>, object: &Value) -> Finding {
         "Node" => node::story(look, object),
         _ => conditions(object),
     };
+    let is_on_trial = story.because.is_empty() && crate::rollout::holds_canary(object);
     let story = owners(story, &look.owners(object));
     let mut story = certificates(pass, object)
         .lines()
@@ -60,6 +61,7 @@ pub(crate) fn finding<'a>(pass: &'a Pass<'a>, object: &Value) -> Finding {
         _ => story.headline,
     };
     Finding {
+        is_on_trial: is_on_trial && unchecked.is_empty(),
         subject: Subject::of(object),
         health: story.health,
         summary,

@@ -104,8 +104,12 @@ fn is_about(event: &Value, container: &str) -> bool {
 fn troubled(look: &Look<'_>, pod: &Value) -> Option<Story> {
     if let Some(status) = crashed(pod) {
         let container = fields::text(status, "/name");
+        let how = match last_end(status) {
+            Some(ended) if crash::is_lost(ended) => "has stopped",
+            _ => "stops again and again",
+        };
         let story = Story::ill(format!(
-            "fails: container {container} stops again and again, and waits for its next start."
+            "fails: container {container} {how}, and waits for its next start."
         ));
         return Some(crash::story(look, story, pod, status));
     }

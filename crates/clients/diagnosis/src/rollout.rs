@@ -38,6 +38,12 @@ pub fn rolled_back(deployment: &Value) -> Option<&str> {
     deployment["metadata"]["annotations"][ROLLED_BACK].as_str()
 }
 
+/// Whether a Deployment's canary is available, and waits for its time or for a person.
+pub(crate) fn holds_canary(deployment: &Value) -> bool {
+    let reason = fields::condition(deployment, TRIAL).map(|it| fields::text(it, "/reason"));
+    matches!(reason, Some("CanaryWatched" | "CanaryAwaitsPromotion"))
+}
+
 /// The share of the pods that have the new revision, such as `[##........] 1 of 5 pods`.
 fn bar(updated: i64, all: i64) -> String {
     let cells: String = (0..10)

@@ -1,6 +1,7 @@
 //! Ingresses, Gateways and routes: whether they are served, and what is in the way.
 
 mod authentication;
+mod certificates;
 mod external_names;
 mod ports;
 
@@ -62,6 +63,7 @@ pub(crate) fn story(look: &Look<'_>, object: &Value) -> Story {
         "BackendTLSPolicy" => tls_policy(object),
         _ => route(look, object),
     };
+    story = certificates::expiry(look, story, object);
     for name in backends(object) {
         // The status tells of a service that does not exist.
         let Some(Some(backend)) = look.get(SERVICES, fields::namespace(object), name) else {

@@ -41,20 +41,11 @@ pub fn survey(view: &View<'_>, latest: Answer<Survey>) -> Markup {
     html! { section.card id="Health" aria-label="Health" { (body) } }
 }
 
-/// `why` calls all that waits ill, also a canary against which it has found nothing.
-pub fn is_on_trial(found: &Finding) -> bool {
-    found.summary.starts_with("is rolling out")
-        && found.summary.contains("the canary")
-        && found.cause.is_none()
-        && found.evidence.is_empty()
-        && found.unchecked.is_empty()
-}
-
 fn causes(view: &View<'_>, survey: &Survey) -> Markup {
     let (trials, problems): (Vec<_>, Vec<_>) = survey
         .causes
         .iter()
-        .partition(|(cause, effects)| is_on_trial(cause) && effects.is_empty());
+        .partition(|(cause, effects)| cause.is_on_trial && effects.is_empty());
     let verdict = match problems.len() {
         0 if survey.unchecked.is_empty() => state(Tone::Well, "Nothing is wrong"),
         0 => state(Tone::Idle, "Nothing is wrong in what could be checked"),
@@ -109,7 +100,7 @@ pub fn diagnosis(view: &View<'_>, object: &Rc<Value>) -> Markup {
 fn finding(view: &View<'_>, found: &Finding, effects: &[Finding]) -> Markup {
     let verdict = match found.health {
         Health::Well => state(Tone::Well, "Healthy"),
-        Health::Ill if is_on_trial(found) => state(Tone::Busy, "Canary"),
+        Health::Ill if found.is_on_trial => state(Tone::Busy, "Canary"),
         Health::Ill => state(Tone::Ill, "Problem"),
         _ => state(Tone::Idle, "Unknown"),
     };

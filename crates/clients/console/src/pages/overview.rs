@@ -29,7 +29,7 @@ pub fn page(view: &View<'_>) -> Markup {
         .flatten()
         .flat_map(|it| &it.causes)
         .flat_map(|(cause, effects)| effects.iter().chain([cause]))
-        .filter(|it| it.health == Health::Ill && !findings::is_on_trial(it))
+        .filter(|it| it.health == Health::Ill && !it.is_on_trial)
         .map(|it| &it.subject)
         .map(|it| [&*it.kind, &*it.namespace, &*it.name])
         .collect();

@@ -17,6 +17,7 @@ impl Survey {
             next: vec!["pontoon cluster check".to_owned()],
             unchecked: Vec::new(),
             cause: None,
+            is_on_trial: false,
         };
         self.causes.insert(0, (finding, Vec::new()));
     }

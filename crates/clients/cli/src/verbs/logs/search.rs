@@ -51,7 +51,14 @@ impl Logs {
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
-        if self.grep.is_none() {
+        // A CronJob selects no pods, but nodes know which were its.
+        let is_cron_job = match self.args.target.first() {
+            Some(target) if !self.args.follow => {
+                pods::parse(session, target).await?.0.kind == "CronJob"
+            }
+            _ => false,
+        };
+        if self.grep.is_none() && !is_cron_job {
             return Box::pin(self.args.run(session, console)).await;
         }
         let since = self.since_time()?;

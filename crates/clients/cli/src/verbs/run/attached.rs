@@ -92,6 +92,12 @@ impl Program<'_> {
                 console.note(fault);
             }
             let runs = self.status(pod).and_then(|it| it.pointer("/state/running"));
+            let reason = self
+                .status(pod)
+                .map(|it| fields::text(it, "/state/terminated/reason"));
+            if matches!(reason, Some("StartError" | "ContainerCannotRun")) {
+                return Some(false);
+            }
             let has_run = runs.is_some() || self.end(pod).is_some();
             (has_run || fields::text(pod, "/status/phase") == "Failed").then_some(has_run)
         });
