@@ -120,6 +120,17 @@ impl Project {
             );
         }
         target.images = pontoon_compose::built_images(&running);
+        let claims = visible(
+            session,
+            "persistentvolumeclaims",
+            &namespace,
+            format!("{PROJECT_LABEL}={name}"),
+        )
+        .await?;
+        target.claims = claims
+            .iter()
+            .map(|it| fields::name(it).to_owned())
+            .collect();
         let mut project = Self {
             name,
             namespace,
@@ -146,9 +157,9 @@ impl Project {
             pontoon_compose::render(&Here(session), &self.model, &self.target, warnings)
                 .map_err(refused)?;
         self.manifests.succeed(&self.running).map_err(refused)?;
-        let objects = std::mem::take(&mut self.manifests.objects).into_iter();
+        let objects = self.manifests.objects.iter();
         self.objects = objects
-            .map(|(object, at)| (object, at.file.to_string(), at.line))
+            .map(|(object, at)| (object.clone(), at.file.to_string(), at.line))
             .collect();
         Ok(())
     }
@@ -204,6 +215,44 @@ impl Project {
         ))
     }
 
+    /// Refuses what would wait for ever for a volume or a port, and warns of what stays behind.
+    pub(crate) async fn check(
+        &self,
+        session: &Session,
+        console: &mut Console,
+        prunes: bool,
+    ) -> Result<(), CliError> {
+        let mut cluster = visible(session, "nodes", "", String::new()).await?;
+        for (kind, labels) in [
+            ("deployments", PROJECT_LABEL),
+            ("daemonsets", PROJECT_LABEL),
+            ("jobs", PROJECT_LABEL),
+            ("services", ""),
+        ] {
+            let mut found = visible(session, kind, "", labels.to_owned()).await?;
+            if found.is_empty() {
+                // The user may see only this namespace.
+                found = visible(session, kind, &self.namespace, labels.to_owned()).await?;
+            }
+            cluster.extend(found);
+        }
+        for warning in self
+            .manifests
+            .fit_among(&self.model, &cluster, prunes)
+            .map_err(refused)?
+        {
+            console.note(&format!("Warning: {warning}"));
+        }
+        Ok(())
+    }
+
+    /// In place of [`Project::build`], for verbs that only look.
+    pub(crate) fn skip_builds(&self, console: &mut Console) {
+        for build in &self.manifests.builds {
+            console.note(&format!("note: the build of {} was not checked. Apply replaces its pods if the image differs.", build.service));
+        }
+    }
+
     /// Builds images, loads them on the nodes, and puts their names into `objects`.
     pub(crate) async fn build(
         &mut self,
@@ -213,8 +262,13 @@ impl Project {
         if self.manifests.builds.is_empty() {
             return Ok(());
         }
-        self.target.images =
-            Box::pin(docker::build_all(session, console, &self.manifests.builds)).await?;
+        self.target.images = Box::pin(docker::build_all(
+            session,
+            console,
+            &self.manifests.builds,
+            &self.target.images,
+        ))
+        .await?;
         self.render(session, &mut BTreeSet::new())
     }
 

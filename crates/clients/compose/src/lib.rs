@@ -22,6 +22,7 @@ mod long_form;
 mod machine;
 mod merge;
 mod model;
+mod neighbours;
 mod node;
 mod render;
 mod running;

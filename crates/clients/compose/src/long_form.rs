@@ -132,8 +132,13 @@ impl Origin<'_> {
             if source.is_empty() {
                 return node.refuse("source is empty");
             }
+            if source.starts_with(".\\") || source.starts_with("..\\") || source.starts_with("~\\")
+            {
+                let portable = node.at.text(source.replace('\\', "/"));
+                node.set("source", portable);
+            }
             // A relative path means this machine, and an absolute one the node.
-            if !source.starts_with('/') {
+            if !node.word("source")?.starts_with('/') {
                 node.set("x-relative", node.at.text("true"));
             }
             self.resolve(node, "source")?;

@@ -66,6 +66,9 @@ pub fn load(
         Place::new(first, 1),
         join(&working_directory.join(first), ".."),
     );
+    if let Some(name) = unnamed_override(machine, working_directory, files) {
+        warnings.insert(at.says(format!("{name} is not read; to merge it, add -f {name}")));
+    }
     let mut loader = Loader {
         machine,
         warnings,
@@ -362,4 +365,29 @@ impl Loader<'_> {
         service.set("environment", service.at.node(Content::Map(all)));
         Ok(())
     }
+}
+
+/// The file that `docker compose` would merge without being asked.
+fn unnamed_override(
+    machine: &dyn Machine,
+    directory: &Path,
+    files: &[(String, String)],
+) -> Option<String> {
+    const STEMS: [&str; 2] = ["compose", "docker-compose"];
+    let first = Path::new(&files.first()?.0);
+    if !STEMS.contains(&first.file_stem()?.to_str()?) {
+        return None;
+    }
+    let names = STEMS
+        .iter()
+        .flat_map(|stem| ["yaml", "yml"].map(|end| format!("{stem}.override.{end}")));
+    names
+        .map(|name| first.with_file_name(name).display().to_string())
+        .find(|name| {
+            let path = join(directory, name);
+            machine
+                .entry(&path)
+                .is_ok_and(|it| it != crate::Entry::Missing)
+                && files.iter().all(|it| join(directory, &it.0) != path)
+        })
 }

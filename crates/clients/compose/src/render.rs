@@ -14,16 +14,20 @@ mod ports;
 mod security;
 mod volumes;
 mod workload;
+mod writers;
 
 use crate::node::{Node, Place, Remark, Result};
 use crate::{Machine, Model, units::label};
 pub use build::Build;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+pub(crate) use writers::{WRITES_CLAIM, WRITES_PATH};
 
 /// The label with the project's name, on all its objects.
 pub const PROJECT_LABEL: &str = "compose.pontoon/project";
 pub(crate) const SERVICE_LABEL: &str = "compose.pontoon/service";
+/// The server deletes the objects that a part of a set no longer has, also without `--prune`.
+pub(crate) const PART_LABEL: &str = "pontoon/set-part";
 pub(crate) const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
 
 /// What is known of the cluster. Nodes are named by their label `kubernetes.io/hostname`.
@@ -38,6 +42,8 @@ pub struct Target {
     pub only_node: Option<String>,
     /// The images that were built, by [`Build::service`].
     pub images: BTreeMap<String, String>,
+    /// The claims that the project has already.
+    pub claims: BTreeSet<String>,
 }
 
 /// A project as objects.
@@ -52,6 +58,8 @@ pub struct Manifests {
     pub addresses: Vec<String>,
     /// A line that takes port 80 or 443 from the gateway.
     pub gateway_port: Option<Place>,
+    /// The line of each published port, by protocol and number.
+    pub(crate) ports: BTreeMap<(String, u64), Place>,
 }
 
 struct Renderer<'a> {
@@ -77,8 +85,8 @@ struct Draft<'a> {
     container: Value,
     /// What is not in the pod, and restarts it when it changes.
     inputs: String,
-    /// A mount to which it writes lasting data.
-    data: Option<&'a Node>,
+    /// The mounts to which it writes lasting data, by their labels.
+    writes: BTreeMap<String, &'a Node>,
     claims: BTreeSet<String>,
     holds_node_ports: bool,
     /// Ports that everyone may reach, as in a NetworkPolicy.
@@ -125,6 +133,7 @@ pub fn render(
         drafts.push(draft);
     }
     it.names(&drafts)?;
+    it.keep_writers_apart(&mut drafts);
     it.keep_together(&mut drafts)?;
     drafts
         .into_iter()
@@ -144,7 +153,7 @@ impl<'a> Renderer<'a> {
             container: json!({"name": name}),
             name,
             inputs: String::new(),
-            data: None,
+            writes: BTreeMap::new(),
             claims: BTreeSet::new(),
             holds_node_ports: false,
             open_ports: Vec::new(),
@@ -171,6 +180,19 @@ impl<'a> Renderer<'a> {
 
     fn warn(&mut self, node: &Node, message: impl Into<String>) {
         self.warnings.insert(node.at.says(message));
+    }
+
+    /// Adds an object that is deleted as soon as `service` no longer has it.
+    fn add_for(
+        &mut self,
+        service: &str,
+        from: &Node,
+        kind: &str,
+        name: &str,
+        mut object: Value,
+    ) -> Result<()> {
+        object["metadata"]["labels"][PART_LABEL] = json!(label(service));
+        self.add(from, kind, name, object)
     }
 
     /// Adds an object, unless an equal one is there.

@@ -2,28 +2,29 @@
 
 use crate::Manifests;
 use crate::node::Result;
-use crate::render::{HOSTNAME_LABEL, SERVICE_LABEL};
+use crate::render::{HOSTNAME_LABEL, SERVICE_LABEL, WRITES_CLAIM, WRITES_PATH};
+use crate::units::digest;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// Begins the names of built images. No registry can have this host (RFC 6761).
 pub(crate) const BUILT: &str = "compose.invalid/";
 
-fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
+pub(crate) fn text<'a>(object: &'a Value, pointer: &str) -> &'a str {
     object
         .pointer(pointer)
         .and_then(Value::as_str)
         .unwrap_or_default()
 }
 
-fn list<'a>(object: &'a Value, pointer: &str) -> &'a [Value] {
+pub(crate) fn list<'a>(object: &'a Value, pointer: &str) -> &'a [Value] {
     object
         .pointer(pointer)
         .and_then(Value::as_array)
         .map_or(&[], Vec::as_slice)
 }
 
-fn service(workload: &Value) -> Option<&str> {
+pub(crate) fn service(workload: &Value) -> Option<&str> {
     workload.pointer("/spec/template/metadata/labels")?[SERVICE_LABEL].as_str()
 }
 
@@ -67,15 +68,15 @@ fn homes(workload: &Value) -> BTreeMap<&str, Option<String>> {
 }
 
 impl Manifests {
-    /// Makes these objects the successors of the project's workloads. An earlier Job that has not
-    /// ended is suspended, because it would run beside the new one or keep it from starting.
+    /// Makes these objects the successors of the project's workloads.
     ///
     /// # Errors
     /// When the same mount would lead to other data, as from another directory or machine.
     pub fn succeed(&mut self, running: &[Value]) -> Result<()> {
         for old in running {
-            let same = |it: &&(Value, _)| service(old).is_some() && service(&it.0) == service(old);
-            let Some((new, at)) = self.objects.iter().find(same) else {
+            let same =
+                |it: &&mut (Value, _)| service(old).is_some() && service(&it.0) == service(old);
+            let Some((new, at)) = self.objects.iter_mut().find(same) else {
                 continue;
             };
             let [kind, name, namespace] =
@@ -90,32 +91,33 @@ impl Manifests {
                          or move the data and run: pontoon delete -n {namespace} {}/{name}", kind.to_lowercase())));
                 }
             }
-            let has_stopped = list(old, "/status/conditions")
-                .iter()
-                .any(|it| it["status"] == "True");
-            if kind == "Job" && !has_stopped && self.find(kind, name).is_none() {
-                let metadata = json!({"name": name, "namespace": namespace, "labels": old.pointer("/metadata/labels")});
-                let mut job = json!({"apiVersion": "batch/v1", "kind": kind, "metadata": metadata, "spec": old["spec"]});
-                job["spec"]["suspend"] = json!(true);
-                without_generated(&mut job["spec"]);
-                self.objects.push((job, at.clone()));
+            if kind == "Deployment" && new["spec"]["strategy"]["type"] == "RollingUpdate" {
+                let_go_first(old, new);
             }
         }
         Ok(())
     }
 }
 
-/// Leaves to the server what it has added to a Job. A later apply would try to remove it.
-fn without_generated(spec: &mut Value) {
-    if let Some(Value::Object(labels)) = spec.pointer_mut("/template/metadata/labels") {
-        labels.retain(|key, _| key.contains("compose.pontoon/"));
-    }
-    if let Value::Object(spec) = spec {
-        spec.retain(|key, _| {
-            matches!(
-                key.as_str(),
-                "template" | "suspend" | "backoffLimit" | "completions" | "parallelism"
-            )
-        });
+/// The labels of the places that a workload writes to.
+pub(crate) fn writes(workload: &Value) -> impl Iterator<Item = &String> {
+    let labels = workload
+        .pointer("/spec/template/metadata/labels")
+        .and_then(Value::as_object);
+    labels
+        .into_iter()
+        .flat_map(|it| it.keys())
+        .filter(|it| it.starts_with(WRITES_CLAIM) || it.starts_with(WRITES_PATH))
+}
+
+/// The version that gives up a volume or a node's port does not roll: its pod may wait for the
+/// service that takes them over, which waits for the old pod.
+fn let_go_first(old: &Value, new: &mut Value) {
+    const RECREATED: &str = "compose.pontoon/recreated";
+    let version = digest(&new["spec"]["template"].to_string());
+    let marked = old["metadata"]["annotations"][RECREATED].as_str();
+    if text(old, "/spec/strategy/type") == "Recreate" && marked.is_none_or(|it| it == version) {
+        new["spec"]["strategy"] = json!({"type": "Recreate"});
+        new["metadata"]["annotations"][RECREATED] = json!(version);
     }
 }

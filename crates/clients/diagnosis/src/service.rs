@@ -110,6 +110,18 @@ fn deserted(look: &Look<'_>, service: &Value, pods: Option<Vec<&Value>>) -> Stor
     {
         return asleep;
     }
+    // A headless Service only names its pods. Whether a Job went well is told of the Job.
+    let is_of_job = |it: &Value| {
+        fields::list(it, "/metadata/ownerReferences")
+            .iter()
+            .any(|owner| owner["kind"] == "Job")
+    };
+    if fields::text(service, "/spec/clusterIP") == "None"
+        && !pods.is_empty()
+        && pods.iter().all(|it| pod::has_ended(it) && is_of_job(it))
+    {
+        return Story::unknown("names the pods of a Job, which have ended.");
+    }
     if pods.is_empty() {
         if let Some(owner) = workload::with_template_for(look, service) {
             let (kind, name) = (fields::text(owner, "/kind"), fields::name(owner));

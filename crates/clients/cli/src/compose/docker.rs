@@ -7,11 +7,12 @@ use pontoon_compose::Build;
 use std::{collections::BTreeMap, io, path::Path, process::Stdio};
 use tokio::process::Command;
 
-/// The names of the images, by service.
+/// The names of the images, by service. `running` has those of earlier builds.
 pub(super) async fn build_all(
     session: &Session,
     console: &mut Console,
     builds: &[Build],
+    running: &BTreeMap<String, String>,
 ) -> Result<BTreeMap<String, String>, CliError> {
     let has_docker = !session.is_confined() && run(&mut docker(&["version"])).await.is_ok();
     let mut images = BTreeMap::new();
@@ -20,6 +21,9 @@ pub(super) async fn build_all(
             let Some(image) = &build.image else {
                 return Err(refused(build.at.says("build needs Docker, which does not answer here; build the image elsewhere, and name it with image:")));
             };
+            if running.contains_key(&build.service) {
+                return Err(refused(build.at.says(format!("{} runs a built image, and Docker does not answer here; start Docker, or remove build: to pull {image} from its registry", build.service))));
+            }
             let warning = build.at.says(format!(
                 "build is ignored, because Docker does not answer here; nodes pull {image}"
             ));

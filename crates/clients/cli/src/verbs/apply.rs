@@ -91,8 +91,13 @@ impl ApplyArgs {
         if dry_run == DryRun::Client {
             return Box::pin(self.preview(session, console, &files)).await;
         }
-        if let Some(project) = files.project.as_mut().filter(|_| dry_run == DryRun::None) {
-            Box::pin(project.build(session, console)).await?;
+        if let Some(project) = &mut files.project {
+            Box::pin(project.check(session, console, self.files.flags.prune)).await?;
+            if dry_run == DryRun::None {
+                Box::pin(project.build(session, console)).await?;
+            } else {
+                project.skip_builds(console);
+            }
         }
         let manifests = files.manifests(session).await?;
         let options = WriteOptions {

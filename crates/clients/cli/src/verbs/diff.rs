@@ -31,6 +31,10 @@ impl DiffArgs {
         let files = Box::pin(self.files.open(session, console)).await?;
         let set = files.set(session, &self.files.flags)?;
         let manifests = files.manifests(session).await?;
+        if let Some(project) = &files.project {
+            Box::pin(project.check(session, console, self.files.flags.prune)).await?;
+            project.skip_builds(console);
+        }
         let before = changes::present(session, &manifests).await?;
         // The server merges and defaults, as it would, and keeps nothing.
         let options = session.write_options(true);

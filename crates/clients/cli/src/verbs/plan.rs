@@ -42,6 +42,10 @@ impl PlanArgs {
             console.print(&printed(&manifests))?;
             return Ok(exit::OK);
         }
+        if let Some(project) = &files.project {
+            Box::pin(project.check(session, console, self.files.flags.prune)).await?;
+            project.skip_builds(console);
+        }
         let before = changes::present(session, &manifests).await?;
         let done = Box::pin(transaction::plan(
             session,
@@ -72,7 +76,7 @@ impl PlanArgs {
         for pruned in &done.pruned {
             console.line(&format!("{} would be pruned", pruned.shown()))?;
         }
-        let to_prune = if self.files.flags.prune {
+        let to_prune = if self.files.flags.prune || !done.pruned.is_empty() {
             format!("{} to prune, ", done.pruned.len())
         } else {
             String::new()

@@ -1,8 +1,8 @@
 //! Bind mounts. A path is mounted where the node has it, and copied where it does not.
 
-use super::{Draft, Renderer, volumes::Mount};
+use super::{Draft, Renderer, WRITES_PATH, volumes::Mount};
 use crate::node::{Node, Result};
-use crate::{Entry, units::unique_label};
+use crate::{Entry, machine::join, units::unique_label};
 use serde_json::{Value, json};
 use std::path::Path;
 
@@ -70,7 +70,7 @@ impl<'a> Renderer<'a> {
                 format!("{source} is a path of the node, and not of this machine"),
             );
         }
-        let before = draft.data;
+        let before = draft.writes.clone();
         let host_path = self.host_path(draft, mount, source, kind)?;
         if is_file {
             // People leave `:ro` away from configuration, so replicas may share a single file.
@@ -79,7 +79,9 @@ impl<'a> Renderer<'a> {
                 .get("deploy.replicas")
                 .or(draft.service.get("scale"))
                 .is_some_and(|it| it.scalar() != Some("1"));
-            draft.data = if has_replicas { before } else { draft.data };
+            if has_replicas {
+                draft.writes = before;
+            }
         } else if !mount.is_read_only && !is_system(source) {
             self.warn(
                 node,
@@ -102,7 +104,10 @@ impl<'a> Renderer<'a> {
     ) -> Result<Value> {
         if !is_system(path) {
             if !mount.is_read_only {
-                draft.data = Some(mount.node);
+                let name = unique_label(&join(Path::new("/"), path).to_string_lossy());
+                draft
+                    .writes
+                    .insert(format!("{WRITES_PATH}{name}"), mount.node);
             }
             if draft.node().is_none() && !draft.is_global() {
                 let Some(node) = self

@@ -48,7 +48,7 @@ impl<'a> Renderer<'a> {
                 );
             }
             let spec = json!({"clusterIP": "None", "publishNotReadyAddresses": true, "selector": self.selector(&label(key))});
-            match self.add(node, "Service", &name, json!({"spec": spec})) {
+            match self.add_for(key, node, "Service", &name, json!({"spec": spec})) {
                 Err(_) if written != key => self.warn(
                     node,
                     format!("the name {written} leads to another service, and not to {key}"),
@@ -92,7 +92,13 @@ impl<'a> Renderer<'a> {
             }
         }
         spec["podSelector"] = json!({"matchLabels": self.selector(&draft.name)});
-        self.add(service, "NetworkPolicy", &draft.name, json!({"spec": spec}))
+        self.add_for(
+            draft.key,
+            service,
+            "NetworkPolicy",
+            &draft.name,
+            json!({"spec": spec}),
+        )
     }
 
     fn policy(&mut self, draft: &mut Draft<'a>) -> Result<Value> {

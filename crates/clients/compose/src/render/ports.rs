@@ -68,6 +68,9 @@ impl<'a> Renderer<'a> {
                     .push(format!("{} answers at {place} of its node.", draft.key));
             } else {
                 fixed.push(entry(published));
+                self.out
+                    .ports
+                    .insert((protocol.clone(), published.into()), node.at.clone());
             }
             if !address.is_some_and(|it| it.is_loopback()) {
                 draft
@@ -88,7 +91,7 @@ impl<'a> Renderer<'a> {
             spec["externalTrafficPolicy"] = json!("Local");
             let name = self.entrance(draft, suffix, spec)?;
             let service = format!("-n {} service/{name}", self.namespace);
-            self.out.addresses.push(format!("{} is published. Its address: pontoon get {service}\n  For localhost: pontoon port-forward {service} {first}", draft.key));
+            self.out.addresses.push(format!("{} is published. Its address: pontoon get {service}\n  If this machine does not reach that: pontoon port-forward {service} {first}", draft.key));
         }
         Ok(())
     }
@@ -189,7 +192,13 @@ impl<'a> Renderer<'a> {
         spec["selector"] = self.selector(&draft.name);
         spec["selector"][&mark] = json!("true");
         draft.labels[&mark] = json!("true");
-        self.add(draft.service, "Service", &name, json!({"spec": spec}))?;
+        self.add_for(
+            draft.key,
+            draft.service,
+            "Service",
+            &name,
+            json!({"spec": spec}),
+        )?;
         Ok(name)
     }
 
@@ -240,7 +249,7 @@ impl<'a> Renderer<'a> {
                 .iter()
                 .map(|host| format!("{} answers at {scheme}://{host}", draft.key)),
         );
-        self.add(line, "Ingress", &draft.name, ingress)
+        self.add_for(draft.key, line, "Ingress", &draft.name, ingress)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The mounts of a service, and named volumes.
 
-use super::{Draft, Renderer, external, keys::unenforced, push};
+use super::{Draft, Renderer, WRITES_CLAIM, external, keys::unenforced, push};
 use crate::node::{Node, Result};
 use crate::units::{label, size, unique_label};
 use serde_json::{Value, json};
@@ -176,7 +176,7 @@ impl<'a> Renderer<'a> {
             return options.refuse("driver_opts can only bind an absolute path; make a claim for this storage, and set external: true");
         }
         let name = label(volume.get("name").map_or(Ok(key), Node::text)?);
-        if volume.get("x-pontoon").is_none() {
+        if volume.get("x-pontoon").is_none() && !self.target.claims.contains(&name) {
             self.warn(self.model.root.need("volumes")?, "a volume without a size cannot be frozen for backups; give that of a database x-pontoon: {size: 10g} before it is made");
         }
         self.add_claim(volume, &name)?;
@@ -203,7 +203,9 @@ impl<'a> Mount<'a> {
     pub(super) fn claim(self, draft: &mut Draft<'a>, name: &str) -> Value {
         draft.claims.insert(name.to_owned());
         if !self.is_read_only {
-            draft.data = Some(self.node);
+            draft
+                .writes
+                .insert(format!("{WRITES_CLAIM}{name}"), self.node);
         }
         json!({"name": name, "persistentVolumeClaim": {"claimName": name}})
     }

@@ -1,6 +1,6 @@
 //! The Deployment, DaemonSet or Job of a service.
 
-use super::{Draft, HOSTNAME_LABEL, Renderer, order::COMPLETED, placement::REQUIRED};
+use super::{Draft, Renderer, order::COMPLETED};
 use crate::node::{Node, Result};
 use crate::units::{digest, seconds};
 use serde_json::{Value, json};
@@ -39,24 +39,13 @@ impl Draft<'_> {
         else {
             return Ok(1);
         };
-        match (node.number()?, self.data) {
+        match (node.number()?, self.writes.values().next()) {
             (2.., Some(mount)) => node.refuse(format!("{} writes to the volume of line {}, so it cannot run twice; use one replica, or mount it with :ro", self.key, mount.at.line)),
             (count, _) => Ok(count),
         }
     }
 
-    fn template(&mut self, selector: &Value) -> Value {
-        if self.data.is_some() {
-            // `Recreate` covers only updates. This also holds a pod back while a deleted one ends.
-            // The volume ties both to one node, unless it is a share: so all nodes count as one.
-            let domain = if self.is_global() {
-                HOSTNAME_LABEL
-            } else {
-                "kubernetes.io/os"
-            };
-            self.pod["affinity"]["podAntiAffinity"] =
-                json!({REQUIRED: [{"labelSelector": selector, "topologyKey": domain}]});
-        }
+    fn template(&mut self) -> Value {
         self.pod["containers"] = json!([self.container]);
         self.annotations["compose.pontoon/inputs"] = json!(digest(&self.inputs));
         json!({"metadata": {"labels": self.labels, "annotations": self.annotations}, "spec": self.pod})
@@ -105,7 +94,7 @@ impl<'a> Renderer<'a> {
         self.start_after(&mut draft)?;
         let (service, replicas) = (draft.service, draft.replicas()?);
         let selector = json!({"matchLabels": self.selector(&draft.name)});
-        let mut template = draft.template(&selector);
+        let mut template = draft.template();
         let version = digest(&template.to_string());
         let (mut name, mut metadata) = (
             draft.name.clone(),
@@ -128,7 +117,7 @@ impl<'a> Renderer<'a> {
         } else {
             let mut spec = json!({"selector": selector, "template": template});
             // The file names all of the strategy, so that a later apply can take it back.
-            spec["strategy"] = if draft.data.is_some() || draft.holds_node_ports {
+            spec["strategy"] = if !draft.writes.is_empty() || draft.holds_node_ports {
                 json!({"type": "Recreate"})
             } else {
                 json!({"type": "RollingUpdate", "rollingUpdate": {"maxSurge": "25%", "maxUnavailable": "25%"}})
@@ -152,7 +141,8 @@ impl<'a> Renderer<'a> {
                 (format!("{}/{name}", kind.to_lowercase()), version),
             );
         }
-        self.add(
+        self.add_for(
+            draft.key,
             service,
             kind,
             &name,

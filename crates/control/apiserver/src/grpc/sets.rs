@@ -38,7 +38,7 @@ impl ObjectsFront {
         let pruning = if request.prune {
             Pruning::All
         } else {
-            Pruning::Nothing
+            Pruning::Parts
         };
         let set = Set::new(&request.namespace, &request.name, pruning)?;
         let manager = manager(request.options.as_ref());

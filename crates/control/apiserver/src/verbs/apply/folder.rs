@@ -218,7 +218,16 @@ impl Folder {
 fn objects(files: &BTreeMap<String, String>) -> Result<Vec<(Value, Place)>, Problems> {
     let mut objects = Vec::new();
     for (path, text) in files {
-        objects.extend(manifest::objects(path, text)?);
+        let found = manifest::objects(path, text)?;
+        if found.iter().any(|(it, _)| {
+            it["kind"].is_null() && (it["services"].is_object() || it["include"].is_array())
+        }) {
+            let why = format!(
+                "{path} is a compose file, and this folder takes only manifests: move it away, and use `pontoon apply -f`"
+            );
+            return Err(Problems(vec![why]));
+        }
+        objects.extend(found);
         if objects.len() > FOLDER_OBJECTS {
             let why = format!("{path}: a folder holds at most {FOLDER_OBJECTS} objects");
             return Err(Problems(vec![why]));

@@ -21,6 +21,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 const LABEL: &str = "pontoon/set";
 /// `NAMESPACE/NAME KEY`.
 const MEMBER: &str = "pontoon/set-member";
+/// A label. Members of one namespace with the same value are replaced as a whole.
+const PART: &str = "pontoon/set-part";
 
 /// Deleting an object of these resources can destroy data.
 const WITH_DATA: [&str; 7] = [
@@ -46,6 +48,8 @@ pub(crate) struct Set {
 pub(crate) enum Pruning {
     Nothing,
     All,
+    /// Those of the parts that it brings.
+    Parts,
     /// Those with these keys.
     Only(BTreeSet<String>),
 }
@@ -191,6 +195,19 @@ impl Verbs {
         let mut left = match &set.pruning {
             Pruning::Nothing => return Ok(Vec::new()),
             Pruning::All => set.members(view, |key| !brought.contains_key(key)),
+            Pruning::Parts => {
+                let parts = BTreeSet::from_iter(brought.iter().filter_map(|(key, sent)| {
+                    Some((
+                        &*key.namespace,
+                        sent.pointer("/metadata/labels")?[PART].as_str()?,
+                    ))
+                }));
+                set.members(view, |key| {
+                    let part = view.get(key).and_then(|it| it.meta.labels.get(PART));
+                    !brought.contains_key(key)
+                        && part.is_some_and(|it| parts.contains(&(&*key.namespace, &it[..])))
+                })
+            }
             Pruning::Only(keys) => set.members(view, |key| keys.contains(&key.to_string())),
         };
         // Anybody can mark their own objects. That must not block a set, nor show their names.
