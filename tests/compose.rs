@@ -59,6 +59,18 @@ fn three_applications_run_from_their_compose_files() {
     let _ = pontoon("delete pod -n orders -l compose.pontoon/service=db").ok();
     answers(r#"["tea"]"#, || curl(&orders));
     answers("Later", || page("title.txt"));
+
+    // A server becomes a task, and the other services leave the file.
+    let task = "name: orders\nservices: {web: {image: 'example.test/shop/web:1', restart: 'no', command: 'sh -c :'}}";
+    let program = binary().display().to_string();
+    let said = cluster
+        .call("env", [&program, "apply", "-f", "-"], task)
+        .ok();
+    let pruned = Vec::from_iter(said.lines().filter_map(|it| it.strip_suffix(" pruned")));
+    assert_eq!(pruned, ["deployment.apps/web", "service/web-ports"]);
+    answers("pods of a Job, which have ended", || {
+        pontoon("why -n orders service/web")
+    });
 }
 
 #[test]
@@ -84,4 +96,12 @@ fn a_built_image_runs_as_the_named_user_and_follows_its_files() {
     }
     let again = up();
     assert!(again.contains("deployment.apps/app unchanged"), "{again}");
+
+    write(
+        "compose.yaml",
+        "name: built\nservices: {app: {build: ., image: example.test/app}}",
+    );
+    let stopped = format!("DOCKER_HOST=unix://{}/none", project.path().display());
+    let refusal = apply(&cluster, &stopped, &project.path().join("compose.yaml")).failed();
+    assert!(refusal.contains("app runs a built image"), "{refusal}");
 }

@@ -385,9 +385,7 @@ fn unnamed_override(
         .map(|name| first.with_file_name(name).display().to_string())
         .find(|name| {
             let path = join(directory, name);
-            machine
-                .entry(&path)
-                .is_ok_and(|it| it != crate::Entry::Missing)
+            machine.entry(&path).is_ok_and(|it| it != Entry::Missing)
                 && files.iter().all(|it| join(directory, &it.0) != path)
         })
 }

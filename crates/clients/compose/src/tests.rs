@@ -1,5 +1,7 @@
 #![allow(clippy::unwrap_used)]
 
+mod changes;
+
 use crate::{Choices, Entry, Machine, Manifests, Model, Remark, Target, is_compose, load, render};
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, io, path::Path};
@@ -271,17 +273,14 @@ fn data_on_a_node_is_not_replaced_by_an_empty_claim_or_a_copy() {
 }
 
 #[test]
-fn a_changed_one_shot_service_is_a_new_job_that_stops_the_old_one() {
+fn a_changed_one_shot_service_is_a_new_job_of_the_same_part() {
     let waiter = "  b: {image: i, depends_on: {a: {condition: service_completed_successfully}}}";
-    let mut new = convert("command: two", waiter);
-    new.succeed(&all(&convert("command: one", waiter), "Job"))
-        .unwrap();
+    let new = convert("command: two", waiter);
+    let old = all(&convert("command: one", waiter), "Job");
     assert!(new.find("Service", "a").is_none());
     let jobs = all(&new, "Job");
-    assert_eq!(
-        Vec::from_iter(jobs.iter().map(|it| it["spec"]["suspend"] == true)),
-        [false, true]
-    );
+    assert_ne!(jobs[0]["metadata"]["name"], old[0]["metadata"]["name"]);
+    assert_eq!(jobs[0]["metadata"]["labels"]["pontoon/set-part"], "a");
     assert_eq!(
         template(&new, "b")["metadata"]["annotations"]["pontoon/start-after"],
         format!(

@@ -1,0 +1,110 @@
+//! One version of a file after another.
+
+use super::*;
+
+const DB: &str = "db: {image: i, volumes: ['v:/d']}";
+
+fn version(project: &str, services: &str) -> (Manifests, Model) {
+    let text = format!("name: {project}\nservices: {{{services}}}\nvolumes: {{v: }}");
+    let model = Files(&[]).model(&[&text]).unwrap();
+    let target = Target {
+        only_node: Some("n1".into()),
+        ..Target::default()
+    };
+    (
+        render(&Files(&[]), &model, &target, &mut BTreeSet::new()).unwrap(),
+        model,
+    )
+}
+
+/// What is said when `new` meets `old`, which runs as the project `shop`.
+fn said(old: &str, project: &str, new: &str, prunes: bool) -> Result<String, String> {
+    let mut cluster = Vec::from_iter(version("shop", old).0.objects.into_iter().map(|it| it.0));
+    for it in cluster
+        .iter_mut()
+        .filter(|it| it["spec"]["type"] == "LoadBalancer")
+    {
+        it["status"] = json!({"loadBalancer": {"ingress": [{"ip": "192.0.2.1"}]}});
+    }
+    cluster.push(json!({"kind": "Node", "status": {"addresses": [{"address": "192.0.2.1"}]}}));
+    let (made, model) = version(project, new);
+    let warnings = made
+        .fit_among(&model, &cluster, prunes)
+        .map_err(|it| it.to_string())?;
+    Ok(warnings.iter().map(Remark::to_string).collect())
+}
+
+#[test]
+fn a_volume_or_port_is_refused_while_its_holder_stays() {
+    let (path, port) = (
+        DB.replace("v:", "/srv:"),
+        "db: {image: i, ports: ['81:80']}",
+    );
+    for old in [DB, &path, port] {
+        let renamed = old.replace("db", "pg");
+        let refusal = said(old, "shop", &renamed, false).unwrap_err();
+        assert!(refusal.contains("service db") && refusal.contains("--prune"));
+        assert_eq!(said(old, "shop", &renamed, true).unwrap(), "");
+        let moved = format!("{renamed}, db: {{image: i}}");
+        assert_eq!(said(old, "shop", &moved, false).unwrap(), "");
+        assert_eq!(said(old, "copy", old, true).is_ok(), old == DB);
+        assert!(
+            said(old, "shop", "x: {image: i}", false)
+                .unwrap()
+                .contains("--prune")
+        );
+    }
+}
+
+#[test]
+fn a_writer_avoids_all_others_but_those_of_its_file() {
+    let key = "claim.compose.pontoon/v";
+    let made = version("shop", &format!("{DB}, {}", DB.replace("db", "pg"))).0;
+    let [db, pg] = ["db", "pg"].map(|it| template(&made, it));
+    let peer = &pg["metadata"]["labels"][key];
+    assert_ne!(&db["metadata"]["labels"][key], peer);
+    let terms = &db["spec"]["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"];
+    let expected = json!([{"key": key, "operator": "Exists"}, {"key": key, "operator": "NotIn", "values": [peer]}]);
+    assert_eq!(
+        terms[0]["labelSelector"],
+        json!({"matchExpressions": expected})
+    );
+}
+
+#[test]
+fn only_the_version_that_gives_up_a_volume_does_not_roll() {
+    let mut running = all(&version("shop", DB).0, "Deployment");
+    for (image, strategy) in [("i", "Recreate"), ("i", "Recreate"), ("j", "RollingUpdate")] {
+        let mut made = version("shop", &format!("db: {{image: {image}}}")).0;
+        made.succeed(&running).unwrap();
+        running = all(&made, "Deployment");
+        assert_eq!(running[0]["spec"]["strategy"]["type"], strategy);
+    }
+}
+
+#[test]
+fn an_override_is_warned_of_until_it_is_named() {
+    let files = ["compose.yaml", "./compose.override.yml"]
+        .map(|it| (it.to_owned(), "services: {}".to_owned()));
+    for count in [1, 2] {
+        let mut warnings = BTreeSet::new();
+        load(
+            &Files(&[("compose.override.yml", "")]),
+            Path::new("/shop"),
+            &files[..count],
+            &Choices::default(),
+            &mut warnings,
+        )
+        .unwrap();
+        assert_eq!(warnings.len(), 2 - count);
+    }
+}
+
+#[test]
+fn a_relative_mount_may_have_backslashes() {
+    let model = version("shop", r"a: {image: i, volumes: ['.\html\en:/a']}").1;
+    assert_eq!(
+        model.json()["services"]["a"]["volumes"][0]["source"],
+        "/shop/html/en"
+    );
+}
