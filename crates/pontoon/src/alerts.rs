@@ -6,8 +6,8 @@
 mod record;
 mod webhook;
 
-use crate::limits::{ALERT_MESSAGES, ALERT_PERIOD, ALERT_REST};
-use pontoon_cli::embed::Cluster;
+use crate::limits::{ALERT_MESSAGES, ALERT_PERIOD};
+use pontoon_cli::embed::{Cluster, rest_after};
 use pontoon_client::{Client, Transport, transport};
 use pontoon_diagnosis::Health;
 use pontoon_diagnosis::alerts::{Alert, NAME, NAMESPACE, Timers};
@@ -17,7 +17,7 @@ use pontoon_state::{Key, Replica};
 use pontoon_world::World;
 use record::Record;
 use serde_json::Value;
-use std::{net::SocketAddr, path::PathBuf, sync::Arc};
+use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 use webhook::{Message, Webhook};
@@ -91,21 +91,22 @@ impl Alerts {
         let period = (webhook.after / 4).clamp(*ALERT_PERIOD.start(), *ALERT_PERIOD.end());
         let mut timers = Timers::default();
         loop {
-            let began = Instant::now();
-            match Box::pin(self.round(&webhook, &mut timers, &mut record)).await {
-                Ok(()) => record.recover().await,
-                Err(error) => record.fail(&error).await,
+            let rest = Box::pin(self.round(&webhook, &mut timers, &mut record)).await;
+            match &rest {
+                Ok(_) => record.recover().await,
+                Err(error) => record.fail(error).await,
             }
-            sleep(period.max(began.elapsed() * ALERT_REST)).await;
+            sleep(period.max(rest.unwrap_or_default())).await;
         }
     }
 
+    /// Gives how long to rest for what it has cost.
     async fn round(
         &self,
         webhook: &Webhook,
         timers: &mut Timers,
         record: &mut Record<'_>,
-    ) -> anyhow::Result<()> {
+    ) -> anyhow::Result<Duration> {
         if !record.has_reached(&webhook.version) {
             let text = "Alerts of this Pontoon cluster come here.".to_owned();
             webhook
@@ -118,7 +119,9 @@ impl Alerts {
             record.reached(&webhook.version).await;
         }
         let cluster = self.connect()?;
+        let began = Instant::now();
         let mut survey = cluster.survey("").await?;
+        let rest = rest_after(&survey, began.elapsed());
         // That messages do not arrive is untrue as soon as it arrives.
         survey
             .causes
@@ -139,7 +142,7 @@ impl Alerts {
                 sent += 1;
             }
         }
-        Ok(())
+        Ok(rest)
     }
 }
 

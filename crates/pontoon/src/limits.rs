@@ -188,9 +188,6 @@ pub(crate) const ALERT_AFTER: Duration = Duration::from_secs(300);
 pub(crate) const ALERT_PERIOD: std::ops::RangeInclusive<Duration> =
     Duration::from_secs(1)..=Duration::from_secs(30);
 
-/// Alerts rest so many times as long as their survey took, so they use a tenth of a core at most.
-pub(crate) const ALERT_REST: u32 = 9;
-
 /// Messages after one survey. Chats refuse longer bursts; the rest follows after the next.
 pub(crate) const ALERT_MESSAGES: usize = 5;
 

@@ -9,14 +9,14 @@ pub use crate::resources::Resource;
 
 use crate::{
     Console, Globals, Surroundings, Verb, console::Terminal, diagnosis, error::CliError, exit,
-    finish, session::Session, verbs,
+    finish, limits, session::Session, verbs,
 };
 use clap::{CommandFactory as _, Parser};
 use futures::stream::LocalBoxStream;
 use pontoon_client::{Client, ClientError};
 use pontoon_diagnosis::{Finding, Subject, Survey};
 use serde_json::Value;
-use std::{fmt, io, sync::mpsc};
+use std::{fmt, io, sync::mpsc, time::Duration};
 
 /// The verbs that need nothing of this machine.
 const CONFINED_VERBS: [&str; 12] = [
@@ -77,6 +77,13 @@ pub struct Outcome {
 #[must_use]
 pub fn yaml(object: &Value) -> String {
     crate::output::yaml::block(object)
+}
+
+/// How long to wait before repeating a survey that `took` so long.
+#[must_use]
+pub fn rest_after(survey: &Survey, took: Duration) -> Duration {
+    let objects = u32::try_from(survey.objects).unwrap_or(u32::MAX);
+    (took * limits::SURVEY_REST).min(limits::SURVEY_REST_EACH * objects)
 }
 
 impl Cluster {
@@ -337,7 +344,7 @@ mod tests {
             run(&cluster, "delete service/web").await;
             until(false).await;
         };
-        tokio::time::timeout(std::time::Duration::from_secs(60), story)
+        tokio::time::timeout(Duration::from_secs(60), story)
             .await
             .unwrap();
     }

@@ -124,8 +124,8 @@ pub const SURVEY_PERIOD: Duration = Duration::from_secs(5);
 /// A repeated survey rests so many times as long as it took, so it uses a tenth of a core at most.
 pub const SURVEY_REST: u32 = 9;
 
-/// But no longer than this, because it may have waited for a node and computed little.
-pub const SURVEY_REST_LONGEST: Duration = Duration::from_secs(30);
+/// But no longer than this for each object, because it may only have waited for a dead node.
+pub const SURVEY_REST_EACH: Duration = Duration::from_millis(10);
 
 /// The pause after a survey or a watch has failed: an election takes about as long.
 pub const SURVEY_RETRY: Duration = Duration::from_secs(1);

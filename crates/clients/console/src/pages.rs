@@ -84,7 +84,7 @@ fn apply(view: &View<'_>) -> Markup {
                 placeholder=(overview::EXAMPLE) {}
             div.tools {
                 label { "Into namespace" input name="namespace" value=(view.scope) placeholder="optional"; }
-                label { "Compose project" input name="project-name" placeholder="optional"; }
+                label { "Compose project" input name="project-name" placeholder="if the file has no name:"; }
                 button.primary { "Plan" }
                 span.muted { "You see the plan before anything changes." }
             }

@@ -164,7 +164,15 @@ fn state<'a>(kind: &str, object: &Value, status: &'a str, ready: &str) -> Option
             _ if is_short => (Tone::Busy, "Not ready"),
             _ => (Tone::Well, "Ready"),
         },
-        "Pod" if status == "Running" && is_short => (Tone::Busy, "Running, not ready"),
+        "Node"
+            if fields::condition(object, "Suspected").is_some_and(|it| it["status"] == "True") =>
+        {
+            (Tone::Ill, "Not answering")
+        }
+        // The containers of a dead node's pod keep their last state.
+        "Pod" if status == "Running" && (is_short || fields::pod_ready(object).is_none()) => {
+            (Tone::Busy, "Running, not ready")
+        }
         _ if status.is_empty() => return None,
         _ => (Tone::of(status), status),
     })
@@ -235,6 +243,15 @@ pub mod tests {
             fields::text(object, "/kind"),
         );
         Layout::of(&Resource::from(kind.expect("a built-in kind"))).row(object, true)
+    }
+
+    #[test]
+    fn a_dead_node_and_its_pods_do_not_look_well() {
+        let with = |kind: &str, status: &str| serde_json::json!({"status": {"conditions": [{"type": kind, "status": status}]}});
+        let node = state("Node", &with("Suspected", "True"), "Ready", "");
+        assert!(matches!(node, Some((Tone::Ill, _))));
+        let pod = state("Pod", &with("Ready", "False"), "Running", "1/1");
+        assert!(matches!(pod, Some((Tone::Busy, _))));
     }
 
     #[test]

@@ -16,17 +16,6 @@ pub const NAME: &str = "pontoon-alerts";
 /// The key of the record that says why the last message was not delivered.
 pub const FAILURE: &str = "failure";
 
-/// Owners of pods, the outermost first. Their pods come and go while one fault lasts.
-const WORKLOADS: [&str; 7] = [
-    "CronJob",
-    "Deployment",
-    "StatefulSet",
-    "DaemonSet",
-    "Job",
-    "ReplicaSet",
-    "ReplicationController",
-];
-
 /// The object that an alert is about.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -52,24 +41,22 @@ pub struct Alert {
 pub struct Timers(BTreeMap<(Key, bool), Timestamp>);
 
 impl Key {
+    /// Pods and Jobs come and go while one fault of their workload lasts.
     fn of(finding: &Finding) -> Self {
         let Subject {
             kind,
             namespace,
             name,
-        } = finding.subject.clone();
+        } = finding
+            .workload
+            .as_ref()
+            .unwrap_or(&finding.subject)
+            .clone();
         Self {
             kind,
             namespace,
             name,
         }
-    }
-
-    fn of_fault(cause: &Finding, effects: &[Finding]) -> Self {
-        let of_kind = |kind: &&str| effects.iter().find(|it| it.subject.kind == *kind);
-        let is_passing = matches!(cause.subject.kind.as_str(), "Pod" | "Job");
-        let owner = WORKLOADS.iter().find_map(of_kind).filter(|_| is_passing);
-        Self::of(owner.unwrap_or(cause))
     }
 
     /// The same as findings name it.
@@ -106,7 +93,7 @@ impl Timers {
         let ended = open.difference(&ill).map(|key| (key.clone(), None));
         let begun = (survey.causes.iter())
             .filter(|(cause, _)| !cause.is_on_trial)
-            .map(|(cause, effects)| (Key::of_fault(cause, effects), Some(cause)))
+            .map(|(cause, _)| (Key::of(cause), Some(cause)))
             .filter(|(key, _)| !open.contains(key))
             .take(OPEN_ALERTS_COUNT.saturating_sub(open.len()));
         let before = std::mem::take(&mut self.0);
@@ -143,6 +130,7 @@ pub(crate) fn finding<'a>(pass: &'a Pass<'a>, namespace: &str) -> Option<Finding
         next: vec![format!("pontoon -n {NAMESPACE} edit secret/{NAME}")],
         unchecked: Vec::new(),
         cause: None,
+        workload: None,
         is_on_trial: false,
     })
 }
@@ -157,6 +145,11 @@ pub(crate) mod tests {
         let finding = |text: &str| {
             let mut words = text.split([' ', '/']).map(str::to_owned);
             let [kind, namespace, name] = [(); 3].map(|()| words.next().unwrap());
+            let workload = name.split_once('-').map(|(name, _)| Subject {
+                kind: "Deployment".to_owned(),
+                namespace: namespace.clone(),
+                name: name.to_owned(),
+            });
             Finding {
                 subject: Subject {
                     kind,
@@ -169,6 +162,7 @@ pub(crate) mod tests {
                 next: Vec::new(),
                 unchecked: Vec::new(),
                 cause: None,
+                workload,
                 is_on_trial: false,
             }
         };
@@ -200,6 +194,13 @@ pub(crate) mod tests {
 
     const FIRST: &str = "Pod a/web-1, Deployment a/web, Service a/front";
     const SECOND: &str = "Pod a/web-2, Deployment a/web";
+
+    #[test]
+    fn several_failures_of_one_workload_are_one_alert() {
+        let [one, two, three] = ["Job a/rep-1", "Job a/rep-2", "Job a/rep-3"];
+        let minutes: &[&[&str]] = &[&[one], &[one, two], &[two, three], &[three], &[three]];
+        assert_eq!(told(minutes), ["1 +rep"]);
+    }
 
     #[test]
     fn a_canary_without_a_fault_is_not_told() {

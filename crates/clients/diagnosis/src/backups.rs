@@ -69,6 +69,7 @@ pub(crate) fn finding<'a>(pass: &'a Pass<'a>, namespace: &str) -> Option<Finding
         next: story.next,
         unchecked: Vec::new(),
         cause: None,
+        workload: None,
         is_on_trial: false,
     })
 }

@@ -1,6 +1,7 @@
 //! Jobs and CronJobs: how far they are, how they ended, and when they run next.
 
 use crate::{
+    collection::Key,
     fields,
     limits::EVENT_DELAY_SECONDS,
     look::Look,
@@ -56,7 +57,32 @@ pub(crate) fn job(look: &Look<'_>, job: &Value) -> Story {
     workload::ill_pods(look, story, pods)
 }
 
-pub(crate) fn cron_job(cron_job: &Value, now: Timestamp) -> Story {
+pub(crate) fn cron_job(look: &Look<'_>, cron_job: &Value) -> Story {
+    let story = schedule(cron_job, look.now);
+    let (namespace, name) = (fields::namespace(cron_job), fields::name(cron_job));
+    let Some(jobs) = look.all(("batch/v1", "Job"), namespace, "") else {
+        return story;
+    };
+    // A run that has just begun says nothing against the failures before it.
+    let began = |run: &Value| fields::time(run, "/metadata/creationTimestamp");
+    let success = fields::time(cron_job, "/status/lastSuccessfulTime");
+    let runs = jobs
+        .by(&Key::RunOf(namespace.into(), name.into()))
+        .filter(|it| began(it) >= success);
+    let ill = runs
+        .map(|it| (it, job(look, it)))
+        .filter(|(_, own)| own.is_ill());
+    let Some((run, own)) = ill.min_by_key(|(run, _)| began(run)) else {
+        return story;
+    };
+    story
+        .but("has a run with a fault.")
+        .because(format!("Job {} {}", fields::name(run), own.headline))
+        .next(verb("why", run))
+        .caused_by(run)
+}
+
+fn schedule(cron_job: &Value, now: Timestamp) -> Story {
     if fields::is_true(cron_job, "/spec/suspend") {
         return suspended(cron_job);
     }

@@ -19,6 +19,8 @@ pub(crate) enum Key {
     TemplateLabel(String, String, String),
     /// Events by the namespace and name of their object.
     About(String, String),
+    /// Jobs by their namespace and the name of their CronJob.
+    RunOf(String, String),
     /// Nodes whose pods may not reach services.
     CutOff,
     /// Services that take a TCP port of an address, and events of nodes that could not open it.
@@ -73,6 +75,12 @@ fn keys(object: &Value) -> Vec<Key> {
             let of = |field| fields::plain(&object["involvedObject"][field]);
             keys.push(Key::About(of("namespace"), of("name")));
             keys.extend(routing::unopened_port(object).map(Key::Port));
+        }
+        "Job"
+            if let Some(owner) = fields::controller(object)
+                && owner["kind"] == "CronJob" =>
+        {
+            keys.push(Key::RunOf(namespace(), fields::text(owner, "/name").into()));
         }
         "Service" => keys.extend(routing::taken_ports(object).map(Key::Port)),
         "Node" if node::is_cut_off(object) => keys.push(Key::CutOff),

@@ -22,6 +22,8 @@ pub struct Finding {
     pub unchecked: Vec<Unchecked>,
     /// The other object whose fault this one suffers from.
     pub cause: Option<Subject>,
+    /// The outermost workload that owns it.
+    pub workload: Option<Subject>,
     /// It waits only as it was asked to: a canary against which nothing was found.
     pub is_on_trial: bool,
 }

@@ -36,6 +36,7 @@ fn finding(member: &str, inventory: &Value) -> Option<Finding> {
         next: vec!["pontoon cluster members".to_owned()],
         unchecked: Vec::new(),
         cause: None,
+        workload: None,
         is_on_trial: false,
     })
 }

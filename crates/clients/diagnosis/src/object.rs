@@ -24,6 +24,16 @@ const ADVERSE: [&str; 9] = [
     "Unreachable",
 ];
 
+const WORKLOADS: [&str; 7] = [
+    "CronJob",
+    "Deployment",
+    "StatefulSet",
+    "DaemonSet",
+    "Job",
+    "ReplicaSet",
+    "ReplicationController",
+];
+
 pub(crate) fn finding<'a>(pass: &'a Pass<'a>, object: &Value) -> Finding {
     let look = &Look::new(pass);
     let kind = fields::built_in_kind(object);
@@ -34,7 +44,7 @@ pub(crate) fn finding<'a>(pass: &'a Pass<'a>, object: &Value) -> Finding {
         "Deployment" => workload::deployment(look, object),
         "StatefulSet" | "DaemonSet" => workload::set(look, object),
         "Job" => batch::job(look, object),
-        "CronJob" => batch::cron_job(object, look.now),
+        "CronJob" => batch::cron_job(look, object),
         "ReplicaSet" | "ReplicationController" => workload::replica_set(look, object),
         "Service" => service::story(look, object),
         "PersistentVolumeClaim" => {
@@ -44,7 +54,10 @@ pub(crate) fn finding<'a>(pass: &'a Pass<'a>, object: &Value) -> Finding {
         _ => conditions(object),
     };
     let is_on_trial = story.because.is_empty() && crate::rollout::holds_canary(object);
-    let story = owners(story, &look.owners(object));
+    let above = look.owners(object);
+    let is_workload = |it: &&&Value| WORKLOADS.contains(&fields::built_in_kind(it));
+    let workload = above.iter().rfind(is_workload).map(|it| Subject::of(it));
+    let story = owners(story, &above);
     let mut story = certificates(pass, object)
         .lines()
         .fold(story, Story::because);
@@ -69,6 +82,7 @@ pub(crate) fn finding<'a>(pass: &'a Pass<'a>, object: &Value) -> Finding {
         next: story.next,
         unchecked,
         cause: story.cause,
+        workload,
     }
 }
 

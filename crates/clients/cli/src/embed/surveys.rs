@@ -89,8 +89,8 @@ impl Surveyor {
         loop {
             let began = Instant::now();
             let survey = self.cluster.survey(&self.scope).await;
-            let pause = match survey {
-                Ok(_) => (began.elapsed() * limits::SURVEY_REST).min(limits::SURVEY_REST_LONGEST),
+            let pause = match &survey {
+                Ok(survey) => super::rest_after(survey, began.elapsed()),
                 Err(_) => limits::SURVEY_RETRY,
             };
             let _ = self.looks.send(Look::Whole(began, survey)).await;

@@ -67,6 +67,7 @@ fn servers(status: &StatusResponse) -> Markup {
     let line = |member: &Member| {
         let role = match member.heard_ms {
             _ if member.id == status.leader_id => state(Tone::Well, "Leader"),
+            _ if status.leader_id == 0 => state(Tone::Ill, "No leader"),
             None | Some(SILENT_MILLISECONDS..) => state(Tone::Ill, "Silent"),
             _ if member.voter => state(Tone::Well, "Follower"),
             _ => state(Tone::Busy, "Learner"),

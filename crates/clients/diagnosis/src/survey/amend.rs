@@ -17,6 +17,7 @@ impl Survey {
             next: vec!["pontoon cluster check".to_owned()],
             unchecked: Vec::new(),
             cause: None,
+            workload: None,
             is_on_trial: false,
         };
         self.causes.insert(0, (finding, Vec::new()));
@@ -29,6 +30,15 @@ impl Survey {
             effects.retain(|it| !is_inside(it));
             !is_inside(cause)
         });
+        let of_pod = format!("pod {namespace}/");
+        self.unchecked.retain(|it| !it.what.contains(&of_pod));
+        self.unchecked.extend(
+            newer
+                .unchecked
+                .iter()
+                .filter(|it| it.what.contains(&of_pod))
+                .cloned(),
+        );
         let others = self.causes.len();
         for (cause, effects) in &newer.causes {
             let mut known = self.causes[..others].iter_mut();

@@ -85,6 +85,7 @@ impl Logs {
             }
         }
         if !has_lines {
+            Box::pin(self.note_absence(session, console)).await?;
             console.note(&format!(
                 "No lines found in {} namespace.",
                 session.namespace
@@ -92,6 +93,24 @@ impl Logs {
         }
         let failed = has_gaps && !self.args.ignore_errors;
         Ok(if failed { exit::ERROR } else { exit::OK })
+    }
+
+    /// A misspelt name must not look like a clean log.
+    async fn note_absence(&self, session: &Session, console: &mut Console) -> Result<(), CliError> {
+        if let Some(target) = self.args.target.first() {
+            let (resource, name) = pods::parse(session, target).await?;
+            if session
+                .get(&resource, &name)
+                .await
+                .is_err_and(|error| error.is_not_found())
+            {
+                console.note(&format!(
+                    "Warning: there is no {} {name:?} now.",
+                    resource.singular
+                ));
+            }
+        }
+        Ok(())
     }
 
     fn since_time(&self) -> Result<Option<Timestamp>, CliError> {
