@@ -254,6 +254,21 @@ async fn objects_are_created_from_flags_and_refused_twice() {
 }
 
 #[tokio::test]
+async fn only_global_flags_may_stand_before_the_kind_to_create() {
+    let at = Harness::new().await;
+    at.run("create ns other").await.fine();
+    for flag in ["--dry-run=client", "-f x.yaml", "-o yaml"] {
+        let told = at.run(&format!("create -n other {flag} cm x")).await;
+        assert!(told.errors.contains("flags after it"), "{}", told.errors);
+    }
+    at.run("create -n other cm x").await.fine();
+    assert_eq!(
+        at.run("get cm -n other -o name").await.fine(),
+        "configmap/x\n"
+    );
+}
+
+#[tokio::test]
 async fn bad_manifests_are_refused_before_anything_is_sent() {
     let at = Harness::new().await;
     for (text, told) in [

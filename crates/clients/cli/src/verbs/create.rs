@@ -21,7 +21,6 @@ use serde_json::{Value, json};
 
 /// Arguments of `create`.
 #[derive(Debug, clap::Args)]
-#[command(args_conflicts_with_subcommands = true)]
 pub struct CreateArgs {
     #[command(flatten)]
     #[allow(
@@ -105,11 +104,32 @@ pub struct NameArgs {
 }
 
 impl CreateArgs {
+    fn has_flags(&self) -> bool {
+        let WritingArgs {
+            dry_run,
+            output,
+            validate,
+            field_manager,
+        } = &self.writing;
+        !self.files.filename.is_empty()
+            || self.files.kustomize.is_some()
+            || dry_run.dry_run != DryRun::None
+            || output.output.is_some()
+            || !matches!(validate, Validate::Strict)
+            || field_manager != "pontoon"
+    }
+
     pub(crate) async fn run(
         self,
         session: &Session,
         console: &mut Console,
     ) -> Result<u8, CliError> {
+        // Clap's own check for this also refuses global flags, as in `create -n shop secret`.
+        if self.generator.is_some() && self.has_flags() {
+            return Err(CliError::usage(
+                "give either files or a kind, and put the kind's flags after it",
+            ));
+        }
         let (manifests, writing) = match self.generator {
             None => (self.files.read_plain(session, console).await?, self.writing),
             Some(generator) => {
