@@ -313,3 +313,26 @@ fn a_manifest_is_not_a_compose_file() {
             && !is_compose(r#"{"kind": "X", "services": 1}"#)
     );
 }
+
+#[test]
+fn a_database_without_a_volume_gets_a_warning() {
+    for (keys, is_warned) in [
+        ("image: postgres", true),
+        ("image: 'example.test:5000/library/mysql:8@sha256:00'", true),
+        ("image: postgres, tmpfs: [/run]", true),
+        ("image: postgres, tmpfs: [/var/lib/postgresql/data]", false),
+        ("image: mongo, tmpfs: [/data]", false),
+        ("image: postgres, volumes: [/pgdata]", false),
+        ("image: postgres-exporter", false),
+    ] {
+        let (files, mut warnings) = (Files(&[]), BTreeSet::new());
+        let model = files
+            .model(&[&format!("services:\n  a: {{{keys}}}")])
+            .unwrap();
+        render(&files, &model, &Target::default(), &mut warnings).unwrap();
+        let found = warnings
+            .iter()
+            .any(|it| it.to_string().contains("loses that data"));
+        assert_eq!(found, is_warned, "{keys}");
+    }
+}

@@ -5,6 +5,17 @@ use crate::node::{Node, Result};
 use crate::units::{label, size, unique_label};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+/// `VOLUME` in the Dockerfiles of Docker's official images. Only nodes see an image itself.
+const DATA_PATHS: [(&str, &str); 6] = [
+    ("mariadb", "/var/lib/mysql"),
+    ("mongo", "/data/db"),
+    ("mysql", "/var/lib/mysql"),
+    ("postgres", "/var/lib/postgresql"),
+    ("rabbitmq", "/var/lib/rabbitmq"),
+    ("wordpress", "/var/www/html"),
+];
 
 /// An entry of `volumes`, also one that `volumes_from` brings.
 #[derive(Clone, Copy)]
@@ -92,7 +103,32 @@ impl<'a> Renderer<'a> {
             .service
             .items("tmpfs")
             .iter()
-            .try_for_each(|it| self.tmpfs(draft, it))
+            .try_for_each(|it| self.tmpfs(draft, it))?;
+        self.warn_of_lost_data(draft)
+    }
+
+    /// Docker keeps such data over restarts in an anonymous volume, so many files name none.
+    fn warn_of_lost_data(&mut self, draft: &Draft<'_>) -> Result<()> {
+        let Some(image) = draft.service.get("image") else {
+            return Ok(());
+        };
+        let last = image.text()?.rsplit('/').next().unwrap_or_default();
+        let name = last.split([':', '@']).next().unwrap_or_default();
+        let Some((_, data)) = DATA_PATHS.iter().find(|it| it.0 == name) else {
+            return Ok(());
+        };
+        let mounts = draft.container["volumeMounts"]
+            .as_array()
+            .into_iter()
+            .flatten();
+        let is_mounted = mounts
+            .filter_map(|it| it["mountPath"].as_str())
+            .any(|it| Path::new(it).starts_with(data) || Path::new(data).starts_with(it));
+        // A setting may have moved the data into a volume at another path.
+        if !is_mounted && draft.claims.is_empty() {
+            self.warn(image, format!("{name} keeps its data below {data}, and {} has no volume there: unlike with Docker, each restart loses that data", draft.key));
+        }
+        Ok(())
     }
 
     /// By their targets. A service's own hide those of others.
