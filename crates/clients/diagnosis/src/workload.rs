@@ -33,7 +33,7 @@ pub(crate) fn deployment(look: &Look<'_>, deployment: &Value) -> Story {
             "has not begun its first rollout.",
         )
         .because("While thousands of other new pods start, new Deployments wait for their turn."),
-        Ok(Progressed::Waiting(text)) => rolling(&text),
+        Ok(Progressed::Waiting(text)) => lost_pods(deployment).unwrap_or_else(|| rolling(&text)),
         Err(_) => {
             let story = Story::ill("is stuck: its rollout made no progress within its deadline.");
             // The first revision has none to go back to.
@@ -46,6 +46,22 @@ pub(crate) fn deployment(look: &Look<'_>, deployment: &Value) -> Story {
     };
     let story = replica_failure(story, deployment);
     ill_pods(look, sets().into_iter().fold(story, replica_failure), pods)
+}
+
+/// If its rollout had ended before pods failed.
+fn lost_pods(deployment: &Value) -> Option<Story> {
+    let number = |pointer: &str| fields::integer(deployment, pointer).unwrap_or(0);
+    let (available, wanted) = (
+        number("/status/availableReplicas"),
+        number("/spec/replicas"),
+    );
+    let has_ended = holds(deployment, "Progressing")?["reason"] == "NewReplicaSetAvailable"
+        && number("/metadata/generation") == number("/status/observedGeneration");
+    (has_ended && available < wanted).then(|| {
+        Story::ill(format!(
+            "lacks pods: {available} of {wanted} are available."
+        ))
+    })
 }
 
 fn rolling(waiting: &str) -> Story {
