@@ -3,7 +3,7 @@
 use crate::{
     error::CliError,
     fields, limits, pods,
-    session::{Found, Session, found},
+    session::{Found, Session, found, found_with},
 };
 use futures::{StreamExt as _, TryStreamExt as _};
 use pontoon_client::{
@@ -14,6 +14,7 @@ use pontoon_client::{
 };
 use pontoon_diagnosis::{
     Answer, Finding, Listener, Query, Sample, Snapshot, Survey,
+    decode::without_managed_fields,
     wait::{Obstacle, obstacle},
 };
 use serde_json::Value;
@@ -89,21 +90,13 @@ async fn sampled_pods(
             .list_page(&target, &selection, &token)
             .await?;
         for pod in page.items.iter().filter(|pod| sample.takes(&pod.json)) {
-            pods.push(judged(found(&resource, pod)?));
+            pods.push(found_with(&resource, pod, without_managed_fields)?.value);
         }
         token = page.continue_token;
         if token.is_empty() {
             return Ok(Answer::Objects(pods));
         }
     }
-}
-
-/// An object without its largest part, which no judgement of a pod reads.
-fn judged(Found { mut value, .. }: Found) -> Value {
-    if let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) {
-        metadata.remove("managedFields");
-    }
-    value
 }
 
 fn unless_forbidden(answer: Result<Answer, CliError>) -> Result<Answer, CliError> {
@@ -167,10 +160,15 @@ async fn answer(session: &Session, query: &Query, end: Instant) -> Result<Answer
                 fields: fields.clone(),
                 ..Selection::default()
             };
-            Ok(objects(match session.of_kind(api_version, kind).await? {
-                Some(resource) => session.list(&resource, namespace, &selection).await?.0,
-                None => Vec::new(),
-            }))
+            let Some(resource) = session.of_kind(api_version, kind).await? else {
+                return Ok(objects(Vec::new()));
+            };
+            let target = resource.target(namespace, "");
+            let items = session.client.list(&target, &selection).await?.items;
+            let decoded = items
+                .into_iter()
+                .map(|it| found_with(&resource, &it, without_managed_fields));
+            decoded.collect::<Result<_, _>>().map(objects)
         }
         Query::Log {
             namespace,

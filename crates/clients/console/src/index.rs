@@ -6,6 +6,7 @@ use futures::StreamExt as _;
 use pontoon_cli::embed::Resource;
 use pontoon_client::watcher::{self, Event};
 use pontoon_client::{Client, Selection, messages::Target};
+use pontoon_diagnosis::decode::without_managed_fields;
 use regex::{Regex, RegexBuilder};
 use std::{cell::Cell, collections::BTreeMap, rc::Rc, time::Instant};
 
@@ -77,7 +78,7 @@ pub async fn follow(
         feed.update(|index| {
             match event {
                 Ok(Event::Init) => index.clear(),
-                Ok(Event::Apply(object)) => match serde_json::from_slice(&object.json) {
+                Ok(Event::Apply(object)) => match without_managed_fields(&object.json) {
                     Ok(value) => index.insert(layout.row(&value, with_links)),
                     Err(error) => {
                         index.problem = Some(format!("{} cannot be read: {error}", object.name))

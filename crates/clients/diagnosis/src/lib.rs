@@ -20,6 +20,7 @@
 
 pub mod alerts;
 pub mod backups;
+pub mod decode;
 pub mod events;
 pub mod fields;
 pub mod node;
