@@ -155,7 +155,7 @@ class Tab:
         token = base64.urlsafe_b64encode(token.encode()).decode().rstrip("=")
         options = {"origin": url, "sslopt": {"cert_reqs": ssl.CERT_NONE}, "subprotocols": ["pontoon", f"token.{token}"], **options}
         self.socket = websocket.create_connection(f"ws{url[4:]}/socket", PATIENCE, skip_utf8_validation=True, **options)
-        self.visit = 0
+        self.visit, self.parts = 0, []
 
     def send(self, kind, **fields):
         self.socket.send(json.dumps({"type": kind, **fields}))
@@ -164,6 +164,8 @@ class Tab:
         deadline = time.monotonic() + PATIENCE
         while time.monotonic() < deadline:
             message = json.loads(self.socket.recv())
+            if message["type"] == "page":
+                self.parts = [self.parts[part] if isinstance(part, int) else part for part in message["parts"]]
             if message["type"] in kinds and message.get("visit", self.visit) == self.visit and message.get("complete", True):
                 return message
         raise AssertionError(f"no {kinds} came")
@@ -171,4 +173,5 @@ class Tab:
     def open(self, url):
         self.visit += 1
         self.send("open", url=url, visit=self.visit)
-        return self.next("page")["html"]
+        self.next("page")
+        return "".join(self.parts)

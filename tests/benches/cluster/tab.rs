@@ -23,14 +23,23 @@ pub struct Tab {
     visit: u64,
     /// Of all messages so far.
     pub bytes: usize,
-    pub last_bytes: usize,
+    parts: Vec<String>,
 }
 
 #[derive(serde::Deserialize)]
 pub struct Page {
     visit: u64,
+    parts: Vec<Part>,
+    #[serde(skip)]
     pub html: String,
     pub complete: bool,
+}
+
+#[derive(serde::Deserialize)]
+#[serde(untagged)]
+enum Part {
+    Known(usize),
+    New(String),
 }
 
 impl Tab {
@@ -65,7 +74,7 @@ impl Tab {
             socket,
             visit: 0,
             bytes: 0,
-            last_bytes: 0,
+            parts: Vec::new(),
         })
     }
 
@@ -96,11 +105,16 @@ impl Tab {
             let message = tokio::time::timeout_at(deadline, self.socket.next()).await?;
             let message = message.context("the console has closed the socket")??;
             self.bytes += message.len();
-            self.last_bytes = message.len();
-            if let Ok(page) = serde_json::from_slice::<Page>(&message.into_data())
-                && page.visit == self.visit
-                && is_wanted(&page)
-            {
+            let Ok(mut page) = serde_json::from_slice::<Page>(&message.into_data()) else {
+                continue;
+            };
+            let parts = page.parts.drain(..).map(|part| match part {
+                Part::Known(at) => self.parts[at].clone(),
+                Part::New(text) => text,
+            });
+            self.parts = parts.collect();
+            page.html = self.parts.concat();
+            if page.visit == self.visit && is_wanted(&page) {
                 return Ok(page);
             }
         }

@@ -12,6 +12,7 @@ const here = () => location.pathname + location.search;
 const timers = {};
 let socket, terminal, shownUrl;
 let visit = 0;
+let shownParts = [];
 let attached = 0; // The visit whose log or shell was started.
 let opensFirstResult = false;
 
@@ -234,8 +235,9 @@ function updateText(old, text) {
   return old;
 }
 
-function showPage({ title, nav, html, complete }) {
-  const [focused, page, isNewUrl] = [document.activeElement, parse(html), shownUrl !== here()];
+function showPage({ title, nav, parts, complete }) {
+  shownParts = parts.map((part) => (typeof part === "number" ? shownParts[part] : part));
+  const [focused, page, isNewUrl] = [document.activeElement, parse(shownParts.join("")), shownUrl !== here()];
   const isNewPath = shownUrl?.split("?")[0] !== location.pathname;
   shownUrl = here();
   $("gate").hidden = true;

@@ -53,7 +53,7 @@
 //!
 //! | from the server | fields | meaning |
 //! |---|---|---|
-//! | `page` | `visit`, `title`, `nav`, `html`, `complete` | again after each change; `complete` once all its data has come |
+//! | `page` | `visit`, `title`, `nav`, `parts`, `complete` | again after each change; `complete` once all its data has come |
 //! | `dialog` | `html` | a question, or a failure |
 //! | `done` | `visit`, `id`, `text`, `go` | an action succeeded; `go` is null or the next page |
 //! | `lines` | `visit`, `lines` | each is `[MILLISECONDS, SOURCE, TEXT]`; a note has no source |
@@ -61,12 +61,16 @@
 //! | `pulse` | `trouble` | every few seconds; null while the cluster answers |
 //! | `refused` | `text` | the token does not count |
 //!
+//! A page's HTML is its `parts` joined. A number stands for the part at that place in the visit's
+//! last message, and `nav` is null if it has not changed.
+//!
 //! The script merges a page into the document, and leaves elements with `data-keep` alone. `main`
 //! has `aria-busy="false"` once the page is complete.
 
 mod action;
 mod cache;
 mod command;
+mod delta;
 mod dialog;
 mod edit;
 mod forward;

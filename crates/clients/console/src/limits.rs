@@ -32,7 +32,7 @@ pub const PROVIDER_BYTES: usize = 256 << 10;
 pub const FIRST_PAINT: Duration = Duration::from_millis(50);
 /// Between two updates of a page. A change may need two, and must show within 0.5 s.
 pub const UPDATE_PAUSE: Duration = Duration::from_millis(200);
-/// The longest pause between two updates of a page that still fills. Each repeats all its bytes.
+/// The longest pause between two updates of a page that still fills.
 pub const PART_PAUSE: Duration = Duration::from_secs(2);
 /// How often a quiet page is made again: ages go on, and some data has no watch.
 pub const TICK: Duration = Duration::from_secs(1);

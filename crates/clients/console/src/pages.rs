@@ -16,6 +16,7 @@ use crate::widgets::{notice, visible};
 use crate::{route::Place, tab::Visit, user::User, view::View};
 use maud::{Markup, html};
 
+#[derive(Default, PartialEq)]
 pub struct Page {
     pub title: String,
     pub nav: String,

@@ -3,7 +3,7 @@
 use crate::cache::{Task, task};
 use crate::route::{Form, Part, Place, Route};
 use crate::{
-    dialog, limits, logs, pages, problem::Problem, shell, sign_in::Gate, user::User, widgets,
+    delta, dialog, limits, logs, pages, problem::Problem, shell, sign_in::Gate, user::User, widgets,
 };
 use futures::{SinkExt as _, StreamExt as _};
 use serde_json::{Value, json};
@@ -211,7 +211,7 @@ impl Tab {
 
     /// Sends the page, and again whenever it looks different.
     async fn show(self: Rc<Self>, visit: Rc<Visit>) {
-        let (mut last, mut complete) = (Value::Null, false);
+        let (mut last, mut complete) = (pages::Page::default(), false);
         let mut next_part = visit.began;
         loop {
             let (user, began) = (self.user(), Instant::now());
@@ -228,17 +228,21 @@ impl Tab {
             }
             // A page takes at most a fifth of the thread.
             let mut pause = (cost * 4).max(limits::UPDATE_PAUSE / 10);
-            let message = page.map(|it| {
-                json!({
-                    "type": "page", "visit": visit.number, "complete": complete,
-                    "title": widgets::visible(&it.title), "nav": it.nav, "html": it.html,
-                })
+            let page = page.map(|it| pages::Page {
+                is_complete: complete,
+                ..it
             });
             // A page that still fills is sent ever more seldom, and at once when it is complete.
             let is_due = complete || next_part <= began;
-            if let Some(message) = message.filter(|it| is_due && *it != last) {
-                self.send(message.clone()).await;
-                last = message;
+            if let Some(page) = page.filter(|it| is_due && *it != last) {
+                let message = json!({
+                    "type": "page", "visit": visit.number, "complete": complete,
+                    "title": widgets::visible(&page.title),
+                    "nav": (page.nav != last.nav).then_some(&page.nav),
+                    "parts": delta::between(&last.html, &page.html),
+                });
+                self.send(message).await;
+                last = page;
                 next_part =
                     began + (began - visit.began).clamp(limits::UPDATE_PAUSE, limits::PART_PAUSE);
                 if complete {

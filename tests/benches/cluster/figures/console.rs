@@ -20,14 +20,14 @@ const PAGES: [(&str, &str); 14] = [
     ("/", "app-"),
     ("/r/pods", "app-0-"),
     ("/r/pods?sort=-Age", "app-"),
-    ("/r/pods?q=app-77", "app-77-"),
+    ("/r/pods?q=app-77-", "/app-77-"),
     ("/r/pods?ns=team-1", "app-1-"),
     ("/r/deployments.apps", "app-0"),
     ("/r/nodes", "Ready"),
     ("/r/deployments.apps/team-0/app-0", "app-0-"),
     ("/r/deployments.apps/team-0/app-0/yaml", "replicas"),
     ("/r/services/team-0/app-0", "app-0-"),
-    ("/search?q=app-77", "app-77-"),
+    ("/search?q=app-77-", "/app-77-"),
     ("/history", "/history/"),
     ("/kinds", "/r/pods"),
     ("/apply", "textarea"),
@@ -48,14 +48,9 @@ pub async fn measure(effort: Effort, report: &mut Report) -> Result<()> {
         let url = page.0;
         visit(&mut tab, page, 1, &format!("{name}: {url}, cold"), report).await?;
         if url == "/" {
-            let files = tab.file_bytes().await?;
-            for (what, bytes) in [
-                ("once", tab.last_bytes),
-                ("with its partial versions", tab.bytes),
-            ] {
-                let what = format!("{name}: the first page and its files, {what}");
-                report.add(&figure(what, Unit::Bytes, (files + bytes) as f64).aim(100_000.0));
-            }
+            let bytes = tab.file_bytes().await? + tab.bytes;
+            let what = format!("{name}: the first page until it is complete, with its files");
+            report.add(&figure(what, Unit::Bytes, bytes as f64).aim(100_000.0));
         }
         visit(
             &mut tab,
