@@ -45,7 +45,7 @@ const HOLDERS: [(&str, &str); 10] = [
     (Pod::RESOURCE, ""),
 ];
 
-/// The ConfigMaps and Secrets of a pod or a template that has the image. `None` for all others.
+/// The ConfigMaps and Secrets of a template that has the image. `None` for all others.
 struct HostSources(Option<Vec<Key>>);
 
 impl Summary for HostSources {
@@ -223,11 +223,14 @@ fn user_of(review: &Review<'_>, source: &Key) -> Option<String> {
 }
 
 fn uses(holder: Stored<'_>, source: &Key) -> Result<bool, DecodeError> {
-    let has = |sources: &HostSources| sources.0.iter().flatten().any(|it| it == source);
-    if !holder.key().is::<Pod>() {
-        return Ok(has(&*holder.summary()?));
+    if holder.key().is::<Pod>() {
+        let pod = holder.summary::<PodSummary>()?;
+        let mut sources = pod.host_sources.iter();
+        return Ok(sources
+            .any(|(resource, name)| **resource == *source.resource && **name == *source.name));
     }
-    Ok(runs_host(holder)? && has(&HostSources::of(&holder.object())?))
+    let sources = holder.summary::<HostSources>()?;
+    Ok(sources.0.iter().flatten().any(|it| it == source))
 }
 
 fn runs_host(holder: Stored<'_>) -> Result<bool, DecodeError> {

@@ -1,5 +1,6 @@
 //! The summary of a Pod.
 
+use crate::json::config_sources;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use pontoon_state::{DecodeError, Object, RawJson, Summary};
@@ -72,6 +73,8 @@ pub struct PodSummary {
     pub has_host_port: bool,
     /// Whether a container has `image: host`, in the spec or still in its status.
     pub has_host_image: bool,
+    /// If it has, the resource and name of each ConfigMap and Secret that it takes.
+    pub(crate) host_sources: Box<[(&'static str, Box<str>)]>,
 }
 
 impl PodSummary {
@@ -228,6 +231,8 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
     }
     let (ready, is_resizing) = (condition("Ready"), is_resizing(&spec, &status));
     let (has_host_port, has_host_image) = (has_host_port(&spec), has_host_image(&spec, &status));
+    let host_spec: serde_json::Value = or_default(pod.spec.filter(|_| has_host_image))?;
+    let host_sources = config_sources(&host_spec).into_iter();
     let volumes = spec.volumes.unwrap_or_default();
     let has_ephemeral_volume = volumes.iter().any(|it| it.ephemeral.is_some());
     let claims = volumes.into_iter().filter_map(|it| match it.ephemeral {
@@ -261,6 +266,9 @@ fn read(json: &[u8]) -> serde_json::Result<PodSummary> {
         has_resource_claims: spec.resource_claims.is_some(),
         has_host_port,
         has_host_image,
+        host_sources: host_sources
+            .map(|(resource, name)| (resource, name.into()))
+            .collect(),
         address: status.pod_ip.filter(|address| !address.is_empty()),
     })
 }
