@@ -23,6 +23,9 @@ use changes::Changes;
 /// How often the names of a log's files are looked at again when rotation is under way.
 const ROTATION_LOOKS: usize = 4;
 
+/// A log has no other channel for it.
+const GAP: &[u8] = b"[pontoon: rotation may have removed lines here]\n";
+
 /// What part of a log is wanted, and how.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Options {
@@ -65,6 +68,9 @@ pub(crate) struct Reader {
     left: Option<u64>,
     /// A line whose pieces have not all been seen goes on without its time.
     inside_line: bool,
+    /// Rotation has deleted the file that is read, and perhaps those after it.
+    is_overtaken: bool,
+    last_time: Timestamp,
     follow: Option<Follow>,
 }
 
@@ -135,6 +141,8 @@ impl Reader {
             inode: None,
             line: Vec::new(),
             inside_line: false,
+            is_overtaken: false,
+            last_time: Timestamp::UNIX_EPOCH,
             follow,
         };
         if reader.next_file()
@@ -174,6 +182,9 @@ impl Reader {
                 return Ok(some(chunk));
             }
             if self.next_file() {
+                if std::mem::take(&mut self.is_overtaken) {
+                    self.mark_gap(&mut chunk);
+                }
                 continue;
             }
             if !self.wait().await? {
@@ -204,6 +215,7 @@ impl Reader {
         let Some(entry) = parse_entry(&line) else {
             return;
         };
+        self.last_time = entry.at;
         if self.options.since.is_some_and(|since| entry.at < since) {
             return;
         }
@@ -216,6 +228,23 @@ impl Reader {
             chunk.extend_from_slice(b"\n");
         }
         self.inside_line = entry.partial;
+        self.apply_limit(chunk, before);
+    }
+
+    fn mark_gap(&mut self, chunk: &mut BytesMut) {
+        let before = chunk.len();
+        if std::mem::take(&mut self.inside_line) {
+            chunk.extend_from_slice(b"\n");
+        }
+        if self.options.timestamps {
+            chunk.extend_from_slice(format!("{:.9} ", self.last_time).as_bytes());
+        }
+        chunk.extend_from_slice(GAP);
+        self.apply_limit(chunk, before);
+    }
+
+    /// Counts what follows `before` against the limit in bytes.
+    fn apply_limit(&mut self, chunk: &mut BytesMut, before: usize) {
         if let Some(left) = &mut self.left {
             let added = chunk.len() - before;
             let kept = added.min(usize::try_from(*left).unwrap_or(usize::MAX));
@@ -255,6 +284,7 @@ impl Reader {
     async fn find_rotated(&mut self) -> io::Result<()> {
         let mut files = sources(&self.path).await?;
         let reading = files.iter().position(|file| Some(file.inode) == self.inode);
+        self.is_overtaken = self.inode.is_some() && reading.is_none();
         if let Some(index) = reading {
             files.drain(..=index);
         }

@@ -145,3 +145,30 @@ async fn following_ends_with_the_container_and_survives_rotation() {
     let lines: Vec<String> = (0..10).map(|n| format!("line {n}")).collect();
     assert_eq!(text.lines().collect::<Vec<_>>(), lines);
 }
+
+#[tokio::test]
+async fn a_follower_that_rotation_overtakes_is_told_and_gets_no_joined_line() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("0.log");
+    let (mut log, half) = (LogWriter::open(&path, SMALL).unwrap(), "x".repeat(120));
+    log.append(
+        at(0),
+        LogStream::Stdout,
+        [(half.as_bytes(), true)].into_iter(),
+    )
+    .unwrap();
+    let mut reader = Reader::begin(path.clone(), options(), None).await.unwrap();
+    reader.next_files.clear();
+    assert_eq!(reader.next().await.unwrap().unwrap(), half);
+    write(&path, SMALL, 1..30);
+    reader.find_rotated().await.unwrap();
+    let mut text = String::new();
+    while let Some(chunk) = reader.next().await.unwrap() {
+        text.push_str(std::str::from_utf8(&chunk).unwrap());
+    }
+    let rest = all(&path, options()).await;
+    assert_eq!(
+        text,
+        format!("\n[pontoon: rotation may have removed lines here]\n{rest}")
+    );
+}
