@@ -33,6 +33,7 @@ mod bounds;
 mod host_ports;
 mod image_files;
 mod options;
+pub(crate) mod predecessors;
 pub(crate) mod pulls;
 mod resize;
 mod sandbox;
@@ -54,6 +55,7 @@ pub(crate) struct Driver {
     pub(crate) current: RwLock<Current>,
     pub(crate) sandbox: Mutex<Option<SandboxId>>,
     pub(crate) csi: crate::csi::PodVolumes,
+    pub(crate) predecessors: Mutex<Vec<predecessors::Predecessor>>,
     /// Held by a question to the pod's NFS servers, for as long as that hangs.
     nfs_turn: Arc<tokio::sync::Mutex<()>>,
     /// Held while volumes are prepared.
@@ -102,6 +104,7 @@ impl Driver {
             current: RwLock::new(current),
             sandbox: Mutex::new(None),
             csi: crate::csi::PodVolumes::default(),
+            predecessors: Mutex::default(),
             nfs_turn: Arc::default(),
             volumes_turn: tokio::sync::Mutex::default(),
             has_volumes: AtomicBool::new(false),
@@ -196,6 +199,9 @@ impl Driver {
         if none || !self.view.runtime.uses_files() {
             self.publish().await;
             return Input::VolumesReady;
+        }
+        if let Err(VolumeError { volume, message }) = self.check_predecessors() {
+            return Input::VolumesFailed { volume, message };
         }
         if let Err(VolumeError { volume, message }) = self.mount_csi(&current).await {
             return Input::VolumesFailed { volume, message };

@@ -4,7 +4,7 @@
 use crate::clock::SteadyClock;
 use crate::container;
 use crate::context::Context;
-use crate::driver;
+use crate::driver::{self, predecessors::Predecessor};
 use crate::ledger::PodEntry;
 use crate::limits::{
     POD_INPUTS_COUNT, RELIST_PERIOD, RUNTIME_RETRY_FIRST, RUNTIME_RETRY_MAX, TOMBSTONES_COUNT,
@@ -63,8 +63,8 @@ struct State {
     tombstone_order: VecDeque<String>,
     /// Pods the session has named since it began.
     named: BTreeSet<String>,
-    /// Until the session has named all pods: new ones that do not fit. A pod that was deleted
-    /// meanwhile may still take their room.
+    /// Until the session has named all pods: new ones whose room or data another pod has. That
+    /// one may have been deleted meanwhile.
     newcomers: Option<BTreeMap<String, Assignment>>,
 }
 
@@ -124,6 +124,7 @@ impl Pods {
                         trace: String::new(),
                     },
                     Input::Tick,
+                    Vec::new(),
                 ),
                 Err(error) => tracing::error!(%error, "a pod of the ledger cannot be restored"),
             }
@@ -180,6 +181,16 @@ impl Pods {
                 .iter()
                 .all(|status| Phase::parse(status.phase.as_deref()) == Phase::Pending);
         let is_judged = is_new && self.context.default_runtime().uses_files();
+        let predecessors: Vec<_> = (state.driven.iter())
+            .filter(|(uid, _)| is_judged && !state.named.contains(*uid))
+            .filter_map(|(_, it)| it.driver.as_predecessor_of(pod))
+            .collect();
+        if let Some(newcomers) = &mut state.newcomers
+            && !predecessors.is_empty()
+        {
+            newcomers.insert(uid, assignment);
+            return;
+        }
         let refusal = is_judged
             .then(|| self.context.admission.admit(pod).err())
             .flatten();
@@ -191,7 +202,11 @@ impl Pods {
             }
         }
         drop(state);
-        self.drive(assignment, refusal.map_or(Input::Tick, Input::Reject));
+        self.drive(
+            assignment,
+            refusal.map_or(Input::Tick, Input::Reject),
+            predecessors,
+        );
     }
 
     /// The server still has a pod that this node removed: its last report may have been lost.
@@ -305,7 +320,12 @@ impl Pods {
     }
 
     /// Begins to drive a pod: with what its runtime has of it, or from nothing.
-    fn drive(self: &Arc<Self>, assignment: Assignment, first: Input) {
+    fn drive(
+        self: &Arc<Self>,
+        assignment: Assignment,
+        first: Input,
+        predecessors: Vec<Predecessor>,
+    ) {
         let pod_ref = pod_ref(&assignment.pod);
         let uid = pod_ref.uid.clone();
         let mut state = self.state.lock();
@@ -352,6 +372,7 @@ impl Pods {
         );
         let (task, pods) = (Box::new(task), Arc::clone(self));
         let driver = Arc::clone(&task.driver);
+        *driver.predecessors.lock() = predecessors;
         let handle = tokio::spawn({
             let uid = uid.clone();
             async move {

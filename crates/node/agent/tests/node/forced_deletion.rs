@@ -1,0 +1,64 @@
+//! A pod whose object is gone while it still writes, and the pod that replaces it.
+
+use crate::stage::{Session, Stage, is_ready, pod, uid};
+use pontoon_runtime::{ContainerState, Runtime as _};
+use serde_json::{Value, json};
+
+/// It takes 20 s to stop.
+fn writer(name: &str, path: &str) -> Value {
+    let container = json!({
+        "name": "web", "image": "host", "volumeMounts": [{"name": "data", "mountPath": "/data"}],
+        "lifecycle": {"preStop": {"sleep": {"seconds": 20}}},
+    });
+    let volume = json!({"name": "data", "hostPath": {"path": path}});
+    pod(
+        name,
+        json!({"containers": [container], "volumes": [volume]}),
+    )
+}
+
+async fn starts_beside_old(stage: &Stage, session: &mut Session, name: &str) -> bool {
+    session.until(name, is_ready).await;
+    let mut containers = stage.runtime.list().await.unwrap().containers.into_iter();
+    containers
+        .any(|it| it.pod_uid == uid("old") && matches!(it.state, ContainerState::Running { .. }))
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_pod_with_the_same_data_waits() {
+    let mut stage = Stage::new();
+    let _agent = stage.agent().await;
+    let mut session = stage.session().await;
+    session.synced().await;
+    session.assign(&writer("old", "/tmp"), &[]).await;
+    session.until("old", is_ready).await;
+    session.unassign("old").await;
+    session.assign(&writer("other", "/var"), &[]).await;
+    assert!(starts_beside_old(&stage, &mut session, "other").await);
+    session.assign(&writer("new", "/tmp"), &[]).await;
+    assert!(!starts_beside_old(&stage, &mut session, "new").await);
+    let mut said = session.events.iter().flat_map(|it| &it.message);
+    assert!(said.any(|it| it.contains("pod default/old")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn after_an_outage_it_waits_only_if_the_other_was_deleted() {
+    for old_stays in [false, true] {
+        let mut stage = Stage::new();
+        let _agent = stage.agent().await;
+        let mut session = stage.session().await;
+        session.assign(&writer("old", "/tmp"), &[]).await;
+        session.until("old", is_ready).await;
+        session.send_away().await;
+        let mut session = stage.session().await;
+        session.assign(&writer("new", "/tmp"), &[]).await;
+        if old_stays {
+            session.assign(&writer("old", "/tmp"), &[]).await;
+        }
+        session.synced().await;
+        assert_eq!(
+            starts_beside_old(&stage, &mut session, "new").await,
+            old_stays
+        );
+    }
+}
