@@ -107,6 +107,13 @@ class Tasks(Story):
         self.wait(lambda: self.texts(NAMES) == ["bark", "ark"])
         run("delete boat ark")
         self.wait(lambda: self.texts(NAMES) == ["bark"])
+        self.find("main [name=labels]").send_keys("no=such", Keys.ENTER)
+        self.see("No boats found")
+        self.browser.back()
+        self.wait(lambda: self.texts(NAMES) == ["bark"])
+        self.assertEqual(self.find("main [name=labels]").get_property("value"), "")
+        self.open(self.script("return location.pathname") + "?page=2")
+        self.see("on earlier pages")
 
     def test_05_state_events_and_yaml_of_an_object(self):
         pod = get(f"pod {self.web}")

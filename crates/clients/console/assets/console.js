@@ -430,7 +430,12 @@ addEventListener("keydown", (event) => {
 addEventListener("storage", (event) => {
   if (event.key === "session" && !(session() && send("token", { token: session().token }))) connect();
 });
-addEventListener("popstate", () => (mayLeave() ? openPage() : history.pushState(null, "", shownUrl)));
+addEventListener("popstate", () => {
+  if (!mayLeave()) return history.pushState(null, "", shownUrl);
+  // Typed text would hide the value that the earlier address has.
+  for (const form of document.querySelectorAll("[data-query]")) form.reset();
+  openPage();
+});
 // A plan may show the values of a Secret.
 dialog.addEventListener("close", () => dialog.open || dialog.replaceChildren());
 addEventListener("hashchange", start);

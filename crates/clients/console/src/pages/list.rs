@@ -57,6 +57,7 @@ pub fn page(view: &View<'_>, kind: &Resource) -> Markup {
         div.card id="rows" {
             (widgets::gaps(&index))
             @if !rows.is_empty() { (table(view, kind, view.scope, &rows)) }
+            @else if total > 0 { (widgets::quiet(&format!("All {total} are on earlier pages."))) }
             @else if index.is_complete { (widgets::quiet(&format!("No {} found.", kind.plural))) }
         }
     }
