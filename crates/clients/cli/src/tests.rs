@@ -254,6 +254,15 @@ async fn objects_are_created_from_flags_and_refused_twice() {
 }
 
 #[tokio::test]
+async fn the_log_of_a_cron_job_refuses_flags_that_it_cannot_heed() {
+    let at = Harness::new().await;
+    for flag in ["-f", "-p", "--limit-bytes 5"] {
+        let told = at.run(&format!("logs cronjob/a {flag}")).await.failed();
+        assert!(told.contains("name one of its Jobs"), "{told}");
+    }
+}
+
+#[tokio::test]
 async fn only_global_flags_may_stand_before_the_kind_to_create() {
     let at = Harness::new().await;
     at.run("create ns other").await.fine();

@@ -53,13 +53,16 @@ impl Logs {
     ) -> Result<u8, CliError> {
         // A CronJob selects no pods, but nodes know which were its.
         let is_cron_job = match self.args.target.first() {
-            Some(target) if !self.args.follow => {
-                pods::parse(session, target).await?.0.kind == "CronJob"
-            }
-            _ => false,
+            Some(target) => pods::parse(session, target).await?.0.kind == "CronJob",
+            None => false,
         };
         if self.grep.is_none() && !is_cron_job {
             return Box::pin(self.args.run(session, console)).await;
+        }
+        if self.args.follow || self.args.previous || self.args.limit_bytes.is_some() {
+            return Err(CliError::usage(
+                "the log of a CronJob takes no --follow, --previous or --limit-bytes: name one of its Jobs",
+            ));
         }
         let since = self.since_time()?;
         let mut request = self.request(session, since);
