@@ -4,7 +4,7 @@ use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, Visitor};
 use serde_json::{Map, Value};
 use std::fmt;
 
-/// An object without its managed fields. Their many small maps cost more than all the rest.
+/// An object without its managed fields. Their many small maps are slow to build.
 ///
 /// # Errors
 /// When the JSON or its `metadata` is no object.
