@@ -198,6 +198,15 @@ fn follow(mut claim: Claim, mut volume: Volume, context: &Context<'_>) -> Result
         volume::capacity(&volume.object),
     );
     let is_bound = volume::bound_volume(&claim.object).is_some();
+    // As in Kubernetes, whoever sees a claim Bound finds its volume so.
+    let phase = volume
+        .object
+        .status
+        .as_ref()
+        .and_then(|it| it.phase.as_deref());
+    if !is_bound && phase != Some("Bound") {
+        return Ok(Plan::default());
+    }
     let grows = is_bound && requested > volume::granted(&claim.object);
     let spec = volume.object.spec.get_or_insert_default();
     // A request that the node could not meet may have been lowered again.

@@ -438,3 +438,15 @@ fn labels_that_read_like_a_status_neither_hide_a_volume_nor_a_claim() {
     ClaimController.wakes(&change, &world.view, &mut |key| woken.push(key.to_string()));
     assert_eq!(woken, [DATA]);
 }
+
+#[test]
+fn a_claim_is_bound_only_after_its_volume() {
+    for (phase, waits) in [("Available", true), ("Bound", false)] {
+        let [mut claim, mut volume] = bound("Retain");
+        claim["metadata"]["annotations"] = json!({"pv.kubernetes.io/bind-completed": "yes"});
+        claim["status"]["phase"] = json!("Pending");
+        volume["status"]["phase"] = json!(phase);
+        let plan = World::of([claim, volume]).plan(&ClaimController, DATA);
+        assert_eq!(plan.writes.is_empty(), waits, "{phase}");
+    }
+}
