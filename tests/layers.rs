@@ -112,6 +112,7 @@ fn every_crate_has_its_heading_and_every_heading_its_crate() {
 #[test]
 fn pure_crates_reach_no_clock_file_socket_or_runtime() {
     for name in [
+        "types",
         "api",
         "expression",
         "routes",

@@ -264,7 +264,7 @@ async fn read_text(from: impl AsyncRead + Unpin) -> io::Result<String> {
         let why = format!("it has {CREDENTIAL_BYTES} bytes or more");
         return Err(io::Error::other(why));
     }
-    match pontoon_api::text::read(&bytes) {
+    match pontoon_types::text::read(&bytes) {
         Ok(text) => Ok(text.into_owned()),
         Err(error) => Err(io::Error::other(error.to_string())),
     }

@@ -17,7 +17,7 @@ use crate::{
     token::Pin,
 };
 use jiff::Timestamp;
-use pontoon_api::NodeName;
+use pontoon_types::NodeName;
 use pontoon_world::World;
 use rcgen::{
     BasicConstraints, CertificateParams, CertificateSigningRequestParams, DnType,

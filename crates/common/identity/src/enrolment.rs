@@ -9,7 +9,7 @@ use crate::{
     files::{self, FileError, Readers},
     pem::PemError,
 };
-use pontoon_api::NodeName;
+use pontoon_types::NodeName;
 use serde::{Deserialize, Serialize};
 use std::path::{Path, PathBuf};
 

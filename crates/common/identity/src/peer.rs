@@ -6,7 +6,7 @@ use crate::{
     authority::{NODE_PREFIX, NODES},
     credentials::BadCertificate,
 };
-use pontoon_api::NodeName;
+use pontoon_types::NodeName;
 use rustls_pki_types::CertificateDer;
 use std::collections::BTreeMap;
 use x509_parser::{certificate::X509Certificate, extensions::GeneralName, x509::X509Name};

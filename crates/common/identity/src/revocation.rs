@@ -179,7 +179,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::{Authorities, lifetime};
-    use pontoon_api::NodeName;
+    use pontoon_types::NodeName;
     use pontoon_world::manual;
     use std::time::Duration;
 

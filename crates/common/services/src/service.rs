@@ -4,7 +4,7 @@ use crate::slice::Slice;
 use bytes::Bytes;
 use k8s_openapi::api::core::v1 as api;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
-use pontoon_api::decode;
+use pontoon_types::decode;
 use pontoon_wire::node::v1 as wire;
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;

@@ -18,7 +18,7 @@ use crate::slots::{Slot, TextMap};
 use crate::wake::Wake;
 use k8s_openapi::api::core::v1::{Namespace, Node, Pod, Service};
 use k8s_openapi::api::node::v1::RuntimeClass;
-use pontoon_api::{NodeName, PodUid};
+use pontoon_types::{NodeName, PodUid};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -5,7 +5,7 @@ use crate::selector::Labels;
 use crate::shape::{Effect, Taint};
 use crate::wake::Wake;
 use k8s_openapi::api::core::v1::Node;
-use pontoon_api::node_features::Features;
+use pontoon_types::node_features::Features;
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
 

@@ -3,7 +3,7 @@
 use crate::cluster::pod_key;
 use crate::shape::{Shape, Shaped};
 use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::PodUid;
+use pontoon_types::PodUid;
 use std::sync::Arc;
 
 pub use crate::compat::unsupported;

@@ -21,7 +21,7 @@ use crate::slots::{Slot, TextMap};
 use crate::wake::Wake;
 use class::{Class, Demand};
 use counters::Counters;
-use pontoon_api::{NodeName, PodUid};
+use pontoon_types::{NodeName, PodUid};
 use std::borrow::Cow;
 use std::sync::Arc;
 

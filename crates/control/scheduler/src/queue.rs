@@ -10,7 +10,7 @@ use crate::slots::TextMap;
 use crate::volumes::Needs;
 use crate::wake::Wake;
 use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::PodUid;
+use pontoon_types::PodUid;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;

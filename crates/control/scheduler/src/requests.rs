@@ -5,8 +5,8 @@
 
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, PodStatus};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
-use pontoon_api::pod;
-use pontoon_api::quantity::Quantity as Exact;
+use pontoon_types::pod;
+use pontoon_types::quantity::Quantity as Exact;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 

@@ -12,8 +12,8 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::api::node::v1::RuntimeClass;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
-use pontoon_api::node_features::Features;
-use pontoon_api::pod::is_sidecar;
+use pontoon_types::node_features::Features;
+use pontoon_types::pod::is_sidecar;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;

@@ -466,7 +466,7 @@ impl Model {
             }
             Step::Refuse(at) => {
                 if let Some(name) = self.nth_placed(at) {
-                    let uid = pontoon_api::PodUid::new(&format!("u-{name}"));
+                    let uid = pontoon_types::PodUid::new(&format!("u-{name}"));
                     let events = self.cluster.forget(&format!("ns/{name}"), &uid);
                     self.happened(events);
                     // An assignment that was seen is not taken back by a late refusal.

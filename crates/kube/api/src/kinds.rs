@@ -1,5 +1,6 @@
 //! The built-in kinds. To add one:
-//! - write its `Definition` in a file under `kinds/`, and add it to the list here and in `resource.rs`;
+//! - write its `Definition` in a file under `kinds/`, and add it to the list here and in
+//!   `resource.rs` of `pontoon_types`;
 //! - say in its `BEHAVIOUR` where the verbs treat it differently from most kinds.
 
 use crate::kind::Kind;

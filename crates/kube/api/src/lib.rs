@@ -30,35 +30,23 @@ pub mod forecast;
 pub mod jsonpath;
 pub mod kind;
 pub mod kinds;
-pub mod limits;
 pub mod manifest;
-pub mod name;
-pub mod node_features;
 pub mod patch;
-pub mod pod;
-pub mod pod_metadata;
-pub mod pool;
 pub mod pretty;
-pub mod quantity;
 pub mod recorder;
-pub mod reservations;
-mod resource;
 pub mod reviews;
-pub mod revision;
 pub mod rollout;
 pub mod schema;
-pub mod selector;
-pub mod sleep;
 pub mod start_order;
 pub mod status;
-pub mod text;
 pub mod usage;
-pub mod validation;
-pub mod volume;
 
 pub use body::{Body, Decoded, Validated};
 pub use kind::{Admitted, Behaviour, Column, Descriptor, Kind, KindRef, Part, Scope, Verb};
 pub use name::{NodeName, PodUid};
-pub use resource::Resource;
+pub use pontoon_types::{
+    Resource, limits, name, node_features, pod, pod_metadata, pool, quantity, reservations,
+    revision, selector, sleep, text, validation, volume,
+};
 pub use revision::{Revision, Term};
 pub use validation::{FieldError, FieldErrorKind};

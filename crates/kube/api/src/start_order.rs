@@ -1,12 +1,14 @@
 //! The annotation by which pods start after other workloads.
 
 use crate::Resource as _;
-use crate::limits::DEPENDENCIES;
 use crate::validation::format::dns_subdomain;
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment, StatefulSet};
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::Service;
 use std::fmt;
+
+/// Objects that one start order names. Each is judged whenever a workload beside a waiting pod changes.
+const DEPENDENCIES: usize = 64;
 
 /// On a pod, a pod template or a workload: a comma-separated list of `KIND/NAME[=CONDITION]`.
 pub const START_AFTER: &str = "pontoon/start-after";

@@ -2,7 +2,7 @@
 
 use crate::endpoint::{Endpoint, Labels, Name, SYSTEM_NAMESPACE};
 use crate::policy::{Policy, selects};
-use pontoon_api::selector::LabelSelector;
+use pontoon_types::selector::LabelSelector;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -8,7 +8,7 @@ use crate::compile::{Compiled, Group, compile};
 use crate::endpoint::{Endpoint, Name};
 use crate::fact::{Fact, Id, Member, OWN_NAME_SERVER, Subject};
 use crate::policy::{Direction, selects};
-use pontoon_api::selector::LabelSelector;
+use pontoon_types::selector::LabelSelector;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -3,7 +3,7 @@
 use crate::fact::{Addresses, Id, Permit, Permits, Ports};
 use crate::policy::{Direction, Peer, Policy, Port, Protocol, Rule, Selection};
 use ipnet::Ipv4Net;
-use pontoon_api::selector::LabelSelector;
+use pontoon_types::selector::LabelSelector;
 use std::collections::BTreeMap;
 
 /// Some pods. Policies that select the same pods share a group.

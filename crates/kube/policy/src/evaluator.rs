@@ -12,7 +12,7 @@ use crate::fact::{Fact, Id, Member, OWN_NAME_SERVER, Subject};
 use crate::index::{Index, Term};
 use crate::policy::{Direction, selects};
 use crate::snapshot::{Part, Snapshot, count};
-use pontoon_api::selector::LabelSelector;
+use pontoon_types::selector::LabelSelector;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

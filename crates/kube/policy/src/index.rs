@@ -1,7 +1,7 @@
 //! Finds the few selectors that may select a pod, among thousands.
 
 use crate::endpoint::Endpoint;
-use pontoon_api::selector::LabelSelector;
+use pontoon_types::selector::LabelSelector;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 

@@ -4,7 +4,7 @@ use crate::{
     Cluster, Connection, Direction, End, Endpoint, Labels, Name, Policy, Protocol, Touched,
     Verdict, judge,
 };
-use pontoon_api::selector::LabelSelector;
+use pontoon_types::selector::LabelSelector;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub struct MemoryCluster {
 }
 
 fn value(yaml: &str) -> serde_json::Value {
-    pontoon_api::decode::yaml(yaml.as_bytes())
+    pontoon_types::decode::yaml(yaml.as_bytes())
         .expect("the test gives YAML")
         .value
 }

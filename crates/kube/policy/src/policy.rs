@@ -5,7 +5,7 @@ use ipnet::Ipv4Net;
 use k8s_openapi::api::networking::v1::{NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector as TypedSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
-use pontoon_api::selector::LabelSelector;
+use pontoon_types::selector::LabelSelector;
 use serde::{Deserialize, Serialize};
 
 /// The name under which the store keeps policies.

@@ -1,8 +1,8 @@
 //! The annotations that limit a pod's traffic. Pure.
 
 use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::quantity::Quantity;
 use pontoon_network::dataplane::Bandwidth;
+use pontoon_types::quantity::Quantity;
 use std::ops::RangeInclusive;
 
 /// The bits per second that Kubernetes accepts: 1k to 1P.

@@ -5,10 +5,10 @@ use crate::environment::{self, ConfigError, Facts};
 use crate::privileges;
 use crate::volumes;
 use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
-use pontoon_api::pod::{Amounts, demand, limited, requested};
-use pontoon_api::quantity::Quantity;
 use pontoon_lifecycle::qos;
 use pontoon_runtime::{ContainerSpec, ImageUser, PullPolicy, ResourceLimits, RunAs};
+use pontoon_types::pod::{Amounts, demand, limited, requested};
+use pontoon_types::quantity::Quantity;
 use std::path::{Component, Path, PathBuf};
 
 /// The hostname of a pod: its own, or its name, cut to what a kernel takes. A pod in the node's
@@ -54,7 +54,7 @@ fn amount(
 
 /// What a pod asks for as a whole.
 pub(crate) fn whole(pod: &Pod) -> Option<&ResourceRequirements> {
-    pontoon_api::pod::whole(pod.spec.as_ref()?)
+    pontoon_types::pod::whole(pod.spec.as_ref()?)
 }
 
 /// A container's bounds, within those of its pod. Programs size their heaps and pools by what their

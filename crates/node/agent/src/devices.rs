@@ -10,9 +10,9 @@ use crate::ledger::LedgerError;
 use crate::limits::RECONNECT_MAX;
 use crate::volumes;
 use k8s_openapi::api::core::v1::{Container, Pod};
-use pontoon_api::quantity::Quantity;
 use pontoon_devices::{Devices, Request, cdi};
 use pontoon_runtime::{ContainerSpec, StartOptions};
+use pontoon_types::quantity::Quantity;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
@@ -83,7 +83,7 @@ impl Driver {
         options: &mut StartOptions,
     ) -> Result<(), String> {
         let (mut names, mut used) = (Vec::new(), Vec::new());
-        if pontoon_api::reservations::has_claims(pod) && self.view.runtime.uses_files() {
+        if pontoon_types::reservations::has_claims(pod) && self.view.runtime.uses_files() {
             (names, used) = Box::pin(self.prepare_claims(&container.name)).await?;
         }
         names.extend(of_plugins(&self.context, pod, container, spec).await?);

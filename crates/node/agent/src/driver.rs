@@ -749,7 +749,7 @@ pub(crate) async fn remove_tree(path: &Path) -> Result<(), String> {
 impl Driver {
     fn attachment(&self, pod: &Pod) -> PodAttachment {
         PodAttachment {
-            uid: pontoon_api::name::PodUid::new(&self.view.pod.uid),
+            uid: pontoon_types::name::PodUid::new(&self.view.pod.uid),
             namespace: self.view.pod.namespace.clone(),
             name: self.view.pod.name.clone(),
             hostname: container::hostname(pod),

@@ -6,7 +6,7 @@ use k8s_openapi::api::core::v1::{
     Container, EnvFromSource, EnvVar, EnvVarSource, ObjectFieldSelector, Pod,
     ResourceFieldSelector, Service,
 };
-use pontoon_api::quantity::Quantity;
+use pontoon_types::quantity::Quantity;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
@@ -358,7 +358,7 @@ impl Facts<'_> {
             return Ok(quantity.nanos());
         }
         let is_limit = resource.starts_with("limits.");
-        let of_pod = pontoon_api::pod::limited(crate::container::whole(self.pod)).remove(name);
+        let of_pod = pontoon_types::pod::limited(crate::container::whole(self.pod)).remove(name);
         match name {
             "cpu" | "memory" if let Some(limit) = of_pod.filter(|it| is_limit && !it.is_zero()) => {
                 Ok(limit.nanos())

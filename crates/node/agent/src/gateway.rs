@@ -56,10 +56,10 @@ pub(crate) fn start(
 /// What the node declares, in order. Servers put nothing to sleep while a node says nothing of its gateway.
 pub(crate) fn declared_features(context: &Context) -> Vec<String> {
     let own = match context.options.gateway {
-        Some(_) => pontoon_api::sleep::NODE_WAKES,
-        None => pontoon_api::sleep::NODE_WITHOUT_GATEWAY,
+        Some(_) => pontoon_types::sleep::NODE_WAKES,
+        None => pontoon_types::sleep::NODE_WITHOUT_GATEWAY,
     };
-    let mut all = pontoon_api::node_features::declared();
+    let mut all = pontoon_types::node_features::declared();
     all.push(own.to_owned());
     all.sort();
     all

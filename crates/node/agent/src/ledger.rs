@@ -39,7 +39,7 @@ pub struct PodEntry {
 /// Reads the pod with the decoder that `api` has compiled (ADR 24).
 fn stored_pod<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Pod, D::Error> {
     let json = Box::<RawValue>::deserialize(deserializer)?;
-    pontoon_api::decode::stored(json.get().as_bytes()).map_err(serde::de::Error::custom)
+    pontoon_types::decode::stored(json.get().as_bytes()).map_err(serde::de::Error::custom)
 }
 
 /// What a server said of the cluster.

@@ -9,8 +9,8 @@ use k8s_openapi::api::core::v1::{
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as ApiQuantity;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
-use pontoon_api::quantity::Quantity;
 use pontoon_lifecycle::eviction::Resource;
+use pontoon_types::quantity::Quantity;
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
@@ -142,7 +142,7 @@ pub(crate) async fn object(
     .collect();
     if context.default_runtime().uses_files() {
         all.insert(
-            pontoon_api::volume::local::NODE_KEEPS.to_owned(),
+            pontoon_types::volume::local::NODE_KEEPS.to_owned(),
             "true".to_owned(),
         );
     }

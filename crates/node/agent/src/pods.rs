@@ -18,13 +18,13 @@ use bytes::Bytes;
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::Pod;
 use parking_lot::Mutex;
-use pontoon_api::name::PodUid;
 use pontoon_lifecycle::{
     Input, Machine, NodeFacts, Phase, Recovered, RecoveredContainer, RecoveredState,
 };
 use pontoon_runtime::{
     ContainerState, ContainerStatus, Inventory, Runtime, RuntimeEvent, SandboxState, SandboxStatus,
 };
+use pontoon_types::name::PodUid;
 use pontoon_wire::node::v1::Assign;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -684,7 +684,7 @@ enum BadAssignment {
 
 fn assignment(assign: Assign, for_ledger: bool) -> Result<Assignment, BadAssignment> {
     let references = &assign.references;
-    let mut pod: Pod = pontoon_api::decode::stored(&assign.pod).map_err(BadAssignment::Pod)?;
+    let mut pod: Pod = pontoon_types::decode::stored(&assign.pod).map_err(BadAssignment::Pod)?;
     // No node reads them, and decoded they are most of a pod's memory.
     pod.metadata.managed_fields = None;
     let uid = pod.metadata.uid.as_deref().unwrap_or_default();

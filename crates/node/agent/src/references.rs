@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolume, PersistentVolumeClaim, Pod, Secret};
 use k8s_openapi::api::node::v1::RuntimeClass;
-use pontoon_api::decode;
+use pontoon_types::decode;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 

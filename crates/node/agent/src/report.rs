@@ -12,7 +12,7 @@ use bytes::Bytes;
 use k8s_openapi::api::core::v1::{Event, EventSource, ObjectReference, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use parking_lot::Mutex;
-use pontoon_api::name::NodeName;
+use pontoon_types::name::NodeName;
 use pontoon_wire::node::v1::{EventBatch, PodReport, StatusBatch};
 use pontoon_world::World;
 use std::collections::{BTreeMap, VecDeque};

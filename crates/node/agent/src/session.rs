@@ -213,7 +213,7 @@ impl Session {
             tokens: true,
             topics: [
                 self.context.topics.names(),
-                vec![pontoon_api::reservations::TOPIC.to_owned()],
+                vec![pontoon_types::reservations::TOPIC.to_owned()],
             ]
             .concat(),
         }

@@ -16,8 +16,8 @@ use k8s_openapi::api::core::v1::{
     Container, DownwardAPIVolumeFile, EmptyDirVolumeSource, HostPathVolumeSource, KeyToPath, Pod,
     ProjectedVolumeSource, Volume, VolumeMount,
 };
-use pontoon_api::quantity::Quantity;
 use pontoon_runtime::{Mount, tree};
+use pontoon_types::quantity::Quantity;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;

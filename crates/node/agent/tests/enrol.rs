@@ -3,10 +3,10 @@
 
 use parking_lot::Mutex;
 use pontoon_agent::enrol::{Applicant, EnrolError};
-use pontoon_api::name::NodeName;
 use pontoon_identity::{
     Authorities, Identity, JoinToken, Presented, Role, Roots, ServerNames, tls,
 };
+use pontoon_types::name::NodeName;
 use pontoon_wire::pontoon::v1 as wire;
 use pontoon_wire::pontoon::v1::join_server::{Join, JoinServer};
 use pontoon_world::manual::{ManualClock, SeededEntropy};

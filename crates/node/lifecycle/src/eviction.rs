@@ -2,7 +2,7 @@
 
 use crate::fit::request;
 use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::quantity::Quantity;
+use pontoon_types::quantity::Quantity;
 use std::cmp::Reverse;
 
 pub mod storage;

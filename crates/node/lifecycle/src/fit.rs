@@ -3,8 +3,8 @@
 
 use crate::resize::Pending;
 use k8s_openapi::api::core::v1::{Pod, PodSpec};
-use pontoon_api::pod::{is_sidecar, requests};
-use pontoon_api::quantity::Quantity;
+use pontoon_types::pod::{is_sidecar, requests};
+use pontoon_types::quantity::Quantity;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 

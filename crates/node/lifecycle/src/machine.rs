@@ -236,7 +236,7 @@ impl Machine {
     /// Whether the pod's `Ready` condition was true in the last report.
     #[must_use]
     pub fn is_ready(&self) -> bool {
-        pontoon_api::pod::is_ready(&self.conditions)
+        pontoon_types::pod::is_ready(&self.conditions)
     }
 
     /// Whether it is ready, or would be if the node did not end it.

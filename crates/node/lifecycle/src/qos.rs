@@ -1,7 +1,7 @@
 //! A pod's quality-of-service class.
 
 use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::pod::qos_class;
+use pontoon_types::pod::qos_class;
 
 /// Kubernetes' `qosClass`: the status' own if set, else computed.
 #[must_use]

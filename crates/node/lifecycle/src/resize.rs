@@ -43,7 +43,7 @@ pub type Whole = Option<Box<ResourceRequirements>>;
 /// That of a pod.
 #[must_use]
 pub fn whole(pod: &Pod) -> Whole {
-    pontoon_api::pod::whole(pod.spec.as_ref()?)
+    pontoon_types::pod::whole(pod.spec.as_ref()?)
         .cloned()
         .map(Box::new)
 }

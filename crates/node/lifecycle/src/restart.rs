@@ -3,7 +3,7 @@
 use crate::limits::{RESTART_BACKOFF_FIRST, RESTART_BACKOFF_MAX, RESTART_BACKOFF_RESET};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Container, Pod};
-use pontoon_api::pod_metadata::{MAX_RESTART_PERIOD, max_restart_period};
+use pontoon_types::pod_metadata::{MAX_RESTART_PERIOD, max_restart_period};
 use std::time::Duration;
 
 /// The longest wait before a container of this pod restarts. Admission refuses an annotation that is

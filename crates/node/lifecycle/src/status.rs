@@ -128,8 +128,8 @@ impl Machine {
     /// Only for a pod with `spec.resources`, so that the statuses of others stay small.
     fn allocated_as_whole(&self) -> Option<BTreeMap<String, Quantity>> {
         let spec = self.pod.spec.as_ref()?;
-        pontoon_api::pod::whole(spec)?;
-        let requests = pontoon_api::pod::requests(spec).into_iter();
+        pontoon_types::pod::whole(spec)?;
+        let requests = pontoon_types::pod::requests(spec).into_iter();
         Some(
             requests
                 .map(|(name, it)| (name, Quantity(it.to_string())))

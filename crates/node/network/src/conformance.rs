@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::slice::from_ref;
 
-use pontoon_api::name::PodUid;
+use pontoon_types::name::PodUid;
 
 use crate::dataplane::{
     Dataplane, DataplaneError, Endpoint, HostPort, InternalTraffic, PodAttachment, Protocol,

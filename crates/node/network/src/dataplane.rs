@@ -15,9 +15,9 @@ use crate::floating::Claims;
 use crate::upkeep::{Faults, Upkeep};
 use async_trait::async_trait;
 use ipnet::Ipv4Net;
-use pontoon_api::name::PodUid;
 use pontoon_policy::Fact;
 use pontoon_policy::encryption::Announcement;
+use pontoon_types::name::PodUid;
 use serde::{Deserialize, Serialize};
 
 /// A transport protocol that a service or a host port may carry.

@@ -14,7 +14,7 @@ use crate::ranges::first_host;
 use async_trait::async_trait;
 use ipnet::Ipv4Net;
 use parking_lot::Mutex;
-use pontoon_api::name::PodUid;
+use pontoon_types::name::PodUid;
 use std::net::{IpAddr, Ipv4Addr};
 
 /// A [`Dataplane`] that gives addresses and nothing else.

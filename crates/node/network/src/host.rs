@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use pontoon_api::name::PodUid;
+use pontoon_types::name::PodUid;
 
 use crate::dataplane::{
     Attached, Dataplane, DataplaneError, Description, PodAttachment, ServiceDelta, ServiceRule,

@@ -52,8 +52,8 @@ use std::time::Instant;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use pontoon_api::name::PodUid;
 use pontoon_policy::encryption::Announcement;
+use pontoon_types::name::PodUid;
 
 use self::encryption::{Encryption, Outcome};
 use self::filter::Filter;

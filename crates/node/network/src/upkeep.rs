@@ -1,6 +1,6 @@
 //! What a data plane finds when it compares the machine with what it has set up there.
 
-use pontoon_api::name::PodUid;
+use pontoon_types::name::PodUid;
 
 /// What was done since the last call of [`crate::dataplane::Dataplane::keep`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -16,13 +16,13 @@ use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::{Duration, Instant};
 
 use nix::sched::{CloneFlags, setns};
-use pontoon_api::name::PodUid;
 use pontoon_network::dataplane::{
     Dataplane, Endpoint, InternalTraffic, PodAttachment, Protocol, ServiceDelta, ServiceKey,
     ServicePort, ServiceRule,
 };
 use pontoon_network::linux::{Config, LinuxDataplane};
 use pontoon_network::rootless::{Entered, Options, Outbound, dissolve, enter, holder_main};
+use pontoon_types::name::PodUid;
 
 const NOBODY: u32 = 65_534;
 const PATIENCE: Duration = Duration::from_secs(10);

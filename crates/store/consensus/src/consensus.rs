@@ -27,7 +27,6 @@ use crate::waiters::Waiters;
 use futures::future::BoxFuture;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
-use pontoon_api::{Revision, Term};
 use pontoon_identity::Member;
 use pontoon_state::apply::History;
 use pontoon_state::level::{self, TooOld};
@@ -38,6 +37,7 @@ use pontoon_state::{
     WatchEnd,
 };
 use pontoon_storage::Identity;
+use pontoon_types::{Revision, Term};
 use std::sync::{Arc, Weak};
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};

@@ -12,9 +12,9 @@ use crate::limits::APPEND_BYTES;
 use crate::state_machine::{progress_at, read_applied};
 use bytes::Bytes;
 use openraft::EntryPayload;
-use pontoon_api::Term;
 use pontoon_state::{Command, Entry, KvError, Machine, MemKv, View};
 use pontoon_storage::Record;
+use pontoon_types::Term;
 use std::sync::Arc;
 
 /// What a replica holds. Nothing of it is confirmed by a majority.

@@ -153,8 +153,8 @@ fn demand(
 mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
-    use pontoon_api::NodeName;
     use pontoon_identity::{Authorities, Credentials};
+    use pontoon_types::NodeName;
     use tokio::net::{TcpListener, TcpStream};
 
     fn member(cluster: &str, id: u64) -> Member {

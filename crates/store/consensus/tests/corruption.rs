@@ -4,10 +4,10 @@
 //! `PONTOON_CORRUPTIONS` says how many; how many were run at most is in docs/concepts/reliability.md.
 #![allow(clippy::unwrap_used)]
 
-use pontoon_api::Revision;
 use pontoon_consensus::{Config, Consensus, OpenError, Tuning};
 use pontoon_identity::{KeyId, Keyring, Secret, Vault};
 use pontoon_state::{Command, Key, Leadership, Replica as _, Transaction, encode, invariant};
+use pontoon_types::Revision;
 use pontoon_world::World;
 use serde_json::json;
 use std::collections::BTreeMap;

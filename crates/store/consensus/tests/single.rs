@@ -244,7 +244,7 @@ async fn compaction_among_writes_survives_restarts_and_snapshots() {
             }
         });
         futures::future::join_all(writes).await;
-        assert!(replica.view().compacted() > pontoon_api::Revision(0));
+        assert!(replica.view().compacted() > pontoon_types::Revision(0));
         assert_eq!(invariant::violations(&replica.view()), Vec::<String>::new());
         last = invariant::digest(&replica.view());
         replica.shutdown().await;

@@ -5,12 +5,12 @@
 #![allow(missing_docs)]
 
 use bytes::Bytes;
-use pontoon_api::Term;
 use pontoon_state::kv::{Batch, Pair};
 use pontoon_state::{
     Command, Entry, Family, Kv, KvError, Machine, Precondition, RequestTag, Transaction, View,
     encode,
 };
+use pontoon_types::Term;
 use serde_json::json;
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -23,7 +23,7 @@ use crate::requests::Requests;
 use crate::seeded::{self, Bug};
 use crate::view::View;
 use bytes::Bytes;
-use pontoon_api::{Revision, Term};
+use pontoon_types::{Revision, Term};
 use std::sync::Arc;
 
 pub use load::{History, Past, PastError};

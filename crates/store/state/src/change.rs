@@ -1,7 +1,7 @@
 //! What a committed transaction changed.
 
 use crate::object::Object;
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 use std::sync::Arc;
 
 /// The change of one object. At least one of `before` and `after` is set.

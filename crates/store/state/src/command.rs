@@ -15,7 +15,7 @@ use crate::requests::RequestTag;
 use crate::tally::Addition;
 use crate::view::View;
 use bytes::Bytes;
-use pontoon_api::{Revision, Term};
+use pontoon_types::{Revision, Term};
 use std::sync::Arc;
 
 /// One entry of the replicated log.

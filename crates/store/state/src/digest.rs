@@ -134,7 +134,7 @@ mod tests {
     use super::*;
     use crate::key::Key;
     use crate::object::Meta;
-    use pontoon_api::Revision;
+    use pontoon_types::Revision;
 
     fn object(name: &str, revision: u64, json: &str) -> Object {
         Object {

@@ -2,7 +2,7 @@
 //! JSON.
 
 use bytes::Bytes;
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 use serde_json::{Map, Value};
 use std::io::Write as _;
 

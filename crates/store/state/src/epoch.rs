@@ -7,7 +7,7 @@
 //! cluster writes this often.
 
 use crate::limits::LAST_EPOCH;
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 
 /// 2026-01-01T00:00:00Z in seconds since 1970. Epochs are counted from here, so that they last for
 /// more than a century.

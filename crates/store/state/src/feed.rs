@@ -10,7 +10,7 @@ use crate::limits::{FEED_BYTES, FEED_REVISIONS, WATCH_BATCH};
 use crate::seeded::{self, Bug};
 use crate::view::View;
 use event_listener::{Event, Listener as _};
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

@@ -1,6 +1,6 @@
 //! Limits of the store.
 
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 
 /// Most writes in one transaction. People apply up to ten thousand objects at once, and a service
 /// is up to three writes: itself, its address and its node port.

@@ -3,7 +3,7 @@
 use crate::key::Key;
 use crate::raw::RawJson;
 use bytes::Bytes;
-use pontoon_api::{Revision, decode};
+use pontoon_types::{Revision, decode};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 use std::collections::BTreeMap;

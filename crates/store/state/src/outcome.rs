@@ -2,7 +2,7 @@
 
 use crate::key::Key;
 use crate::object::Object;
-use pontoon_api::{Revision, Term};
+use pontoon_types::{Revision, Term};
 use std::sync::Arc;
 
 /// The outcome of a command. It is deterministic: every replica computes the same.

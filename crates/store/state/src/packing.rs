@@ -10,7 +10,7 @@ use crate::slot::{Compressed, Form, Packed, expanded};
 use crate::view::View;
 use crate::{compression, delta};
 use bytes::Bytes;
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, PoisonError, Weak};
 
@@ -124,7 +124,7 @@ mod tests {
     use crate::{
         Command, DecodeError, Entry, Machine, MemKv, Summary, Transaction, encode, invariant,
     };
-    use pontoon_api::Term;
+    use pontoon_types::Term;
     use serde_json::json;
 
     const MANY: usize = 2 * PLAIN_PODS + 1_000;

@@ -6,7 +6,7 @@ use crate::digest::Digest;
 use crate::feed::{Watch, WatchEnd};
 use crate::outcome::Outcome;
 use crate::view::View;
-use pontoon_api::{Revision, Term};
+use pontoon_types::{Revision, Term};
 use std::sync::Arc;
 
 /// Who leads, as this replica knows it.

@@ -14,7 +14,7 @@ use crate::digest::Digest;
 use crate::kv::{Batch, Family, Kv, KvError};
 use crate::limits::REQUESTS;
 use bytes::Bytes;
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

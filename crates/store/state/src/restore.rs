@@ -14,7 +14,7 @@ use crate::limits::{RESTORE_BYTES, RESTORE_WRITES};
 use crate::object::{Meta, Object};
 use crate::records::{MEMBERS, Member, Record as _, TOKENS, Wish};
 use bytes::Bytes;
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 
 /// What a backup says about its view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

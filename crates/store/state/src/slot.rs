@@ -6,7 +6,7 @@ use crate::object::{Meta, Object};
 use crate::summary::Erased;
 use crate::{compression, delta};
 use bytes::Bytes;
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 use std::sync::{Arc, OnceLock};
 
 /// One version.

@@ -13,7 +13,7 @@ use crate::replica::{Leadership, MemberStatus, ProposeError, ReadError, Replica}
 use crate::view::View;
 use bytes::Bytes;
 use event_listener::Event;
-use pontoon_api::{Revision, Term};
+use pontoon_types::{Revision, Term};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The in-memory replica.

@@ -111,7 +111,7 @@ mod tests {
     #![allow(clippy::unwrap_used)]
     use super::*;
     use crate::{Key, Meta};
-    use pontoon_api::Revision;
+    use pontoon_types::Revision;
 
     #[derive(Debug)]
     struct Number(u64);

@@ -5,7 +5,7 @@
 //! Every replica writes the sum as text, so the text form of a [`Quantity`] must never change.
 
 use crate::encoding::{Encoded, encode};
-use pontoon_api::quantity::Quantity;
+use pontoon_types::quantity::Quantity;
 use serde_json::Value;
 
 /// What a transaction adds to one quantity of a tally.

@@ -8,7 +8,7 @@ use crate::object::{DecodeError, Meta, Object, Owner};
 use crate::slot::{Form, Slot};
 use crate::summary::Summary;
 use crate::view::{View, label_term, prefix};
-use pontoon_api::{Resource, Revision};
+use pontoon_types::{Resource, Revision};
 use std::marker::PhantomData;
 use std::sync::Arc;
 

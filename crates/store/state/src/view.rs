@@ -16,7 +16,7 @@ use crate::slot::{Form, Slot};
 use crate::summary::{Summaries, Summary};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 use smallvec::SmallVec;
 use std::ops::Bound;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -2,12 +2,12 @@
 #![allow(clippy::unwrap_used, missing_docs)]
 
 use bytes::Bytes;
-use pontoon_api::{Revision, Term};
 use pontoon_state::apply::History as _;
 use pontoon_state::kv::{Family, Kv as _};
 use pontoon_state::level::{COMPRESSION, TENANTS};
 use pontoon_state::records::{Member, Record as _, Wish};
 use pontoon_state::{Command, Entry, Key, Machine, MemKv, Transaction, encode};
+use pontoon_types::{Revision, Term};
 use proptest::prelude::*;
 use serde_json::json;
 use std::sync::Arc;

@@ -2,10 +2,10 @@
 #![allow(clippy::unwrap_used, missing_docs)]
 
 use bytes::Bytes;
-use pontoon_api::{Revision, Term};
 use pontoon_state::kv::{Batch, Family, Kv, Pair};
 use pontoon_state::limits::{COMPACTION_ENTRIES, TRANSACTION_WRITES};
 use pontoon_state::{Command, Entry, Feed, Key, Machine, MemKv, Transaction, Write, encode};
+use pontoon_types::{Revision, Term};
 use serde_json::json;
 use std::ops::Range;
 use std::sync::Arc;

@@ -3,12 +3,12 @@
 #![allow(clippy::unwrap_used, missing_docs)]
 
 use bytes::Bytes;
-use pontoon_api::{Revision, Term};
 use pontoon_state::apply::{Applied, History};
 use pontoon_state::{
     Command, Done, Entry, Feed, Key, Machine, MemKv, Outcome, Precondition, Refusal, RequestTag,
     Transaction, View, WatchEnd, Write, encode, invariant,
 };
+use pontoon_types::{Revision, Term};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};

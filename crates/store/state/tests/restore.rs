@@ -3,13 +3,13 @@
 #![allow(clippy::unwrap_used, missing_docs)]
 
 use futures::executor::block_on;
-use pontoon_api::Revision;
 use pontoon_state::apply::PastError;
 use pontoon_state::records::{self, Member, Record as _, Revocation, Token, Wish};
 use pontoon_state::{
     Command, Digest, Key, Object, Origin, Outcome, Precondition, Refusal, Replica as _,
     RestoreError, Restoring, Solo, Transaction, View, WatchEnd, encode, epoch, invariant,
 };
+use pontoon_types::Revision;
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use std::sync::Arc;

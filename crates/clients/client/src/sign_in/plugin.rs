@@ -42,7 +42,7 @@ pub(super) async fn run(plugin: &Plugin) -> Result<Issued, String> {
     if !status.success() {
         return Err(format!("failed ({status})"));
     }
-    let answer = pontoon_api::decode::yaml(output.as_bytes()).ok();
+    let answer = pontoon_types::decode::yaml(output.as_bytes()).ok();
     let answer = serde_json::from_str::<ExecCredential>(&output)
         .ok()
         .or_else(|| serde_json::from_value(answer?.value).ok())

@@ -8,8 +8,8 @@ use super::{KubeconfigError, joined};
 use crate::Credentials;
 use crate::files::{self, Readers};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use pontoon_api::decode;
-use pontoon_api::text;
+use pontoon_types::decode;
+use pontoon_types::text;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 

@@ -3,7 +3,7 @@
 use super::entries::{Cluster, File, User, given};
 use super::{FILE_BYTES, Kubeconfig, KubeconfigError, Profile, joined};
 use crate::files;
-use pontoon_api::text;
+use pontoon_types::text;
 use serde::Deserialize;
 use std::path::Path;
 

@@ -5,7 +5,7 @@ use super::{
 };
 use crate::{Credentials, files, pem};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use pontoon_api::text;
+use pontoon_types::text;
 use rustls_pki_types::CertificateDer;
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -432,7 +432,7 @@ async fn both_sides_are_told_why_a_clients_certificate_is_refused_and_what_to_do
         id: 2,
     };
     let names = ServerNames::of_cluster("cluster.local");
-    let node = pontoon_api::NodeName::new("edge-1");
+    let node = pontoon_types::NodeName::new("edge-1");
     let peers = &cluster.authorities.peers;
     let revoked = authority.administrator(now).unwrap();
     let revoke = Revocations::default();
@@ -616,7 +616,7 @@ async fn a_revocation_holds_from_the_next_handshake_on() {
 async fn a_replaced_machine_is_told_so_and_one_that_is_only_revoked_is_not() {
     use crate::{Port, Revocations, Revoked, Target, Told, told::Telling};
     let cluster = Cluster::new();
-    let (name, now) = (pontoon_api::NodeName::new("n1"), cluster.world.now());
+    let (name, now) = (pontoon_types::NodeName::new("n1"), cluster.world.now());
     let revoked = Revoked::new([(Target::Node("n1".into()), now)]);
     let replaced = revoked.clone().with_replaced(["n1".to_owned()]);
     let later = now + Duration::from_secs(1);

@@ -4,7 +4,7 @@ use super::{Cluster, ShapeId};
 use crate::shape::Shaped;
 use crate::slots::Slot;
 use crate::wake::Wake;
-use pontoon_api::PodUid;
+use pontoon_types::PodUid;
 use std::sync::Arc;
 
 /// A pod that is counted on a node.

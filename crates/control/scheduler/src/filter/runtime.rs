@@ -4,7 +4,7 @@
 use super::{Refusal, Rule};
 use crate::cluster::NodeEntry;
 use crate::shape::{Handler, NodeConstraint};
-use pontoon_api::node_features::Features;
+use pontoon_types::node_features::Features;
 
 pub fn admits(constraint: &NodeConstraint, node: &NodeEntry) -> bool {
     has_handler(constraint, node)

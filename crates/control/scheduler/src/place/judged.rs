@@ -6,7 +6,7 @@ use crate::explain::Explanation;
 use crate::filter::{Refusal, Rule};
 use crate::pending::PendingPod;
 use crate::wake::Wake;
-use pontoon_api::NodeName;
+use pontoon_types::NodeName;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -59,7 +59,7 @@ impl Definition for IngressClasses {
                 errors,
                 &field,
                 controller,
-                format::domain_and_path(controller),
+                pontoon_types::internal::domain_and_path(controller),
             ),
             _ => errors.push(FieldError::too_long(&field, CONTROLLER_BYTES)),
         }

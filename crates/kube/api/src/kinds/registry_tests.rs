@@ -109,3 +109,11 @@ fn columns_are_those_of_kubernetes() {
         );
     }
 }
+
+#[test]
+fn each_stored_name_is_that_of_the_served_kind() {
+    for (version, kind, name) in pontoon_types::internal::STORED_NAMES {
+        let kind = super::by_kind(version, kind).unwrap();
+        assert_eq!(kind.descriptor().resource(), *name);
+    }
+}

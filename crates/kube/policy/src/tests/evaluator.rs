@@ -1,5 +1,5 @@
 use super::*;
-use pontoon_api::selector::LabelSelector;
+use pontoon_types::selector::LabelSelector;
 use proptest::prelude::*;
 use proptest::sample::select;
 

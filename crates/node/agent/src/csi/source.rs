@@ -3,9 +3,9 @@
 use crate::driver::Current;
 use crate::volumes::claims;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Volume};
-use pontoon_api::volume::{self, local};
 use pontoon_csi::notes::PodVolume;
 use pontoon_csi::{PodMount, Usage};
+use pontoon_types::volume::{self, local};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
 use std::path::{Path, PathBuf};

@@ -4,8 +4,8 @@
 use super::claims::tell;
 use crate::context::Context;
 use crate::limits::{DRA_DRIVER_GRACE, DRA_LOOK_PERIOD};
-use pontoon_api::reservations::Note;
 use pontoon_runtime::records;
+use pontoon_types::reservations::Note;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::time::{Instant, sleep};

@@ -4,9 +4,9 @@ use super::Driver;
 use crate::limits::POD_PIDS_SHARE;
 use crate::{container, machine};
 use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::quantity::Quantity;
 use pontoon_runtime::cgroup::DiskIo;
 use pontoon_runtime::{Capability, ResourceLimits, SandboxId};
+use pontoon_types::quantity::Quantity;
 
 impl Driver {
     pub(super) fn sandbox_limits(&self, pod: &Pod) -> ResourceLimits {

@@ -5,7 +5,7 @@ use super::Driver;
 use crate::view::{PodView, Stage};
 use crate::volumes::{self, VolumeError, claims};
 use k8s_openapi::api::core::v1::{Pod, Volume};
-use pontoon_api::volume;
+use pontoon_types::volume;
 use std::path::Path;
 use std::sync::{Arc, Weak};
 

@@ -9,10 +9,10 @@ use crate::protections;
 use crate::published_logs;
 use crate::view::PodAddresses;
 use k8s_openapi::api::core::v1::Pod;
-use pontoon_api::name::PodUid;
 use pontoon_dns::resolv::{self, ClusterDns, HostAlias, PodDnsConfig, Policy, ResolvConf};
 use pontoon_lifecycle::Input;
 use pontoon_runtime::{PodIdentity, Protection, SandboxSpec};
+use pontoon_types::name::PodUid;
 use std::net::IpAddr;
 
 /// The domain of services' names until a server has said another.
@@ -271,7 +271,7 @@ impl Driver {
             tracing::warn!(pod = %self.view.pod.name, error, "the files of a pod could not be removed");
         })?;
         self.unmount_csi().await?;
-        if pontoon_api::volume::claims_of(&self.snapshot().pod).count() > 0 {
+        if pontoon_types::volume::claims_of(&self.snapshot().pod).count() > 0 {
             let local = self.context.provisioner.volumes.clone();
             let released = tokio::task::spawn_blocking(move || local.release_unused()).await;
             released.map_err(|panicked| panicked.to_string())?;

@@ -4,7 +4,7 @@ use super::{Current, Driver};
 use crate::metrics::Operation;
 use crate::volumes::{self, VolumeError, claims, nfs, plugin, published};
 use k8s_openapi::api::core::v1::Container;
-use pontoon_api::volume::{self, local};
+use pontoon_types::volume::{self, local};
 
 impl Driver {
     /// The local volumes that a container mounts.

@@ -1,8 +1,8 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
-use pontoon_api::name::NodeName;
 use pontoon_identity::tls::ClientCertificate;
 use pontoon_identity::{Authorities, Credentials, Identity, Presented, Roots, unverified};
+use pontoon_types::name::NodeName;
 use pontoon_world::World;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};

@@ -2,8 +2,8 @@
 
 use crate::limits::HISTORY_SERIES_COUNT;
 use parking_lot::Mutex;
-use pontoon_api::usage::kept::{DAY, HOUR, NODE_SERIES, Resolution};
 use pontoon_files::{Durability, PRIVATE};
+use pontoon_types::usage::kept::{DAY, HOUR, NODE_SERIES, Resolution};
 use pontoon_wire::node::v1::UsageQuestion;
 use pontoon_wire::pontoon::v1::UsagePoint;
 use prost::Message;

@@ -5,8 +5,8 @@
 
 use crate::limits::{KEPT_LOG_FILES_COUNT, KEPT_LOG_LEAST_BYTES};
 use parking_lot::Mutex;
-use pontoon_api::usage::kept::Origin;
 use pontoon_files::{Durability, PRIVATE};
+use pontoon_types::usage::kept::Origin;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Metadata};
 use std::io::{self, ErrorKind};

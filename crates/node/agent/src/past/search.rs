@@ -4,7 +4,7 @@
 use super::cursor::{Cursor, Filter, Source};
 use super::kept_logs::KeptLogs;
 use crate::limits::{LOG_CHUNK_BYTES, SEARCH_STEP_BLOCKS};
-use pontoon_api::selector::LabelSelector;
+use pontoon_types::selector::LabelSelector;
 use pontoon_wire::node::v1::LogQuestion;
 use pontoon_wire::pontoon::v1::{FoundLine, FoundLines};
 use prost::Message as _;

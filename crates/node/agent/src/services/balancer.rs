@@ -3,11 +3,11 @@
 use super::rule::{endpoints, is_ready, still_answers};
 use k8s_openapi::api::core::v1::{LoadBalancerIngress, Service};
 use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};
-use pontoon_api::name::NodeName;
-use pontoon_api::pool::{self, Announcers};
 use pontoon_network::dataplane::ServiceRule;
 use pontoon_network::exposure::Exposure;
 use pontoon_network::floating;
+use pontoon_types::name::NodeName;
+use pontoon_types::pool::{self, Announcers};
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 

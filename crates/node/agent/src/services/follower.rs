@@ -162,7 +162,7 @@ impl Drop for Following<'_> {
 mod tests {
     use super::*;
     use crate::NoNames;
-    use pontoon_api::name::NodeName;
+    use pontoon_types::name::NodeName;
 
     #[test]
     fn a_node_has_settled_only_as_far_as_both_its_rules_and_its_gateway() {

@@ -5,8 +5,8 @@
 
 use k8s_openapi::api::core::v1::ServiceSpec;
 use k8s_openapi::api::discovery::v1::{Endpoint as ApiEndpoint, EndpointHints};
-use pontoon_api::name::NodeName;
 use pontoon_network::dataplane::Endpoint;
+use pontoon_types::name::NodeName;
 
 /// `None` when the hints do not count.
 pub(super) fn preferred<'a>(

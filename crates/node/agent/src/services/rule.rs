@@ -3,10 +3,10 @@
 use super::hints;
 use k8s_openapi::api::core::v1::{Service, ServicePort as ApiPort};
 use k8s_openapi::api::discovery::v1::{Endpoint as ApiEndpoint, EndpointSlice};
-use pontoon_api::name::NodeName;
 use pontoon_network::dataplane::{
     Endpoint, InternalTraffic, Protocol, ServiceKey, ServicePort, ServiceRule,
 };
+use pontoon_types::name::NodeName;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 

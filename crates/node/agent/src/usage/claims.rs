@@ -9,7 +9,7 @@ use crate::machine;
 use crate::volumes::claims::bound;
 use k8s_openapi::api::core::v1::PersistentVolume;
 use parking_lot::Mutex;
-use pontoon_api::volume::{self, local};
+use pontoon_types::volume::{self, local};
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;

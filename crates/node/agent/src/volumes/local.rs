@@ -70,7 +70,7 @@ impl LocalVolumes {
     }
 
     fn path(&self, name: &str) -> io::Result<PathBuf> {
-        if !pontoon_api::validation::format::dns_subdomain(name).is_empty() {
+        if !pontoon_types::validation::format::dns_subdomain(name).is_empty() {
             return Err(io::Error::other(format!(
                 "{name:?} is not the name of a volume"
             )));

@@ -10,7 +10,7 @@ use super::local::one_line;
 use crate::driver::Current;
 use crate::limits::NFS_WAIT;
 use k8s_openapi::api::core::v1::{NFSVolumeSource, Volume};
-use pontoon_api::volume;
+use pontoon_types::volume;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::io::{self, Error};
 use std::net::Ipv6Addr;

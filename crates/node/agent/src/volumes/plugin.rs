@@ -3,7 +3,7 @@
 use super::claims;
 use crate::references::References;
 use k8s_openapi::api::core::v1::{Pod, Volume};
-use pontoon_api::volume::{self, local};
+use pontoon_types::volume::{self, local};
 
 pub(crate) const CSI: &str = "kubernetes.io/csi";
 pub(crate) const NFS: &str = "kubernetes.io/nfs";

@@ -10,11 +10,11 @@ use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Event, Pod, PodStatus, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use pontoon_agent::{Agent, Config, Connection, Dial, Memory, Names, Reserve};
-use pontoon_api::name::NodeName;
 use pontoon_client::transport::Trace;
 use pontoon_network::fake::FakeDataplane;
 use pontoon_runtime::Runtime;
 use pontoon_runtime::fake::FakeRuntime;
+use pontoon_types::name::NodeName;
 use pontoon_wire::node::v1::nodes_server::{Nodes, NodesServer};
 use pontoon_wire::node::v1::{
     AccountToken, AccountTokenRequest, Assign, Down, Hello, Note, OpenTunnel, PodReport, StatusAck,

@@ -4,12 +4,12 @@ use crate::stage::{Session, Stage, is_ready, pod, restarts, uid};
 use ipnet::Ipv4Net;
 use parking_lot::Mutex;
 use pontoon_agent::{Agent, Config};
-use pontoon_api::name::PodUid;
 use pontoon_network::dataplane::{
     Attached, Dataplane, DataplaneError, Description, PodAttachment, ServiceDelta, ServiceRule,
 };
 use pontoon_network::fake::FakeDataplane;
 use pontoon_network::upkeep::{Faults, Upkeep};
+use pontoon_types::name::PodUid;
 use serde_json::{Value, json};
 use std::net::IpAddr;
 use std::sync::Arc;

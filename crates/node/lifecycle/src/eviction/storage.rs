@@ -3,8 +3,8 @@
 use super::{Resource, is_critical};
 use k8s_openapi::api::core::v1::{Container, Pod, PodSpec, Volume};
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity as Text;
-use pontoon_api::pod::is_sidecar;
-use pontoon_api::quantity::Quantity;
+use pontoon_types::pod::is_sidecar;
+use pontoon_types::quantity::Quantity;
 use std::collections::BTreeMap;
 
 /// What is in a directory.

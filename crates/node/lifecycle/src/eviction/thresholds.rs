@@ -2,7 +2,7 @@
 
 use super::{Level, Resource};
 use crate::limits::{DISK_FREE_PERCENT, MEMORY_FREE_BYTES, PIDS_FREE_PERCENT};
-use pontoon_api::quantity::Quantity;
+use pontoon_types::quantity::Quantity;
 use std::collections::BTreeMap;
 use std::str::FromStr;
 

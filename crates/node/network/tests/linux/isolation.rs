@@ -9,12 +9,12 @@ use std::process::Command;
 use std::time::Duration;
 
 use nix::sched::{CloneFlags, setns};
-use pontoon_api::name::PodUid;
 use pontoon_network::dataplane::{
     Attached, Dataplane, Endpoint, InternalTraffic, PodAttachment, Protocol, ServiceKey,
     ServicePort, ServiceRule,
 };
 use pontoon_network::linux::{Config, LinuxDataplane};
+use pontoon_types::name::PodUid;
 
 const INSIDE: &str = "PONTOON_NETWORK_TEST_IS_INSIDE";
 /// How long a connection or an answer may take before the test calls it lost.

@@ -6,7 +6,6 @@ pub mod cuts;
 pub mod weather;
 
 use cuts::{Cuts, Cuttable};
-use pontoon_api::{Revision, Term};
 use pontoon_consensus::{Config, Consensus, Disk, Sealed, TlsParts, Tuning, serve};
 use pontoon_identity::{
     Authorities, KeyId, Keyring, Member, Presented, Roots, Secret, Vault, Wrapping,
@@ -15,6 +14,7 @@ use pontoon_state::{
     Command, Entry, Key, Leadership, Machine, Replica as _, Transaction, encode, invariant,
 };
 use pontoon_storage::{DataDir, Identity, StateStore};
+use pontoon_types::{Revision, Term};
 use pontoon_world::World;
 use serde_json::json;
 use std::collections::BTreeMap;

@@ -4,7 +4,7 @@ use super::Stage;
 use crate::kv::Kv;
 use crate::limits::LAST_EPOCH;
 use crate::outcome::{Outcome, Refusal};
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 
 impl<K: Kv> Stage<'_, K> {
     /// Sets the store to `revision` and marks everything before it as compacted. So watches, pages

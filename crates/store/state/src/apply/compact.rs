@@ -5,7 +5,7 @@ use super::{Stage, load, meta_key};
 use crate::kv::{Batch, Family, Kv, KvError};
 use crate::limits::COMPACTION_ENTRIES;
 use crate::outcome::Outcome;
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 
 impl<K: Kv> Stage<'_, K> {
     /// Removes the history up to `target`, and each version that a removed revision replaced. It

@@ -4,7 +4,7 @@
 //! byte, the replaced revision and a flag for a removal follow. So a compaction reads no versions.
 
 use crate::change::Change;
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 
 /// One change of the history.
 pub(super) struct Step<'a> {

@@ -13,7 +13,7 @@ use crate::packing::Packer;
 use crate::requests;
 use crate::view::View;
 use bytes::Bytes;
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 use std::sync::Arc;
 
 /// Pairs read at once when scanning.

@@ -17,7 +17,7 @@ use crate::requests::{self, Done, RequestTag};
 use crate::seeded::{self, Bug};
 use crate::tally;
 use crate::view::View;
-use pontoon_api::{Revision, Term};
+use pontoon_types::{Revision, Term};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -5,7 +5,7 @@ use super::{Action, Author, Extent};
 use crate::key::Key;
 use crate::kv::{Family, Kv, KvError, MemKv};
 use bytes::Bytes;
-use pontoon_api::Revision;
+use pontoon_types::Revision;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::sync::Arc;

@@ -3,7 +3,7 @@
 use super::*;
 use crate::limits::{JOURNAL_BYTES, JOURNAL_ENTRY_BYTES};
 use crate::{Command, Kv as _, Machine, MemKv, Object, Outcome, Transaction, View, encode};
-use pontoon_api::{Revision, Term};
+use pontoon_types::{Revision, Term};
 use serde_json::json;
 use std::sync::Arc;
 

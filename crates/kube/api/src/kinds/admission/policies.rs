@@ -2,9 +2,12 @@
 
 use super::{Cursor, Phase, fill, matching};
 use crate::jsonpath::Template;
-use crate::limits::{AUDIT_ANNOTATIONS, AUDIT_EXPRESSION_BYTES};
+use crate::limits::AUDIT_ANNOTATIONS;
 use crate::validation::{Errors, FieldError, format};
 use serde_json::{Value, json};
+
+/// The expression of one audit annotation, as in Kubernetes.
+const AUDIT_EXPRESSION_BYTES: usize = 5 << 10;
 
 /// The words that CEL reserves.
 const RESERVED: &str = "as break const continue else false for function if import in let loop \

@@ -77,7 +77,12 @@ pub(in crate::kinds) fn validate(spec: &JobSpec, path: &Path<'_>, errors: &mut E
 }
 
 fn managed_by(manager: &str, field: &Path<'_>, errors: &mut Errors) {
-    validation::each(errors, field, manager, format::domain_and_path(manager));
+    validation::each(
+        errors,
+        field,
+        manager,
+        pontoon_types::internal::domain_and_path(manager),
+    );
     if manager.len() > format::LABEL_BYTES {
         errors.push(FieldError::too_long(field, format::LABEL_BYTES));
     }

@@ -4,10 +4,10 @@
 use super::*;
 use crate::ledger::{Ledger, Settings};
 use crate::{Config, Connection, Dial, Memory, NoNames, Options, Reserve};
-use pontoon_api::name::NodeName;
 use pontoon_network::dataplane::RemoteNode;
 use pontoon_network::fake::FakeDataplane;
 use pontoon_runtime::fake::FakeRuntime;
+use pontoon_types::name::NodeName;
 use pontoon_wire::node::v1::{Fact, Facts, ServiceUpdate};
 use serde_json::json;
 use std::collections::BTreeMap;

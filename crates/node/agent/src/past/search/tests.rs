@@ -1,8 +1,8 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
 use crate::limits::FOUND_LINE_BYTES;
-use pontoon_api::usage::kept::Origin;
 use pontoon_runtime::log::{LineCutter, LogStream, LogWriter, Rotation};
+use pontoon_types::usage::kept::Origin;
 use pontoon_wire::pontoon::v1::SearchLogsRequest;
 use std::fs;
 

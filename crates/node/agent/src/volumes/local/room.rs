@@ -3,8 +3,8 @@
 use crate::limits::VOLUME_RESERVE_STEP_BYTES;
 use crate::machine;
 use parking_lot::Mutex;
-use pontoon_api::quantity::Quantity;
 use pontoon_lifecycle::eviction::{Signal, Thresholds};
+use pontoon_types::quantity::Quantity;
 use rustix::fs::{FallocateFlags, IFlags, fallocate, fstatfs, ioctl_getflags, ioctl_setflags};
 use rustix::io::Errno;
 use std::fs::{File, Metadata};

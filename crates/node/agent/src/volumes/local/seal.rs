@@ -5,7 +5,7 @@
 
 use super::{Home, LocalVolumes};
 use k8s_openapi::api::core::v1::PersistentVolumeClaim;
-use pontoon_api::volume::{self, local::USE_OLDER_DATA};
+use pontoon_types::volume::{self, local::USE_OLDER_DATA};
 use std::fs;
 use std::io;
 use std::os::unix::fs::symlink;

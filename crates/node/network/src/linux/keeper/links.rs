@@ -12,7 +12,7 @@ use crate::linux::netlink::{Link, Survey, reset_link};
 use crate::linux::plumbing::{self, LOOPBACK, Plan, failed, refused};
 use crate::linux::sysctls::Sysctl;
 use futures::future::join_all;
-use pontoon_api::name::PodUid;
+use pontoon_types::name::PodUid;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::sync::Arc;

@@ -199,17 +199,6 @@ pub fn path_segment(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// The name of a controller, such as `example.com/ingress`. Its path has the characters of RFC 3986.
-pub(crate) fn domain_and_path(text: &str) -> Vec<String> {
-    let is_allowed = |it: u8| it.is_ascii_alphanumeric() || b"/-._~%!$&'()*+,;=:".contains(&it);
-    match text.split_once('/') {
-        Some((domain, path)) if !path.is_empty() && path.bytes().all(is_allowed) => {
-            dns_subdomain(domain)
-        }
-        _ => vec!["must be a domain-prefixed path (such as \"acme.io/foo\")".to_owned()],
-    }
-}
-
 /// A key of a ConfigMap's or Secret's data: it becomes a file name.
 #[must_use]
 pub fn data_key(text: &str) -> Vec<String> {

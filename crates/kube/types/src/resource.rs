@@ -1,7 +1,7 @@
 //! Ties the Rust type of each built-in kind to the name that its objects are stored under.
 
-use k8s_openapi::api;
 use k8s_openapi::kube_aggregator::pkg::apis::apiregistration;
+use k8s_openapi::{Resource as _, api};
 use serde::de::DeserializeOwned;
 
 /// A kind in the version that is stored.
@@ -16,12 +16,9 @@ macro_rules! resources {
             const RESOURCE: &'static str = $name;
         })*
 
-        #[test]
-        fn each_name_is_that_of_the_served_kind() {
-            use k8s_openapi::Resource as _;
-            $(let kind = crate::kinds::by_kind(<$kind>::API_VERSION, <$kind>::KIND);
-            assert_eq!(kind.map(|it| it.descriptor().resource()).as_deref(), Some($name));)*
-        }
+        /// The `apiVersion`, kind and stored name of each [`Resource`].
+        pub const STORED_NAMES: &[(&str, &str, &str)] =
+            &[$((<$kind>::API_VERSION, <$kind>::KIND, $name),)*];
     };
 }
 

@@ -14,9 +14,6 @@ pub const MATCH_CONDITIONS: usize = 64;
 /// Audit annotations of one policy, as in Kubernetes.
 pub const AUDIT_ANNOTATIONS: usize = 20;
 
-/// The expression of one audit annotation, as in Kubernetes.
-pub(crate) const AUDIT_EXPRESSION_BYTES: usize = 5 << 10;
-
 /// All annotations of an object together: Kubernetes' `TotalAnnotationSizeLimitB`.
 pub const ANNOTATIONS_BYTES: usize = 256 << 10;
 
@@ -114,9 +111,6 @@ pub const TEMPLATE_BYTES: usize = 256 << 20;
 
 /// Ranges in all pools of addresses together. Each is compared with all others.
 pub const POOL_RANGES: usize = 256;
-
-/// Objects that one start order names. Each is judged whenever a workload beside a waiting pod changes.
-pub(crate) const DEPENDENCIES: usize = 64;
 
 /// The longest idle time before sleep: 30 days. A larger value is a mistake in the unit.
 pub(crate) const SLEEP_AFTER_SECONDS: u32 = 720 * 3600;
