@@ -33,7 +33,7 @@ test: needs-test clients images guest ## Runs all tests: unit, property, scripte
 
 .PHONY: test-guest
 test-guest: needs-build needs-cluster needs-registry needs-engines guest ## Runs the whole suites of the runtimes with control groups v2. CASES="limits:: stop::" runs a part
-	PONTOON_GUEST_CASES="$(or $(CASES),all)" $(CARGO) test --workspace --test '*_conformance' version_2 -- --nocapture
+	PONTOON_GUEST_CASES="$(or $(CASES),all)" $(CARGO) test --workspace --test process --test containerd version_2 -- --nocapture
 
 .PHONY: test-doors
 test-doors: needs-cluster build clients ## Gives every port its largest inputs, and checks what they cost: some minutes, as root

@@ -41,10 +41,25 @@ pub fn is_inside() -> bool {
 /// # Panics
 /// With the guest's output, unless every chosen case ran and passed and no control group is left.
 pub fn run(only_in_complete_run: &[&str]) {
+    run_module("", only_in_complete_run);
+}
+
+/// How the names of the cases in a `module_path!()` begin.
+#[doc(hidden)]
+#[must_use]
+pub fn prefix_of(module: &str) -> String {
+    let below_crate = module.split_once("::");
+    below_crate.map_or_else(String::new, |(_, path)| format!("{path}::"))
+}
+
+/// As [`run`], for the cases in a `module_path!()`.
+#[doc(hidden)]
+pub fn run_module(module: &str, only_in_complete_run: &[&str]) {
     assert!(!is_inside(), "a guest does not start another guest");
     let program = std::env::current_exe().expect("a test program knows its path");
     let filter = std::env::var("PONTOON_GUEST_CASES").unwrap_or_default();
-    let listed = cases::list(&program);
+    let mut listed = cases::list(&program);
+    listed.retain(|name| name.starts_with(&prefix_of(module)));
     let cases = cases::choose(&listed, &filter, only_in_complete_run);
     assert!(
         !cases.is_empty(),

@@ -42,7 +42,8 @@ fn main() -> ExitCode {
         "__server" => server(Path::new(word(2)), word(3)),
         "__all" => all(Path::new(word(2))),
         // What a test runner asks for when it lists tests.
-        "--list" => {}
+        "--list" if words.iter().any(|word| word == "--ignored") => {}
+        "--list" => println!("a_node_lives_in_namespaces_of_its_own: test"),
         _ => direct(),
     }
     ExitCode::SUCCESS

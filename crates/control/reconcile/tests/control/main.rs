@@ -4,4 +4,5 @@
 
 mod cluster;
 mod dependents;
+mod forecast;
 mod rollouts;

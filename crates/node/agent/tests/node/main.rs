@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, missing_docs)]
 
 mod clock;
+mod enrol;
 mod forced_deletion;
 mod host_image;
 mod pulls;

@@ -9,6 +9,7 @@ use std::cell::Cell;
 use std::fs;
 use std::process::Command;
 
+mod archives;
 mod checks;
 
 const CASES: u32 = 400;

@@ -1,0 +1,5 @@
+//! The checkers of histories.
+#![allow(clippy::unwrap_used)]
+
+mod crosscheck;
+mod mutations;

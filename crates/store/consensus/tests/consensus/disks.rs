@@ -1,0 +1,181 @@
+//! Members whose disks are full or slow: leadership goes where the disk is well, and nobody fails.
+
+use crate::members::{Members, brisk, put};
+use pontoon_consensus::limits::{
+    FLOOR_BYTES, PROPOSE_DEADLINE, RESERVED_BYTES, ROOMY_BYTES, SPACE_CHECK,
+};
+use pontoon_consensus::{Disk, Tuning};
+use pontoon_state::{ProposeError, Replica as _};
+use pontoon_storage::Identity;
+use std::fs;
+use std::time::Duration;
+
+/// Whatever takes longer than this hangs: the machine may be slow, not that slow.
+const LIMIT: Duration = Duration::from_secs(60);
+
+/// Several times as long as a leader whose disk is in trouble needs.
+const WHILE: Duration = Duration::from_secs(4);
+
+/// Waits until another than `than` leads.
+async fn another(members: &Members, than: u64) -> u64 {
+    let other = async {
+        loop {
+            let leader = members.leader().await;
+            if leader != than {
+                return leader;
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(LIMIT, other).await.unwrap()
+}
+
+async fn written(members: &Members, at: u64, name: &str) {
+    let done = async { while members.at(at).propose(put(name, "v")).await.is_err() {} };
+    tokio::time::timeout(LIMIT, done).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_without_room_hands_over_and_takes_part_again_when_room_returns() {
+    let members = Members::founded(&[1, 2, 3], brisk()).await;
+    let leader = members.leader().await;
+    written(&members, leader, "before").await;
+    members.agree().await;
+    members.weather(leader).leave(FLOOR_BYTES / 2);
+    let next = another(&members, leader).await;
+    written(&members, next, "without-it").await;
+    let through = members.at(leader).propose(put("through-it", "v")).await;
+    assert!(
+        matches!(&through, Err(ProposeError::Unavailable(why)) if why.contains("almost full")),
+        "{through:?}"
+    );
+    let read = members.at(leader).read().await;
+    assert!(read.is_err(), "it does not have what others wrote");
+    let reached = members.at(next).view().revision();
+    // It has no room for entries, and keeps to its leader all the same.
+    let follows = members.at(leader).leadership();
+    assert_eq!(follows.leader, Some(next));
+    assert!(members.at(leader).view().revision() < reached);
+    members.weather(leader).leave(u64::MAX);
+    members.reached(leader, reached).await;
+    members.agree().await;
+    members.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_follower_acknowledges_for_as_long_as_the_reserve_lasts() {
+    let members = Members::founded(&[1, 2, 3], brisk()).await;
+    let leader = members.leader().await;
+    for id in [1, 2, 3].into_iter().filter(|id| *id != leader) {
+        members.weather(id).leave(2 * FLOOR_BYTES - 1);
+    }
+    // They may not lead for want of room, and their acknowledgements are needed.
+    const { assert!(2 * FLOOR_BYTES <= RESERVED_BYTES) };
+    written(&members, leader, "x").await;
+    members.agree().await;
+    members.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn with_no_room_anywhere_the_leader_stays_and_refuses_until_there_is() {
+    let members = Members::founded(&[1, 2, 3], brisk()).await;
+    let leader = members.leader().await;
+    written(&members, leader, "before").await;
+    for id in [1, 2, 3] {
+        members.weather(id).leave(RESERVED_BYTES - 1);
+    }
+    // What was known of the room before is of no use after this.
+    tokio::time::sleep(SPACE_CHECK).await;
+    for id in [1, 2, 3] {
+        let begun = tokio::time::Instant::now();
+        let write = members.at(id).propose(put("x", "v")).await;
+        assert!(
+            matches!(&write, Err(ProposeError::Unavailable(why)) if why.contains(pontoon_wire::NO_ROOM)),
+            "{write:?}"
+        );
+        assert!(begun.elapsed() < PROPOSE_DEADLINE, "it is not asked again");
+    }
+    assert_eq!(members.leader().await, leader);
+    assert!(members.at(leader).read().await.is_ok(), "reads go on");
+    for id in [1, 2, 3] {
+        members.weather(id).leave(ROOMY_BYTES);
+    }
+    written(&members, leader, "after").await;
+    members.agree().await;
+    members.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_whose_disk_is_slow_hands_over_and_stays_when_all_are() {
+    let members = Members::founded(&[1, 2, 3], brisk()).await;
+    let first = members.leader().await;
+    written(&members, first, "before").await;
+    members.agree().await;
+    members.weather(first).slow(6_000);
+    let second = another(&members, first).await;
+    written(&members, second, "after").await;
+    // Nobody is better off: leadership does not wander.
+    for id in [1, 2, 3] {
+        members.weather(id).slow(9_000);
+    }
+    let term = members.at(second).leadership().term;
+    tokio::time::sleep(WHILE).await;
+    assert_eq!(members.leader().await, second);
+    assert_eq!(members.at(second).leadership().term, term);
+    members.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_whose_snapshot_is_damaged_stops_and_does_not_start_on_it_again() {
+    let tuning = Tuning {
+        snapshot_entries: 40,
+        kept_entries: 10,
+        ..brisk()
+    };
+    let mut members = Members::founded(&[1, 2, 3], tuning).await;
+    let leader = members.leader().await;
+    let behind = [1, 2, 3].into_iter().find(|id| *id != leader).unwrap();
+    written(&members, leader, "before").await;
+    members.kill(behind).await;
+    for n in 0..100 {
+        written(&members, leader, &format!("k{n}")).await;
+    }
+    let snapshots = members.root(leader).join("snapshots");
+    let last = async {
+        loop {
+            // The next is due when so many entries have come.
+            let wanted = members.at(leader).applied_index().saturating_sub(39);
+            let found = fs::read_dir(&snapshots).unwrap().find_map(|entry| {
+                let path = entry.unwrap().path();
+                let name = path.file_name()?.to_str()?.to_owned();
+                let index = name.strip_prefix("snapshot-")?.split('-').next()?;
+                (index.parse::<u64>().ok()? >= wanted).then_some(path)
+            });
+            match found {
+                Some(found) => return found,
+                None => tokio::time::sleep(Duration::from_millis(20)).await,
+            }
+        }
+    };
+    let snapshot = tokio::time::timeout(LIMIT, last).await.unwrap();
+    let current = snapshot.join("CURRENT");
+    let mut content = fs::read(&current).unwrap();
+    content[3] ^= 1;
+    fs::write(&current, content).unwrap();
+    let replica = members.at(leader).clone();
+    members.start(behind).await;
+    let why = tokio::time::timeout(LIMIT, replica.fatal()).await.unwrap();
+    assert!(why.contains("CURRENT is not what was written"), "{why}");
+    drop(replica);
+    let root = members.root(leader).to_owned();
+    members.kill(leader).await;
+    let identity = Identity {
+        cluster: "test".into(),
+        node: leader,
+    };
+    let error = Disk::open(&root, &identity, &members.vault(leader)).unwrap_err();
+    assert!(error.is_damage(), "{error}");
+    // The others go on without it.
+    written(&members, members.leader().await, "after").await;
+    members.stop().await;
+}

@@ -1,0 +1,74 @@
+//! Members near and far from each other: a leader that is heard stays, and one that is lost is
+//! replaced.
+
+use crate::members::{Members, brisk, put};
+use pontoon_state::Replica as _;
+use std::time::{Duration, Instant};
+
+/// Whatever takes longer than this hangs: the machine may be slow, not that slow.
+const LIMIT: Duration = Duration::from_secs(60);
+
+/// Elections that follow each other show within this time.
+const WHILE: Duration = Duration::from_secs(6);
+
+async fn written(members: &Members, at: u64, name: &str) {
+    let done = async { while members.at(at).propose(put(name, "v")).await.is_err() {} };
+    tokio::time::timeout(LIMIT, done).await.unwrap();
+}
+
+/// Members this far apart keep their leader while they write and read through each of them, and
+/// find another when it is lost.
+async fn keep_their_leader(round_trip: Duration) {
+    let mut members = Members::distant(&[1, 2, 3], brisk(), round_trip).await;
+    members.leader().await;
+    members.agree().await;
+    let leader = members.leader().await;
+    let term = members.at(leader).leadership().term;
+    let (begun, mut number) = (Instant::now(), 0);
+    while begun.elapsed() < WHILE {
+        let at = 1 + number % 3;
+        written(&members, at, &format!("k{number}")).await;
+        members.at(at).read().await.unwrap();
+        number += 1;
+    }
+    assert_eq!(members.leader().await, leader);
+    assert_eq!(
+        members.at(leader).leadership().term,
+        term,
+        "nobody stood against it"
+    );
+    members.kill(leader).await;
+    let next = members.leader().await;
+    written(&members, next, "after").await;
+    members.agree().await;
+    members.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_on_two_continents_keep_their_leader() {
+    keep_their_leader(Duration::from_millis(100)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn members_half_around_the_world_keep_their_leader() {
+    keep_their_leader(Duration::from_millis(300)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_lost_leader_is_replaced_within_a_second_on_a_fast_network() {
+    let mut members = Members::certified(&[1, 2, 3], pontoon_consensus::Tuning::standard()).await;
+    let mut fastest = Duration::MAX;
+    // Other programs may keep the processors busy for a moment, but not each time.
+    for round in 0..5 {
+        let leader = members.leader().await;
+        members.agree().await;
+        let begun = Instant::now();
+        members.kill(leader).await;
+        let next = members.leader().await;
+        written(&members, next, &format!("round {round}")).await;
+        fastest = fastest.min(begun.elapsed());
+        members.start(leader).await;
+    }
+    assert!(fastest < Duration::from_secs(1), "{fastest:?}");
+    members.stop().await;
+}

@@ -1,0 +1,15 @@
+//! Replicas in one process.
+#![allow(clippy::unwrap_used)]
+
+mod agreement;
+mod cluster;
+mod corruption;
+mod disks;
+mod distance;
+mod keys;
+mod members;
+mod membership;
+mod partition;
+mod records;
+mod single;
+mod survivor;

@@ -1,0 +1,7 @@
+//! The state machine, through its public interface.
+#![allow(clippy::unwrap_used)]
+
+mod compression;
+mod large_transactions;
+mod machine;
+mod restore;

@@ -1,0 +1,10 @@
+//! The log and the state on disk.
+#![allow(clippy::unwrap_used)]
+
+mod bad_blocks;
+mod kv;
+mod log;
+mod log_faults;
+mod log_keys;
+mod sealed;
+mod vault;

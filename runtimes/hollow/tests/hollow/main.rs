@@ -1,0 +1,5 @@
+//! The hollow runtime.
+#![allow(clippy::unwrap_used)]
+
+mod conformance;
+mod simulation;
