@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -32,6 +33,41 @@ pub struct Report {
     pub node: Usage,
     /// The running containers by name, of each pod by uid.
     pub pods: BTreeMap<String, BTreeMap<String, Usage>>,
+}
+
+impl Report {
+    /// The NodeMetrics with this metadata.
+    #[must_use]
+    pub fn node_metrics(&self, metadata: Value) -> Value {
+        self.object("NodeMetrics", metadata, "usage", resources(self.node))
+    }
+
+    /// The PodMetrics with this metadata, if the pod with this uid was measured.
+    #[must_use]
+    pub fn pod_metrics(&self, uid: &str, metadata: Value) -> Option<Value> {
+        let containers = self.pods.get(uid)?.iter();
+        let containers =
+            containers.map(|(name, usage)| json!({"name": name, "usage": resources(*usage)}));
+        Some(self.object("PodMetrics", metadata, "containers", containers.collect()))
+    }
+
+    fn object(&self, kind: &str, mut metadata: Value, field: &str, usage: Value) -> Value {
+        let at = format!("{:.0}", self.at);
+        metadata["creationTimestamp"] = at.as_str().into();
+        let window = format!(
+            "{}.{:03}s",
+            self.window_millis / 1000,
+            self.window_millis % 1000
+        );
+        json!({
+            "kind": kind, "apiVersion": "metrics.k8s.io/v1beta1", "metadata": metadata,
+            "timestamp": at, "window": window, field: usage,
+        })
+    }
+}
+
+fn resources(usage: Usage) -> Value {
+    json!({"cpu": format!("{}n", usage.nanocores), "memory": format!("{}Ki", usage.bytes >> 10)})
 }
 
 /// A question to the adapter of a group.

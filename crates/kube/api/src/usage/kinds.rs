@@ -1,6 +1,5 @@
 //! NodeMetrics and PodMetrics of `metrics.k8s.io`. They are made for each answer, and never stored.
 
-use super::{Report, Usage};
 use crate::kind::{Admitted, Column, Descriptor, Kind, Part, Refusal, Scope, Verb};
 use crate::quantity::Quantity;
 use crate::schema::Definitions;
@@ -43,47 +42,12 @@ impl Metrics {
         })
     }
 
-    fn object(&self, report: &Report, mut metadata: Value, field: &str, usage: Value) -> Value {
-        let at = format!("{:.0}", report.at);
-        metadata["creationTimestamp"] = at.as_str().into();
-        let window = format!(
-            "{}.{:03}s",
-            report.window_millis / 1000,
-            report.window_millis % 1000
-        );
-        json!({
-            "kind": self.0.kind, "apiVersion": self.0.api_version(), "metadata": metadata,
-            "timestamp": at, "window": window, field: usage,
-        })
-    }
-
     fn refusal(&self) -> Refusal {
         Refusal::Malformed(format!(
             "{} are measured, and cannot be written",
             self.0.kind
         ))
     }
-}
-
-impl Report {
-    /// The NodeMetrics with this metadata.
-    #[must_use]
-    pub fn node_metrics(&self, metadata: Value) -> Value {
-        NODES.object(self, metadata, "usage", resources(self.node))
-    }
-
-    /// The PodMetrics with this metadata, if the pod with this uid was measured.
-    #[must_use]
-    pub fn pod_metrics(&self, uid: &str, metadata: Value) -> Option<Value> {
-        let containers = self.pods.get(uid)?.iter();
-        let containers =
-            containers.map(|(name, usage)| json!({"name": name, "usage": resources(*usage)}));
-        Some(PODS.object(self, metadata, "containers", containers.collect()))
-    }
-}
-
-fn resources(usage: Usage) -> Value {
-    json!({"cpu": format!("{}n", usage.nanocores), "memory": format!("{}Ki", usage.bytes >> 10)})
 }
 
 /// What a node, or all containers of a pod, use of a resource.
