@@ -4,7 +4,7 @@ usage: check.py CARGO_SEMVER_CHECKS COMMIT TARGET_DIRECTORY
 
 cargo-semver-checks reads one crate at a time, so an item that is re-exported from another crate
 looks missing to it. Here such items are copied into the rustdoc JSON of the crate that re-exports
-them, and get all checks. The tool does not compare the types of parameters, results and fields.
+them, and get all checks. The tool compares no types, so `signatures.py` does.
 """
 
 import json
@@ -15,6 +15,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+from signatures import Api, compare
+
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parent.parent
 CARGO = os.environ.get("CARGO", "cargo")
@@ -22,6 +24,19 @@ CARGO = os.environ.get("CARGO", "cargo")
 # The members of rustdoc's JSON that list the ids of an item's parts.
 PARTS = {"items", "impls", "implementations", "fields", "variants", "tuple"}
 IDS_PER_CRATE = 10_000_000
+
+NEWEST_RELEASE = "61ecc64"
+# Only these get new public items. `pontoon_types` is internal but for what `pontoon_api` exports.
+MAY_GROW = (
+    "pontoon_client::",
+    "pontoon_runtime::Runtime.",
+    "pontoon_wire::pontoon::v1::",
+    "pontoon_types::",
+    "pontoon_test",
+    "pontoon_sim::",
+)
+# 0.2.0 was released with `impl Into<Kind>` in these. The tests of `routes` have the callers of both releases.
+WIDENED_SINCE = {"ddb9ecc": ("Stated::next", "Compiled::depends_on")}
 
 
 def unpack(commit, source):
@@ -120,6 +135,16 @@ def is_compatible(tool, old, new):
     return result.returncode == 0
 
 
+def signature_faults(commit: str, released: Path, current: Path) -> list[str]:
+    old, new = (Api({it.stem: json.loads(it.read_text()) for it in tree.iterdir()}) for tree in (released, current))
+    changed, added = compare(old, new)
+    widened = WIDENED_SINCE.get(commit[:7], ())
+    faults = [f"{path}\n  {how}" for path, how in sorted(changed.items()) if not path.endswith(widened)]
+    if commit.startswith(NEWEST_RELEASE):
+        faults += [f"{path} is new: move it into `internal`" for path in added if not path.startswith(MAY_GROW)]
+    return faults
+
+
 def main(tool, commit, target):
     target = Path(target).resolve()
     work = target / "compat"
@@ -130,7 +155,10 @@ def main(tool, commit, target):
         unpack(commit, work / "source")
         document(work / "source", target, released)
     document(ROOT, target, current)
-    broken = [old.stem for old in sorted(released.iterdir()) if not is_compatible(tool, old, current / old.name)]
+    faults = signature_faults(commit, released, current)
+    print("\n".join(faults) or "signatures: ok", flush=True)
+    broken = ["signatures"] if faults else []
+    broken += [old.stem for old in sorted(released.iterdir()) if not is_compatible(tool, old, current / old.name)]
     if broken:
         sys.exit(f"not compatible with {commit}: {', '.join(broken)}")
 

@@ -26,6 +26,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod objects;
+mod released_callers;
 mod traffic;
 
 use objects::Objects;
