@@ -13,6 +13,14 @@ RCLONE ?= $(TARGET)/s3/bin/rclone
 DENY ?= $(TARGET)/deny/bin/cargo-deny
 # SEMVER=PATH names a cargo-semver-checks that is installed.
 SEMVER ?= $(TARGET)/semver/bin/cargo-semver-checks
+# The machine's cargo-nextest, or one that is installed here.
+NEXTEST ?= $(or $(shell command -v cargo-nextest),$(TARGET)/nextest-tool/bin/cargo-nextest)
+# PROFILE=quick builds and tests with light optimisation.
+PROFILE ?= dev
+# Most tests wait more than they compute. .config/nextest.toml says how many slots each takes.
+SLOTS ?= $(shell echo $$((4 * $$(nproc))))
+# Always the whole workspace: another choice of packages changes the features of libraries, and builds them again.
+RUN_TESTS = PONTOON_VENV=$(abspath $(VENV)) $(NEXTEST) nextest run --workspace --cargo-profile $(PROFILE)
 
 .PHONY: help
 help: ## Shows this list
@@ -28,8 +36,23 @@ images: ## Builds nginx, an API and PostgreSQL from Debian's packages into image
 	examples/shop/build.sh $(TARGET)/images
 
 .PHONY: test
-test: needs-test clients images guest ## Runs all tests: unit, property, scripted, and end to end with real clients
-	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace --no-fail-fast
+test: needs-test $(NEXTEST) ## Runs the tests: unit, property, scripted, and end to end with real clients. TESTS=word runs a part
+	$(MAKE) clients images & $(CARGO) test --workspace --profile $(PROFILE) --no-run; built=$$?; wait $$! && exit $$built
+	$(RUN_TESTS) --test-threads $(SLOTS) $(TESTS)
+	$(if $(TESTS),,$(CARGO) test --workspace --profile $(PROFILE) --doc --quiet)
+
+# Cargo builds the program for `command_line`, its own test.
+.PHONY: stories
+stories: clients $(NEXTEST) ## Builds only the program and runs the end-to-end tests, as root. TESTS=tutorial:: runs a part
+	$(RUN_TESTS) --test-threads $(SLOTS) --test stories --test command_line $(TESTS)
+
+.PHONY: test-all
+test-all: test test-emulated compat upgrades sim ## Also runs the suites in emulated machines, compat, upgrades and the simulation
+
+.PHONY: test-emulated
+test-emulated: needs-build needs-cluster needs-registry needs-engines guest $(NEXTEST) ## Runs the runtimes with control groups v2, in emulated machines
+	$(RUN_TESTS) --profile emulated --test process --test containerd
+	@.ci/suites passed $@
 
 .PHONY: test-guest
 test-guest: needs-build needs-cluster needs-registry needs-engines guest ## Runs the whole suites of the runtimes with control groups v2. CASES="limits:: stop::" runs a part
@@ -66,8 +89,8 @@ quick: needs-compiler ## Gives a first test result without RocksDB or root. CRAT
 	$(CARGO) test --lib $(addprefix -p pontoon-,$(or $(CRATES),scheduler lifecycle diagnosis))
 
 .PHONY: test-unit
-test-unit: needs-unit ## Runs the tests of all crates that need no cluster
-	$(CARGO) test --workspace --lib
+test-unit: needs-unit $(NEXTEST) ## Runs the tests of all crates that need no cluster
+	$(RUN_TESTS) --test-threads $(SLOTS) --lib $(TESTS)
 
 .PHONY: lint
 lint: needs-build ## Checks format and lints, and changes nothing
@@ -83,13 +106,15 @@ advisories: $(DENY) ## Looks for libraries with known faults in the RustSec data
 	$(DENY) --locked check advisories
 
 .PHONY: compat
-compat: needs-build needs-python $(SEMVER) ## Holds the public API of all library crates against the commit RELEASED=ddb9ecc
-	CARGO="$(CARGO)" python3 -B tests/compat/check.py $(SEMVER) $(or $(RELEASED),ddb9ecc) $(TARGET)
+compat: needs-build needs-python $(SEMVER) ## Holds the public API of all library crates against the commit RELEASED=61ecc64
+	python3 -B -m unittest discover -s tests/compat
+	$(CARGO) test --workspace --test cases released_callers::
+	CARGO="$(CARGO)" python3 -B tests/compat/check.py $(SEMVER) $(or $(RELEASED),61ecc64) $(TARGET)
+	@$(if $(RELEASED),,.ci/suites passed $@)
 
 .PHONY: verify
-verify: lint deny needs-test clients images guest ## Checks format, lints, documentation and tests, and changes nothing
+verify: lint deny test ## Checks format, lints, documentation and tests, and changes nothing
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps
-	PONTOON_VENV=$(abspath $(VENV)) $(CARGO) test --workspace
 
 .PHONY: reference
 reference: needs-build ## Writes the pages of docs/reference that follow from the code
@@ -164,15 +189,21 @@ power-cuts: needs-build needs-chaos ## Cuts the power of three real servers as o
 	$(TARGET)/release/chaos --servers 3 --seconds 600 --dense --faults power-cut,power-cut-all --out $(TARGET)/chaos $(CHAOS)
 
 # The old version has a target directory of its own, so that neither build replaces the other.
-OLD := $(abspath $(TARGET))/old
+FROM ?= 61ecc64
+OLD = $(abspath $(TARGET))/old
 
 .PHONY: upgrades
-upgrades: needs-cluster build clients ## Upgrades a cluster under load from the commit FROM=HEAD~20 and back, ROUNDS=20 times, as root
+upgrades: needs-build needs-cluster clients ## Upgrades a cluster under load from the commit FROM=61ecc64 and back, ROUNDS=20 times, as root
+	commit=$$(git rev-parse --verify "$(FROM)^{commit}") && $(MAKE) $(OLD)/pontoon-$$commit && \
+	  PONTOON_VENV=$(abspath $(VENV)) PONTOON_OLD_BIN=$(OLD)/pontoon-$$commit PONTOON_ROUNDS=$(or $(ROUNDS),20) \
+	  $(CARGO) test --workspace --test stories --test command_line upgrades:: -- --nocapture
+	@$(if $(filter 61ecc64,$(FROM)),.ci/suites passed $@)
+
+$(OLD)/pontoon-%:
 	rm -rf $(OLD)/source && mkdir -p $(OLD)/source
-	git archive $(or $(FROM),HEAD~20) | tar -xm -C $(OLD)/source
+	git archive $* | tar -xm -C $(OLD)/source
 	$(CARGO) build --manifest-path $(OLD)/source/Cargo.toml --target-dir $(OLD) -p pontoon
-	PONTOON_VENV=$(abspath $(VENV)) PONTOON_OLD_BIN=$(OLD)/debug/pontoon PONTOON_ROUNDS=$(or $(ROUNDS),20) \
-	  $(CARGO) test -p pontoon-tests --test stories upgrades:: -- --nocapture
+	cp $(OLD)/debug/pontoon $@
 
 .PHONY: xterm
 xterm: needs-xterm ## Builds the console's terminal again, from Debian's node-xterm and esbuild
@@ -226,6 +257,10 @@ $(TARGET)/s3/bin/rclone:
 $(TARGET)/deny/bin/cargo-deny: | needs-compiler
 	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/deny --channel conda-forge cargo-deny=0.19 2>/dev/null || \
 	  $(CARGO) install --locked --debug --root $(TARGET)/deny cargo-deny@^0.19
+
+$(TARGET)/nextest-tool/bin/cargo-nextest: | needs-compiler
+	micromamba create --yes --quiet --prefix $(abspath $(TARGET))/nextest-tool --channel conda-forge cargo-nextest 2>/dev/null || \
+	  $(CARGO) install --locked --debug --root $(TARGET)/nextest-tool cargo-nextest@0.9.132
 
 # Unoptimised, it compiles in some minutes. A newer Rust may need a newer version, for rustdoc's format.
 $(TARGET)/semver/bin/cargo-semver-checks:

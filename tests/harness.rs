@@ -137,8 +137,9 @@ pub fn eventually_within<T>(
             start.elapsed() < patience,
             "{what}: not within {patience:?}; last seen: {why}"
         );
-        // The pause between two questions, so that asking does not slow down what is waited for.
-        std::thread::sleep(Duration::from_millis(20));
+        // Most probes start a client, which takes the processor from what is waited for. So the pause grows.
+        let (shortest, longest) = (Duration::from_millis(20), Duration::from_millis(400));
+        std::thread::sleep((start.elapsed() / 4).clamp(shortest, longest));
     }
 }
 

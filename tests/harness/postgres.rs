@@ -64,10 +64,12 @@ spec:
 /// When they cannot be built.
 #[must_use]
 pub fn shop_images() -> PathBuf {
-    static TURN: Mutex<()> = Mutex::new(());
-    let _turn = TURN.lock();
+    let script = root().join("examples/shop/build.sh");
+    // Tests run in several processes, and only one may build.
+    let turn = std::fs::File::open(&script).expect("the script is in the repository");
+    turn.lock().expect("files can be locked");
     let images = binary().with_file_name("../images");
-    let built = Command::new(root().join("examples/shop/build.sh"))
+    let built = Command::new(script)
         .arg(&images)
         .output()
         .expect("the script is in the repository");
