@@ -1,25 +1,14 @@
 //! The agent as a whole: what it is started with, and how it ends.
 
-use crate::admission::Admission;
-use crate::context::Context;
-use crate::housekeeping::{self, Pressure};
+mod wiring;
+
+use crate::cluster::{Cluster, dial::Dial};
+use crate::host::{node::Reserve, options::Options};
 use crate::ledger::{Contents, Ledger, LedgerError};
-use crate::limits::PODS_DEFAULT_COUNT;
-use crate::node::{Capacity, Reserve};
-use crate::options::Options;
-use crate::other_nodes::OtherNodes;
+use crate::network::{Network, gateway, services::Names};
+use crate::past::Past;
 use crate::pods::Pods;
-use crate::policies::Policies;
-use crate::provisioner::Provisioner;
-use crate::report::Reporter;
-use crate::services::{Names, Services};
-use crate::session::{Dial, Session};
-use crate::topics::Topics;
-use crate::tunnel::Tunnels;
-use crate::usage::Meter;
-use crate::volumes::local::LocalVolumes;
-use parking_lot::RwLock;
-use pontoon_dns::resolv::ResolvConf;
+use crate::session::status;
 use pontoon_network::dataplane::Dataplane;
 use pontoon_runtime::Runtime;
 use pontoon_types::name::NodeName;
@@ -85,16 +74,18 @@ pub enum StartError {
 
 /// A running agent.
 pub struct Agent {
-    context: Arc<Context>,
+    cluster: Arc<Cluster>,
+    network: Arc<Network>,
+    past: Arc<Past>,
+    status: Arc<status::Sources>,
     pods: Arc<Pods>,
     tasks: JoinSet<()>,
-    synced: watch::Receiver<bool>,
 }
 
 impl std::fmt::Debug for Agent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Agent")
-            .field("node", &self.context.node)
+            .field("node", &self.cluster.node)
             .finish_non_exhaustive()
     }
 }
@@ -130,7 +121,6 @@ impl Agent {
     /// # Errors
     /// See [`StartError`].
     pub async fn start_with(config: Config, options: Options) -> Result<Self, StartError> {
-        let (labels, dial) = (config.labels.clone(), Arc::clone(&config.dial));
         let (ledger, contents) = match config.memory {
             Memory::None => (Ledger::blank(), Contents::default()),
             Memory::Kept => {
@@ -139,66 +129,13 @@ impl Agent {
                 opened.await.expect("opening the ledger does not panic")?
             }
         };
-        let context = Arc::new(context(config, ledger, options)?);
-        *context.settings.write() = contents.settings;
-        context.services.restore(&contents.services);
-        if !contents.nodes.is_empty() {
-            context.nodes.restore(contents.nodes);
-        }
-        let mut tasks = JoinSet::new();
-        tasks.spawn(Arc::clone(&context.ledger).run());
-        context.services.follow_zone(&context.topics, &mut tasks);
-        crate::services::outside::start(&context, &mut tasks);
-        tasks.spawn(Arc::clone(&context.topics).run());
-        let (dataplane, world) = (Arc::clone(&context.dataplane), context.world.clone());
-        if let Some(policies) = &context.policies {
-            tasks.spawn(Arc::clone(policies).run(Arc::clone(&dataplane)));
-        }
-        tasks.spawn(Arc::clone(&context.nodes).run(Arc::clone(&dataplane)));
-        tasks.spawn(Arc::clone(&context.services).run(dataplane, world));
-        tasks.spawn(crate::encryption::run(Arc::clone(&context)));
-        crate::csi::start(&context, &mut tasks);
-        crate::past::load(&context).await;
-        let pods = Pods::begin(Arc::clone(&context)).await;
-        pods.restore(contents.pods);
-        for runtime in context.runtimes.values() {
-            tasks.spawn(Arc::clone(&pods).follow(Arc::clone(runtime)));
-        }
-        crate::upkeep::start(&context, &pods, &mut tasks);
-        housekeeping::start(&pods, &mut tasks);
-        crate::past::start(&pods, &mut tasks);
-        crate::devices::start(&context, &mut tasks);
-        tasks.spawn_blocking(context.provisioner.volumes.unfinished_copies());
-        crate::backups::start(&context, &pods, &dial, &mut tasks);
-        crate::authorities::start(&pods, &dial, &mut tasks);
-        crate::kubelet_port::start(&pods, &dial, &mut tasks);
-        tasks.spawn(crate::overlap::watch(Arc::clone(&context)));
-        let (sender, synced) = watch::channel(false);
-        crate::gateway::start(&context, synced.clone(), &mut tasks);
-        crate::provisioner::start(&pods, synced.clone(), &mut tasks);
-        let paths = crate::paths::start(&context, synced.clone(), &mut tasks);
-        let session = Session {
-            context: Arc::clone(&context),
-            pods: Arc::clone(&pods),
-            tunnels: Tunnels::new(Arc::clone(&pods)),
-            dial,
-            labels,
-            paths,
-            synced: sender,
-        };
-        tasks.spawn(session.run());
-        Ok(Self {
-            context,
-            pods,
-            tasks,
-            synced,
-        })
+        wiring::start(config, options, ledger, contents).await
     }
 
     /// True while a session is up and the server has named everything: for `/readyz`.
     #[must_use]
     pub fn synced(&self) -> watch::Receiver<bool> {
-        self.synced.clone()
+        self.cluster.synced.clone()
     }
 
     /// Whether a pod of this node is known, whatever its state.
@@ -209,7 +146,7 @@ impl Agent {
 
     /// What the node has too little of, in words; while it has, no pods are placed on it.
     pub async fn shortages(&self) -> Vec<&'static str> {
-        crate::node::shortages(&self.context).await
+        status::shortages(&self.status).await
     }
 
     /// For a machine that shuts down: ends all pods within `grace`, critical ones last, and reports
@@ -229,80 +166,15 @@ impl Agent {
     /// true, and removed from the node. Nothing of that is reported: the objects stay as they are.
     pub async fn clear(self, grace: Duration, hurry: &watch::Receiver<bool>) {
         self.pods.discard(grace, hurry).await;
-        let context = Arc::clone(&self.context);
+        let network = Arc::clone(&self.network);
         self.end().await;
-        crate::gateway::stop(&context).await;
+        gateway::stop(&network).await;
     }
 
     async fn end(mut self) {
-        self.context.topics.save();
-        self.context.ledger.flush().await;
+        self.cluster.topics.save();
+        self.cluster.ledger.flush().await;
         self.tasks.shutdown().await;
-        self.context.with_past(|past| past.history.save()).await;
+        self.past.run(|past| past.history.save()).await;
     }
-}
-
-pub(crate) fn context(
-    config: Config,
-    ledger: Arc<Ledger>,
-    options: Options,
-) -> Result<Context, StartError> {
-    let first = config.runtimes.first().ok_or(StartError::NoRuntime)?;
-    let default_handler = first.handler().to_owned();
-    let mut runtimes: BTreeMap<String, Arc<dyn Runtime>> = BTreeMap::new();
-    for runtime in config.runtimes {
-        let handler = runtime.handler().to_owned();
-        if runtimes.insert(handler.clone(), runtime).is_some() {
-            return Err(StartError::TwoRuntimes(handler));
-        }
-    }
-    let reserve = options.housekeeping.reserve.unwrap_or(config.reserve);
-    let devices = options
-        .kubelet_dir
-        .as_ref()
-        .map(|_| crate::devices::open(&config.directory));
-    let pods = config.pods.unwrap_or(PODS_DEFAULT_COUNT);
-    let topics = Arc::new(Topics::new(Arc::clone(&ledger)));
-    let capacity = Capacity::measure(&config.directory, pods, reserve);
-    let thresholds = options.housekeeping.thresholds.clone();
-    let mut volumes = LocalVolumes::leaving(&config.directory, thresholds);
-    volumes.epoch_file = config.dial.epoch_file();
-    let services = Services::new(config.node.clone(), config.names.clone());
-    Ok(Context {
-        capacity,
-        admission: Admission::new(&capacity, &options),
-        reporter: Arc::new(Reporter::new(config.node.clone(), config.world.clone())),
-        services: Arc::new(services.hollow(options.hollow_tables.is_some())),
-        nodes: Arc::default(),
-        policies: config
-            .dataplane
-            .enforces_policies()
-            .then(|| Policies::follow(&topics)),
-        encryption: crate::encryption::Encryption::follow(&topics),
-        topics,
-        old_token_keys: watch::Sender::default(),
-        others: OtherNodes::default(),
-        provisioner: Arc::new(Provisioner::new(volumes)),
-        csi: crate::csi::Csi::default(),
-        names: config.names,
-        pressure: Pressure::default(),
-        observed: watch::Sender::default(),
-        meter: Meter::default(),
-        past: crate::past::Past::new(&config.directory, options.kept_logs_bytes),
-        pulls: crate::driver::pulls::Pulls::default(),
-        trash: crate::trash::Trash::new(&config.directory),
-        devices: devices.transpose()?,
-        claims: crate::devices::claims::open(&config.directory, &options)?,
-        node: config.node,
-        world: config.world,
-        directory: config.directory,
-        options,
-        runtimes,
-        default_handler,
-        dataplane: config.dataplane,
-        ledger,
-        line: watch::Sender::new(None),
-        settings: RwLock::new(None),
-        resolv_conf: Arc::new(ResolvConf::parse(&config.resolv_conf)),
-    })
 }

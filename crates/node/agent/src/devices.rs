@@ -1,52 +1,98 @@
 //! The agent's part in devices: it tells servers of those of plugins, and gives containers those of
 //! plugins and of claims.
 
-pub(crate) mod claims;
+mod claims;
 mod slices;
 
-use crate::context::Context;
-use crate::driver::Driver;
+use crate::cluster::Cluster;
+use crate::host::Host;
 use crate::ledger::LedgerError;
 use crate::limits::RECONNECT_MAX;
-use crate::volumes;
 use k8s_openapi::api::core::v1::{Container, Pod};
+use pontoon_devices::claims::{Claims, Driver};
 use pontoon_devices::{Devices, Request, cdi};
-use pontoon_runtime::{ContainerSpec, StartOptions};
+use pontoon_runtime::{ContainerSpec, PodIdentity, Runtime, StartOptions};
 use pontoon_types::quantity::Quantity;
+use pontoon_volumes::internal::mounts;
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
-pub(crate) fn open(directory: &Path) -> Result<Arc<Devices>, LedgerError> {
-    let path = directory.join("devices.json");
-    let opened = Devices::open(path.clone(), directory.join("pods"));
-    opened
-        .map(Arc::new)
-        .map_err(|source| LedgerError::Disk { path, source })
+/// The device plugins and DRA drivers of the node.
+pub(crate) struct Plugins {
+    host: Arc<Host>,
+    cluster: Arc<Cluster>,
+    /// Both are `None` on a node without kubelet's directory.
+    devices: Option<Arc<Devices>>,
+    claims: Option<Claims>,
 }
 
-pub(crate) fn start(context: &Arc<Context>, tasks: &mut JoinSet<()>) {
-    let (Some(devices), Some(kubelet)) = (context.devices.clone(), &context.options.kubelet_dir)
-    else {
-        return;
-    };
-    let directory = kubelet.join("device-plugins");
-    tasks.spawn(claims::sweep(Arc::clone(context)));
-    tasks.spawn(slices::watch(Arc::clone(context)));
-    tasks.spawn(advertise(Arc::clone(context)));
-    tasks.spawn(async move {
-        let Err(error) = devices.serve(directory.clone()).await;
-        tracing::warn!(directory = %directory.display(), %error, "device plugins cannot register; see --kubelet-dir");
-    });
+/// A pod that asks for devices.
+pub(crate) struct PodDevices<'a> {
+    pub(crate) plugins: &'a Plugins,
+    pub(crate) pod: &'a PodIdentity,
+    pub(crate) runtime: &'a dyn Runtime,
+    /// Held while a server is asked for the pod's ResourceClaims.
+    pub(crate) reserving: &'a tokio::sync::Mutex<()>,
+}
+
+impl Plugins {
+    pub(crate) fn open(
+        host: Arc<Host>,
+        cluster: Arc<Cluster>,
+        has_plugins: bool,
+    ) -> Result<Arc<Self>, LedgerError> {
+        let (mut devices, mut claims) = (None, None);
+        if has_plugins {
+            let path = host.directory.join("devices.json");
+            let opened = Devices::open(path.clone(), host.directory.join("pods")).map(Arc::new);
+            devices = Some(opened.map_err(|source| LedgerError::Disk { path, source })?);
+            let path = host.directory.join("resource-claims");
+            let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id");
+            let opened = boot.and_then(|boot| Claims::open(path.clone(), boot));
+            claims = Some(opened.map_err(|source| LedgerError::Disk { path, source })?);
+        }
+        Ok(Arc::new(Self {
+            host,
+            cluster,
+            devices,
+            claims,
+        }))
+    }
+
+    /// Takes the DRA drivers that register.
+    pub(crate) fn dra_drivers(&self) -> tokio::sync::watch::Sender<Vec<Driver>> {
+        let drivers = self.claims.as_ref().map(|it| it.drivers.clone());
+        drivers.unwrap_or_default()
+    }
+
+    pub(crate) fn start(self: &Arc<Self>, kubelet: Option<&Path>, tasks: &mut JoinSet<()>) {
+        let (Some(devices), Some(kubelet)) = (self.devices.clone(), kubelet) else {
+            return;
+        };
+        let directory = kubelet.join("device-plugins");
+        tasks.spawn(claims::sweep(Arc::clone(self)));
+        tasks.spawn(slices::watch(Arc::clone(self)));
+        tasks.spawn(advertise(Arc::clone(&self.cluster), Arc::clone(&devices)));
+        tasks.spawn(async move {
+            let Err(error) = devices.serve(directory.clone()).await;
+            tracing::warn!(directory = %directory.display(), %error, "device plugins cannot register; see --kubelet-dir");
+        });
+    }
+
+    /// Releases the ResourceClaims of a pod whose containers and directory are gone.
+    pub(crate) async fn release(&self, uid: &str) -> Result<(), String> {
+        match &self.claims {
+            Some(claims) => Box::pin(claims.release(uid)).await,
+            None => Ok(()),
+        }
+    }
 }
 
 /// Tells the numbers of devices to each new session, and whenever they change.
-async fn advertise(context: Arc<Context>) {
-    let Some(devices) = &context.devices else {
-        return;
-    };
-    let (mut resources, mut line) = (devices.resources(), context.line.subscribe());
+async fn advertise(cluster: Arc<Cluster>, devices: Arc<Devices>) {
+    let (mut resources, mut line) = (devices.resources(), cluster.line.subscribe());
     let mut told = BTreeMap::new();
     loop {
         let counts: BTreeMap<String, [usize; 2]> = resources
@@ -56,7 +102,7 @@ async fn advertise(context: Arc<Context>) {
             .collect();
         if counts != told {
             let answer =
-                tokio::time::timeout(RECONNECT_MAX, context.tell::<()>("devices", &counts));
+                tokio::time::timeout(RECONNECT_MAX, cluster.tell::<()>("devices", &counts));
             // After a failure nobody knows what the Node says.
             told.clear();
             match answer.await {
@@ -72,10 +118,10 @@ async fn advertise(context: Arc<Context>) {
     }
 }
 
-impl Driver {
+impl PodDevices<'_> {
     /// Adds a container's devices to what the runtime is asked for. All claims of the pod are
     /// prepared first, also those that no container names.
-    pub(crate) async fn give_devices(
+    pub(crate) async fn give(
         &self,
         pod: &Pod,
         container: &Container,
@@ -83,30 +129,30 @@ impl Driver {
         options: &mut StartOptions,
     ) -> Result<(), String> {
         let (mut names, mut used) = (Vec::new(), Vec::new());
-        if pontoon_types::reservations::has_claims(pod) && self.view.runtime.uses_files() {
+        if pontoon_types::reservations::has_claims(pod) && self.runtime.uses_files() {
             (names, used) = Box::pin(self.prepare_claims(&container.name)).await?;
         }
-        names.extend(of_plugins(&self.context, pod, container, spec).await?);
+        names.extend(of_plugins(self.plugins, pod, container, spec).await?);
         if names.is_empty() {
             return Ok(());
         }
         let resolved = tokio::task::spawn_blocking(move || cdi::resolve(&cdi::DIRECTORIES, &names));
         let resolved = resolved.await.map_err(|panicked| panicked.to_string())?;
-        if let (Err(_), Some(claims)) = (&resolved, &self.context.claims) {
+        if let (Err(_), Some(claims)) = (&resolved, &self.plugins.claims) {
             used.iter().try_for_each(|it| claims.invalidate(it))?;
         }
         for edits in resolved? {
-            let applied = edits.apply(spec, options, self.view.runtime.capabilities());
+            let applied = edits.apply(spec, options, self.runtime.capabilities());
             applied.map_err(|why| format!("CDI: {why:.500}"))?;
         }
-        volumes::sort(&mut spec.mounts);
+        mounts::sort(&mut spec.mounts);
         Ok(())
     }
 }
 
 /// Adds the variables and mounts of device plugins, under the pod's own. Returns their CDI devices.
 async fn of_plugins(
-    context: &Context,
+    plugins: &Plugins,
     pod: &Pod,
     container: &Container,
     spec: &mut ContainerSpec,
@@ -116,7 +162,7 @@ async fn of_plugins(
         .resources
         .as_ref()
         .and_then(|it| it.limits.as_ref());
-    let (Some(devices), Some(limits)) = (&context.devices, limits) else {
+    let (Some(devices), Some(limits)) = (&plugins.devices, limits) else {
         return Ok(names);
     };
     for (resource, amount) in limits {
@@ -149,7 +195,7 @@ async fn of_plugins(
                     spec.mounts.push(mount);
                 }
             }
-            volumes::sort(&mut spec.mounts);
+            mounts::sort(&mut spec.mounts);
         }
     }
     Ok(names)

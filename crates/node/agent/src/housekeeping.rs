@@ -3,19 +3,21 @@
 //! This measures and acts; `lifecycle::eviction` decides. Memory has a loop of its own, so that it
 //! never waits for a walk through large directories.
 
-use crate::context::Context;
-use crate::driver::Driver;
-use crate::limits::{
-    EVICTION_WAIT, MEMORY_LOOK_PERIOD, PRESSURE_TRANSITION, VOLUME_LOOK_PERIOD, VOLUME_LOOK_SHARE,
-};
-use crate::machine::{self, Stock};
-use crate::node::Reserve;
+use crate::host::Host;
+use crate::host::options::Housekeeping;
+use crate::ledger::Ledger;
+use crate::limits::{EVICTION_WAIT, MEMORY_LOOK_PERIOD, VOLUME_LOOK_SHARE};
+use crate::metrics;
+use crate::past::Past;
 use crate::pods::Pods;
-use crate::view::Stage;
-use crate::{metrics, usage};
+use crate::pods::driver::Driver;
+use crate::pods::view::Stage;
+use crate::usage;
 use parking_lot::Mutex;
-use pontoon_lifecycle::eviction::{Level, Resource, Signal, Thresholds, storage};
+use pontoon_lifecycle::eviction::{Level, Resource, Signal, storage};
 use pontoon_lifecycle::{Input, limits::GRACE_MIN};
+use pontoon_runtime::internal::machine::{self, Stock};
+use pontoon_volumes::internal::Storage;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,35 +26,11 @@ use tokio::task::JoinSet;
 
 mod disks;
 
-/// How a node protects itself from its pods.
-#[derive(Debug, Clone)]
-#[non_exhaustive]
-pub struct Housekeeping {
-    /// How often disks and the files of pods are measured.
-    pub period: Duration,
-    /// Below these, pods are evicted.
-    pub thresholds: Thresholds,
-    /// How long a condition of pressure outlasts the shortage.
-    pub transition: Duration,
-    /// What pods do not get, in place of [`Config::reserve`](crate::Config::reserve).
-    pub reserve: Option<Reserve>,
-    /// Processes and threads that pods do not get.
-    pub reserved_pids: u64,
-    /// The most processes and threads of one pod; 0 for no limit. `None` is a share of the node's.
-    pub pod_pids: Option<u64>,
-}
-
-impl Default for Housekeeping {
-    fn default() -> Self {
-        Self {
-            period: VOLUME_LOOK_PERIOD,
-            thresholds: Thresholds::default(),
-            transition: PRESSURE_TRANSITION,
-            reserve: None,
-            reserved_pids: 0,
-            pod_pids: None,
-        }
-    }
+pub(crate) struct Housekeeper {
+    host: Arc<Host>,
+    pods: Arc<Pods>,
+    settings: Housekeeping,
+    pub(crate) pressure: Pressure,
 }
 
 /// What the node is short of.
@@ -64,20 +42,47 @@ pub(crate) struct Pressure {
     pub(crate) began: Notify,
 }
 
-impl Context {
+impl Housekeeper {
+    /// Starts the loops. A hollow node has none.
+    pub(crate) fn start(
+        host: &Arc<Host>,
+        pods: &Arc<Pods>,
+        storage: &Arc<Storage>,
+        past: &Arc<Past>,
+        ledger: &Arc<Ledger>,
+        settings: Housekeeping,
+        tasks: &mut JoinSet<()>,
+    ) -> Arc<Self> {
+        let keeper = Arc::new(Self {
+            host: host.clone(),
+            pods: pods.clone(),
+            settings,
+            pressure: Pressure::default(),
+        });
+        if !host.is_hollow() {
+            tasks.spawn(guard_memory_and_pids(keeper.clone()));
+            let disks = disks::Disks::new(keeper.clone(), ledger.clone());
+            tasks.spawn(disks.guard(storage.clone(), past.clone()));
+            tasks.spawn(hold_limits(keeper.clone()));
+        }
+        keeper
+    }
+
+    fn level(&self, signal: Signal, stock: Stock) -> Level {
+        (self.settings.thresholds).level(signal, stock.capacity, stock.available)
+    }
+
+    /// Waits for the next round of a loop whose last measurement took this long.
+    async fn rest(&self, took: Duration) {
+        tokio::time::sleep(self.settings.period.max(took * VOLUME_LOOK_SHARE)).await;
+    }
+
     pub(crate) fn is_short_of(&self, resource: Resource) -> bool {
-        let (now, settings) = (self.world.clock().monotonic(), &self.options.housekeeping);
+        let (now, settings) = (self.host.world.clock().monotonic(), &self.settings);
         let ended = self.pressure.ended.lock().get(&resource).copied();
         ended.is_some_and(|ended| {
             ended.is_none_or(|at| now.saturating_sub(at) < settings.transition)
         })
-    }
-
-    fn level(&self, signal: Signal, stock: Stock) -> Level {
-        self.options
-            .housekeeping
-            .thresholds
-            .level(signal, stock.capacity, stock.available)
     }
 
     fn note_pressure(&self, resource: Resource, shortage: Option<&Level>) {
@@ -98,53 +103,36 @@ impl Context {
                 self.pressure.began.notify_one();
             }
         } else if let Some(ended) = all.get_mut(&resource) {
-            ended.get_or_insert(self.world.clock().monotonic());
+            ended.get_or_insert(self.host.world.clock().monotonic());
         }
     }
 }
 
-/// Starts the loops. A hollow node has none.
-pub(crate) fn start(pods: &Arc<Pods>, tasks: &mut JoinSet<()>) {
-    if pods.context().default_runtime().uses_files() {
-        pods.context().trash.empty();
-        tasks.spawn(guard_memory_and_pids(Arc::clone(pods)));
-        tasks.spawn(disks::Disks::new(Arc::clone(pods)).guard());
-        tasks.spawn(hold_limits(Arc::clone(pods)));
-    }
-}
-
-/// Waits for the next round of a loop whose last measurement took this long.
-async fn rest(context: &Context, took: Duration) {
-    let period = context.options.housekeeping.period;
-    tokio::time::sleep(period.max(took * VOLUME_LOOK_SHARE)).await;
-}
-
-async fn hold_limits(pods: Arc<Pods>) {
-    let clock = pods.context().world.clock();
+async fn hold_limits(keeper: Arc<Housekeeper>) {
+    let clock = keeper.host.world.clock();
     loop {
         let began = clock.monotonic();
-        for driver in pods.drivers(Stage::Live) {
+        for driver in keeper.pods.drivers(Stage::Live) {
             driver.limit_disk_io();
             let pod = driver.snapshot().pod;
             if storage::is_limited(&pod)
                 && let Some(message) = driver.written().await.excess(&pod)
             {
                 metrics::evicted("limit");
-                pods.tell(&driver.view.pod.uid, Input::Evict { message })
-                    .await;
+                let uid = &driver.view.pod.uid;
+                keeper.pods.tell(uid, Input::Evict { message }).await;
             }
         }
-        rest(pods.context(), clock.monotonic().saturating_sub(began)).await;
+        keeper.rest(clock.monotonic().saturating_sub(began)).await;
     }
 }
 
-async fn guard_memory_and_pids(pods: Arc<Pods>) {
-    let context = pods.context();
-    let (settings, node) = (&context.options.housekeeping, &context.capacity);
+async fn guard_memory_and_pids(keeper: Arc<Housekeeper>) {
+    let (settings, node) = (&keeper.settings, &keeper.host.capacity);
     let bytes = |amount: i64| u64::try_from(amount).unwrap_or(0);
     loop {
         relieve(
-            &pods,
+            &keeper,
             Signal::MEMORY,
             machine::memory(),
             bytes(node.memory_bytes),
@@ -153,7 +141,7 @@ async fn guard_memory_and_pids(pods: Arc<Pods>) {
         .await;
         let pids = machine::pids();
         relieve(
-            &pods,
+            &keeper,
             Signal::PIDS,
             pids,
             pids.capacity,
@@ -165,17 +153,14 @@ async fn guard_memory_and_pids(pods: Arc<Pods>) {
 }
 
 /// Evicts a pod if the machine is short of memory or pids, or if pods take of what is `reserved`.
-async fn relieve(pods: &Pods, signal: Signal, stock: Stock, capacity: u64, reserved: u64) {
-    let machine = pods.context().level(signal, stock);
+async fn relieve(keeper: &Housekeeper, signal: Signal, stock: Stock, capacity: u64, reserved: u64) {
+    let machine = keeper.level(signal, stock);
     let resource = machine.resource;
     let mut uses = Vec::new();
     // Pods cannot have taken the reserve while as much is free.
     if machine.is_short() || capacity.saturating_sub(stock.used()) < reserved {
-        for driver in [Stage::Live, Stage::Ending]
-            .map(|it| pods.drivers(it))
-            .concat()
-        {
-            let (_, samples) = usage::measure(pods, Arc::clone(&driver.view))
+        for driver in keeper.pods.active() {
+            let (_, samples) = usage::measure(&keeper.host.world, Arc::clone(&driver.view))
                 .await
                 .unwrap_or_default();
             let used = samples.iter().map(|(_, _, it)| {
@@ -195,9 +180,9 @@ async fn relieve(pods: &Pods, signal: Signal, stock: Stock, capacity: u64, reser
         threshold: reserved,
     };
     let shortage = [machine, left_by_pods].into_iter().find(Level::is_short);
-    pods.context().note_pressure(resource, shortage.as_ref());
+    keeper.note_pressure(resource, shortage.as_ref());
     if let Some(level) = shortage
-        && let Some(victim) = evict(pods, level, uses).await
+        && let Some(victim) = evict(&keeper.pods, level, uses).await
     {
         await_rest(&victim).await;
     }

@@ -9,6 +9,10 @@
 //! does). It reads only objects that a server sent. It opens connections to servers, and never
 //! listens for them. Its one port serves metrics to those whom a server allows.
 //!
+//! Each module is a subject, and subjects import each other in no circle (ADR 44). From the bottom:
+//! `ledger`, `host`, `cluster`, `past`, `network`, `devices`, `pods`, `usage`, `housekeeping`,
+//! `session`. `agent` joins them. The node's storage is the crate `volumes`.
+//!
 //! Invariants:
 //! - a container has at most one attempt that runs, also after a restart of the agent: nothing
 //!   starts before every runtime has listed its containers;
@@ -19,63 +23,25 @@
 //! - a local pod leaves the services of this node as soon as it is not ready or begins to end;
 //! - every queue has a limit; [`limits`] says what happens when it is full.
 
-mod admission;
 pub mod agent;
-mod authorities;
-mod backups;
-mod bandwidth;
-mod clock;
-mod container;
-mod context;
-mod csi;
+mod cluster;
+mod compat;
 mod devices;
-mod driver;
-mod encryption;
-pub mod enrol;
-pub mod environment;
-mod gateway;
-mod hooks;
+mod host;
 mod housekeeping;
-mod images;
-mod kubelet_port;
 pub mod ledger;
 pub mod limits;
-mod logs;
-mod machine;
 pub mod metrics;
-mod moves;
-pub mod node;
-mod nodes;
-mod observed;
-mod options;
-mod other_nodes;
-mod overlap;
+mod network;
 mod past;
-mod paths;
-mod pod;
 mod pods;
-mod policies;
-mod privileges;
-mod probes;
-mod protections;
-mod provisioner;
-mod published_logs;
-pub mod references;
-mod report;
-pub mod services;
 mod session;
-mod termination;
-mod topics;
-mod trash;
-mod tunnel;
-mod upkeep;
 mod usage;
-mod view;
-pub mod volumes;
 
 pub use agent::{Agent, Config, Memory, StartError};
-pub use housekeeping::Housekeeping;
-pub use node::Reserve;
-pub use options::Options;
-pub use services::{Names, NoNames};
-pub use session::{Connection, Dial};
+pub use cluster::dial::{Connection, Dial};
+pub use cluster::enrol;
+pub use compat::{environment, references, volumes};
+pub use host::node::{self, Reserve};
+pub use host::options::{Housekeeping, Options};
+pub use network::services::{self, Names, NoNames};

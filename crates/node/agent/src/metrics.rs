@@ -2,6 +2,7 @@
 
 use metrics::{counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram};
 use pontoon_telemetry::Histogram;
+use pontoon_volumes::internal::OPERATION_SECONDS;
 use std::time::{Duration, Instant};
 
 const PODS: &str = "pontoon_agent_pods_count";
@@ -27,18 +28,10 @@ const KUBELET_RENEWAL_FAILURES: &str = "kubelet_certificate_manager_client_expir
 const RUNTIME_CALLS: &str = "kubelet_runtime_operations_total";
 const RUNTIME_ERRORS: &str = "kubelet_runtime_operations_errors_total";
 const RUNTIME_SECONDS: &str = "kubelet_runtime_operations_duration_seconds";
-const STORAGE_ERRORS: &str = "storage_operation_errors_total";
-const STORAGE_SECONDS: &str = "storage_operation_duration_seconds";
 const RELIST_SECONDS: &str = "kubelet_pleg_relist_duration_seconds";
 const RELIST_INTERVAL: &str = "kubelet_pleg_relist_interval_seconds";
 
-/// Kubelet's buckets for storage, in seconds, after its default ones for shorter times.
-const OPERATION_SECONDS: &[f64] = &[
-    0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 15.0, 25.0, 50.0, 120.0, 300.0,
-    600.0,
-];
-
-/// Work of a runtime or on a volume, which is counted when it ends.
+/// Work of a runtime, which is counted when it ends.
 pub(crate) struct Operation(Instant);
 
 impl Operation {
@@ -53,14 +46,6 @@ impl Operation {
         counter!(RUNTIME_ERRORS, "operation_type" => kind).increment(u64::from(result.is_err()));
     }
 
-    pub(crate) fn end_of_mount<T, E>(self, plugin: &'static str, result: &Result<T, E>) {
-        self.end_of_storage("volume_mount", plugin, result.is_err());
-    }
-
-    pub(crate) fn end_of_unmount<T, E>(self, plugin: &'static str, result: &Result<T, E>) {
-        self.end_of_storage("volume_unmount", plugin, result.is_err());
-    }
-
     /// `last` is when the list before this one began.
     pub(crate) fn end_of_relist(self, last: &mut Option<Instant>) {
         if let Some(before) = last.replace(self.0) {
@@ -68,22 +53,6 @@ impl Operation {
             Histogram::register(RELIST_INTERVAL, &[], OPERATION_SECONDS).record(interval);
         }
         self.end(RELIST_SECONDS, &[]);
-    }
-
-    fn end_of_storage(self, name: &'static str, plugin: &'static str, has_failed: bool) {
-        let status = if has_failed {
-            "fail-unknown"
-        } else {
-            "success"
-        };
-        let labels = [
-            ("operation_name", name),
-            ("volume_plugin", plugin),
-            ("status", status),
-        ];
-        self.end(STORAGE_SECONDS, &labels);
-        counter!(STORAGE_ERRORS, "operation_name" => name, "volume_plugin" => plugin)
-            .increment(u64::from(has_failed));
     }
 
     fn end(self, name: &'static str, labels: &[(&'static str, &'static str)]) {
@@ -227,14 +196,11 @@ mod tests {
         let registry = pontoon_telemetry::Metrics::install();
         for result in [Ok(()), Ok(()), Err(())] {
             Operation::begin().end_of_runtime("x", &result);
-            Operation::begin().end_of_mount("x", &result);
         }
         let text = registry.render();
         for series in [
             r#"kubelet_runtime_operations_total{operation_type="x"} 3"#,
             r#"kubelet_runtime_operations_errors_total{operation_type="x"} 1"#,
-            r#"errors_total{operation_name="volume_mount",volume_plugin="x"} 1"#,
-            r#"_count{operation_name="volume_mount",volume_plugin="x",status="success"} 2"#,
         ] {
             assert!(text.contains(series), "{series} in {text}");
         }

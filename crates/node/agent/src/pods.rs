@@ -1,26 +1,22 @@
 //! All pods of the node: who drives which, what runtimes have that nobody claimed, and what is to
 //! go.
 
-use crate::clock::SteadyClock;
-use crate::container;
-use crate::context::Context;
-use crate::driver::{self, predecessors::Predecessor};
+use crate::cluster::clock::SteadyClock;
 use crate::ledger::PodEntry;
 use crate::limits::{
     POD_INPUTS_COUNT, RELIST_PERIOD, RUNTIME_RETRY_FIRST, RUNTIME_RETRY_MAX, TOMBSTONES_COUNT,
 };
 use crate::metrics;
-use crate::pod::{Assignment, Message, PodTask};
-use crate::references::References;
-use crate::report::PodRef;
-use crate::view::{Attempt, PodAddresses, PodView};
 use bytes::Bytes;
+use driver::predecessors::Predecessor;
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::Pod;
 use parking_lot::Mutex;
+use pontoon_lifecycle::internal::References;
 use pontoon_lifecycle::{
     Input, Machine, NodeFacts, Phase, Recovered, RecoveredContainer, RecoveredState,
 };
+use pontoon_runtime::PodIdentity;
 use pontoon_runtime::{
     ContainerState, ContainerStatus, Inventory, Runtime, RuntimeEvent, SandboxState, SandboxStatus,
 };
@@ -30,11 +26,39 @@ use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use task::{Assignment, Message, PodTask};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::{JoinHandle, JoinSet};
+use view::{Attempt, PodAddresses, PodView};
 
+pub(crate) mod admission;
+mod bandwidth;
+pub(crate) mod container;
+pub(crate) mod driver;
 mod drivers;
+mod hooks;
+mod privileges;
+mod probes;
+mod protections;
+mod published_logs;
 mod shutdown;
+mod task;
+mod termination;
+pub(crate) mod view;
+
+/// What the node gives its pods. Other subjects cannot reach it through a pod.
+pub(crate) struct Facilities {
+    pub(crate) host: Arc<crate::host::Host>,
+    pub(crate) cluster: Arc<crate::cluster::Cluster>,
+    pub(crate) network: Arc<crate::network::Network>,
+    pub(crate) storage: Arc<pontoon_volumes::internal::Storage>,
+    pub(crate) plugins: Arc<crate::devices::Plugins>,
+    pub(crate) past: Arc<crate::past::Past>,
+    pub(crate) admission: admission::Admission,
+    pub(crate) pulls: driver::pulls::Pulls,
+    pub(crate) log_root: Option<std::path::PathBuf>,
+    pub(crate) pod_pids: Option<u64>,
+}
 
 /// What one runtime has of one pod.
 #[derive(Debug, Default)]
@@ -70,21 +94,16 @@ struct State {
 
 /// The node's pods.
 pub(crate) struct Pods {
-    context: Arc<Context>,
+    node: Arc<Facilities>,
     state: Mutex<State>,
 }
 
 impl Pods {
-    /// What the pods share with the rest of the agent.
-    pub(crate) fn context(&self) -> &Context {
-        &self.context
-    }
-
     /// Asks every runtime what it has, and waits until each has answered: without that a container
     /// could be started twice.
-    pub(crate) async fn begin(context: Arc<Context>) -> Arc<Self> {
+    pub(crate) async fn begin(node: Arc<Facilities>) -> Arc<Self> {
         let mut unclaimed: BTreeMap<String, Found> = BTreeMap::new();
-        for (handler, runtime) in &context.runtimes {
+        for (handler, runtime) in &node.host.runtimes {
             let inventory = list(&**runtime).await;
             for sandbox in inventory.sandboxes {
                 let found = unclaimed.entry(sandbox.pod.uid.clone()).or_default();
@@ -102,7 +121,7 @@ impl Pods {
             ..State::default()
         };
         Arc::new(Self {
-            context,
+            node,
             state: Mutex::new(state),
         })
     }
@@ -131,6 +150,11 @@ impl Pods {
         }
     }
 
+    /// True once the machine shuts down.
+    pub(crate) fn closed(&self) -> watch::Receiver<bool> {
+        self.node.admission.closed.subscribe()
+    }
+
     /// A session began; it will name every pod of this node.
     pub(crate) fn begin_session(&self) {
         let mut state = self.state.lock();
@@ -140,7 +164,7 @@ impl Pods {
 
     /// A pod is this node's, or changed.
     pub(crate) async fn assign(self: &Arc<Self>, assign: Assign) {
-        let assignment = match assignment(assign, self.context.ledger.keeps()) {
+        let assignment = match assignment(assign, self.node.cluster.ledger.keeps()) {
             Ok(assignment) => assignment,
             Err(error) => {
                 tracing::error!(%error, "an assignment cannot be read and is passed over");
@@ -159,7 +183,7 @@ impl Pods {
                     return;
                 }
                 state.tombstones.remove(&uid);
-                self.context.reporter.forget(&uid);
+                self.node.cluster.reporter.forget(&uid);
             }
             state.driven.get(&uid).map(|driven| driven.messages.clone())
         };
@@ -180,7 +204,7 @@ impl Pods {
                 .status
                 .iter()
                 .all(|status| Phase::parse(status.phase.as_deref()) == Phase::Pending);
-        let is_judged = is_new && self.context.default_runtime().uses_files();
+        let is_judged = is_new && !self.node.host.is_hollow();
         let predecessors: Vec<_> = (state.driven.iter())
             .filter(|(uid, _)| is_judged && !state.named.contains(*uid))
             .filter_map(|(_, it)| it.driver.as_predecessor_of(pod))
@@ -192,7 +216,7 @@ impl Pods {
             return;
         }
         let refusal = is_judged
-            .then(|| self.context.admission.admit(pod).err())
+            .then(|| self.node.admission.admit(pod).err())
             .flatten();
         if let Some(newcomers) = &mut state.newcomers {
             newcomers.remove(&uid);
@@ -212,20 +236,23 @@ impl Pods {
     /// The server still has a pod that this node removed: its last report may have been lost.
     fn repeat_removal(&self, pod: &Pod) {
         let pod_ref = pod_ref(pod);
-        if !self.context.reporter.waits(&pod_ref.uid) {
+        if !self.node.cluster.reporter.waits(&pod_ref.uid) {
             let status = pod.status.clone().unwrap_or_default();
-            self.context.reporter.report(pod_ref, &status, true, true);
+            self.node
+                .cluster
+                .reporter
+                .report(pod_ref, &status, true, true);
         }
     }
 
     /// A pod's object is gone.
     pub(crate) async fn unassign(&self, uid: &str) {
-        self.context.admission.release(uid);
+        self.node.admission.release(uid);
         let sender = {
             let mut state = self.state.lock();
             state.named.remove(uid);
             if state.tombstones.remove(uid) {
-                self.context.reporter.forget(uid);
+                self.node.cluster.reporter.forget(uid);
             }
             state.driven.get(uid).map(|driven| driven.messages.clone())
         };
@@ -245,7 +272,7 @@ impl Pods {
                 .filter(|(uid, _)| !state.named.contains(*uid));
             unnamed
                 .clone()
-                .for_each(|(uid, _)| self.context.admission.release(uid));
+                .for_each(|(uid, _)| self.node.admission.release(uid));
             let senders: Vec<_> = unnamed.map(|(_, driven)| driven.messages.clone()).collect();
             let leftovers = std::mem::take(&mut state.unclaimed);
             let known: BTreeSet<String> = state.driven.keys().cloned().collect();
@@ -265,7 +292,7 @@ impl Pods {
     /// Removes what belongs to no pod: sandboxes, addresses, directories.
     async fn sweep(&self, leftovers: BTreeMap<String, Found>, known: &BTreeSet<String>) {
         for (uid, found) in leftovers {
-            let Some(runtime) = self.context.runtimes.get(&found.handler) else {
+            let Some(runtime) = self.node.host.runtimes.get(&found.handler) else {
                 continue;
             };
             for sandbox in found.sandboxes {
@@ -275,7 +302,7 @@ impl Pods {
                 }
             }
         }
-        for attached in self.context.dataplane.attached() {
+        for attached in self.node.network.dataplane.attached() {
             let uid = attached.uid.as_str();
             if !known.contains(uid) && !self.state.lock().driven.contains_key(uid) {
                 self.detach(&attached.uid).await;
@@ -285,14 +312,14 @@ impl Pods {
     }
 
     async fn detach(&self, uid: &PodUid) {
-        if let Err(error) = self.context.dataplane.detach(uid).await {
+        if let Err(error) = self.node.network.dataplane.detach(uid).await {
             tracing::warn!(%uid, %error, "an address that no pod claims could not be freed");
         }
     }
 
     async fn sweep_directories(&self, known: &BTreeSet<String>) {
         for (folder, uid_of) in [("pods", 0), ("logs", 1)] {
-            let Ok(mut entries) = tokio::fs::read_dir(self.context.directory.join(folder)).await
+            let Ok(mut entries) = tokio::fs::read_dir(self.node.host.directory.join(folder)).await
             else {
                 continue;
             };
@@ -306,10 +333,8 @@ impl Pods {
                 if !known.contains(uid) && !self.state.lock().driven.contains_key(uid) {
                     // What stays is tried again at the next sync.
                     let removed = match folder {
-                        "logs" => crate::published_logs::remove(&entry.path()).await,
-                        _ => driver::remove_tree(&entry.path())
-                            .await
-                            .map_err(std::io::Error::other),
+                        "logs" => published_logs::remove(&entry.path()).await,
+                        _ => remove_files(entry.path()).await,
                     };
                     if let Err(error) = removed {
                         tracing::warn!(folder, name, %error, "files that no pod claims could not be removed");
@@ -330,20 +355,21 @@ impl Pods {
         let uid = pod_ref.uid.clone();
         let mut state = self.state.lock();
         let found = state.unclaimed.remove(&uid);
-        self.context.past.pod_came.notify_one();
+        self.node.past.pod_came.notify_one();
         let runtime = self.runtime_for(&assignment, found.as_ref());
         let logs = self
-            .context
+            .node
+            .host
             .log_directory(&pod_ref.namespace, &pod_ref.name, &uid);
         let view = Arc::new(PodView::new(pod_ref, Arc::clone(&runtime), logs));
         let (recovered, sandbox) = self.recovered(found, &view, &assignment.pod);
         let node = NodeFacts {
-            ips: self.context.host_ips(),
+            ips: self.node.network.host_ips(),
         };
-        let clock = SteadyClock::start(&self.context.world);
+        let clock = SteadyClock::start(&self.node.host.world);
         let machine = Machine::new(assignment.pod.clone(), node, recovered, clock.now());
         let is_taken = !matches!(first, Input::Reject(_));
-        let first = match self.context.admission.admit_images(&assignment.pod) {
+        let first = match self.node.admission.admit_images(&assignment.pod) {
             // An earlier agent took the pod, with other settings.
             Err(refusal) if is_taken && !machine.phase().is_terminal() => Input::Fail {
                 reason: refusal.reason,
@@ -353,16 +379,16 @@ impl Pods {
             _ => first,
         };
         if is_taken && !machine.phase().is_terminal() && runtime.uses_files() {
-            self.context.admission.keep(&assignment.pod);
+            self.node.admission.keep(&assignment.pod);
         }
         let (sender, messages) = mpsc::channel(POD_INPUTS_COUNT);
         // The next agent runs what it finds, so a refused pod is written only with its status.
-        if is_taken && self.context.ledger.keeps() {
+        if is_taken && self.node.cluster.ledger.keeps() {
             let entry = PodEntry::new(assignment.pod.clone(), assignment.raw.clone());
-            self.context.ledger.put_pod(&uid, &entry, true);
+            self.node.cluster.ledger.put_pod(&uid, &entry, true);
         }
         let task = PodTask::new(
-            Arc::clone(&self.context),
+            Arc::clone(&self.node),
             Arc::clone(&view),
             machine,
             clock,
@@ -416,8 +442,8 @@ impl Pods {
         begun
             .or(named)
             .or(of_node.then(|| "process".to_owned()))
-            .and_then(|handler| self.context.handlers().remove(&handler))
-            .unwrap_or_else(|| self.context.default_runtime())
+            .and_then(|handler| self.node.host.handlers().remove(&handler))
+            .unwrap_or_else(|| self.node.host.default_runtime())
     }
 
     fn recovered(
@@ -453,12 +479,12 @@ impl Pods {
         let host_network = pod.spec.as_ref().and_then(|s| s.host_network) == Some(true);
         if host_network {
             return PodAddresses {
-                ips: self.context.host_ips(),
+                ips: self.node.network.host_ips(),
                 netns: None,
                 host: true,
             };
         }
-        let attached = self.context.dataplane.attached().into_iter();
+        let attached = self.node.network.dataplane.attached().into_iter();
         let own = attached
             .into_iter()
             .find(|a| a.uid.as_str() == view.pod.uid);
@@ -608,6 +634,10 @@ impl Pods {
     }
 }
 
+async fn remove_files(pod: std::path::PathBuf) -> std::io::Result<()> {
+    tokio::task::spawn_blocking(move || pontoon_volumes::internal::remove(&pod)).await?
+}
+
 fn runs_programs_of_the_node(pod: &Pod) -> bool {
     let containers = pod.spec.iter().flat_map(|s| &s.containers);
     let mut images = containers.map(|container| container.image.as_deref());
@@ -646,7 +676,7 @@ impl Pods {
         view.set(&status.name, attempt);
         let exited = |exit| {
             let which = (status.name.as_str(), status.attempt);
-            driver::explained(&self.context, view, pod, which, driver::exit_of(exit))
+            driver::explained(&self.node, view, pod, which, driver::exit_of(exit))
         };
         let state = match status.state {
             ContainerState::Created => RecoveredState::Starting,
@@ -662,9 +692,9 @@ impl Pods {
     }
 }
 
-fn pod_ref(pod: &Pod) -> PodRef {
+fn pod_ref(pod: &Pod) -> PodIdentity {
     let meta = &pod.metadata;
-    PodRef {
+    PodIdentity {
         namespace: meta.namespace.clone().unwrap_or_default(),
         name: meta.name.clone().unwrap_or_default(),
         uid: meta.uid.clone().unwrap_or_default(),
@@ -679,7 +709,7 @@ enum BadAssignment {
     #[error("the pod has no uid")]
     Uid,
     #[error(transparent)]
-    Reference(#[from] crate::references::BadReference),
+    Reference(#[from] pontoon_lifecycle::internal::BadReference),
 }
 
 fn assignment(assign: Assign, for_ledger: bool) -> Result<Assignment, BadAssignment> {

@@ -1,27 +1,38 @@
 //! Measures what the node and its containers use, and tells the server of the session.
 
-use crate::limits::{USAGE_AT_ONCE_COUNT, USAGE_PERIOD};
-use crate::machine;
+use crate::cluster::Cluster;
+use crate::host::Host;
+use crate::limits::{FILES_FRESH_PERIODS, USAGE_AT_ONCE_COUNT, USAGE_PERIOD};
+use crate::past::Past;
 use crate::pods::Pods;
-use crate::view::PodView;
+use crate::pods::view::PodView;
 use futures::StreamExt as _;
 use pontoon_runtime::ContainerId;
+use pontoon_runtime::internal::machine;
 use pontoon_types::usage::{Report, Usage, kept::Index};
 use pontoon_wire::node::v1::{Up, up};
+use pontoon_world::World;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
 
-pub(crate) mod census;
-pub(crate) mod claims;
+mod census;
+pub(crate) mod kubelet_port;
 pub(crate) mod pages;
 mod prometheus;
+pub(crate) mod recording;
 mod summary;
 
 /// What requests for metrics share.
-#[derive(Default)]
 pub(crate) struct Meter {
+    host: Arc<Host>,
+    cluster: Arc<Cluster>,
+    past: Arc<Past>,
+    pods: Arc<Pods>,
+    /// How long metrics show one measurement of files.
+    fresh: Duration,
     last: parking_lot::Mutex<Option<Report>>,
     /// The same as JSON, for the session.
     message: watch::Sender<Option<bytes::Bytes>>,
@@ -38,6 +49,35 @@ pub(crate) struct Sample {
     pub(crate) pids: u64,
 }
 
+impl Meter {
+    /// `period` is that of housekeeping. A hollow node measures nothing.
+    pub(crate) fn start(
+        host: &Arc<Host>,
+        cluster: &Arc<Cluster>,
+        past: &Arc<Past>,
+        pods: &Arc<Pods>,
+        period: Duration,
+        tasks: &mut JoinSet<()>,
+    ) -> Arc<Self> {
+        let meter = Arc::new(Self {
+            host: host.clone(),
+            cluster: cluster.clone(),
+            past: past.clone(),
+            pods: pods.clone(),
+            fresh: period.saturating_mul(FILES_FRESH_PERIODS),
+            last: parking_lot::Mutex::default(),
+            message: watch::Sender::default(),
+            walking: Arc::default(),
+        });
+        if !host.is_hollow() {
+            tasks.spawn(watch_node(meter.clone()));
+            tasks.spawn(recording::follow_origins(meter.clone()));
+            tasks.spawn(past.clone().save_history());
+        }
+        meter
+    }
+}
+
 impl Sample {
     fn since(self, before: Self) -> Usage {
         let used = u128::from(self.cpu_nanos.saturating_sub(before.cpu_nanos));
@@ -49,12 +89,9 @@ impl Sample {
     }
 }
 
-/// Reports for as long as a session lasts. A hollow node uses nothing and says nothing.
-pub(crate) async fn report(pods: Arc<Pods>, up: mpsc::Sender<Up>) {
-    if !pods.context().default_runtime().uses_files() {
-        return;
-    }
-    let mut messages = pods.context().meter.message.subscribe();
+/// Reports for as long as a session lasts.
+pub(crate) async fn report(meter: Arc<Meter>, up: mpsc::Sender<Up>) {
+    let mut messages = meter.message.subscribe();
     messages.mark_changed();
     while messages.changed().await.is_ok() {
         let message = messages.borrow_and_update().clone().map(up::Message::Usage);
@@ -66,18 +103,15 @@ pub(crate) async fn report(pods: Arc<Pods>, up: mpsc::Sender<Up>) {
 }
 
 /// Measures for as long as the agent runs, so that the history goes on without a server.
-pub(crate) async fn watch_node(pods: Arc<Pods>) {
-    let world = &pods.context().world;
+async fn watch_node(meter: Arc<Meter>) {
+    let world = &meter.host.world;
     let mut node_before = None;
     let mut before = BTreeMap::new();
     loop {
         let mut report = Report::default();
         let known = std::mem::take(&mut before);
-        let looks: Vec<_> = pods
-            .views()
-            .into_iter()
-            .map(|view| measure(&pods, view))
-            .collect();
+        let views = meter.pods.views().into_iter();
+        let looks: Vec<_> = views.map(|view| measure(world, view)).collect();
         let mut looks = futures::stream::iter(looks).buffer_unordered(USAGE_AT_ONCE_COUNT);
         while let Some(look) = looks.next().await {
             let Some((uid, samples)) = look else { continue };
@@ -97,13 +131,13 @@ pub(crate) async fn watch_node(pods: Arc<Pods>) {
             report.node = node.since(earlier);
             let window = node.at.saturating_sub(earlier.at).as_millis();
             report.window_millis = u32::try_from(window).unwrap_or(u32::MAX);
-            publish(&pods, report);
+            publish(&meter, report);
         }
         tokio::time::sleep(USAGE_PERIOD).await;
     }
 }
 
-fn publish(pods: &Pods, report: Report) {
+fn publish(meter: &Meter, report: Report) {
     /// An older server ignores the index, and passes it on.
     #[derive(serde::Serialize)]
     struct Indexed<'a> {
@@ -111,20 +145,19 @@ fn publish(pods: &Pods, report: Report) {
         report: &'a Report,
         kept: Index,
     }
-    crate::past::record(pods, &report);
-    let context = pods.context();
+    recording::record(meter, &report);
     let indexed = Indexed {
         report: &report,
-        kept: context.past.index(),
+        kept: meter.past.index(),
     };
     let json = serde_json::to_vec(&indexed).expect("a report has only texts and numbers");
-    *context.meter.last.lock() = Some(report);
-    context.meter.message.send_replace(Some(json.into()));
+    *meter.last.lock() = Some(report);
+    meter.message.send_replace(Some(json.into()));
 }
 
 /// A pod's uid, and a sample of each running container. `None` if the runtime withholds one.
 pub(crate) async fn measure(
-    pods: &Pods,
+    world: &World,
     view: Arc<PodView>,
 ) -> Option<(String, Vec<(String, ContainerId, Sample)>)> {
     let mut samples = Vec::new();
@@ -133,7 +166,7 @@ pub(crate) async fn measure(
             let stats = tokio::time::timeout(USAGE_PERIOD, view.runtime.stats(&attempt.id));
             let stats = stats.await.ok()?.ok()?;
             let sample = Sample {
-                at: pods.context().world.clock().monotonic(),
+                at: world.clock().monotonic(),
                 cpu_nanos: stats.cpu_usage_nanos,
                 bytes: stats.memory_working_set_bytes,
                 pids: stats.pids.unwrap_or(0),

@@ -358,7 +358,8 @@ impl Facts<'_> {
             return Ok(quantity.nanos());
         }
         let is_limit = resource.starts_with("limits.");
-        let of_pod = pontoon_types::pod::limited(crate::container::whole(self.pod)).remove(name);
+        let whole = self.pod.spec.as_ref().and_then(pontoon_types::pod::whole);
+        let of_pod = pontoon_types::pod::limited(whole).remove(name);
         match name {
             "cpu" | "memory" if let Some(limit) = of_pod.filter(|it| is_limit && !it.is_zero()) => {
                 Ok(limit.nanos())

@@ -29,6 +29,7 @@
 pub mod action;
 mod bring_up;
 mod conditions;
+mod environment;
 pub mod ephemeral;
 pub mod eviction;
 pub mod fit;
@@ -40,6 +41,7 @@ pub mod phase;
 mod probe;
 mod pull;
 pub mod qos;
+mod references;
 pub mod resize;
 pub mod restart;
 mod restart_all;
@@ -55,3 +57,9 @@ pub use input::{
 pub use machine::{Machine, TimerReason};
 pub use phase::Phase;
 pub use pull::PullStep;
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::environment::{ConfigError, Facts, build, expand};
+    pub use crate::references::{BadReference, PodObjects, References, container_spec};
+}

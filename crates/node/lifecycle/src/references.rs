@@ -1,11 +1,16 @@
 //! What a pod refers to, as it travels with its assignment.
 
+use crate::ephemeral;
 use bytes::Bytes;
-use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolume, PersistentVolumeClaim, Pod, Secret};
+use k8s_openapi::api::core::v1::{
+    ConfigMap, Container, PersistentVolume, PersistentVolumeClaim, Pod, Secret,
+};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use pontoon_types::decode;
 use serde::Deserialize;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// ConfigMaps, Secrets and RuntimeClasses by name. For the pod, an object that is not here does not
 /// exist.
@@ -21,6 +26,15 @@ pub struct References {
     pub claims: BTreeMap<String, PersistentVolumeClaim>,
     /// The volumes of these claims.
     pub volumes: BTreeMap<String, PersistentVolume>,
+}
+
+/// A pod with the objects that it refers to. A clone is cheap.
+#[derive(Clone, Debug)]
+pub struct PodObjects {
+    /// The pod.
+    pub pod: Arc<Pod>,
+    /// What it refers to.
+    pub references: Arc<References>,
 }
 
 #[derive(Deserialize)]
@@ -103,7 +117,8 @@ impl References {
     }
 
     /// The pull secrets that a pod names and that do not exist.
-    pub(crate) fn missing_pull_secrets<'a>(&self, pod: &'a Pod) -> Vec<&'a str> {
+    #[doc(hidden)]
+    pub fn missing_pull_secrets<'a>(&self, pod: &'a Pod) -> Vec<&'a str> {
         let secrets = pod.spec.iter().flat_map(|s| s.image_pull_secrets.iter());
         let names = secrets.flatten().map(|secret| secret.name.as_str());
         names
@@ -130,6 +145,17 @@ impl References {
             .chain(plain.map(|(key, value)| (key.as_str(), value.as_bytes())))
             .collect()
     }
+}
+
+/// An init, regular or ephemeral container by its name.
+pub fn container_spec<'p>(pod: &'p Pod, name: &str) -> Option<Cow<'p, Container>> {
+    let spec = pod.spec.as_ref()?;
+    let init = spec.init_containers.iter().flatten();
+    let lasting = init.chain(&spec.containers).find(|c| c.name == name);
+    lasting.map(Cow::Borrowed).or_else(|| {
+        let added = ephemeral::of(pod).find(|c| c.name == name)?;
+        Some(Cow::Owned(ephemeral::as_container(added)))
+    })
 }
 
 #[cfg(test)]

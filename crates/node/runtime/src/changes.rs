@@ -7,20 +7,20 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use tokio::io::unix::AsyncFd;
 
-pub(crate) struct Changes {
+pub struct Changes {
     watch: AsyncFd<OwnedFd>,
 }
 
 impl Changes {
     /// Watches the directory of `path`, which is made if it is not there.
-    pub(super) fn of(path: &Path) -> io::Result<Self> {
+    pub fn of(path: &Path) -> io::Result<Self> {
         let folder = path.parent().unwrap_or(path);
         std::fs::create_dir_all(folder)?;
         Self::with(folder, inotify::WatchFlags::MODIFY)
     }
 
     /// Watches which files a directory has.
-    pub(crate) fn of_entries(folder: &Path) -> io::Result<Self> {
+    pub fn of_entries(folder: &Path) -> io::Result<Self> {
         Self::with(
             folder,
             inotify::WatchFlags::DELETE | inotify::WatchFlags::MOVED_FROM,
@@ -41,7 +41,7 @@ impl Changes {
     }
 
     /// Returns when something changed since the last call.
-    pub(crate) async fn next(&mut self) -> io::Result<()> {
+    pub async fn next(&mut self) -> io::Result<()> {
         let mut ready = self.watch.readable().await?;
         let mut buffer = [MaybeUninit::uninit(); 4096];
         let mut events = inotify::Reader::new(self.watch.get_ref(), &mut buffer);

@@ -17,6 +17,8 @@
 //! * a container outlives the process that asked for it.
 
 pub mod cgroup;
+#[doc(hidden)]
+mod changes;
 #[cfg(feature = "testing")]
 pub mod conformance;
 pub mod contract;
@@ -27,6 +29,8 @@ pub mod fake;
 pub mod ipc;
 pub mod limits;
 pub mod log;
+#[doc(hidden)]
+mod machine;
 pub mod mounts;
 pub mod oci;
 pub mod progress;
@@ -55,3 +59,11 @@ pub use contract::status::{
     RuntimeVersion, SandboxState, SandboxStatus,
 };
 pub use error::RuntimeError;
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::changes::Changes;
+    pub mod machine {
+        pub use crate::machine::*;
+    }
+}

@@ -1,28 +1,28 @@
 //! What the machine has and uses at this moment.
 
-use pontoon_runtime::cgroup::TICK_NANOS;
+use crate::cgroup::TICK_NANOS;
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 /// How much there is of something. Both are 0 where the kernel does not say.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Stock {
-    pub(crate) capacity: u64,
-    pub(crate) available: u64,
+pub struct Stock {
+    pub capacity: u64,
+    pub available: u64,
 }
 
 impl Stock {
-    pub(crate) fn used(self) -> u64 {
+    pub fn used(self) -> u64 {
         self.capacity.saturating_sub(self.available)
     }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct FileSystem {
-    pub(crate) device: u64,
-    pub(crate) bytes: Stock,
-    pub(crate) inodes: Stock,
+pub struct FileSystem {
+    pub device: u64,
+    pub bytes: Stock,
+    pub inodes: Stock,
 }
 
 fn stock(capacity: Option<u64>, available: Option<u64>) -> Stock {
@@ -34,7 +34,7 @@ fn stock(capacity: Option<u64>, available: Option<u64>) -> Stock {
 }
 
 /// In bytes. What the kernel can drop at once is available.
-pub(crate) fn memory() -> Stock {
+pub fn memory() -> Stock {
     let text = fs::read_to_string("/proc/meminfo").unwrap_or_default();
     let field = |name: &str| {
         let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
@@ -44,7 +44,7 @@ pub(crate) fn memory() -> Stock {
 }
 
 /// Processes and threads.
-pub(crate) fn pids() -> Stock {
+pub fn pids() -> Stock {
     let number = |file: &str, position: usize| {
         let text = fs::read_to_string(file).ok()?;
         text.trim()
@@ -63,7 +63,7 @@ pub(crate) fn pids() -> Stock {
 }
 
 /// The file system that holds `path`.
-pub(crate) fn file_system(path: &Path) -> FileSystem {
+pub fn file_system(path: &Path) -> FileSystem {
     let (Ok(stat), Ok(file)) = (rustix::fs::statvfs(path), path.metadata()) else {
         return FileSystem::default();
     };
@@ -79,7 +79,7 @@ pub(crate) fn file_system(path: &Path) -> FileSystem {
 }
 
 /// Processor time since the boot.
-pub(crate) fn cpu_nanos() -> Option<u64> {
+pub fn cpu_nanos() -> Option<u64> {
     let text = fs::read_to_string("/proc/stat").ok()?;
     let words = text.split_whitespace().skip(1);
     let ticks: Vec<u64> = words.map_while(|it| it.parse().ok()).collect();

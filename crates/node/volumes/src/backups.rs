@@ -9,6 +9,7 @@
 //! - a pod's command after a backup runs if its command before has begun, also after a restart.
 
 mod copy;
+mod error;
 mod freeze;
 mod hooks;
 mod remote;
@@ -18,11 +19,11 @@ mod settings;
 mod tests;
 mod threads;
 
-use crate::context::Context;
+use crate::config::Config;
 use crate::limits::{BACKUP_JOBS_COUNT, BACKUP_REPORT_PERIOD};
-use crate::pods::Pods;
-use crate::session::Dial;
-use crate::topics::Known;
+use crate::local::LocalVolumes;
+use crate::ports::{Servers, Topic, Workloads};
+use error::JobError;
 use hooks::{Busy, PodHooks};
 use pontoon_repository::{Progress, Repository};
 use pontoon_wire::node::v1::{BackupJob, BackupJobReport, BackupJobResult, RestoreOrder};
@@ -37,13 +38,11 @@ use tokio::time::sleep;
 
 const TOPIC: &str = "backups";
 
-/// Its text goes into the result of a job.
-type Failure = Box<dyn std::error::Error + Send + Sync>;
-
 struct Jobs {
-    context: Arc<Context>,
-    pods: Arc<Pods>,
-    dial: Arc<dyn Dial>,
+    config: Arc<Config>,
+    volumes: LocalVolumes,
+    servers: Arc<dyn Servers>,
+    pods: Arc<dyn Workloads>,
     backups: Arc<Semaphore>,
     /// Somebody waits for a restore, so it does not queue behind backups.
     restores: Arc<Semaphore>,
@@ -55,25 +54,27 @@ struct Stop(Remote, Progress);
 
 /// Call it before the session starts.
 pub(crate) fn start(
-    context: &Arc<Context>,
-    pods: &Arc<Pods>,
-    dial: &Arc<dyn Dial>,
+    config: &Arc<Config>,
+    volumes: &LocalVolumes,
+    servers: &Arc<dyn Servers>,
+    pods: &Arc<dyn Workloads>,
     tasks: &mut JoinSet<()>,
 ) {
     let jobs = Jobs {
-        context: Arc::clone(context),
+        config: Arc::clone(config),
+        volumes: volumes.clone(),
         pods: Arc::clone(pods),
-        dial: Arc::clone(dial),
+        servers: Arc::clone(servers),
         backups: Arc::new(Semaphore::new(BACKUP_JOBS_COUNT)),
         restores: Arc::new(Semaphore::new(BACKUP_JOBS_COUNT)),
         busy: Busy::default(),
     };
-    tasks.spawn(Arc::new(jobs).follow(context.topics.follow(TOPIC)));
+    tasks.spawn(Arc::new(jobs).follow(servers.follow(TOPIC)));
 }
 
 impl Jobs {
-    async fn follow(self: Arc<Self>, mut topic: watch::Receiver<Known>) {
-        scratch::recover(&self.context).await;
+    async fn follow(self: Arc<Self>, mut topic: watch::Receiver<Topic>) {
+        scratch::recover(&self.config.directory, &self.pods).await;
         // A job that has ended stays here until it leaves the topic, so that it runs once.
         let (mut begun, mut tasks) = (BTreeMap::<String, AbortHandle>::new(), JoinSet::new());
         // What the ledger has is old.
@@ -96,7 +97,7 @@ impl Jobs {
 
     /// It repeats calls until they succeed. The servers end a job by taking it from the topic.
     async fn run(self: Arc<Self>, id: String) {
-        let stop = Stop(Remote::new(&id, &self.dial), Progress::default());
+        let stop = Stop(Remote::new(&id, &self.servers), Progress::default());
         let Stop(remote, progress) = &stop;
         let job = loop {
             match remote.begin().await {
@@ -141,12 +142,13 @@ impl Jobs {
         job: BackupJob,
         remote: Remote,
         progress: Progress,
-    ) -> Result<BackupJobResult, Failure> {
+    ) -> Result<BackupJobResult, JobError> {
         let turns = match job.restore {
             Some(_) => &self.restores,
             None => &self.backups,
         };
-        let turn = Arc::clone(turns).acquire_owned().await?;
+        let turn = Arc::clone(turns).acquire_owned().await;
+        let turn = turn.map_err(|_| JobError::Stopped)?;
         let (sender, outcome) = oneshot::channel();
         // The runtime would wait for a blocking task when the agent ends.
         let thread = std::thread::Builder::new().name("backup".to_owned());
@@ -162,7 +164,7 @@ impl Jobs {
                 });
             let _ = sender.send(done);
         })?;
-        (outcome.await).map_err(|_| "the job has crashed; see the log of the node")?
+        (outcome.await).map_err(|_| JobError::Crashed)?
     }
 
     fn back_up(
@@ -171,9 +173,9 @@ impl Jobs {
         remote: &Remote,
         repository: &Repository,
         progress: &Progress,
-    ) -> Result<BackupJobResult, Failure> {
-        let loan = self.context.provisioner.volumes.borrow(&job.volume)?;
-        let scratch = Scratch::new(&self.context.directory, &remote.job)?;
+    ) -> Result<BackupJobResult, JobError> {
+        let loan = self.volumes.borrow(&job.volume)?;
+        let scratch = Scratch::new(&self.config.directory, &remote.job)?;
         let mut hooks = PodHooks::new(&self.pods, &job.volume, &self.busy, &scratch, &remote.tasks);
         let backup = copy::Backup {
             repository,
@@ -183,20 +185,20 @@ impl Jobs {
             is_subvolume: loan.is_subvolume,
             freeze_timeout: hooks.freeze_timeout()?,
             scratch: &scratch,
-            room: &self.context.provisioner.volumes.room,
-            world: &self.context.world,
-            host: self.context.node.as_str(),
+            room: &self.volumes.room,
+            world: &self.config.world,
+            host: self.config.node.as_str(),
             tags: vec![
                 format!("claim-uid={}", job.claim_uid),
                 format!("volume={}", job.volume),
                 format!("job={}", remote.job),
             ],
         };
-        let (snapshot, not_at_one_moment) = backup.run(&mut hooks)?;
+        let (snapshot, inconsistency) = backup.run(&mut hooks)?;
         Ok(BackupJobResult {
             snapshot: snapshot.id,
             added_bytes: snapshot.added_bytes,
-            not_at_one_moment: not_at_one_moment.unwrap_or_default(),
+            not_at_one_moment: inconsistency.map(|it| it.to_string()).unwrap_or_default(),
             warning: hooks.warnings.join("; "),
             ..BackupJobResult::default()
         })
@@ -208,13 +210,18 @@ impl Jobs {
         order: &RestoreOrder,
         repository: &Repository,
         progress: &Progress,
-    ) -> Result<BackupJobResult, Failure> {
-        let volumes = &self.context.provisioner.volumes;
+    ) -> Result<BackupJobResult, JobError> {
+        let volumes = &self.volumes;
         let limit = order.enforce_size.then_some(order.bytes);
-        let not_enforced = volumes.make_from(volume, limit, |data| {
+        let made = volumes.make_from(volume, limit, |data| {
             threads::gently(|| repository.restore_directory(&order.snapshot, data, progress))
                 .map_err(io::Error::other)
-        })?;
+        });
+        let typed = |it: io::Error| {
+            it.downcast()
+                .map_or_else(JobError::Disk, JobError::Repository)
+        };
+        let not_enforced = made.map_err(typed)?;
         Ok(BackupJobResult {
             directory: volumes.directory(volume)?.display().to_string(),
             not_enforced: not_enforced.unwrap_or_default(),

@@ -3,47 +3,25 @@
 //!
 //! Claims and volumes come with the assignment and are in the ledger: no server is needed here.
 
-use super::local::LocalVolumes;
-use super::ownership::{self, GroupMay};
-use super::{Problem, VolumeError, disk, host_path, plugin};
-use crate::environment::{ConfigError, Facts};
-use crate::metrics::Operation;
-use crate::references::References;
+use crate::files::entries;
+use crate::ownership::{self, GroupMay};
 use k8s_openapi::api::core::v1::{Container, PersistentVolume, PersistentVolumeClaim, Pod, Volume};
+use pontoon_lifecycle::internal::ConfigError;
+use pontoon_lifecycle::internal::References;
 use pontoon_runtime::Mount;
-use pontoon_types::volume::{self, local};
+use pontoon_types::volume::{self};
 use std::fs;
 use std::io;
-use std::os::unix::fs::{FileTypeExt, MetadataExt, symlink};
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
 use std::path::{Path, PathBuf};
-
-/// Makes the volume of each claim ready, and links it in `directory`. Idempotent.
-pub(crate) fn attach(
-    directory: &Path,
-    facts: &Facts<'_>,
-    own: &LocalVolumes,
-) -> Result<(), VolumeError> {
-    volume::claims_of(facts.pod).try_for_each(|(source, claim)| {
-        let operation = Operation::begin();
-        let attached = attach_one(directory, facts, own, source, &claim);
-        match plugin::of(facts.pod, facts.references, source) {
-            // These are counted where they are mounted.
-            plugin::CSI | plugin::NFS => {}
-            other => operation.end_of_mount(other, &attached),
-        }
-        attached.map_err(|problem| VolumeError {
-            volume: source.name.clone(),
-            message: problem.to_string(),
-        })
-    })
-}
 
 /// Whether the volume is a link to data that lies elsewhere.
 pub(crate) fn is_linked(source: &Volume) -> bool {
     source.persistent_volume_claim.is_some() || source.ephemeral.is_some() || source.csi.is_some()
 }
 
-pub(crate) fn is_read_only(source: &Volume) -> bool {
+/// Whether the pod asks for a claim or a CSI volume as read-only.
+pub fn is_read_only(source: &Volume) -> bool {
     source
         .persistent_volume_claim
         .as_ref()
@@ -55,7 +33,7 @@ pub(crate) fn is_read_only(source: &Volume) -> bool {
 }
 
 /// The `volumeDevices` of a container.
-pub(super) fn devices(
+pub(crate) fn devices(
     directory: &Path,
     pod: &Pod,
     container: &Container,
@@ -98,7 +76,7 @@ pub(super) fn devices(
 }
 
 /// Where the claims of all pods lead.
-pub(super) fn links(pods: &Path) -> io::Result<Vec<PathBuf>> {
+pub(crate) fn links(pods: &Path) -> io::Result<Vec<PathBuf>> {
     let mut targets = Vec::new();
     for pod in entries(pods)? {
         targets.extend(links_in(&pod.join("volumes"))?);
@@ -106,90 +84,11 @@ pub(super) fn links(pods: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(targets)
 }
 
-fn links_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
+pub(crate) fn links_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(entries(directory)?
         .iter()
         .filter_map(|entry| fs::read_link(entry).ok())
         .collect())
-}
-
-/// What is in a directory, which need not exist.
-pub(crate) fn entries(directory: &Path) -> io::Result<Vec<PathBuf>> {
-    match fs::read_dir(directory) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
-        listed => listed?.map(|entry| Ok(entry?.path())).collect(),
-    }
-}
-
-fn attach_one(
-    directory: &Path,
-    facts: &Facts<'_>,
-    own: &LocalVolumes,
-    source: &Volume,
-    claim: &str,
-) -> Result<(), Problem> {
-    let refused = |why: &str| Problem::Words(format!("persistentvolumeclaim {claim:?} {why}"));
-    let (found, volume) = bound(facts.pod, facts.references, source, claim).map_err(refused)?;
-    let name = volume.metadata.name.as_deref().unwrap_or("");
-    let spec = volume.spec.clone().unwrap_or_default();
-    let has_driver = spec
-        .csi
-        .as_ref()
-        .is_some_and(|it| it.driver != local::DRIVER);
-    if has_driver || (spec.nfs.is_some() && spec.volume_mode.as_deref() != Some("Block")) {
-        // `csi` or `nfs` has mounted and linked it.
-        return Ok(());
-    }
-    let link = directory.join(&source.name);
-    if spec.volume_mode.as_deref() == Some("Block") {
-        return Err(refused("has volumeMode Block, which needs a CSI driver"));
-    }
-    // It stays locked until the link is there.
-    let home = local::is_local(volume)
-        .then(|| own.open(name))
-        .transpose()
-        .map_err(disk(name))?;
-    if let Some(home) = &home {
-        own.admit(home, found).map_err(disk(name))?;
-    }
-    let path = match (&home, &spec.host_path, &spec.local) {
-        (Some(home), ..) => home.attach().map_err(disk(name))?,
-        (_, Some(source), _) => host_path(source).map(|()| PathBuf::from(&source.path))?,
-        (.., Some(source)) => PathBuf::from(&source.path),
-        _ => {
-            return Err(refused(
-                "has a kind of volume that this node does not support: it knows csi, nfs, local and hostPath",
-            ));
-        }
-    };
-    if !path.is_absolute() || (spec.host_path.is_none() && !path.is_dir()) {
-        return Err(refused(&format!(
-            "needs the directory {}, which this node lacks",
-            path.display()
-        )));
-    }
-    if link.is_symlink() {
-        return Ok(());
-    }
-    if found.metadata.deletion_timestamp.is_some() {
-        return Err(refused("is being deleted"));
-    }
-    let is_shared = own.is_used(&path).map_err(disk(name))?;
-    let is_exclusive = spec
-        .access_modes
-        .iter()
-        .flatten()
-        .any(|mode| mode == "ReadWriteOncePod");
-    if is_shared && is_exclusive && !links_in(directory).map_err(disk(name))?.contains(&path) {
-        return Err(refused("is ReadWriteOncePod and another pod uses it"));
-    }
-    // Kubelet too leaves the owners of a hostPath alone, and those of a volume that is in use.
-    if spec.host_path.is_none() && !is_shared && !is_read_only(source) {
-        give_to_group(&path, facts.pod).map_err(disk(name))?;
-    }
-    fs::create_dir_all(directory)
-        .and_then(|()| symlink(&path, &link))
-        .map_err(disk(name))
 }
 
 /// A claim and its volume, if each names the other.

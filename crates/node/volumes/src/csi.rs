@@ -15,16 +15,17 @@ mod registry;
 mod source;
 mod unmount;
 
-pub(crate) use pod::PodVolumes;
-pub(crate) use source::may_have;
+pub(crate) use pod::CsiVolumes;
+pub(crate) use registry::DraDrivers;
 
-use crate::context::Context;
+use crate::config::Config;
+use crate::files::blocking;
 use crate::limits::{CSI_NOTE_TIMEOUT, CSI_PATIENCE};
-use crate::report::PodRef;
+use crate::ports::{EventTarget, Servers};
 use parking_lot::Mutex;
 use pontoon_csi::Plugin;
 use pontoon_csi::notes::{Note, PodVolume, TOPIC};
-use pontoon_lifecycle::{Event, EventType};
+use pontoon_runtime::PodIdentity;
 use records::Records;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;
@@ -37,8 +38,9 @@ use tokio::time::timeout;
 use tonic::{Code, Status};
 
 /// The drivers of the node and their volumes.
-#[derive(Default)]
 pub(crate) struct Csi {
+    config: Arc<Config>,
+    servers: Arc<dyn Servers>,
     plugins: Mutex<BTreeMap<String, Arc<Plugin>>>,
     records: OnceCell<Records>,
     turns: Mutex<BTreeMap<String, Weak<Turn<()>>>>,
@@ -48,17 +50,29 @@ pub(crate) struct Csi {
     report_due: Notify,
 }
 
-/// Starts the node's tasks, if it can have drivers.
-pub(crate) fn start(context: &Arc<Context>, tasks: &mut JoinSet<()>) {
-    if let Some(root) = &context.options.kubelet_dir
-        && context.default_runtime().uses_files()
-    {
-        tasks.spawn(registry::run(Arc::clone(context), root.clone()));
-        tasks.spawn(unmount::sweep(Arc::clone(context)));
-    }
-}
-
 impl Csi {
+    pub(crate) fn new(config: Arc<Config>, servers: Arc<dyn Servers>) -> Arc<Self> {
+        Arc::new(Self {
+            config,
+            servers,
+            plugins: Mutex::default(),
+            records: OnceCell::new(),
+            turns: Mutex::default(),
+            telling: Turn::default(),
+            report_due: Notify::new(),
+        })
+    }
+
+    /// Starts the node's tasks, if it can have drivers.
+    pub(crate) fn start(self: &Arc<Self>, dra: DraDrivers, tasks: &mut JoinSet<()>) {
+        if let Some(root) = &self.config.kubelet_dir
+            && !self.config.is_hollow
+        {
+            tasks.spawn(registry::run(Arc::clone(self), dra, root.clone()));
+            tasks.spawn(unmount::sweep(Arc::clone(self)));
+        }
+    }
+
     fn plugin(&self, name: &str) -> io::Result<Arc<Plugin>> {
         let found = self.plugins.lock().get(name).cloned();
         found.ok_or_else(|| {
@@ -84,8 +98,8 @@ impl Csi {
     }
 }
 
-async fn tell<T: DeserializeOwned>(context: &Context, note: &Note) -> io::Result<T> {
-    let answer = timeout(CSI_NOTE_TIMEOUT, Box::pin(context.tell(TOPIC, note))).await;
+async fn tell<T: DeserializeOwned>(csi: &Csi, note: &Note) -> io::Result<T> {
+    let answer = timeout(CSI_NOTE_TIMEOUT, csi.servers.tell(TOPIC, note)).await;
     let answer = answer.unwrap_or_else(|_| {
         Err(Status::deadline_exceeded(
             "the server did not answer in time",
@@ -97,40 +111,20 @@ async fn tell<T: DeserializeOwned>(context: &Context, note: &Note) -> io::Result
     })
 }
 
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> io::Result<T> + Send + 'static,
-) -> io::Result<T> {
-    tokio::task::spawn_blocking(work).await?
-}
-
-fn warn(context: &Context, owner: &PodVolume, reason: &'static str, what: &str) {
-    let PodVolume {
-        namespace,
-        pod: name,
-        uid,
-        volume,
-    } = owner.clone();
-    let message = format!("volume {volume:?}: {what}");
-    tracing::warn!(pod = name, reason, message);
-    let event = Event {
-        kind: EventType::Warning,
-        reason,
-        message,
-        field_path: None,
+fn warn(csi: &Csi, owner: &PodVolume, reason: &'static str, what: &str) {
+    let message = format!("volume {:?}: {what}", owner.volume);
+    tracing::warn!(pod = owner.pod, reason, message);
+    let pod = PodIdentity {
+        namespace: owner.namespace.clone(),
+        name: owner.pod.clone(),
+        uid: owner.uid.clone(),
     };
-    context.reporter.event(
-        &PodRef {
-            namespace,
-            name,
-            uid,
-        },
-        &event,
-    );
+    csi.servers.warn(EventTarget::Pod(&pod), reason, message);
 }
 
 /// Waits for a driver. If that takes long, an event of the pod says what it waits for.
 async fn patiently<T>(
-    context: &Context,
+    csi: &Csi,
     owner: &PodVolume,
     (driver, call): (&str, &str),
     work: impl Future<Output = T>,
@@ -141,8 +135,8 @@ async fn patiently<T>(
     }
     let what = format!(
         "the CSI driver {driver} has not answered {call} for {CSI_PATIENCE:?}; see its log on node {}",
-        context.node
+        csi.config.node
     );
-    warn(context, owner, "VolumeDriverSlow", &what);
+    warn(csi, owner, "VolumeDriverSlow", &what);
     work.await
 }

@@ -8,15 +8,19 @@
 //!
 //! Everything here blocks; call it where blocking is allowed.
 
-use crate::environment::{ConfigError, Facts};
+use crate::error::{Problem, VolumeError, disk, of_volume};
 use crate::limits::VOLUME_PAYLOAD_BYTES;
 use crate::metrics::Operation;
-use crate::references::References;
+use crate::mounts::{path_of, sub_paths};
+use crate::ownership::{self, GroupMay};
+use crate::{claims, plugin, published};
 use k8s_openapi::api::core::v1::{
-    Container, DownwardAPIVolumeFile, EmptyDirVolumeSource, HostPathVolumeSource, KeyToPath, Pod,
-    ProjectedVolumeSource, Volume, VolumeMount,
+    DownwardAPIVolumeFile, EmptyDirVolumeSource, HostPathVolumeSource, KeyToPath,
+    ProjectedVolumeSource, Volume,
 };
-use pontoon_runtime::{Mount, tree};
+use pontoon_lifecycle::internal::Facts;
+use pontoon_lifecycle::internal::References;
+use pontoon_runtime::tree;
 use pontoon_types::quantity::Quantity;
 use std::collections::BTreeMap;
 use std::fs;
@@ -25,65 +29,41 @@ use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::path::{Component, Path, PathBuf};
 
 mod atomic;
-pub(crate) mod claims;
-pub(crate) mod fill;
-pub(crate) mod local;
-mod memory;
+pub(crate) mod memory;
 mod nested;
-pub(crate) mod nfs;
-mod ownership;
-pub(crate) mod plugin;
-pub(crate) mod published;
-pub(crate) mod sub_paths;
-pub(crate) mod tokens;
 
-use ownership::GroupMay;
-use tokens::Tokens;
+/// Where a token belongs: the volume, and the path in it.
+pub type TokenFile = (String, String);
+
+/// Every token of a pod by its place.
+pub type Tokens = BTreeMap<TokenFile, String>;
 
 /// Kubernetes' default mode of files made of ConfigMaps and Secrets.
 const DEFAULT_MODE: i32 = 0o644;
-
-/// A volume could not be set up; the pod waits with a `FailedMount` event.
-#[derive(Debug, thiserror::Error)]
-#[error("volume {volume}: {message}")]
-pub struct VolumeError {
-    /// Its name.
-    pub volume: String,
-    /// In kubelet's words.
-    pub message: String,
-}
-
-/// Why one volume could not be set up.
-#[derive(Debug, thiserror::Error)]
-enum Problem {
-    #[error(transparent)]
-    Config(#[from] ConfigError),
-    #[error("{0}")]
-    Words(String),
-    #[error("{what}: {source}")]
-    Disk {
-        what: String,
-        #[source]
-        source: io::Error,
-    },
-}
-
-fn disk(what: impl Into<String>) -> impl FnOnce(io::Error) -> Problem {
-    let what = what.into();
-    move |source| Problem::Disk { what, source }
-}
 
 /// Files of one volume: path in the volume, content, mode.
 pub(crate) type Payload = BTreeMap<PathBuf, (Vec<u8>, u32)>;
 
 /// Whether a container may have the pod's volumes mounted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Usage {
+pub enum Usage {
+    /// One runs, or is about to.
     Mounted,
+    /// None does.
     Unused,
 }
 
-/// Brings every volume of the pod up to date under `directory`, with the `tokens` that it asks for,
+/// What the volumes of a pod are made of, beside its [`Facts`].
+pub struct Inputs {
+    /// The tokens of its service account.
+    pub tokens: Tokens,
+    /// Volumes that containers have are not replaced.
+    pub usage: Usage,
+    /// The pod's memory limit in bytes, which bounds its volumes in memory.
+    pub memory_limit: Option<u64>,
+}
+
+/// Brings every volume of the pod up to date under `directory`, with the tokens that it asks for,
 /// and returns what is otherwise than asked for, a sentence each. Idempotent.
 ///
 /// # Errors
@@ -91,8 +71,7 @@ pub(crate) enum Usage {
 pub(crate) fn prepare(
     directory: &Path,
     facts: &Facts<'_>,
-    tokens: &Tokens,
-    usage: Usage,
+    inputs: &Inputs,
 ) -> Result<Vec<String>, VolumeError> {
     let spec = facts.pod.spec.as_ref();
     let mut notes = Vec::new();
@@ -102,12 +81,9 @@ pub(crate) fn prepare(
             continue;
         }
         let operation = Operation::begin();
-        let prepared = prepare_one(directory, facts, tokens, usage, volume);
+        let prepared = prepare_one(directory, facts, inputs, volume);
         operation.end_of_mount(plugin::of(facts.pod, facts.references, volume), &prepared);
-        let note = prepared.map_err(|problem| VolumeError {
-            volume: volume.name.clone(),
-            message: problem.to_string(),
-        })?;
+        let note = prepared.map_err(of_volume(&volume.name))?;
         notes.extend(note);
     }
     Ok(notes)
@@ -124,22 +100,10 @@ pub fn remove(directory: &Path) -> io::Result<()> {
     tree::remove(directory)
 }
 
-pub(crate) fn path_of(directory: &Path, volume: &Volume) -> PathBuf {
-    match &volume.host_path {
-        Some(source) => PathBuf::from(&source.path),
-        None => {
-            let path = directory.join(&volume.name);
-            // A claim is a link to its data.
-            fs::read_link(&path).unwrap_or(path)
-        }
-    }
-}
-
 fn prepare_one(
     directory: &Path,
     facts: &Facts<'_>,
-    tokens: &Tokens,
-    usage: Usage,
+    inputs: &Inputs,
     volume: &Volume,
 ) -> Result<Option<String>, Problem> {
     let path = path_of(directory, volume);
@@ -148,9 +112,9 @@ fn prepare_one(
     }
     let fs_group = fs_group(facts);
     if let Some(source) = &volume.empty_dir {
-        return empty_dir(&path, fs_group, facts.pod, &volume.name, source);
+        return empty_dir(&path, fs_group, inputs.memory_limit, &volume.name, source);
     }
-    let Some(payload) = payload(facts, tokens, volume)? else {
+    let Some(payload) = payload(facts, &inputs.tokens, volume)? else {
         return Err(Problem::Words(
             "this node has no such kind of volume: it knows emptyDir, configMap, secret, downwardAPI, projected, hostPath, nfs, csi and claims"
                 .to_owned(),
@@ -166,7 +130,7 @@ fn prepare_one(
     // Kubelet too keeps only ConfigMaps on the disk.
     let on_disk = match volume.config_map {
         Some(_) => None,
-        None => keep_in_memory(&path, usage).map_err(failed())?,
+        None => keep_in_memory(&path, inputs.usage).map_err(failed())?,
     };
     let nested = nested::mount_points(facts.pod, &volume.name);
     atomic::write(&path, &payload, &nested, fs_group).map_err(failed())?;
@@ -205,7 +169,7 @@ fn fs_group(facts: &Facts<'_>) -> Option<u32> {
 fn empty_dir(
     path: &Path,
     fs_group: Option<u32>,
-    pod: &Pod,
+    pod_limit: Option<u64>,
     name: &str,
     source: &EmptyDirVolumeSource,
 ) -> Result<Option<String>, Problem> {
@@ -215,7 +179,7 @@ fn empty_dir(
         fs::create_dir_all(path).map_err(failed())?;
     }
     let note = match source.medium.as_deref() {
-        Some("Memory") => match memory::ensure(path, memory_bytes(pod, source)) {
+        Some("Memory") => match memory::ensure(path, memory_bytes(pod_limit, source)) {
             Ok(mounted) => {
                 // After a reboot the directory is there and what was mounted on it is not.
                 fresh |= mounted;
@@ -240,18 +204,17 @@ fn empty_dir(
 
 /// How much a volume in memory may hold: its own limit or that of the pod's memory, whichever is
 /// less, as for kubelet.
-fn memory_bytes(pod: &Pod, source: &EmptyDirVolumeSource) -> Option<u64> {
+fn memory_bytes(pod_limit: Option<u64>, source: &EmptyDirVolumeSource) -> Option<u64> {
     let own = source
         .size_limit
         .as_ref()
         .and_then(|limit| limit.0.parse::<Quantity>().ok())
         .and_then(|limit| u64::try_from(limit.units()).ok())
         .filter(|bytes| *bytes > 0);
-    let whole = crate::container::pod_limits(pod).memory_limit_bytes;
-    own.into_iter().chain(whole).min()
+    own.into_iter().chain(pod_limit).min()
 }
 
-fn host_path(source: &HostPathVolumeSource) -> Result<(), Problem> {
+pub(crate) fn host_path(source: &HostPathVolumeSource) -> Result<(), Problem> {
     let path = Path::new(&source.path);
     let kind = source.type_.as_deref().unwrap_or_default();
     let found = fs::metadata(path).ok();
@@ -469,93 +432,6 @@ fn put(payload: &mut Payload, path: &str, content: Vec<u8>, mode: i32) -> Result
     let mode = u32::try_from(mode).unwrap_or(0o644) & 0o777;
     payload.insert(relative, (content, mode));
     Ok(())
-}
-
-/// What a container sees of the pod's volumes, outer paths before inner ones. `variables` is its
-/// environment, for `subPathExpr`.
-///
-/// # Errors
-/// [`ConfigError`] for a mount whose volume or part of a volume cannot be shown.
-pub fn mounts(
-    directory: &Path,
-    pod: &Pod,
-    container: &Container,
-    variables: &[(String, String)],
-) -> Result<Vec<Mount>, ConfigError> {
-    let volumes: BTreeMap<&str, &Volume> = pod
-        .spec
-        .iter()
-        .flat_map(|spec| spec.volumes.iter().flatten())
-        .map(|volume| (volume.name.as_str(), volume))
-        .collect();
-    let mut mounts = claims::devices(directory, pod, container)?;
-    for mount in container.volume_mounts.iter().flatten() {
-        let Some(volume) = volumes.get(mount.name.as_str()) else {
-            let message = format!("volumeMount {} names no volume of the pod", mount.name);
-            return Err(ConfigError { message });
-        };
-        let root = path_of(directory, volume);
-        let expanded = mount
-            .sub_path_expr
-            .as_deref()
-            .map(|text| crate::environment::expand(text, variables));
-        let sub_path = expanded.as_deref().or(mount.sub_path.as_deref());
-        let host_path = match sub_path.filter(|path| !path.is_empty()) {
-            // An expression that is empty is pinned too, and that follows no link.
-            None if expanded.is_some() => root.canonicalize().unwrap_or(root),
-            None => root,
-            Some(sub) => sub_paths::resolve(&root, sub).map_err(|problem| ConfigError {
-                message: format!("failed to prepare subPath for volumeMount \"{}\" of container \"{}\": {problem}", mount.name, container.name),
-            })?,
-        };
-        mounts.push(Mount {
-            host_path,
-            container_path: PathBuf::from(&mount.mount_path),
-            read_only: is_made(volume)
-                || claims::is_read_only(volume)
-                || volume
-                    .nfs
-                    .as_ref()
-                    .is_some_and(|it| it.read_only == Some(true))
-                || mount.read_only == Some(true)
-                || volume.image.is_some(),
-        });
-    }
-    sort(&mut mounts);
-    Ok(mounts)
-}
-
-/// Puts outer paths before inner ones. It sorts by depth, as containerd does: an alphabetical order
-/// would be wrong where a path leads through a link, such as /bin/tool and /usr.
-pub(crate) fn sort(mounts: &mut [Mount]) {
-    let is_name = |part: &Component<'_>| matches!(part, Component::Normal(_));
-    mounts.sort_by(|a, b| {
-        let depth = |mount: &Mount| mount.container_path.components().filter(is_name).count();
-        (depth(a), &a.container_path).cmp(&(depth(b), &b.container_path))
-    });
-}
-
-/// Whether the agent writes the volume's files, so that containers only read them.
-fn is_made(volume: &Volume) -> bool {
-    volume.config_map.is_some()
-        || volume.secret.is_some()
-        || volume.downward_api.is_some()
-        || volume.projected.is_some()
-}
-
-/// The mounts of a container, each with its volume.
-pub(crate) fn mounted<'a>(
-    pod: &'a Pod,
-    container: &'a Container,
-) -> impl Iterator<Item = (&'a VolumeMount, &'a Volume)> {
-    container
-        .volume_mounts
-        .iter()
-        .flatten()
-        .filter_map(|mount| {
-            let mut volumes = pod.spec.as_ref()?.volumes.iter().flatten();
-            Some((mount, volumes.find(|volume| volume.name == mount.name)?))
-        })
 }
 
 #[cfg(test)]

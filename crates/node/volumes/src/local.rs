@@ -12,6 +12,7 @@
 //! - only [`LocalVolumes::delete`] deletes one, and not while a pod links to it.
 
 mod device;
+pub(crate) mod fault;
 mod image;
 pub(crate) mod loan;
 pub(crate) mod look;
@@ -21,7 +22,8 @@ pub(crate) mod room;
 mod seal;
 mod subvolume;
 
-use super::claims::links;
+use crate::claims::links;
+use crate::files::{blocking, one_line};
 use image::Image;
 use pontoon_lifecycle::eviction::Thresholds;
 use room::Room;
@@ -34,7 +36,7 @@ use std::process::{Command, Output};
 use std::sync::Arc;
 use subvolume::Subvolume;
 
-/// The volumes of one agent. Every method blocks.
+/// The volumes of one agent. Every method but [`Self::run`] blocks.
 #[derive(Debug, Clone)]
 pub(crate) struct LocalVolumes {
     volumes: PathBuf,
@@ -45,7 +47,7 @@ pub(crate) struct LocalVolumes {
 }
 
 /// The directory of one volume, locked for as long as this lives.
-pub(super) struct Home {
+pub(crate) struct Home {
     path: PathBuf,
     lock: File,
 }
@@ -69,6 +71,15 @@ impl LocalVolumes {
         }
     }
 
+    /// Works on the volumes where blocking is allowed.
+    pub(crate) async fn run<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
+    ) -> io::Result<T> {
+        let volumes = self.clone();
+        blocking(move || work(&volumes)).await
+    }
+
     fn path(&self, name: &str) -> io::Result<PathBuf> {
         if !pontoon_types::validation::format::dns_subdomain(name).is_empty() {
             return Err(io::Error::other(format!(
@@ -78,7 +89,7 @@ impl LocalVolumes {
         Ok(self.volumes.join(name))
     }
 
-    pub(super) fn open(&self, name: &str) -> io::Result<Home> {
+    pub(crate) fn open(&self, name: &str) -> io::Result<Home> {
         let path = self.path(name)?;
         Home::lock(&path, FlockOperation::LockExclusive).map_err(|error| {
             io::Error::new(
@@ -92,7 +103,7 @@ impl LocalVolumes {
     }
 
     /// Whether a pod of this node has a volume at or below this path.
-    pub(super) fn is_used(&self, path: &Path) -> io::Result<bool> {
+    pub(crate) fn is_used(&self, path: &Path) -> io::Result<bool> {
         Ok(links(&self.pods)?
             .iter()
             .any(|target| target.starts_with(path)))
@@ -245,7 +256,7 @@ impl Home {
     }
 
     /// Mounts the volume if it needs that, and gives the directory for pods.
-    pub(super) fn attach(&self) -> io::Result<PathBuf> {
+    pub(crate) fn attach(&self) -> io::Result<PathBuf> {
         if Image(self).exists() {
             Image(self).mount_checked()?;
         }
@@ -290,13 +301,6 @@ impl Home {
     }
 }
 
-/// What a program has printed, for a message.
-pub(super) fn one_line(printed: &[u8]) -> String {
-    let text = String::from_utf8_lossy(printed);
-    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
-    lines.collect::<Vec<_>>().join("; ")
-}
-
 fn remove(draft: &Path) -> io::Result<()> {
     if draft.try_exists()? {
         Home::lock(draft, FlockOperation::LockExclusive)?.remove()?;
@@ -324,7 +328,7 @@ mod tests {
         fs::create_dir_all(pod.join("volumes")).unwrap();
         std::os::unix::fs::symlink(&data, pod.join("volumes/data")).unwrap();
         assert!(volumes.delete("a").is_err());
-        crate::volumes::remove(&pod).unwrap();
+        crate::ephemeral::remove(&pod).unwrap();
         assert_eq!(fs::read_to_string(data.join("row")).unwrap(), "1");
         volumes.delete("a").unwrap();
         assert!(!data.exists());

@@ -13,10 +13,11 @@ mod scan;
 #[cfg(test)]
 mod tests;
 
-use crate::context::Context;
-use crate::limits::{MOVE_BLOCK_BYTES, MOVE_REPORT_PERIOD, MOVE_SEAL_PAUSE, TUNNEL_FRAMES_COUNT};
-use crate::volumes::local::LocalVolumes;
+use crate::config::Config;
+use crate::limits::{MOVE_BLOCK_BYTES, MOVE_FRAMES_COUNT, MOVE_REPORT_PERIOD, MOVE_SEAL_PAUSE};
+use crate::local::LocalVolumes;
 use bytes::Bytes;
+use futures::{Stream, TryStreamExt as _};
 use pontoon_wire::node::v1::file_change::Change;
 use pontoon_wire::node::v1::move_order::Order;
 use pontoon_wire::node::v1::tunnel_frame::Frame;
@@ -32,7 +33,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use tokio::sync::mpsc;
-use tonic::Streaming;
+use tonic::Status;
 
 /// What the thread that handles the files shares with its tunnel.
 #[derive(Debug, Default)]
@@ -85,23 +86,24 @@ fn broke_off() -> io::Error {
 
 /// Serves the tunnel of a move, and gives the frame that ends it.
 pub(crate) async fn serve(
-    context: &Context,
+    config: &Config,
+    volumes: &LocalVolumes,
     up: &mpsc::Sender<TunnelFrame>,
-    down: &mut Streaming<TunnelFrame>,
+    mut down: impl Stream<Item = Result<TunnelFrame, Status>> + Unpin,
 ) -> Frame {
     let progress = CancelOnDrop(Arc::default());
-    let (sender, input) = mpsc::channel(TUNNEL_FRAMES_COUNT);
+    let (sender, input) = mpsc::channel(MOVE_FRAMES_COUNT);
     let end = End {
-        volumes: context.provisioner.volumes.clone(),
-        world: context.world.clone(),
+        volumes: volumes.clone(),
+        world: config.world.clone(),
         input,
         output: up.clone(),
         progress: Arc::clone(&progress.0),
     };
-    let directory = context.directory.clone();
+    let directory = config.directory.clone();
     let work = tokio::task::spawn_blocking(move || end.run(&directory));
     let inward = async {
-        while let Ok(Some(frame)) = down.message().await {
+        while let Ok(Some(frame)) = down.try_next().await {
             if let Some(Frame::Stdin(bytes)) = frame.frame {
                 // A thread that has ended says why.
                 let _ = sender.send(bytes).await;

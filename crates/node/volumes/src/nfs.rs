@@ -5,11 +5,11 @@
 //! list of mounts instead. The mount goes with the pod's directory, whose removal detaches mounts
 //! and never enters one.
 
-use super::claims;
-use super::local::one_line;
-use crate::driver::Current;
+use crate::claims;
+use crate::files::one_line;
 use crate::limits::NFS_WAIT;
 use k8s_openapi::api::core::v1::{NFSVolumeSource, Volume};
+use pontoon_lifecycle::internal::PodObjects;
 use pontoon_types::volume;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::io::{self, Error};
@@ -31,7 +31,7 @@ pub(crate) struct Share<'a> {
 }
 
 /// The shares that a pod names itself or through a claim.
-pub(crate) fn shares(current: &Current) -> Vec<Share<'_>> {
+pub(crate) fn shares(current: &PodObjects) -> Vec<Share<'_>> {
     let specs = current.pod.spec.iter();
     let volumes = specs.flat_map(|spec| spec.volumes.iter().flatten());
     volumes.filter_map(|it| Share::of(current, it)).collect()
@@ -39,7 +39,7 @@ pub(crate) fn shares(current: &Current) -> Vec<Share<'_>> {
 
 /// Does work that opens the files of a pod's volumes. If a server hangs meanwhile, the other tasks
 /// of this thread go on in another.
-pub(crate) fn may_hang<T>(current: &Current, work: impl FnOnce() -> T) -> T {
+pub fn may_hang<T>(current: &PodObjects, work: impl FnOnce() -> T) -> T {
     let has_threads = || Handle::current().runtime_flavor() == RuntimeFlavor::MultiThread;
     if !shares(current).is_empty() && has_threads() {
         tokio::task::block_in_place(work)
@@ -49,7 +49,7 @@ pub(crate) fn may_hang<T>(current: &Current, work: impl FnOnce() -> T) -> T {
 }
 
 impl<'a> Share<'a> {
-    fn of(current: &'a Current, volume: &'a Volume) -> Option<Self> {
+    fn of(current: &'a PodObjects, volume: &'a Volume) -> Option<Self> {
         let (source, options) = match &volume.nfs {
             Some(source) => (source, None),
             None => {

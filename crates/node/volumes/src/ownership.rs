@@ -10,7 +10,7 @@ use std::path::Path;
 
 /// What the group may do with the files of a volume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum GroupMay {
+pub(crate) enum GroupMay {
     Read,
     Write,
 }
@@ -20,7 +20,7 @@ const SETGID: u32 = 0o2000;
 
 impl GroupMay {
     /// The mode that a file or directory has once it is the group's.
-    pub(super) fn mode(self, mode: u32, is_directory: bool) -> u32 {
+    pub(crate) fn mode(self, mode: u32, is_directory: bool) -> u32 {
         let file = match self {
             Self::Read => 0o440,
             Self::Write => 0o660,
@@ -35,7 +35,7 @@ impl GroupMay {
 /// # Errors
 /// When a mode cannot be set. An agent that may not change owners leaves them: the modes then have
 /// to do.
-pub(super) fn give(path: &Path, group: u32, may: GroupMay) -> io::Result<()> {
+pub(crate) fn give(path: &Path, group: u32, may: GroupMay) -> io::Result<()> {
     if path.is_dir() {
         tree::walk(path, |entry| {
             if let Some(handle) = entry.handle()? {

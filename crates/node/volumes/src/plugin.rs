@@ -1,8 +1,8 @@
 //! Kubelet's names for the kinds of volumes, as metrics have them.
 
-use super::claims;
-use crate::references::References;
+use crate::claims;
 use k8s_openapi::api::core::v1::{Pod, Volume};
+use pontoon_lifecycle::internal::References;
 use pontoon_types::volume::{self, local};
 
 pub(crate) const CSI: &str = "kubernetes.io/csi";

@@ -1,86 +1,183 @@
-//! Volumes that can fail after they were prepared: a container starts only on those that work.
+//! The volumes in the life of one pod: `attach` and `set_up` before its first container and after
+//! each change, `check` before each container, and `release` after the last. All can be repeated.
 
-use super::{Current, Driver};
+mod attach;
+#[doc(hidden)]
+pub(crate) mod usage;
+
+use crate::csi::CsiVolumes;
+use crate::ephemeral::{self, Inputs};
+use crate::error::{VolumeError, of_volume};
+use crate::files::blocking;
 use crate::metrics::Operation;
-use crate::volumes::{self, VolumeError, claims, nfs, plugin, published};
-use k8s_openapi::api::core::v1::Container;
-use pontoon_types::volume::{self, local};
+use crate::mounts::{self, volumes};
+use crate::ports::EventTarget;
+use crate::storage::Storage;
+use crate::{claims, nfs, plugin, published};
+use k8s_openapi::api::core::v1::{Container, Volume};
+use parking_lot::{Mutex, RwLock};
+use pontoon_lifecycle::internal::{Facts, PodObjects};
+use pontoon_runtime::PodIdentity;
+use std::collections::BTreeMap;
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-impl Driver {
-    /// The local volumes that a container mounts.
-    pub(crate) fn local_volumes_of(&self, container: &str) -> Vec<String> {
-        let Current { pod, references } = self.snapshot();
-        let Some(container) = Self::container_spec(&pod, container) else {
-            return Vec::new();
-        };
-        let names = volumes::mounted(&pod, &container).filter_map(|(_, source)| {
-            let claim = volume::claim_name(&pod, source)?;
-            let (_, volume) = claims::bound(&pod, &references, source, &claim).ok()?;
-            let name = volume.metadata.name.clone();
-            name.filter(|_| local::is_local(volume))
-        });
-        names.collect()
-    }
+/// The volumes of one pod. Dropping it unmounts nothing.
+pub struct PodVolumes {
+    storage: Arc<Storage>,
+    pod: PodIdentity,
+    objects: Arc<RwLock<PodObjects>>,
+    csi: CsiVolumes,
+    /// Held by a question to the pod's NFS servers, for as long as that hangs.
+    nfs_turn: Arc<tokio::sync::Mutex<()>>,
+    /// Held while volumes are mounted in kubelet's directory.
+    publishing: tokio::sync::Mutex<()>,
+    is_set_up: AtomicBool,
+    /// Its claims, by their names among its volumes.
+    measured: Mutex<BTreeMap<String, usage::Measured>>,
+}
 
-    /// Puts the pod and its volumes into kubelet's directory. The pod runs also where that fails.
-    pub(super) async fn publish(&self) {
-        let root = self.context.options.kubelet_dir.as_ref();
-        let Some(root) = root.filter(|_| self.view.runtime.uses_files()) else {
-            return;
-        };
-        let _turn = self.publishing.lock().await;
-        let (uid, current) = (&self.view.pod.uid, self.snapshot());
-        let (own, place) = (self.context.pod_directory(uid), root.join("pods").join(uid));
-        let made = tokio::task::spawn_blocking(move || {
-            published::make(&own, &place, &current.pod, &current.references)
-        });
-        if let Err(error) = made.await.unwrap_or_else(|panicked| Err(panicked.into())) {
-            let message = format!(
-                "programs that read volumes below {}, such as Velero, miss some: {error}",
-                root.display()
-            );
-            self.warn("VolumesNotPublished", message, None);
+impl PodVolumes {
+    /// The caller keeps `objects` up to date.
+    pub fn new(storage: Arc<Storage>, pod: PodIdentity, objects: Arc<RwLock<PodObjects>>) -> Self {
+        Self {
+            csi: CsiVolumes::new(storage.csi.clone(), objects.clone()),
+            storage,
+            pod,
+            objects,
+            nfs_turn: Arc::default(),
+            publishing: tokio::sync::Mutex::default(),
+            is_set_up: AtomicBool::new(false),
+            measured: Mutex::default(),
         }
     }
 
-    pub(super) async fn mount_nfs(&self, current: &Current) -> Result<(), VolumeError> {
-        for share in nfs::shares(current) {
+    /// The directory that has each volume, or a link to it, under its name.
+    pub fn directory(&self) -> PathBuf {
+        self.home().join("volumes")
+    }
+
+    /// Mounts the volumes that wait for another program or machine: those of CSI and NFS.
+    pub async fn attach(&self, objects: &PodObjects) -> Result<(), VolumeError> {
+        self.csi.mount(objects).await?;
+        for share in nfs::shares(objects) {
             let operation = Operation::begin();
-            let mounted = share.mount(&self.volumes_directory()).await;
+            let mounted = share.mount(&self.directory()).await;
             operation.end_of_mount(plugin::NFS, &mounted);
-            mounted.map_err(|error| VolumeError {
-                volume: share.volume.to_owned(),
-                message: error.to_string(),
-            })?;
+            mounted.map_err(of_volume(share.volume))?;
         }
         Ok(())
     }
 
-    /// Waits for the repair of a local volume, and asks NFS servers whether they answer.
-    pub(super) async fn check_volumes(
-        &self,
-        current: &Current,
-        container: &Container,
-    ) -> Result<(), String> {
-        if !self.view.runtime.uses_files() {
-            return Ok(());
+    /// Mounts local volumes, and brings all others up to date. It blocks, and calls must not overlap.
+    pub fn set_up(&self, facts: &Facts<'_>, inputs: &Inputs) -> Result<(), VolumeError> {
+        attach::attach(&self.directory(), facts, &self.storage.local)?;
+        let notes = ephemeral::prepare(&self.directory(), facts, inputs)?;
+        if !self.is_set_up.swap(true, Ordering::Relaxed) {
+            for note in notes {
+                self.warn("VolumeOnDisk", note);
+            }
         }
-        let local = self.local_volumes_of(&container.name);
+        Ok(())
+    }
+
+    /// Whether [`Self::set_up`] has succeeded once.
+    pub fn is_set_up(&self) -> bool {
+        self.is_set_up.load(Ordering::Relaxed)
+    }
+
+    /// Puts the pod and its volumes into kubelet's directory. The pod runs also where that fails.
+    pub async fn publish(&self) {
+        let Some(root) = &self.storage.config.kubelet_dir else {
+            return;
+        };
+        let _turn = self.publishing.lock().await;
+        let PodObjects { pod, references } = self.snapshot();
+        let (own, place) = (self.home(), root.join("pods").join(&self.pod.uid));
+        let made = blocking(move || published::make(&own, &place, &pod, &references));
+        if let Err(error) = made.await {
+            let message = format!(
+                "programs that read volumes below {}, such as Velero, miss some: {error}",
+                root.display()
+            );
+            self.warn("VolumesNotPublished", message);
+        }
+    }
+
+    /// Waits for the repair of a container's local volumes, and asks its NFS servers for an answer.
+    pub async fn check(&self, container: &Container) -> Result<(), VolumeError> {
+        let objects = self.snapshot();
+        let local = mounts::local_volumes(&objects, container);
         for name in &local {
             let copy = name.clone();
-            let mounted = self.context.with_volumes(move |it| it.mount(&copy)).await;
-            mounted.map_err(|error| format!("volume {name}: {error}"))?;
+            let mounted = self.storage.local.run(move |it| it.mount(&copy)).await;
+            mounted.map_err(of_volume(name))?;
         }
         if !local.is_empty() {
             // A repair has taken the volume out of kubelet's directory.
             self.publish().await;
         }
-        for share in nfs::shares(current) {
-            if volumes::mounted(&current.pod, container).any(|(_, it)| it.name == share.volume) {
-                let answered = share.ask(&self.volumes_directory(), &self.nfs_turn).await;
-                answered.map_err(|error| format!("volume {}: {error}", share.volume))?;
+        for share in nfs::shares(&objects) {
+            if mounts::mounted(&objects.pod, container).any(|(_, it)| it.name == share.volume) {
+                let answered = share.ask(&self.directory(), &self.nfs_turn).await;
+                answered.map_err(of_volume(share.volume))?;
             }
         }
         Ok(())
+    }
+
+    /// Lets mounts propagate through a volume.
+    pub fn share(&self, volume: &Volume) -> io::Result<()> {
+        let pods = self.storage.config.directory.join("pods");
+        published::share(&pods, &mounts::path_of(&self.directory(), volume))
+    }
+
+    /// Grows and refreshes mounted volumes until it is dropped. It ends if the pod can have none.
+    pub async fn keep(self: Arc<Self>) {
+        if volumes(&self.snapshot().pod).any(claims::is_linked) {
+            self.csi.keep().await;
+        }
+    }
+
+    /// Removes the pod's directory and unmounts its volumes. The data of claims stays.
+    pub async fn release(&self) -> io::Result<()> {
+        let (pod, uid, home) = (self.snapshot().pod, &self.pod.uid, self.home());
+        for Volume { name, .. } in volumes(&pod).filter(|it| it.empty_dir.is_some()) {
+            let (path, name) = (self.directory().join(name), format!("{uid}_{name}"));
+            let trash = Arc::clone(&self.storage.trash);
+            tokio::task::spawn_blocking(move || trash.discard(&path, &name)).await?;
+        }
+        if let Err(cause) = blocking(move || ephemeral::remove(&home)).await {
+            let error = format!("{}: {cause}", self.home().display());
+            tracing::warn!(pod = %self.pod.name, error, "the files of a pod could not be removed");
+            return Err(io::Error::new(cause.kind(), error));
+        }
+        self.csi.unmount(uid).await?;
+        if pontoon_types::volume::claims_of(&pod).count() > 0 {
+            let local = self.storage.local.clone();
+            tokio::task::spawn_blocking(move || local.release_unused()).await?;
+        }
+        Ok(())
+    }
+
+    /// Kubelet's name for the kind of each volume.
+    pub fn plugins(&self) -> Vec<&'static str> {
+        let PodObjects { pod, references } = self.snapshot();
+        Vec::from_iter(volumes(&pod).map(|it| plugin::of(&pod, &references, it)))
+    }
+
+    fn home(&self) -> PathBuf {
+        self.storage.config.pod_directory(&self.pod.uid)
+    }
+
+    fn snapshot(&self) -> PodObjects {
+        self.objects.read().clone()
+    }
+
+    fn warn(&self, reason: &'static str, message: String) {
+        tracing::warn!(pod = %self.pod.name, reason, message);
+        (self.storage.servers).warn(EventTarget::Pod(&self.pod), reason, message);
     }
 }

@@ -5,20 +5,26 @@ mod keeper;
 mod kept;
 mod recovery;
 
-pub(crate) use keeper::start;
-
 use crate::limits::{VOLUME_ORDER_PATIENCE, VOLUME_ORDERS_COUNT};
-use crate::volumes::local::LocalVolumes;
+use crate::local::LocalVolumes;
+use crate::ports::Servers;
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use pontoon_types::name::NodeName;
 use pontoon_wire::node::v1::volume_order::Wish;
-use pontoon_wire::node::v1::{Up, VolumeOrder, VolumeReport, up};
+use pontoon_wire::node::v1::{VolumeOrder, VolumeReport};
 use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::Semaphore;
+
+/// Takes the reports on an order. A lost one does no harm, because the order comes again.
+pub(crate) type Reply = Box<dyn Fn(VolumeReport) -> BoxFuture<'static, ()> + Send + Sync>;
 
 pub(crate) struct Provisioner {
-    pub(crate) volumes: LocalVolumes,
+    node: NodeName,
+    volumes: LocalVolumes,
+    servers: Arc<dyn Servers>,
     /// The volumes whose order waits or runs.
     busy: Mutex<BTreeSet<String>>,
     turns: Semaphore,
@@ -27,26 +33,38 @@ pub(crate) struct Provisioner {
 }
 
 impl Provisioner {
-    pub(crate) fn new(volumes: LocalVolumes) -> Self {
-        Self {
+    pub(crate) fn new(
+        node: NodeName,
+        volumes: LocalVolumes,
+        servers: Arc<dyn Servers>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            node,
             volumes,
+            servers,
             busy: Mutex::default(),
             turns: Semaphore::new(VOLUME_ORDERS_COUNT),
             deletions: Semaphore::new(VOLUME_ORDERS_COUNT),
-        }
+        })
     }
 
     /// Begins with an order, unless its volume has one.
-    pub(crate) fn take(self: Arc<Self>, order: VolumeOrder, up: mpsc::WeakSender<Up>) {
+    pub(crate) fn take(self: Arc<Self>, order: VolumeOrder, reply: Reply) {
         if self.busy.lock().insert(order.name.clone()) {
-            tokio::spawn(self.run(order, up));
+            tokio::spawn(self.run(order, reply));
         }
     }
 
-    async fn run(self: Arc<Self>, order: VolumeOrder, up: mpsc::WeakSender<Up>) {
+    async fn run(self: Arc<Self>, order: VolumeOrder, reply: Reply) {
         let _turn = match order.wish() {
             Wish::Delete => self.deletions.acquire().await,
             _ => self.turns.acquire().await,
+        };
+        let send = |report| {
+            reply(VolumeReport {
+                order: Some(order.clone()),
+                ..report
+            })
         };
         let failed = |error: String| VolumeReport {
             error,
@@ -59,27 +77,10 @@ impl Provisioner {
                 break done.unwrap_or_else(|panicked| Err(panicked.into()));
             }
             let slow = format!("not done after {VOLUME_ORDER_PATIENCE:?}; check the node's disk");
-            send(&up, &order, failed(slow)).await;
+            send(failed(slow)).await;
         };
         self.busy.lock().remove(&order.name);
-        send(
-            &up,
-            &order,
-            done.unwrap_or_else(|error| failed(error.to_string())),
-        )
-        .await;
-    }
-}
-
-/// If the session has ended, the next one brings the order again.
-async fn send(up: &mpsc::WeakSender<Up>, order: &VolumeOrder, mut report: VolumeReport) {
-    report.order = Some(order.clone());
-    if let Some(up) = up.upgrade() {
-        let _ = up
-            .send(Up {
-                message: Some(up::Message::Volume(report)),
-            })
-            .await;
+        send(done.unwrap_or_else(|error| failed(error.to_string()))).await;
     }
 }
 
@@ -102,38 +103,4 @@ fn carry_out(volumes: &LocalVolumes, order: &VolumeOrder) -> io::Result<VolumeRe
     }
     report.directory = volumes.directory(name)?.display().to_string();
     Ok(report)
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn an_order_that_hangs_is_reported_and_still_finishes() {
-        let directory = tempfile::tempdir().unwrap();
-        let volumes = LocalVolumes::new(directory.path());
-        volumes.make("a", None).unwrap();
-        // A tool that hangs holds this lock.
-        let tool = std::fs::File::open(directory.path().join("volumes/a")).unwrap();
-        tool.lock().unwrap();
-        let (sender, mut reports) = mpsc::channel(8);
-        let order = VolumeOrder {
-            name: "a".to_owned(),
-            wish: Wish::Grow.into(),
-            ..VolumeOrder::default()
-        };
-        Arc::new(Provisioner::new(volumes)).take(order, sender.downgrade());
-        while reports.is_empty() {
-            tokio::time::advance(VOLUME_ORDER_PATIENCE).await;
-        }
-        drop(tool);
-        let mut errors = Vec::new();
-        while let Some(up::Message::Volume(report)) = reports.recv().await.unwrap().message
-            && !report.error.is_empty()
-        {
-            errors.push(report.error);
-        }
-        assert!(errors[0].contains("not done after 60s"), "{errors:?}");
-    }
 }

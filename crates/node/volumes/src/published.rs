@@ -10,11 +10,12 @@
 //! - below the kubelet directory only mounts and empty directories are removed, and never a file;
 //! - a volume that is not mounted has no directory there, which a backup would take for its data.
 
-use super::claims::{self, entries};
+use crate::claims;
+use crate::files::entries;
 use crate::limits::PUBLISHED_TURN_WAIT;
-use crate::references::References;
 use k8s_openapi::api::core::v1::{Pod, Volume};
 use parking_lot::RwLock;
+use pontoon_lifecycle::internal::References;
 use pontoon_runtime::mounts;
 use pontoon_types::volume::{self, local};
 use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
@@ -100,7 +101,7 @@ fn path_of(pod: &Pod, references: &References, volume: &Volume) -> Option<String
 }
 
 /// Takes the pod of this directory out of kubelet's. It writes nothing, so it works on a full disk.
-pub(super) fn remove(own: &Path) -> io::Result<()> {
+pub(crate) fn remove(own: &Path) -> io::Result<()> {
     let Ok(place) = fs::read_link(own.join(RECORDS).join(POD)) else {
         return Ok(());
     };
@@ -119,7 +120,7 @@ pub(super) fn remove(own: &Path) -> io::Result<()> {
 
 /// Unmounts the volumes whose data is below a path, because these mounts keep a file system in use.
 /// [`make`] brings them back.
-pub(super) fn release(pods: &Path, data: &Path) -> io::Result<()> {
+pub(crate) fn release(pods: &Path, data: &Path) -> io::Result<()> {
     let _turn = TURN.read();
     for published in of_all(pods)? {
         if fs::read_link(&published.source).is_ok_and(|to| to.starts_with(data)) {

@@ -1,7 +1,7 @@
 //! The node's clock: a steady time for timers, and the comparison with a server's clock. The server
 //! keeps the result of that as the condition `ClockSkew`.
 
-use crate::context::Context;
+use super::Cluster;
 use crate::limits::{CLOCK_PERIOD, CLOCK_SKEW_SECONDS};
 use jiff::Timestamp;
 use pontoon_world::World;
@@ -48,12 +48,12 @@ impl SteadyClock {
 }
 
 /// Runs as long as one session.
-pub(crate) async fn compare(context: Arc<Context>) {
+pub(crate) async fn compare(cluster: Arc<Cluster>) {
     let mut told: Option<i64> = None;
     loop {
-        if let Ok(ahead) = ahead(&context).await
+        if let Ok(ahead) = ahead(&cluster).await
             && told.is_none_or(|told| (told - ahead).abs() >= CLOCK_SKEW_SECONDS)
-            && context.tell::<i64>(TOPIC, &ahead).await.is_ok()
+            && cluster.tell::<i64>(TOPIC, &ahead).await.is_ok()
         {
             told = Some(ahead);
         }
@@ -62,10 +62,10 @@ pub(crate) async fn compare(context: Arc<Context>) {
 }
 
 /// By how many seconds this clock is ahead at least, however long the answer took. Zero for a small difference.
-pub(crate) async fn ahead(context: &Context) -> Result<i64, Status> {
-    let before = context.world.now().as_second();
-    let theirs: i64 = context.tell(TOPIC, &()).await?;
-    let ahead = theirs.max(before).min(context.world.now().as_second()) - theirs;
+pub(crate) async fn ahead(cluster: &Cluster) -> Result<i64, Status> {
+    let before = cluster.world.now().as_second();
+    let theirs: i64 = cluster.tell(TOPIC, &()).await?;
+    let ahead = theirs.max(before).min(cluster.world.now().as_second()) - theirs;
     Ok(if ahead.abs() < CLOCK_SKEW_SECONDS {
         0
     } else {

@@ -4,11 +4,11 @@
 //! The key is made here and never leaves. What is known is kept ([`Enrolment`]) before it is used,
 //! so that a restart at any point goes on where it was and needs no token.
 
+use crate::cluster::dial::{Connection, Dial};
 use crate::limits::{
     ENROL_RETRY_FIRST, ENROL_RETRY_MAX, RENEW_PERIOD, RENEW_TIMEOUT, WELCOME_TIMEOUT,
 };
 use crate::metrics;
-use crate::session::{Connection, Dial};
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use k8s_openapi::api::core::v1::Node;

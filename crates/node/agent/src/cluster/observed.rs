@@ -22,7 +22,7 @@ pub(crate) struct Observation {
 /// Observations by the type of their condition.
 pub(crate) type Observed = watch::Sender<BTreeMap<&'static str, Observation>>;
 
-impl crate::context::Context {
+impl super::Cluster {
     /// Notes a result. A change reaches the server at once.
     pub(crate) fn observe(&self, type_: &'static str, seen: Observation) {
         self.observed

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use k8s_openapi::api::core::v1::{Event, EventSource, ObjectReference, PodStatus};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ObjectMeta, Time};
 use parking_lot::Mutex;
+use pontoon_runtime::PodIdentity;
 use pontoon_types::name::NodeName;
 use pontoon_wire::node::v1::{EventBatch, PodReport, StatusBatch};
 use pontoon_world::World;
@@ -19,17 +20,9 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// Which pod.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct PodRef {
-    pub(crate) namespace: String,
-    pub(crate) name: String,
-    pub(crate) uid: String,
-}
-
 #[derive(Debug)]
 struct Waiting {
-    pod: PodRef,
+    pod: PodIdentity,
     status: Bytes,
     removed: bool,
     /// Not before this time of the monotonic clock.
@@ -85,7 +78,7 @@ impl Reporter {
     }
 
     /// Hands over a pod's latest status. An urgent one goes out at once.
-    pub(crate) fn report(&self, pod: PodRef, status: &PodStatus, removed: bool, urgent: bool) {
+    pub(crate) fn report(&self, pod: PodIdentity, status: &PodStatus, removed: bool, urgent: bool) {
         let status = serde_json::to_vec(status).expect("Kubernetes' types can always be written");
         let now = self.world.clock().monotonic();
         let mut due = if urgent || removed {
@@ -200,28 +193,38 @@ impl Reporter {
     }
 
     /// Hands over an event about a pod. The same event again is the same object with a higher count.
-    pub(crate) fn event(&self, pod: &PodRef, event: &pontoon_lifecycle::Event) {
+    pub(crate) fn event(&self, pod: &PodIdentity, event: &pontoon_lifecycle::Event) {
         self.event_about("Pod", pod, event);
     }
 
     /// Hands over a warning about the node itself.
     pub(crate) fn node_warning(&self, reason: &'static str, message: String) {
         // `kubectl describe node` looks for events that have the node's name as their uid.
-        let node = PodRef {
+        let node = PodIdentity {
             namespace: "default".to_owned(),
             name: self.node.to_string(),
             uid: self.node.to_string(),
         };
+        self.warning("Node", &node, reason, message);
+    }
+
+    pub(super) fn warning(
+        &self,
+        kind: &str,
+        about: &PodIdentity,
+        reason: &'static str,
+        message: String,
+    ) {
         let event = pontoon_lifecycle::Event {
             kind: pontoon_lifecycle::EventType::Warning,
             reason,
             message,
             field_path: None,
         };
-        self.event_about("Node", &node, &event);
+        self.event_about(kind, about, &event);
     }
 
-    pub(crate) fn event_about(&self, kind: &str, pod: &PodRef, event: &pontoon_lifecycle::Event) {
+    fn event_about(&self, kind: &str, pod: &PodIdentity, event: &pontoon_lifecycle::Event) {
         let key = EventKey {
             uid: pod.uid.clone(),
             reason: event.reason.to_owned(),
@@ -250,7 +253,7 @@ impl Reporter {
     fn object(
         &self,
         kind: &str,
-        pod: &PodRef,
+        pod: &PodIdentity,
         event: &pontoon_lifecycle::Event,
         remembered: &Remembered,
         now: Time,
@@ -315,8 +318,8 @@ mod tests {
     use super::*;
     use pontoon_world::manual;
 
-    fn pod(uid: &str) -> PodRef {
-        PodRef {
+    fn pod(uid: &str) -> PodIdentity {
+        PodIdentity {
             namespace: "default".to_owned(),
             name: "web".to_owned(),
             uid: uid.to_owned(),

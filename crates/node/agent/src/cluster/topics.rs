@@ -2,27 +2,16 @@
 //!
 //! The ledger keeps each topic, so a restarted agent has it with every server down.
 
-use crate::context::Context;
 use crate::ledger::Ledger;
 use crate::limits::TOPIC_SAVE_PAUSE;
-use imbl::OrdMap;
 use parking_lot::Mutex;
-use pontoon_wire::node::v1::{Facts, Note, nodes_client::NodesClient};
-use serde::{Serialize, de::DeserializeOwned};
+use pontoon_wire::node::v1::Facts;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::{Notify, watch};
-use tonic::Status;
 
-/// A topic at one moment. A clone is cheap, and `OrdMap::diff` gives the changes between two.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Known {
-    /// JSON by key.
-    pub(crate) entries: OrdMap<String, Arc<str>>,
-    /// The revision of the last change. `None` until a server has sent the topic to this process.
-    pub(crate) revision: Option<u64>,
-}
+pub(crate) type Known = pontoon_volumes::internal::Topic;
 
 struct Followed {
     known: watch::Sender<Known>,
@@ -138,25 +127,6 @@ impl Topics {
             self.save();
             tokio::time::sleep(TOPIC_SAVE_PAUSE).await;
         }
-    }
-}
-
-impl Context {
-    /// Sends a note of a topic to the server of the session, once. Fails at once without a session.
-    pub(crate) async fn tell<T: DeserializeOwned>(
-        &self,
-        topic: &str,
-        body: &(impl Serialize + Sync),
-    ) -> Result<T, Status> {
-        let garbled = |error: serde_json::Error| Status::internal(error.to_string());
-        let line = self.line.borrow().clone();
-        let line = line.ok_or_else(|| Status::unavailable("no server is connected"))?;
-        let note = Note {
-            topic: topic.to_owned(),
-            body: serde_json::to_vec(body).map_err(garbled)?.into(),
-        };
-        let answer = NodesClient::new(line).tell(note).await?;
-        serde_json::from_slice(&answer.get_ref().body).map_err(garbled)
     }
 }
 

@@ -1,8 +1,8 @@
 //! Has the ResourceSlices of a driver that left the node deleted, so that no pod comes for its
 //! devices. The names of drivers are on the disk, because one can leave while no agent runs.
 
+use super::Plugins;
 use super::claims::tell;
-use crate::context::Context;
 use crate::limits::{DRA_DRIVER_GRACE, DRA_LOOK_PERIOD};
 use pontoon_runtime::records;
 use pontoon_types::reservations::Note;
@@ -10,11 +10,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::time::{Instant, sleep};
 
-pub(super) async fn watch(context: Arc<Context>) {
-    let Some(claims) = &context.claims else {
+pub(super) async fn watch(plugins: Arc<Plugins>) {
+    let Some(claims) = &plugins.claims else {
         return;
     };
-    let file = context.directory.join("dra-drivers.json");
+    let file = plugins.host.directory.join("dra-drivers.json");
     let warn = |error: &std::io::Error| tracing::warn!(file = %file.display(), %error, "the slices of a DRA driver may outlast it");
     let kept = records::read_record(&file).inspect_err(warn);
     let mut kept: Vec<String> = kept.ok().flatten().unwrap_or_default();
@@ -30,7 +30,7 @@ pub(super) async fn watch(context: Arc<Context>) {
         }
         for (driver, seen) in last_seen.clone() {
             if now > seen + DRA_DRIVER_GRACE {
-                match tell(&context, &Note::Gone(driver.clone())).await {
+                match tell(&plugins, &Note::Gone(driver.clone())).await {
                     Ok(()) => _ = last_seen.remove(&driver),
                     Err(error) => tracing::warn!(
                         driver,

@@ -1,14 +1,18 @@
 //! Makes room on a disk that fills: first what ended pods left goes, then images, then kept
 //! logs, then the kept data of deleted claims, then pods.
 
-use super::{await_rest, evict, rest};
+use super::{Housekeeper, await_rest, evict};
+use crate::ledger::Ledger;
 use crate::limits::{BALLAST_BYTES, BALLAST_WAIT, EVICTION_WAIT, IMAGE_IDLE_PERIODS};
-use crate::pods::{Pods, log_of};
-use crate::view::Stage;
-use crate::{machine, metrics};
+use crate::metrics;
+use crate::past::Past;
+use crate::pods::log_of;
+use crate::pods::view::Stage;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_lifecycle::eviction::{Level, Resource, Signal};
+use pontoon_runtime::internal::machine;
 use pontoon_runtime::{ContainerState, Runtime, log};
+use pontoon_volumes::internal::Storage;
 use rustix::fs::{FallocateFlags, fallocate};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -21,7 +25,8 @@ use std::time::Duration;
 const STORES: &str = "image-stores";
 
 pub(super) struct Disks {
-    pods: Arc<Pods>,
+    keeper: Arc<Housekeeper>,
+    ledger: Arc<Ledger>,
     /// Where the file system of each runtime's images is mounted, once a container has shown it.
     stores: BTreeMap<String, PathBuf>,
     /// A file that is given up on a full disk, because ending a pod writes records.
@@ -30,17 +35,12 @@ pub(super) struct Disks {
 
 impl Disks {
     /// Measures once, so that the node's first conditions are true.
-    pub(super) fn new(pods: Arc<Pods>) -> Self {
-        let context = pods.context();
-        let stores = context
-            .ledger
-            .topic(STORES)
-            .ok()
-            .flatten()
-            .unwrap_or_default();
-        let ballast = context.directory.join("ballast");
+    pub(super) fn new(keeper: Arc<Housekeeper>, ledger: Arc<Ledger>) -> Self {
+        let stores = ledger.topic(STORES).ok().flatten().unwrap_or_default();
+        let ballast = keeper.host.directory.join("ballast");
         let disks = Self {
-            pods,
+            keeper,
+            ledger,
             stores,
             ballast,
         };
@@ -48,31 +48,29 @@ impl Disks {
         disks
     }
 
-    pub(super) async fn guard(mut self) {
+    pub(super) async fn guard(mut self, storage: Arc<Storage>, past: Arc<Past>) {
         loop {
             self.find_stores().await;
             if self.levels().iter().any(|(_, level)| level.is_low()) {
                 // No pod is evicted for room that is about to become free.
-                let trash = &self.pods.context().trash;
-                trash.empty();
-                drop(tokio::time::timeout(EVICTION_WAIT, trash.emptied()).await);
+                drop(tokio::time::timeout(EVICTION_WAIT, storage.empty_trash()).await);
                 self.reclaim().await;
-                self.give_up_logs().await;
+                self.give_up_logs(&past).await;
             }
-            self.pods.context().give_up_kept(0).await;
+            storage.give_up_kept().await;
             let shortages = self.shortages();
             if shortages.is_empty() {
                 self.take_ballast();
             }
             if let Some(took) = self.relieve(&shortages).await {
-                rest(self.pods.context(), took).await;
+                self.keeper.rest(took).await;
             }
         }
     }
 
     async fn find_stores(&mut self) {
         let mut one_of_each = BTreeMap::new();
-        for view in self.pods.views() {
+        for view in self.keeper.pods.views() {
             if let Some(attempt) = view.attempts().into_values().find(|it| it.running) {
                 one_of_each.insert(
                     view.runtime.handler().to_owned(),
@@ -88,15 +86,15 @@ impl Disks {
                 .and_then(mount_point)
                 && self.stores.insert(handler, root.clone()) != Some(root)
             {
-                self.pods.context().ledger.put_topic(STORES, &self.stores);
+                self.ledger.put_topic(STORES, &self.stores);
             }
         }
     }
 
     /// The levels of the file system with a runtime's images, or of the node's, with its device.
     fn levels_of(&self, handler: Option<&str>) -> [(u64, Level); 2] {
-        let context = self.pods.context();
-        let node = machine::file_system(&context.directory);
+        let keeper = &self.keeper;
+        let node = machine::file_system(&keeper.host.directory);
         let store = handler.and_then(|handler| self.stores.get(handler));
         let own = store
             .map(|path| machine::file_system(path))
@@ -104,19 +102,14 @@ impl Disks {
         let (disk, [bytes, inodes]) =
             own.map_or((node, Signal::NODE_FS), |own| (own, Signal::IMAGE_FS));
         [
-            context.level(bytes, disk.bytes),
-            context.level(inodes, disk.inodes),
+            keeper.level(bytes, disk.bytes),
+            keeper.level(inodes, disk.inodes),
         ]
         .map(|level| (disk.device, level))
     }
 
     fn levels(&self) -> Vec<(u64, Level)> {
-        let handlers = self
-            .pods
-            .context()
-            .runtimes
-            .keys()
-            .map(|it| Some(it.as_str()));
+        let handlers = self.keeper.host.runtimes.keys().map(|it| Some(it.as_str()));
         handlers
             .chain([None])
             .flat_map(|it| self.levels_of(it))
@@ -127,15 +120,14 @@ impl Disks {
     fn shortages(&self) -> Vec<(u64, Level)> {
         let mut short = self.levels();
         short.retain(|(_, level)| level.is_short());
-        self.pods
-            .context()
+        self.keeper
             .note_pressure(Resource::Disk, short.first().map(|(_, level)| level));
         short
     }
 
     async fn reclaim(&self) {
         let mut ended = BTreeSet::new();
-        for driver in self.pods.drivers(Stage::AtRest) {
+        for driver in self.keeper.pods.drivers(Stage::AtRest) {
             ended.insert(driver.view.pod.uid.clone());
             for (name, attempt) in driver.view.attempts() {
                 let newest = log_of(&driver.view, &name, attempt.number);
@@ -148,24 +140,21 @@ impl Disks {
                 }
             }
         }
-        for (handler, runtime) in &self.pods.context().runtimes {
+        for (handler, runtime) in &self.keeper.host.runtimes {
             if let Err(error) = self.reclaim_from(&**runtime, &ended).await {
                 tracing::warn!(handler, %error, "unused containers or images cannot be removed");
             }
         }
     }
 
-    async fn give_up_logs(&self) {
-        let pods = Arc::clone(&self.pods);
+    async fn give_up_logs(&self, past: &Arc<Past>) {
+        let keeper = Arc::clone(&self.keeper);
         let is_low = move || {
-            let (context, [bytes, inodes]) = (pods.context(), Signal::NODE_FS);
-            let disk = machine::file_system(&context.directory);
-            context.level(bytes, disk.bytes).is_low() || context.level(inodes, disk.inodes).is_low()
+            let [bytes, inodes] = Signal::NODE_FS;
+            let disk = machine::file_system(&keeper.host.directory);
+            keeper.level(bytes, disk.bytes).is_low() || keeper.level(inodes, disk.inodes).is_low()
         };
-        let context = self.pods.context();
-        context
-            .with_past(move |past| past.logs.make_room(is_low))
-            .await;
+        past.run(move |past| past.logs.make_room(is_low)).await;
     }
 
     async fn reclaim_from(
@@ -191,10 +180,10 @@ impl Disks {
                 needed.push(container.image);
             }
         }
-        for driver in self.pods.drivers(Stage::Live) {
+        for driver in self.keeper.pods.drivers(Stage::Live) {
             needed.extend(images_of(&driver.snapshot().pod));
         }
-        let idle = self.pods.context().options.housekeeping.period * IMAGE_IDLE_PERIODS;
+        let idle = self.keeper.settings.period * IMAGE_IDLE_PERIODS;
         while is_low()
             && let Some(image) = runtime.remove_unused_image(&needed, idle).await?
         {
@@ -209,13 +198,10 @@ impl Disks {
         if shortages.is_empty() {
             return Some(Duration::ZERO);
         }
-        let clock = self.pods.context().world.clock();
+        let clock = self.keeper.host.world.clock();
         let began = clock.monotonic();
         let mut all = Vec::new();
-        for driver in [Stage::Live, Stage::Ending]
-            .map(|it| self.pods.drivers(it))
-            .concat()
-        {
+        for driver in self.keeper.pods.active() {
             all.push((driver.written().await, driver));
         }
         for &(device, level) in shortages {
@@ -231,7 +217,7 @@ impl Disks {
                 (Arc::clone(driver), used.sum::<u64>())
             });
             let uses = uses.collect();
-            if let Some(victim) = evict(&self.pods, level, uses).await {
+            if let Some(victim) = evict(&self.keeper.pods, level, uses).await {
                 // While the victim runs, it would take the ballast's room too.
                 let mut attempts = victim.view.subscribe();
                 let stopped = attempts.wait_for(|all| all.values().all(|it| !it.running));

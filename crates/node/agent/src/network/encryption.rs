@@ -3,9 +3,9 @@
 //! The data plane keeps on disk what it was last told. So only the word of a server is passed on,
 //! and not the ledger's copy, which may be older.
 
-use crate::context::Context;
+use crate::cluster::topics::{Known, Topics};
 use crate::limits::{ANNOUNCE_PERIOD, ANNOUNCE_TIMEOUT, KEY_AGE_PERIOD};
-use crate::topics::{Known, Topics};
+use crate::network::Network;
 use pontoon_network::encryption::Mesh;
 use pontoon_policy::encryption::{MARKER, Member, TOPIC};
 use std::collections::BTreeMap;
@@ -42,35 +42,35 @@ impl Encryption {
 }
 
 /// Run it as a task for as long as the agent lives.
-pub(crate) async fn run(context: Arc<Context>) {
-    let mut changes = context.encryption.known.clone();
+pub(crate) async fn run(network: Arc<Network>) {
+    let mut changes = network.encryption.known.clone();
     loop {
         let known = changes.borrow_and_update().clone();
         let own = match known.revision {
-            Some(_) => pass_on(&context, &known).await,
+            Some(_) => pass_on(&network, &known).await,
             None => None,
         };
         tokio::select! {
             Ok(()) = changes.changed() => {}
-            () = announce(&context, own.as_ref()), if own.is_some() => {}
+            () = announce(&network, own.as_ref()), if own.is_some() => {}
             else => return,
         }
     }
 }
 
 /// Returns what the cluster knows of this node.
-async fn pass_on(context: &Context, known: &Known) -> Option<Member> {
+async fn pass_on(network: &Network, known: &Known) -> Option<Member> {
     let mesh = (!known.entries.is_empty()).then(|| {
         let mut others = members(known);
-        let own = others.remove(context.node.as_str());
-        Mesh::new(own, others, context.world.now().as_second())
+        let own = others.remove(network.cluster.node.as_str());
+        Mesh::new(own, others, network.cluster.world.now().as_second())
     });
     let (is_on, own) = (mesh.is_some(), mesh.as_ref().and_then(|it| it.own.clone()));
-    if let Err(error) = context.dataplane.encrypt(mesh).await {
+    if let Err(error) = network.dataplane.encrypt(mesh).await {
         tracing::warn!(%error, "encryption between nodes is not as the cluster wants it");
     }
-    context.encryption.is_told.send_replace(is_on);
-    crate::upkeep::observe(context);
+    network.encryption.is_told.send_replace(is_on);
+    crate::network::upkeep::observe(network);
     own
 }
 
@@ -87,14 +87,17 @@ fn members(known: &Known) -> BTreeMap<String, Member> {
 }
 
 /// Tells a server whatever differs from `own`. Returns when the key's age is to be looked at again.
-async fn announce(context: &Context, own: Option<&Member>) {
+async fn announce(network: &Network, own: Option<&Member>) {
     let known = own.and_then(|it| it.announced.as_ref());
     let (begun, mut refusal) = (Instant::now(), String::new());
     while begun.elapsed() < KEY_AGE_PERIOD {
-        if let Some(present) = context.dataplane.announcement()
+        if let Some(present) = network.dataplane.announcement()
             && Some(&present) != known
-            && let Ok(Err(status)) =
-                timeout(ANNOUNCE_TIMEOUT, context.tell::<()>(TOPIC, &present)).await
+            && let Ok(Err(status)) = timeout(
+                ANNOUNCE_TIMEOUT,
+                network.cluster.tell::<()>(TOPIC, &present),
+            )
+            .await
             && refusal != status.message()
         {
             status.message().clone_into(&mut refusal);

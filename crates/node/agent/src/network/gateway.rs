@@ -7,11 +7,12 @@ mod inside;
 mod sleepers;
 mod told;
 
-use crate::context::Context;
+use crate::cluster::topics::Known;
 use crate::limits::{
     GATEWAY_CHECK_PERIOD, GATEWAY_PROBLEMS_COUNT, GATEWAY_REMINDER_PERIOD, GATEWAY_SYNC_MAX,
 };
-use crate::topics::Known;
+use crate::network::Network;
+use crate::past::Past;
 use parking_lot::Mutex;
 use pontoon_gateway::Supervisor;
 use sleepers::Sleepers;
@@ -25,7 +26,8 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
 use told::Told;
 
 struct Feeder {
-    context: Arc<Context>,
+    network: Arc<Network>,
+    past: Arc<Past>,
     supervisor: Arc<Mutex<Supervisor>>,
     table: watch::Receiver<Known>,
     /// The problems that last, and when each was reported.
@@ -33,29 +35,25 @@ struct Feeder {
 }
 
 /// Call it before the session starts.
-pub(crate) fn start(
-    context: &Arc<Context>,
-    synced: watch::Receiver<bool>,
-    tasks: &mut JoinSet<()>,
-) {
-    if let Some(supervisor) = context.options.gateway.clone() {
-        context
-            .topics
-            .follow(pontoon_routes::tenancy::EXTERNAL_NAMES_TOPIC);
-        context.topics.follow(pontoon_routes::sleep::TOPIC);
+pub(crate) fn start(network: &Arc<Network>, past: &Arc<Past>, tasks: &mut JoinSet<()>) {
+    if let Some(supervisor) = network.gateway.clone() {
+        let topics = &network.cluster.topics;
+        topics.follow(pontoon_routes::tenancy::EXTERNAL_NAMES_TOPIC);
+        topics.follow(pontoon_routes::sleep::TOPIC);
         let feeder = Feeder {
-            context: Arc::clone(context),
+            network: Arc::clone(network),
+            past: Arc::clone(past),
             supervisor,
-            table: context.topics.follow(pontoon_routes::TOPIC),
+            table: topics.follow(pontoon_routes::TOPIC),
             reported: BTreeMap::new(),
         };
-        tasks.spawn(feeder.run(synced));
+        tasks.spawn(feeder.run(network.cluster.synced.clone()));
     }
 }
 
 /// What the node declares, in order. Servers put nothing to sleep while a node says nothing of its gateway.
-pub(crate) fn declared_features(context: &Context) -> Vec<String> {
-    let own = match context.options.gateway {
+pub(crate) fn declared_features(network: &Network) -> Vec<String> {
+    let own = match network.gateway {
         Some(_) => pontoon_types::sleep::NODE_WAKES,
         None => pontoon_types::sleep::NODE_WITHOUT_GATEWAY,
     };
@@ -66,8 +64,8 @@ pub(crate) fn declared_features(context: &Context) -> Vec<String> {
 }
 
 /// Ends the gateway. Call it after the agent's tasks have ended.
-pub(crate) async fn stop(context: &Context) {
-    if let Some(supervisor) = &context.options.gateway
+pub(crate) async fn stop(network: &Network) {
+    if let Some(supervisor) = &network.gateway
         && let Err(error) = call(supervisor, Supervisor::stop).await
     {
         tracing::warn!(%error, "the gateway cannot be ended");
@@ -118,9 +116,9 @@ impl Feeder {
 
     /// Returns when the table is empty.
     async fn feed(&mut self, synced: &mut watch::Receiver<bool>) -> io::Result<()> {
-        let context = Arc::clone(&self.context);
-        let mut services = context.services.follow();
-        let mut sleepers = Sleepers::new(Arc::clone(&context));
+        let network = Arc::clone(&self.network);
+        let mut services = network.services.follow();
+        let mut sleepers = Sleepers::new(Arc::clone(&network));
         // A gateway that runs may know more than the ledger, and a table can come before its services.
         let from_server = self.table.borrow().revision.is_some();
         if from_server || call(&self.supervisor, |it| Ok(it.finds_gateway())).await? {
@@ -131,7 +129,7 @@ impl Feeder {
             };
             let _ = timeout(GATEWAY_SYNC_MAX, fresh).await;
         }
-        let mut told = Told::new(Arc::clone(&context));
+        let mut told = Told::new(Arc::clone(&network));
         let mut checks = interval(GATEWAY_CHECK_PERIOD);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         // The first check also has the requests of the time without an agent.
@@ -164,7 +162,7 @@ impl Feeder {
                     self.report(problems);
                     let requests = call(&self.supervisor, |it| Ok(it.take_requests())).await?;
                     if !std::mem::take(&mut is_first_check) {
-                        context.past.count_requests(requests);
+                        self.past.count_requests(requests);
                     }
                 }
             }
@@ -179,9 +177,8 @@ impl Feeder {
         for problem in problems {
             self.reported.entry(problem).or_insert_with_key(|problem| {
                 tracing::warn!(problem, "the gateway has a problem");
-                self.context
-                    .reporter
-                    .node_warning("GatewayProblem", problem.clone());
+                let reporter = &self.network.cluster.reporter;
+                reporter.node_warning("GatewayProblem", problem.clone());
                 Instant::now()
             });
         }

@@ -1,21 +1,18 @@
 //! Reports when the machine gets an address or a route within the ranges of the cluster. The node
 //! goes on, because its pods work. But the machine and that network do not reach each other.
 
-use crate::context::Context;
+use crate::cluster::Cluster;
+use crate::cluster::observed::Observation;
 use crate::limits::OVERLAP_LOOK_PERIOD;
-use crate::observed::Observation;
 use ipnet::Ipv4Net;
 use pontoon_network::interfaces::Interfaces;
 use std::sync::Arc;
 
-/// Looks for as long as the agent lives, if its options name the ranges.
-pub(crate) async fn watch(context: Arc<Context>) {
-    let Some((services, pods)) = context.options.ranges else {
-        return;
-    };
+/// Looks for as long as the agent lives.
+pub(crate) async fn watch(cluster: Arc<Cluster>, (services, pods): (Ipv4Net, Ipv4Net)) {
     loop {
         if let Ok(Ok(machine)) = tokio::task::spawn_blocking(Interfaces::read).await {
-            context.observe("RangesOverlap", observation(&machine, services, pods));
+            cluster.observe("RangesOverlap", observation(&machine, services, pods));
         }
         tokio::time::sleep(OVERLAP_LOOK_PERIOD).await;
     }

@@ -5,8 +5,9 @@
 mod local;
 mod peers;
 
-use crate::context::Context;
+use crate::cluster::{Cluster, clock};
 use crate::limits::{PATHS_REPEAT, PROBE_ROUND, SERVER_CHECK_TIMEOUT};
+use crate::network::Network;
 use peers::{PeerPath, Peers};
 use pontoon_network::probing::Prober;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,30 +22,26 @@ const TOPIC: &str = "paths";
 pub(crate) type Report = BTreeMap<String, PeerPath>;
 
 /// Gives the reports as they change. Does nothing on a node whose pods have no network of their own.
-pub(crate) fn start(
-    context: &Arc<Context>,
-    synced: watch::Receiver<bool>,
-    tasks: &mut JoinSet<()>,
-) -> watch::Receiver<Report> {
+pub(crate) fn start(network: &Arc<Network>, tasks: &mut JoinSet<()>) -> watch::Receiver<Report> {
     let (report, reports) = watch::channel(Report::new());
-    let Some(prober) = context.dataplane.prober() else {
+    let Some(prober) = network.dataplane.prober() else {
         return reports;
     };
-    tasks.spawn(local::services(Arc::clone(context), synced.clone()));
-    tasks.spawn(local::names(Arc::clone(context), synced));
+    tasks.spawn(local::services(Arc::clone(network)));
+    tasks.spawn(local::names(Arc::clone(network)));
     match prober {
         Ok(prober) => {
-            tasks.spawn(probe(Arc::clone(context), prober, report));
-            tasks.spawn(testify(Arc::clone(context), reports.clone()));
+            tasks.spawn(probe(Arc::clone(network), prober, report));
+            tasks.spawn(testify(Arc::clone(&network.cluster), reports.clone()));
         }
         Err(error) => tracing::warn!(%error, "the paths to other nodes cannot be tested"),
     }
     reports
 }
 
-async fn probe(context: Arc<Context>, prober: Box<dyn Prober>, report: watch::Sender<Report>) {
-    let mut peers = Peers::new(context.node.as_str());
-    let mut changes = context.nodes.changes();
+async fn probe(network: Arc<Network>, prober: Box<dyn Prober>, report: watch::Sender<Report>) {
+    let mut peers = Peers::new(network.cluster.node.as_str());
+    let mut changes = network.nodes.changes();
     let mut rounds = tokio::time::interval(PROBE_ROUND);
     // Rounds that follow each other at once would count as misses.
     rounds.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -52,12 +49,12 @@ async fn probe(context: Arc<Context>, prober: Box<dyn Prober>, report: watch::Se
         rounds.tick().await;
         if changes.has_changed().unwrap_or(false) {
             changes.mark_unchanged();
-            peers.choose(context.nodes.all(), &*prober);
+            peers.choose(network.nodes.all(), &*prober);
         }
-        let now = context.world.clock().monotonic();
+        let now = network.cluster.world.clock().monotonic();
         peers.round(&*prober, now);
         if let Some(seen) = peers.observation(&*prober) {
-            context.observe("PodsUnreachable", seen);
+            network.cluster.observe("PodsUnreachable", seen);
         }
         let present = peers.report(now);
         report.send_if_modified(|last| {
@@ -76,14 +73,14 @@ fn kinds(report: &Report) -> impl Iterator<Item = (&String, std::mem::Discrimina
 
 /// Sends each change at once, and the whole again in a new session. It repeats the report for a new
 /// leader, and after a failure.
-async fn testify(context: Arc<Context>, mut reports: watch::Receiver<Report>) {
-    let mut line = context.line.subscribe();
+async fn testify(cluster: Arc<Cluster>, mut reports: watch::Receiver<Report>) {
+    let mut line = cluster.line.subscribe();
     let mut is_news = false;
     loop {
         let report = reports.borrow_and_update().clone();
         let telling = async {
             if is_news || !report.is_empty() {
-                let told = context.tell::<()>(TOPIC, &report);
+                let told = cluster.tell::<()>(TOPIC, &report);
                 if let Ok(Err(status)) = tokio::time::timeout(PATHS_REPEAT, told).await {
                     tracing::debug!(%status, "no server takes the paths to other nodes");
                 }
@@ -102,7 +99,7 @@ async fn testify(context: Arc<Context>, mut reports: watch::Receiver<Report>) {
 
 /// Returns when another node has just been lost and the session's server does not answer either.
 /// Both were probably on one machine, and the connection itself would notice that much later.
-pub(crate) async fn server_is_lost(context: &Context, mut reports: watch::Receiver<Report>) {
+pub(crate) async fn server_is_lost(cluster: &Cluster, mut reports: watch::Receiver<Report>) {
     let lost = |report: &Report| -> BTreeSet<String> {
         let all = report.iter();
         let lost = all.filter(|(_, path)| matches!(path, PeerPath::LostMillis(_)));
@@ -112,7 +109,7 @@ pub(crate) async fn server_is_lost(context: &Context, mut reports: watch::Receiv
     while reports.changed().await.is_ok() {
         let present = lost(&reports.borrow_and_update());
         // Each server tells the time by itself, with or without a leader.
-        let asking = tokio::time::timeout(SERVER_CHECK_TIMEOUT, crate::clock::ahead(context));
+        let asking = tokio::time::timeout(SERVER_CHECK_TIMEOUT, clock::ahead(cluster));
         if !present.is_subset(&before) && asking.await.is_err() {
             return;
         }

@@ -3,9 +3,9 @@
 //!
 //! A server sends a pod's entry before it assigns the pod.
 
-use crate::context::Context;
+use crate::cluster::topics::{Known, Topics};
 use crate::limits::{ADDRESS_REST, POLICY_WAIT, RULES_RETRY_FIRST, RULES_RETRY_MAX};
-use crate::topics::{Known, Topics};
+use crate::network::Network;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use pontoon_network::dataplane::{Dataplane, Enforced, PolicyDelta};
@@ -153,7 +153,7 @@ impl InForce {
     }
 }
 
-impl Context {
+impl Network {
     /// Takes a message of a topic. The cluster's first policy is on the disk before the session goes
     /// on. Otherwise the next agent could find a pod there, and no sign that it must wait for rules.
     pub(crate) async fn take_facts(&self, facts: Facts) {
@@ -161,10 +161,10 @@ impl Context {
             .policies
             .as_ref()
             .filter(|policies| policies.are_none());
-        self.topics.take(facts);
+        self.cluster.topics.take(facts);
         if without.is_some_and(|policies| !policies.are_none()) {
-            self.topics.save();
-            self.ledger.flush().await;
+            self.cluster.topics.save();
+            self.cluster.ledger.flush().await;
         }
     }
 }

@@ -1,11 +1,10 @@
 //! Has the data plane keep the machine as it was set up, and reports the outcome: repairs as events
 //! of the node, and all else as its conditions.
 
-use crate::context::Context;
-use crate::observed::Observation;
-use crate::pods::Pods;
-use crate::services::Listening;
-use crate::view::Stage;
+use crate::cluster::observed::Observation;
+use crate::network::Network;
+use crate::network::services::Listening;
+use futures::future::BoxFuture;
 use pontoon_network::limits::{KEEP_PERIOD, TEND_PERIOD};
 use pontoon_network::upkeep::Upkeep;
 use std::sync::Arc;
@@ -14,21 +13,24 @@ use tokio::task::JoinSet;
 
 const NETWORK_UNAVAILABLE: &str = "NetworkUnavailable";
 
+/// Deals with the pods whose network was lost or repaired.
+type FollowUp = Box<dyn Fn(Upkeep) -> BoxFuture<'static, ()> + Send>;
+
 /// Starts the loops. What is known already is in the node's first message.
-pub(crate) fn start(context: &Arc<Context>, pods: &Arc<Pods>, tasks: &mut JoinSet<()>) {
-    observe(context);
+pub(crate) fn start(network: &Arc<Network>, follow_up: FollowUp, tasks: &mut JoinSet<()>) {
+    observe(network);
     let repaired = Arc::new(Notify::new());
-    tasks.spawn(tend(Arc::clone(context), Arc::clone(&repaired)));
-    tasks.spawn(keep(Arc::clone(context), Arc::clone(pods), repaired));
-    if let Some(listening) = context.names.listening() {
-        tasks.spawn(follow_name_server(Arc::clone(context), listening));
+    tasks.spawn(tend(Arc::clone(network), Arc::clone(&repaired)));
+    tasks.spawn(keep(Arc::clone(network), follow_up, repaired));
+    if let Some(listening) = network.names.listening() {
+        tasks.spawn(follow_name_server(Arc::clone(network), listening));
     }
 }
 
 /// Brings the conditions about the node's network up to date. Returns whether its pods have the
 /// range that the cluster routes to it.
-pub(crate) fn observe(context: &Context) -> bool {
-    let faults = context.dataplane.faults();
+pub(crate) fn observe(network: &Network) -> bool {
+    let faults = network.dataplane.faults();
     // Without a network, nothing says that the rest is as it should be.
     if let Some(faults) = &faults
         && (faults.unavailable.is_none() || faults.drifted.is_some())
@@ -40,19 +42,21 @@ pub(crate) fn observe(context: &Context) -> bool {
                 "rules, routes, links and sysctls are as the agent set them",
             ),
         };
-        context.observe("MachineDrifted", seen);
+        network.cluster.observe("MachineDrifted", seen);
     }
-    if let Some(urls) = &context.options.local_ingresses
+    if let Some(urls) = &network.local_ingresses
         && let Some(outcome) = faults.as_ref().and_then(|it| it.local_ports.as_ref())
     {
-        context.observe("LocalPortsUnavailable", local_ports(urls, outcome));
+        network
+            .cluster
+            .observe("LocalPortsUnavailable", local_ports(urls, outcome));
     }
-    let other_range = other_range(context);
+    let other_range = other_range(network);
     let has_range = other_range.is_none();
     let seen = match (other_range, faults.map(|it| it.unavailable)) {
         (Some(message), _) => wrong("PodRangeChanged", message),
         (None, Some(Some(message))) => wrong("NoPodNetwork", message),
-        (None, Some(None)) if context.dataplane.announcement().is_some() => well(
+        (None, Some(None)) if network.dataplane.announcement().is_some() => well(
             "Encrypted",
             "the node can give pods their network, and encrypts with WireGuard",
         ),
@@ -60,7 +64,9 @@ pub(crate) fn observe(context: &Context) -> bool {
         (None, None) => return true,
     };
     let unready = seen.holds;
-    context.observe(NETWORK_UNAVAILABLE, Observation { unready, ..seen });
+    network
+        .cluster
+        .observe(NETWORK_UNAVAILABLE, Observation { unready, ..seen });
     has_range
 }
 
@@ -74,9 +80,16 @@ fn local_ports(urls: &str, outcome: &Result<(), String>) -> Observation {
     }
 }
 
-fn other_range(context: &Context) -> Option<String> {
-    let used = context.dataplane.pod_range()?;
-    let given = context.settings.read().as_ref()?.pod_cidr.parse().ok()?;
+fn other_range(network: &Network) -> Option<String> {
+    let used = network.dataplane.pod_range()?;
+    let given = network
+        .cluster
+        .settings
+        .read()
+        .as_ref()?
+        .pod_cidr
+        .parse()
+        .ok()?;
     (used != given).then(|| {
         format!(
             "The cluster gives this node the pod range {given}, and its pods have {used}. The agent starts again with the new range, once it can write to its data directory."
@@ -84,58 +97,44 @@ fn other_range(context: &Context) -> Option<String> {
     })
 }
 
-async fn keep(context: Arc<Context>, pods: Arc<Pods>, repaired: Arc<Notify>) {
-    while let Some(upkeep) = context.dataplane.keep().await {
-        observe(&context);
+async fn keep(network: Arc<Network>, follow_up: FollowUp, repaired: Arc<Notify>) {
+    while let Some(upkeep) = network.dataplane.keep().await {
+        observe(&network);
         if !upkeep.repaired.is_empty() {
             repaired.notify_one();
-            follow_up(&context, &pods, upkeep).await;
+            for message in upkeep.repaired.clone() {
+                network.cluster.reporter.node_warning("Repaired", message);
+            }
+            follow_up(upkeep).await;
         }
         tokio::time::sleep(KEEP_PERIOD).await;
     }
 }
 
-async fn follow_up(context: &Context, pods: &Pods, upkeep: Upkeep) {
-    for message in upkeep.repaired {
-        context.reporter.node_warning("Repaired", message);
-    }
-    for driver in [Stage::Live, Stage::Ending]
-        .map(|it| pods.drivers(it))
-        .concat()
-    {
-        let uid = &driver.view.pod.uid;
-        if upkeep.lost.iter().any(|lost| lost.as_str() == uid) {
-            pods.replace_sandbox(&driver).await;
-        } else if upkeep.relinked.iter().any(|it| it.as_str() == uid) {
-            driver.configure_link().await;
-        }
-    }
-}
-
 /// Tries the ways to other nodes now and then, and when routes were changed or repaired. That can
 /// take seconds, so no repair waits for it.
-async fn tend(context: Arc<Context>, repaired: Arc<Notify>) {
+async fn tend(network: Arc<Network>, repaired: Arc<Notify>) {
     loop {
         tokio::select! {
             () = tokio::time::sleep(TEND_PERIOD) => {}
-            () = context.nodes.connected() => {}
+            () = network.nodes.connected() => {}
             () = repaired.notified() => {}
         }
-        context.dataplane.tend().await;
+        network.dataplane.tend().await;
     }
 }
 
-async fn follow_name_server(context: Arc<Context>, mut listening: Listening) {
+async fn follow_name_server(network: Arc<Network>, mut listening: Listening) {
     loop {
         let seen = listening.borrow_and_update().clone().map(|it| match it {
             Ok(()) => well("Listening", "the node's name server listens"),
             Err(message) => wrong("CannotListen", message),
         });
-        for message in context.names.repairs() {
-            context.reporter.node_warning("Repaired", message);
+        for message in network.names.repairs() {
+            network.cluster.reporter.node_warning("Repaired", message);
         }
         if let Some(seen) = seen {
-            context.observe("DNSUnavailable", seen);
+            network.cluster.observe("DNSUnavailable", seen);
         }
         if listening.changed().await.is_err() {
             return;

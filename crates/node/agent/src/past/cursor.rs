@@ -5,7 +5,7 @@
 
 use super::kept_logs::{files_of_pod, present};
 use crate::limits::{FOUND_LINE_BYTES, LOG_TIME_SLACK_NANOS};
-use crate::logs::blocks;
+use crate::past::blocks;
 use pontoon_runtime::log::{LogEntry, LogStream, parse_entry};
 use regex::bytes::Regex;
 use std::collections::VecDeque;

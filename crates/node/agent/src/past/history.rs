@@ -44,15 +44,15 @@ struct Step {
 
 /// Memory and disk are in bytes, and requests per second.
 #[derive(Clone, Copy, PartialEq, Message)]
-pub(super) struct Amounts {
+pub(crate) struct Amounts {
     #[prost(float, tag = "1")]
-    pub(super) cores: f32,
+    pub(crate) cores: f32,
     #[prost(float, tag = "2")]
-    pub(super) memory: f32,
+    pub(crate) memory: f32,
     #[prost(float, tag = "3")]
-    pub(super) requests: f32,
+    pub(crate) requests: f32,
     #[prost(float, tag = "4")]
-    pub(super) disk: f32,
+    pub(crate) disk: f32,
 }
 
 impl History {
@@ -89,7 +89,7 @@ impl History {
         self.stored.lock().series.keys().cloned().collect()
     }
 
-    pub(super) fn add(&self, now: i64, round: BTreeMap<String, Amounts>) {
+    pub(crate) fn add(&self, now: i64, round: BTreeMap<String, Amounts>) {
         let mut stored = self.stored.lock();
         let all = &mut stored.series;
         for (key, amounts) in round {

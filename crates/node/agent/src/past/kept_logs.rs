@@ -44,7 +44,7 @@ impl KeptLogs {
         }
     }
 
-    pub(super) fn origin(&self, uid: &str) -> Option<Arc<Origin>> {
+    pub(crate) fn origin(&self, uid: &str) -> Option<Arc<Origin>> {
         self.origins.lock().get(uid).cloned()
     }
 
@@ -76,7 +76,7 @@ impl KeptLogs {
     }
 
     /// The origins go to the disk at once, since a pod may be deleted while no agent runs.
-    pub(super) fn register(&self, origins: BTreeMap<String, Origin>) -> io::Result<()> {
+    pub(crate) fn register(&self, origins: BTreeMap<String, Origin>) -> io::Result<()> {
         let shared = origins.iter();
         let shared = shared.map(|(uid, origin)| (uid.clone(), Arc::new(origin.clone())));
         self.origins.lock().extend(shared);
@@ -166,7 +166,7 @@ impl KeptLogs {
     }
 
     /// Forgets the pods that are gone and have no file left.
-    pub(super) fn tidy(&self, is_on_node: impl Fn(&str) -> bool) -> io::Result<()> {
+    pub(crate) fn tidy(&self, is_on_node: impl Fn(&str) -> bool) -> io::Result<()> {
         let files = self.files.lock();
         let with_files: BTreeSet<&str> = files.iter().map(|it| it.uid.as_str()).collect();
         for uid in self.origins().into_keys() {

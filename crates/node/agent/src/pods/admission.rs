@@ -1,7 +1,7 @@
 //! Which pods the node takes. It has the last word, because a pod can name its node itself.
 
-use crate::node::Capacity;
-use crate::options::Options;
+use crate::host::node::Capacity;
+use crate::host::options::Options;
 use k8s_openapi::api::core::v1::{Container, Pod, Sysctl};
 use parking_lot::Mutex;
 use pontoon_lifecycle::fit::{Refusal, Room};

@@ -1,15 +1,16 @@
 //! From a container of a pod to what a runtime is asked for. Pure but for the volumes' paths and
 //! the node's own name.
 
-use crate::environment::{self, ConfigError, Facts};
-use crate::privileges;
-use crate::volumes;
+use crate::pods::privileges;
 use k8s_openapi::api::core::v1::{Container, Pod, ResourceRequirements};
+use pontoon_lifecycle::internal::{self as environment, ConfigError, Facts};
 use pontoon_lifecycle::qos;
 use pontoon_runtime::{ContainerSpec, ImageUser, PullPolicy, ResourceLimits, RunAs};
 use pontoon_types::pod::{Amounts, demand, limited, requested};
 use pontoon_types::quantity::Quantity;
-use std::path::{Component, Path, PathBuf};
+use pontoon_volumes::internal::mounts;
+use pontoon_volumes::internal::mounts::mount_path;
+use std::path::{Path, PathBuf};
 
 /// The hostname of a pod: its own, or its name, cut to what a kernel takes. A pod in the node's
 /// network has the node's.
@@ -264,20 +265,6 @@ pub(crate) fn log_path(logs: &Path, container: &str, attempt: u32) -> PathBuf {
     logs.join(container).join(format!("{attempt}.log"))
 }
 
-/// Where a `mountPath` leads. As with kubelet and runc, it counts from the root also without a
-/// leading slash, and `..` takes the name before it away.
-pub(crate) fn mount_path(written: impl AsRef<Path>) -> PathBuf {
-    let mut path = PathBuf::from("/");
-    for part in written.as_ref().components() {
-        match part {
-            Component::Normal(name) => path.push(name),
-            Component::ParentDir => drop(path.pop()),
-            _ => {}
-        }
-    }
-    path
-}
-
 /// What a runtime is asked for.
 ///
 /// # Errors
@@ -297,13 +284,13 @@ pub(crate) fn spec(
         words.map(|word| environment::expand(word, &env)).collect()
     };
     let mut mounts = match places.volumes {
-        Some(volumes) => volumes::mounts(volumes, facts.pod, container, &env)?,
+        Some(volumes) => mounts::mounts(volumes, facts.pod, container, &env)?,
         None => Vec::new(),
     };
     for mount in &mut mounts {
         mount.container_path = mount_path(&mount.container_path);
     }
-    volumes::sort(&mut mounts);
+    mounts::sort(&mut mounts);
     Ok(ContainerSpec {
         name: container.name.clone(),
         attempt,

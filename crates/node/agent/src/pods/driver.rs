@@ -1,31 +1,30 @@
 //! Carries out what a pod's machine asks for, and answers it. Each action is its own future: those
 //! that do not depend on each other run side by side.
 
-use crate::container::{self, Places};
-use crate::context::Context;
-use crate::environment::{ConfigError, Facts};
-use crate::hooks;
+use super::Facilities;
+use crate::devices::PodDevices;
 use crate::limits::GRACE_AFTER_HOOK;
 use crate::metrics::runtime_call;
-use crate::probes;
-use crate::published_logs;
-use crate::references::References;
-use crate::termination;
-use crate::view::{Attempt, PodAddresses, PodView};
-use crate::volumes::{self, Usage, VolumeError, nfs, sub_paths};
+use crate::pods::container::{self, Places};
+use crate::pods::hooks;
+use crate::pods::probes;
+use crate::pods::published_logs;
+use crate::pods::termination;
+use crate::pods::view::{Attempt, PodAddresses, PodView};
 use k8s_openapi::api::core::v1::{Container, Pod, Service};
 use parking_lot::{Mutex, RwLock};
-use pontoon_lifecycle::{Action, Exit, Input, PullStep, StartFailure, ephemeral};
+use pontoon_lifecycle::internal::PodObjects;
+use pontoon_lifecycle::internal::container_spec;
+use pontoon_lifecycle::internal::{ConfigError, Facts};
+use pontoon_lifecycle::{Action, Exit, Input, PullStep, StartFailure};
 use pontoon_network::dataplane::PodAttachment;
 use pontoon_runtime::{
     Capability, ContainerId, ContainerState, ContainerStatus, ImageUser, RuntimeError, SandboxId,
 };
-use std::borrow::Cow;
+use pontoon_volumes::internal::{Inputs, PodVolumes, Usage, VolumeError, mounts};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::sync::mpsc;
 
@@ -37,38 +36,25 @@ pub(crate) mod predecessors;
 pub(crate) mod pulls;
 mod resize;
 mod sandbox;
+pub(super) mod token_files;
 mod tokens;
-mod volumes_ready;
-pub(crate) mod written;
-
-/// The pod as it is at present.
-#[derive(Clone, Debug)]
-pub(crate) struct Current {
-    pub(crate) pod: Arc<Pod>,
-    pub(crate) references: Arc<References>,
-}
+mod written;
 
 /// Carries out one pod's actions.
 pub(crate) struct Driver {
-    pub(crate) context: Arc<Context>,
+    node: Arc<Facilities>,
     pub(crate) view: Arc<PodView>,
-    pub(crate) current: RwLock<Current>,
+    pub(super) current: Arc<RwLock<PodObjects>>,
     pub(crate) sandbox: Mutex<Option<SandboxId>>,
-    pub(crate) csi: crate::csi::PodVolumes,
+    pub(crate) volumes: Arc<PodVolumes>,
     pub(crate) predecessors: Mutex<Vec<predecessors::Predecessor>>,
-    /// Held by a question to the pod's NFS servers, for as long as that hangs.
-    nfs_turn: Arc<tokio::sync::Mutex<()>>,
     /// Held while volumes are prepared.
     volumes_turn: tokio::sync::Mutex<()>,
-    /// True once that has succeeded.
-    pub(crate) has_volumes: AtomicBool,
-    /// Held while volumes are mounted in kubelet's directory.
-    publishing: tokio::sync::Mutex<()>,
     /// Held while a server is asked for the pod's ResourceClaims.
-    pub(crate) reserving: tokio::sync::Mutex<()>,
+    reserving: tokio::sync::Mutex<()>,
     /// Attempts whose `preStop` hook has begun: it runs once, however often a stop is asked for.
     hooked: Mutex<BTreeSet<(String, u32)>>,
-    renewals: Mutex<volumes::tokens::Renewals>,
+    renewals: Mutex<token_files::Renewals>,
     /// The user of each container's image, known once the image is there.
     image_users: Mutex<BTreeMap<String, ImageUser>>,
 }
@@ -97,18 +83,17 @@ pub(crate) fn exit_of(exit: pontoon_runtime::Exit) -> Exit {
 }
 
 impl Driver {
-    pub(crate) fn new(context: Arc<Context>, view: Arc<PodView>, current: Current) -> Self {
+    pub(crate) fn new(node: Arc<Facilities>, view: Arc<PodView>, current: PodObjects) -> Self {
+        let current = Arc::new(RwLock::new(current));
+        let volumes = PodVolumes::new(node.storage.clone(), view.pod.clone(), current.clone());
         Self {
-            context,
+            node,
             view,
-            current: RwLock::new(current),
+            current,
             sandbox: Mutex::new(None),
-            csi: crate::csi::PodVolumes::default(),
+            volumes: Arc::new(volumes),
             predecessors: Mutex::default(),
-            nfs_turn: Arc::default(),
             volumes_turn: tokio::sync::Mutex::default(),
-            has_volumes: AtomicBool::new(false),
-            publishing: tokio::sync::Mutex::default(),
             reserving: tokio::sync::Mutex::default(),
             hooked: Mutex::default(),
             renewals: Mutex::default(),
@@ -161,18 +146,8 @@ impl Driver {
         }
     }
 
-    pub(crate) fn snapshot(&self) -> Current {
+    pub(crate) fn snapshot(&self) -> PodObjects {
         self.current.read().clone()
-    }
-
-    pub(crate) fn container_spec<'p>(pod: &'p Pod, name: &str) -> Option<Cow<'p, Container>> {
-        let spec = pod.spec.as_ref()?;
-        let init = spec.init_containers.iter().flatten();
-        let lasting = init.chain(&spec.containers).find(|c| c.name == name);
-        lasting.map(Cow::Borrowed).or_else(|| {
-            let added = ephemeral::of(pod).find(|c| c.name == name)?;
-            Some(Cow::Owned(ephemeral::as_container(added)))
-        })
     }
 
     /// Writes a warning event: something in the pod works in another way than its author asked for.
@@ -184,47 +159,41 @@ impl Driver {
             message,
             field_path: container.map(|name| format!("spec.containers{{{name}}}")),
         };
-        self.context.reporter.event(&self.view.pod, &event);
+        self.node.cluster.reporter.event(&self.view.pod, &event);
     }
 
     async fn prepare_volumes(&self) -> Input {
-        let _turn = self.volumes_turn.lock().await;
-        let were_ready = self.has_volumes.load(Ordering::Relaxed);
-        let current = self.snapshot();
-        let none = current
-            .pod
-            .spec
-            .as_ref()
-            .is_none_or(|s| s.volumes.iter().flatten().count() == 0);
-        if none || !self.view.runtime.uses_files() {
-            self.publish().await;
+        if !self.view.runtime.uses_files() {
             return Input::VolumesReady;
         }
-        if let Err(VolumeError { volume, message }) = self.check_predecessors() {
+        let _turn = self.volumes_turn.lock().await;
+        if let Err(VolumeError { volume, message }) = self.set_up_volumes().await {
             return Input::VolumesFailed { volume, message };
         }
-        if let Err(VolumeError { volume, message }) = self.mount_csi(&current).await {
-            return Input::VolumesFailed { volume, message };
+        self.volumes.publish().await;
+        Input::VolumesReady
+    }
+
+    async fn set_up_volumes(&self) -> Result<(), VolumeError> {
+        let (current, directory) = (self.snapshot(), self.volumes.directory());
+        let listed = current.pod.spec.as_ref().and_then(|it| it.volumes.as_ref());
+        if listed.is_none_or(Vec::is_empty) {
+            return Ok(());
         }
-        if let Err(VolumeError { volume, message }) = self.mount_nfs(&current).await {
-            return Input::VolumesFailed { volume, message };
-        }
-        let directory = self.volumes_directory();
-        let tokens = match self.tokens(&current.pod, &directory).await {
-            Ok(tokens) => tokens,
-            Err(VolumeError { volume, message }) => {
-                return Input::VolumesFailed { volume, message };
-            }
+        self.check_predecessors()?;
+        self.volumes.attach(&current).await?;
+        let inputs = Inputs {
+            tokens: self.tokens(&current.pod, &directory).await?,
+            // This agent starts no container before the volumes are ready.
+            usage: match self.volumes.is_set_up() || self.has_live_container().await {
+                true => Usage::Mounted,
+                false => Usage::Unused,
+            },
+            memory_limit: container::pod_limits(&current.pod).memory_limit_bytes,
         };
-        // This agent starts no container before the volumes are ready.
-        let usage = match were_ready || self.has_live_container().await {
-            true => Usage::Mounted,
-            false => Usage::Unused,
-        };
-        let capacity = self.context.capacity;
-        let host_ips = self.context.host_ips();
+        let (capacity, volumes) = (self.node.host.capacity, Arc::clone(&self.volumes));
+        let host_ips = self.node.network.host_ips();
         let pod_ips = self.view.place.read().ips.clone();
-        let local = self.context.provisioner.volumes.clone();
         let prepared = tokio::task::spawn_blocking(move || {
             let facts = Facts {
                 pod: &current.pod,
@@ -235,32 +204,16 @@ impl Driver {
                 node_memory_bytes: capacity.allocatable_memory_bytes(),
                 services: &[],
             };
-            volumes::claims::attach(&directory, &facts, &local)?;
-            let notes = volumes::prepare(&directory, &facts, &tokens, usage)?;
-            if let Err(error) = volumes::tokens::keep_copy(&directory, &tokens) {
+            volumes.set_up(&facts, &inputs)?;
+            if let Err(error) = token_files::keep_copy(&directory, &inputs.tokens) {
                 tracing::warn!(directory = %directory.display(), %error, "after a reboot the pod will need a server for its tokens");
             }
-            Ok::<_, VolumeError>(notes)
-        })
-        .await;
-        match prepared {
-            Ok(Ok(notes)) => {
-                for note in notes.into_iter().filter(|_| !were_ready) {
-                    self.warn("VolumeOnDisk", note, None);
-                }
-                self.has_volumes.store(true, Ordering::Relaxed);
-                self.publish().await;
-                Input::VolumesReady
-            }
-            Ok(Err(error)) => Input::VolumesFailed {
-                volume: error.volume,
-                message: error.message,
-            },
-            Err(panicked) => Input::VolumesFailed {
-                volume: String::new(),
-                message: panicked.to_string(),
-            },
-        }
+            Ok(())
+        });
+        prepared.await.map_err(|panicked| VolumeError {
+            volume: String::new(),
+            message: panicked.to_string(),
+        })?
     }
 
     /// Whether a container runs or is about to. In doubt, one does.
@@ -276,11 +229,6 @@ impl Driver {
             }
         }
         false
-    }
-
-    pub(crate) fn volumes_directory(&self) -> std::path::PathBuf {
-        let uid = &self.view.pod.uid;
-        self.context.pod_directory(uid).join("volumes")
     }
 
     async fn start(&self, container: String, attempt: u32) -> Vec<Input> {
@@ -304,9 +252,9 @@ impl Driver {
             message,
         };
         let current = self.snapshot();
-        let spec = Self::container_spec(&current.pod, container)
+        let spec = container_spec(&current.pod, container)
             .ok_or_else(|| refused(format!("the pod has no container {container}")))?;
-        let admitted = self.context.admission.admit_image(&spec);
+        let admitted = self.node.admission.admit_image(&spec);
         admitted.map_err(|refusal| StartFailure::Refused {
             reason: refusal.reason.to_owned(),
             message: refusal.message,
@@ -315,33 +263,40 @@ impl Driver {
         let sandbox = sandbox.ok_or_else(|| refused("the sandbox is gone".to_owned()))?;
         let limited = self.check_shared_limits(&sandbox, &current.pod);
         limited.map_err(refused)?;
-        let services = self.context.services.linked_to(&current.pod);
+        let services = self.node.network.services.linked_to(&current.pod);
         let pod_ips = self.view.place.read().ips.clone();
         let wanted = &*spec;
         self.link_images(&sandbox, &current.pod, wanted)
             .await
             .map_err(refused)?;
-        self.check_volumes(&current, wanted)
-            .await
-            .map_err(refused)?;
+        if self.view.runtime.uses_files() {
+            let checked = self.volumes.check(wanted).await;
+            checked.map_err(|error| refused(error.to_string()))?;
+        }
         let changed = Box::pin(self.use_image_files(&sandbox, &current.pod, wanted)).await;
         let changed = changed.map_err(refused)?;
         let wanted = changed.as_deref().unwrap_or(wanted);
-        let options = nfs::may_hang(&current, || self.start_options(&current, wanted));
+        let options = mounts::may_hang(&current, || self.start_options(&current, wanted));
         let mut options = options.map_err(refused)?;
-        let spec = nfs::may_hang(&current, || {
+        let spec = mounts::may_hang(&current, || {
             self.runtime_spec(&current, wanted, attempt, &pod_ips, &services)
         });
         let mut spec = spec.map_err(|error| StartFailure::Config {
             message: error.message,
         })?;
-        let given = self.give_devices(&current.pod, wanted, &mut spec, &mut options);
+        let devices = PodDevices {
+            plugins: &self.node.plugins,
+            pod: &self.view.pod,
+            runtime: &*self.view.runtime,
+            reserving: &self.reserving,
+        };
+        let given = devices.give(&current.pod, wanted, &mut spec, &mut options);
         given.await.map_err(refused)?;
         let shown = self.show_termination_file(wanted, &mut spec);
         shown.map_err(|error| refused(format!("termination message file: {error}")))?;
         self.make_log_directory(&spec).await.map_err(refused)?;
-        let pins = sub_paths::Pins::of(&self.volumes_directory(), wanted, attempt);
-        let pinned = nfs::may_hang(&current, || pins.hold(&mut spec.mounts));
+        let pins = mounts::Pins::of(&self.volumes.directory(), wanted, attempt);
+        let pinned = mounts::may_hang(&current, || pins.hold(&mut spec.mounts));
         pinned.map_err(|error| refused(format!("subPath: {error}")))?;
         let start = self
             .view
@@ -398,32 +353,32 @@ impl Driver {
             .any(|other| other.container_path == mount.container_path);
         if !taken {
             spec.mounts.push(mount);
-            volumes::sort(&mut spec.mounts);
+            mounts::sort(&mut spec.mounts);
         }
         Ok(())
     }
 
     fn termination_file(&self, container: &str, attempt: u32) -> std::path::PathBuf {
-        let directory = self.context.pod_directory(&self.view.pod.uid);
+        let directory = self.node.host.pod_directory(&self.view.pod.uid);
         termination::file(&directory, container, attempt)
     }
 
     /// Adds the container's termination message to an exit.
     pub(crate) fn explained(&self, container: &str, attempt: u32, exit: Exit) -> Exit {
         let pod = self.snapshot().pod;
-        explained(&self.context, &self.view, &pod, (container, attempt), exit)
+        explained(&self.node, &self.view, &pod, (container, attempt), exit)
     }
 
     fn runtime_spec(
         &self,
-        current: &Current,
+        current: &PodObjects,
         container: &Container,
         attempt: u32,
         pod_ips: &[IpAddr],
         services: &[Service],
     ) -> Result<pontoon_runtime::ContainerSpec, ConfigError> {
-        let host_ips = self.context.host_ips();
-        let capacity = self.context.capacity;
+        let host_ips = self.node.network.host_ips();
+        let capacity = self.node.host.capacity;
         let facts = Facts {
             pod: &current.pod,
             references: &current.references,
@@ -433,8 +388,8 @@ impl Driver {
             node_memory_bytes: capacity.allocatable_memory_bytes(),
             services,
         };
-        let volumes = self.volumes_directory();
-        let profiles = self.context.directory.join("seccomp");
+        let volumes = self.volumes.directory();
+        let profiles = self.node.host.directory.join("seccomp");
         let places = Places {
             volumes: self.view.runtime.uses_files().then_some(&*volumes),
             logs: &self.view.logs,
@@ -473,7 +428,7 @@ impl Driver {
                 reason: error.reason().to_owned(),
                 message: error.to_string(),
                 started_at: None,
-                finished_at: self.context.world.now(),
+                finished_at: self.node.host.world.now(),
             },
         }
     }
@@ -521,7 +476,7 @@ impl Driver {
         };
         match status.state {
             ContainerState::Running { started_at, .. } => vec![start(started_at)],
-            ContainerState::Created => vec![start(self.context.world.now())],
+            ContainerState::Created => vec![start(self.node.host.world.now())],
             ContainerState::Exited(exit) => {
                 let exit = exit_of(exit);
                 match exit.started_at {
@@ -568,8 +523,9 @@ impl Driver {
             let files = pontoon_runtime::log::files_of(&log);
             for file in files {
                 let (uid, name, path) = (uid.clone(), container.to_owned(), file.clone());
-                self.context
-                    .with_past(move |past| past.logs.keep(&uid, &name, &path))
+                self.node
+                    .past
+                    .run(move |past| past.logs.keep(&uid, &name, &path))
                     .await;
                 let _ = tokio::fs::remove_file(file).await;
             }
@@ -578,7 +534,7 @@ impl Driver {
 
     async fn post_start(&self, container: &str) -> Result<(), String> {
         let pod = self.snapshot().pod;
-        let spec = Self::container_spec(&pod, container);
+        let spec = container_spec(&pod, container);
         let spec = spec.as_deref();
         let hook = spec.and_then(|spec| spec.lifecycle.as_ref()?.post_start.as_ref());
         match (hook, self.view.attempt(container)) {
@@ -597,7 +553,7 @@ impl Driver {
     /// Runs the `preStop` hook once, within the grace period. Returns the rest of the grace period.
     async fn pre_stop(&self, container: &str, attempt: &Attempt, grace: Duration) -> Duration {
         let pod = self.snapshot().pod;
-        let spec = Self::container_spec(&pod, container);
+        let spec = container_spec(&pod, container);
         let spec = spec.as_deref().filter(|_| !grace.is_zero());
         let Some(hook) = spec.and_then(|spec| spec.lifecycle.as_ref()?.pre_stop.as_ref()) else {
             return grace;
@@ -606,7 +562,7 @@ impl Driver {
         if !self.hooked.lock().insert(key) {
             return grace;
         }
-        let began = self.context.world.clock().monotonic();
+        let began = self.node.host.world.clock().monotonic();
         let run = hooks::run(hook, &self.view.runtime, &attempt.id, self.pod_ip(), spec);
         let failure = match tokio::time::timeout(grace, run).await {
             Ok(Ok(())) => None,
@@ -617,7 +573,13 @@ impl Driver {
             let message = format!("PreStopHook failed: {message}");
             self.warn("FailedPreStopHook", message, Some(container));
         }
-        let took = self.context.world.clock().monotonic().saturating_sub(began);
+        let took = self
+            .node
+            .host
+            .world
+            .clock()
+            .monotonic()
+            .saturating_sub(began);
         grace.saturating_sub(took).max(GRACE_AFTER_HOOK)
     }
 
@@ -629,12 +591,18 @@ impl Driver {
         let Some(known) = known else {
             return self.unwitnessed(container, attempt);
         };
-        let began = self.context.world.clock().monotonic();
+        let began = self.node.host.world.clock().monotonic();
         let (hooked, ()) = tokio::join!(
             self.pre_stop(&container, &known, grace),
-            self.context.farewell(&self.view.pod.uid, grace),
+            self.node.network.farewell(&self.view.pod.uid, grace),
         );
-        let took = self.context.world.clock().monotonic().saturating_sub(began);
+        let took = self
+            .node
+            .host
+            .world
+            .clock()
+            .monotonic()
+            .saturating_sub(began);
         let grace = hooked.min(grace.saturating_sub(took).max(GRACE_AFTER_HOOK));
         let stop = self.view.runtime.stop_container(&known.id, grace);
         match runtime_call("stop_container", stop).await {
@@ -667,7 +635,7 @@ impl Driver {
     }
 
     pub(crate) fn unwitnessed(&self, container: String, attempt: u32) -> Input {
-        let now = self.context.world.now();
+        let now = self.node.host.world.now();
         Input::ContainerExited {
             container,
             attempt,
@@ -691,7 +659,7 @@ impl Driver {
     ) -> pontoon_lifecycle::ProbeOutcome {
         let pod = self.snapshot().pod;
         let known = self.view.attempt(container);
-        let (Some(spec), Some(attempt)) = (Self::container_spec(&pod, container), known) else {
+        let (Some(spec), Some(attempt)) = (container_spec(&pod, container), known) else {
             return pontoon_lifecycle::ProbeOutcome::Unknown("no container".to_owned());
         };
         let target = probes::Target {
@@ -715,15 +683,15 @@ impl Driver {
 
 /// Adds the container's termination message to an exit that has no message of the runtime.
 pub(crate) fn explained(
-    context: &Context,
+    node: &Facilities,
     view: &PodView,
     pod: &Pod,
     (container, attempt): (&str, u32),
     mut exit: Exit,
 ) -> Exit {
-    let spec = Driver::container_spec(pod, container);
+    let spec = container_spec(pod, container);
     if let Some(spec) = spec.filter(|_| exit.message.is_empty()) {
-        let directory = context.pod_directory(&view.pod.uid);
+        let directory = node.host.pod_directory(&view.pod.uid);
         let file = termination::file(&directory, container, attempt);
         let log = container::log_path(&view.logs, container, attempt);
         let message = termination::message(&file, &log, &spec, exit.exit_code);
@@ -734,16 +702,6 @@ pub(crate) fn explained(
 
 fn is_host_network(pod: &Pod) -> bool {
     pod.spec.as_ref().and_then(|s| s.host_network) == Some(true)
-}
-
-pub(crate) async fn remove_tree(path: &Path) -> Result<(), String> {
-    let path = path.to_owned();
-    let shown = path.display().to_string();
-    match tokio::task::spawn_blocking(move || volumes::remove(&path)).await {
-        Ok(Ok(())) => Ok(()),
-        Ok(Err(error)) => Err(format!("{shown}: {error}")),
-        Err(panicked) => Err(panicked.to_string()),
-    }
 }
 
 impl Driver {
@@ -761,19 +719,28 @@ impl Driver {
     async fn attach(&self, pod: &Pod) -> Result<PodAddresses, String> {
         if is_host_network(pod) {
             return Ok(PodAddresses {
-                ips: self.context.host_ips(),
+                ips: self.node.network.host_ips(),
                 netns: None,
                 host: true,
             });
         }
-        self.context.encryption.settled().await;
-        let attached = self.context.dataplane.attach(&self.attachment(pod)).await;
+        self.node.network.encryption.settled().await;
+        let attached = self
+            .node
+            .network
+            .dataplane
+            .attach(&self.attachment(pod))
+            .await;
         let attached = attached.map_err(|error| {
             let cause = std::error::Error::source(&error).map(|s| format!(": {s}"));
             format!("network: {error}{}", cause.unwrap_or_default())
         })?;
         let ports = host_ports::bound(pod);
-        let bound = self.context.dataplane.bind_ports(&attached.uid, &ports);
+        let bound = self
+            .node
+            .network
+            .dataplane
+            .bind_ports(&attached.uid, &ports);
         bound.await.map_err(|error| format!("network: {error}"))?;
         Ok(PodAddresses {
             ips: vec![attached.ip],

@@ -1,13 +1,24 @@
-//! The pods as housekeeping sees them.
+//! The pods as other subjects and storage see them.
 
 use super::Pods;
-use crate::driver::Driver;
-use crate::pod::Message;
-use crate::view::Stage;
+use crate::pods::driver::Driver;
+use crate::pods::task::Message;
+use crate::pods::view::Stage;
+use futures::future::BoxFuture;
 use pontoon_lifecycle::Input;
+use pontoon_network::upkeep::Upkeep;
+use pontoon_runtime::{ContainerId, Runtime};
+use pontoon_volumes::internal::{RunningPod, Workloads};
+use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 impl Pods {
+    fn runtime(&self, handler: &str) -> io::Result<Arc<dyn Runtime>> {
+        let runtime = self.node.host.handlers().remove(handler);
+        runtime.ok_or_else(|| io::Error::other("it has no runtime"))
+    }
+
     pub(crate) fn drivers(&self, stage: Stage) -> Vec<Arc<Driver>> {
         let state = self.state.lock();
         let found = state
@@ -17,11 +28,23 @@ impl Pods {
         found.map(|it| Arc::clone(&it.driver)).collect()
     }
 
-    /// Has a pod start again in a new sandbox.
-    pub(crate) async fn replace_sandbox(&self, driver: &Driver) {
-        let sandbox = driver.sandbox.lock().clone();
-        if let (Some(id), Some(sender)) = (sandbox, self.sender(&driver.view.pod.uid)) {
-            let _ = sender.send(Message::SandboxLost(id)).await;
+    /// The pods that may have processes.
+    pub(crate) fn active(&self) -> Vec<Arc<Driver>> {
+        [self.drivers(Stage::Live), self.drivers(Stage::Ending)].concat()
+    }
+
+    /// A pod that has lost its network starts again in a new sandbox. A new link gets its settings.
+    pub(crate) async fn follow_repairs(self: Arc<Self>, upkeep: Upkeep) {
+        for driver in self.active() {
+            let uid = &driver.view.pod.uid;
+            if upkeep.lost.iter().any(|lost| lost.as_str() == uid) {
+                let sandbox = driver.sandbox.lock().clone();
+                if let (Some(id), Some(sender)) = (sandbox, self.sender(uid)) {
+                    let _ = sender.send(Message::SandboxLost(id)).await;
+                }
+            } else if upkeep.relinked.iter().any(|it| it.as_str() == uid) {
+                driver.configure_link().await;
+            }
         }
     }
 
@@ -30,5 +53,42 @@ impl Pods {
         if let Some(sender) = self.sender(uid) {
             let _ = sender.send(Message::Input(Box::new(input))).await;
         }
+    }
+}
+
+impl Workloads for Pods {
+    fn pods(&self) -> Vec<RunningPod> {
+        let all = self.active().into_iter().map(|driver| {
+            let running = driver.view.attempts().into_iter().filter(|it| it.1.running);
+            let is_ending = *driver.view.stage.borrow() != Stage::Live;
+            RunningPod {
+                id: driver.view.pod.clone(),
+                objects: driver.snapshot(),
+                is_ending,
+                handler: driver.view.runtime.handler().to_owned(),
+                containers: running.map(|(name, it)| (name, it.id)).collect(),
+            }
+        });
+        all.collect()
+    }
+
+    fn exec<'a>(
+        &'a self,
+        handler: &'a str,
+        container: &'a ContainerId,
+        command: Vec<String>,
+    ) -> BoxFuture<'a, io::Result<(i32, String)>> {
+        Box::pin(async move {
+            let ended = super::probes::exec(&self.runtime(handler)?, container, command).await;
+            ended.map_err(io::Error::other)
+        })
+    }
+
+    fn kill<'a>(&'a self, handler: &'a str, id: &'a ContainerId) -> BoxFuture<'a, io::Result<()>> {
+        Box::pin(async move {
+            let runtime = self.runtime(handler)?;
+            let stopped = runtime.stop_container(id, Duration::ZERO).await;
+            stopped.map(drop).map_err(io::Error::other)
+        })
     }
 }

@@ -1,6 +1,6 @@
 //! `postStart` and `preStop` hooks.
 
-use crate::probes::{self, Answer};
+use crate::pods::probes::{self, Answer};
 use k8s_openapi::api::core::v1::{Container, LifecycleHandler};
 use pontoon_runtime::{ContainerId, Runtime};
 use std::net::IpAddr;

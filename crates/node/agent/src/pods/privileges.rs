@@ -1,6 +1,6 @@
 //! From the security contexts of a pod and a container to what a runtime is asked for. Pure.
 //!
-//! Users and groups are in [`crate::container`].
+//! Users and groups are in [`crate::pods::container`].
 
 use k8s_openapi::api::core::v1::{Container, Pod, SeccompProfile};
 use pontoon_runtime::{Privileges, ProcessScope, Seccomp};

@@ -1,6 +1,5 @@
 //! Probes: a command in the container, or a look at the pod's address from the node.
 
-use crate::environment::expand;
 use crate::limits::{PROBE_ANSWER_BYTES, REDIRECTS_COUNT};
 use crate::metrics;
 use bytes::Bytes;
@@ -8,6 +7,7 @@ use http_body_util::{BodyExt, Empty};
 use hyper_util::rt::TokioIo;
 use k8s_openapi::api::core::v1::{Container, ExecAction, HTTPGetAction, Probe};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use pontoon_lifecycle::internal::expand;
 use pontoon_lifecycle::{ProbeKind, ProbeOutcome};
 use pontoon_runtime::{ContainerId, ExecOutput, ExecSpec, Runtime};
 use std::net::{IpAddr, SocketAddr};

@@ -4,7 +4,7 @@
 use k8s_openapi::api::core::v1::{Container, Pod, PodSecurityContext, SELinuxOptions};
 use pontoon_runtime::{AppArmor, Capabilities, Protection, StartOptions};
 
-use crate::container::mount_path;
+use pontoon_volumes::internal::mounts::mount_path;
 
 /// How pods named a profile before Kubernetes 1.30. The container's name follows.
 const APPARMOR_ANNOTATION: &str = "container.apparmor.security.beta.kubernetes.io/";

@@ -4,7 +4,7 @@
 //! directory below the agent's own is a link to them. That link is made first and removed last: it
 //! says what belongs to this agent, and what to a kubelet or another agent on the machine.
 
-use crate::report::PodRef;
+use pontoon_runtime::PodIdentity;
 use sha2::{Digest as _, Sha256};
 use std::io;
 use std::path::{Path, PathBuf};
@@ -49,7 +49,7 @@ pub(crate) async fn ensure(own: &Path) -> io::Result<()> {
 /// an id of 64 hexadecimal digits, which not every runtime has.
 pub(crate) async fn link(
     own: &Path,
-    pod: &PodRef,
+    pod: &PodIdentity,
     container: &str,
     attempt: u32,
 ) -> io::Result<()> {
@@ -58,7 +58,7 @@ pub(crate) async fn link(
     };
     let id = Sha256::digest(format!("{}/{container}/{attempt}", pod.uid));
     let stem = format!("{}_{}_{container}-{id:x}", pod.name, pod.namespace);
-    let log = crate::container::log_path(&published, container, attempt);
+    let log = crate::pods::container::log_path(&published, container, attempt);
     let linked = fs::symlink(log, links.join(format!("{stem:.STEM_BYTES$}.log"))).await;
     unless(io::ErrorKind::AlreadyExists, linked)
 }
@@ -70,7 +70,7 @@ pub(crate) async fn unlink(own: &Path, container: &str, attempt: u32) -> io::Res
     };
     remove_links(
         &links,
-        &crate::container::log_path(&published, container, attempt),
+        &crate::pods::container::log_path(&published, container, attempt),
     )
     .await
 }

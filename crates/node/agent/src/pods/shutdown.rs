@@ -2,7 +2,7 @@
 
 use super::Pods;
 use crate::limits::{SHUTDOWN_LAST_PRIORITY, SHUTDOWN_LOOK_PERIOD, SHUTDOWN_SLACK};
-use crate::pod::Message;
+use crate::pods::task::Message;
 use futures::future::join_all;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -12,7 +12,7 @@ impl Pods {
     /// Others need critical pods for their volumes and logs. So those end last, and get a third of
     /// the time.
     pub(crate) async fn shut_down(&self, grace: Duration) {
-        self.context.admission.closed.send_replace(true);
+        self.node.admission.closed.send_replace(true);
         let (views, mut first, mut last) = (self.views(), Vec::new(), Vec::new());
         for driven in self.state.lock().driven.values() {
             let group = if driven.priority < Some(SHUTDOWN_LAST_PRIORITY) {
@@ -44,7 +44,7 @@ impl Pods {
         let told = async {
             while views
                 .iter()
-                .any(|view| self.context.reporter.waits(&view.pod.uid))
+                .any(|view| self.node.cluster.reporter.waits(&view.pod.uid))
             {
                 sleep(SHUTDOWN_LOOK_PERIOD).await;
             }

@@ -1,17 +1,18 @@
 //! One task per pod: it feeds the pod's machine and has its actions carried out.
 
-use crate::clock::SteadyClock;
-use crate::context::Context;
-use crate::driver::{Answer, Current, Driver, exit_of};
+use super::Facilities;
+use crate::cluster::clock::SteadyClock;
 use crate::ledger::PodEntry;
 use crate::limits::POD_INPUTS_COUNT;
 use crate::metrics;
-use crate::references::References;
-use crate::services::Standing;
-use crate::view::{PodView, Stage};
-use crate::volumes::tokens;
+use crate::network::services::Standing;
+use crate::pods::driver::token_files;
+use crate::pods::driver::{Answer, Driver, exit_of};
+use crate::pods::view::{PodView, Stage};
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
+use pontoon_lifecycle::internal::PodObjects;
+use pontoon_lifecycle::internal::References;
 use pontoon_lifecycle::{Action, Exit, Input, Machine, Phase};
 use pontoon_runtime::{ContainerState, ContainerStatus, SandboxId};
 use resize::{Amounts, sizes};
@@ -76,7 +77,7 @@ pub(crate) struct Assignment {
 
 /// The task's end of its queue and everything it owns.
 pub(crate) struct PodTask {
-    context: Arc<Context>,
+    node: Arc<Facilities>,
     pub(crate) driver: Arc<Driver>,
     machine: Machine,
     /// The time of the machine.
@@ -123,7 +124,7 @@ fn tells(stored: &PodStatus, own: &PodStatus) -> bool {
 
 impl PodTask {
     pub(crate) fn new(
-        context: Arc<Context>,
+        node: Arc<Facilities>,
         view: Arc<PodView>,
         machine: Machine,
         clock: SteadyClock,
@@ -131,11 +132,11 @@ impl PodTask {
         sandbox: Option<SandboxId>,
         messages: mpsc::Receiver<Message>,
     ) -> Self {
-        let current = Current {
+        let current = PodObjects {
             pod: machine.shared_pod(),
             references: Arc::clone(&assignment.references),
         };
-        let driver = Driver::new(Arc::clone(&context), view, current);
+        let driver = Driver::new(Arc::clone(&node), view, current);
         *driver.sandbox.lock() = sandbox;
         let (answers, inputs) = mpsc::channel(POD_INPUTS_COUNT);
         Self {
@@ -147,7 +148,7 @@ impl PodTask {
             answers,
             actions: JoinSet::new(),
             early: BTreeMap::new(),
-            assigned_at: Some(context.world.clock().monotonic()),
+            assigned_at: Some(node.host.world.clock().monotonic()),
             wanted: None,
             shutdown: None,
             was_ready: false,
@@ -155,17 +156,19 @@ impl PodTask {
             over: false,
             machine,
             clock,
-            context,
+            node,
         }
     }
 
     /// Runs until the pod is removed, or the agent lets go of it.
     pub(crate) async fn run(mut self: Box<Self>, first: Input) {
         self.driver.introduce();
-        self.look_after_csi();
+        if self.driver.view.runtime.uses_files() {
+            self.actions.spawn(Arc::clone(&self.driver.volumes).keep());
+        }
         self.look_after_tokens();
         self.feed(first);
-        let mut freed = self.context.admission.freed.subscribe();
+        let mut freed = self.node.admission.freed.subscribe();
         while !self.over {
             let timer = self.machine.poll_timeout().map(|(at, _)| at);
             tokio::select! {
@@ -200,16 +203,11 @@ impl PodTask {
         }
     }
 
-    fn look_after_csi(&mut self) {
-        if crate::csi::may_have(self.machine.pod()) && self.driver.view.runtime.uses_files() {
-            let driver = Arc::clone(&self.driver);
-            self.actions.spawn(async move { driver.keep_csi().await });
-        }
-    }
-
     /// Renews the tokens in the pod's volumes.
     fn look_after_tokens(&mut self) {
-        if tokens::wanted(self.machine.pod()).is_empty() || !self.driver.view.runtime.uses_files() {
+        if token_files::wanted(self.machine.pod()).is_empty()
+            || !self.driver.view.runtime.uses_files()
+        {
             return;
         }
         let driver = Arc::clone(&self.driver);
@@ -255,7 +253,7 @@ impl PodTask {
         let changed = {
             let mut current = self.driver.current.write();
             let changed = *current.references != *assignment.references;
-            *current = Current {
+            *current = PodObjects {
                 pod: Arc::new(assignment.pod.clone()),
                 references: assignment.references,
             };
@@ -301,15 +299,18 @@ impl PodTask {
         let pod = &self.driver.view.pod;
         if let Some(own) = self.machine.reported()
             && !stored.is_some_and(|stored| tells(stored, own))
-            && !self.context.reporter.waits(&pod.uid)
+            && !self.node.cluster.reporter.waits(&pod.uid)
         {
-            self.context.reporter.report(pod.clone(), own, false, false);
+            self.node
+                .cluster
+                .reporter
+                .report(pod.clone(), own, false, false);
         }
     }
 
     /// Writes the pod to the ledger, with its own last status in place of the assigned one.
     fn save(&self, pod: &Pod, status: Option<&PodStatus>, durable: bool) {
-        if !self.context.ledger.keeps() {
+        if !self.node.cluster.ledger.keeps() {
             return;
         }
         let mut pod = pod.clone();
@@ -318,7 +319,7 @@ impl PodTask {
         }
         let entry = PodEntry::new(pod, self.raw.clone());
         let uid = &self.driver.view.pod.uid;
-        self.context.ledger.put_pod(uid, &entry, durable);
+        self.node.cluster.ledger.put_pod(uid, &entry, durable);
     }
 
     fn exited(&mut self, status: ContainerStatus) {
@@ -410,13 +411,17 @@ impl PodTask {
     /// Tells the machine the time of day, and returns its steady time.
     fn read_clocks(&mut self) -> Timestamp {
         let now = self.clock.now();
-        self.machine.set_time_of_day(now, self.context.world.now());
+        self.machine
+            .set_time_of_day(now, self.node.host.world.now());
         now
     }
 
     fn act_on(&mut self, actions: Vec<Action>, now: Timestamp) {
         let uid = &self.driver.view.pod.uid;
-        self.context.services.set_standing(uid, self.standing());
+        self.node
+            .network
+            .services
+            .set_standing(uid, self.standing());
         self.driver.view.stage.send_replace(self.stage());
         for action in actions {
             self.act(action);
@@ -448,7 +453,10 @@ impl PodTask {
         match action {
             Action::Report(status) => self.report(&status),
             Action::Event(event) => {
-                self.context.reporter.event(&self.driver.view.pod, &event);
+                self.node
+                    .cluster
+                    .reporter
+                    .event(&self.driver.view.pod, &event);
             }
             Action::Removed => self.removed(),
             other => {
@@ -487,15 +495,16 @@ impl PodTask {
         let phase = self.machine.phase();
         let urgent = ready != self.was_ready || phase != self.phase;
         if ready && let Some(assigned_at) = self.assigned_at.take() {
-            let now = self.context.world.clock().monotonic();
+            let now = self.node.host.world.clock().monotonic();
             metrics::pod_started(now.saturating_sub(assigned_at));
         }
         if phase.is_terminal() {
-            self.context.admission.release(&pod.uid);
+            self.node.admission.release(&pod.uid);
         }
         self.was_ready = ready;
         self.phase = phase;
-        self.context
+        self.node
+            .cluster
             .reporter
             .report(pod.clone(), status, false, urgent);
         self.save(self.machine.pod(), Some(status), false);
@@ -504,16 +513,16 @@ impl PodTask {
     fn removed(&mut self) {
         let pod = self.driver.view.pod.clone();
         let status = self.machine.reported().cloned().unwrap_or_default();
-        self.context.services.pod_removed(&pod.uid);
-        self.context.ledger.remove_pod(&pod.uid);
-        self.context.reporter.report(pod, &status, true, true);
+        self.node.network.services.pod_removed(&pod.uid);
+        self.node.cluster.ledger.remove_pod(&pod.uid);
+        self.node.cluster.reporter.report(pod, &status, true, true);
         self.over = true;
     }
 
     async fn discard(&mut self, grace: Duration, hurry: &watch::Receiver<bool>) {
         self.actions.shutdown().await;
         let driver = &self.driver;
-        self.context.services.pod_removed(&driver.view.pod.uid);
+        self.node.network.services.pod_removed(&driver.view.pod.uid);
         let running = driver.view.attempts().into_values().filter(|a| a.running);
         let mut stops: JoinSet<()> = JoinSet::new();
         for attempt in running {
@@ -532,6 +541,6 @@ impl PodTask {
         if let Err(message) = driver.remove_everything().await {
             tracing::warn!(pod = %driver.view.pod.name, message, "a pod could not be removed");
         }
-        self.context.ledger.remove_pod(&driver.view.pod.uid);
+        self.node.cluster.ledger.remove_pod(&driver.view.pod.uid);
     }
 }

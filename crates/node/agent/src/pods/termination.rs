@@ -36,7 +36,7 @@ pub(crate) fn prepare(file: &Path, container: &Container) -> io::Result<Mount> {
     let path = container.termination_message_path.as_deref();
     Ok(Mount {
         host_path: file.to_owned(),
-        container_path: crate::container::mount_path(
+        container_path: pontoon_volumes::internal::mounts::mount_path(
             path.filter(|path| !path.is_empty()).unwrap_or(DEFAULT_PATH),
         ),
         read_only: false,

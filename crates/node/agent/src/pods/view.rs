@@ -1,10 +1,9 @@
 //! What others than a pod's own task may know of it: where its containers are, and whether they
 //! run.
 
-use crate::report::PodRef;
-use crate::usage::claims::Measured;
 use parking_lot::{Mutex, RwLock};
 use pontoon_lifecycle::eviction::storage::Written;
+use pontoon_runtime::PodIdentity;
 use pontoon_runtime::{ContainerId, Runtime};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -46,8 +45,6 @@ pub(crate) struct Kept {
     pub(crate) evicted: bool,
     /// Its files, with the monotonic time of the measurement.
     pub(crate) written: Option<(Duration, Written)>,
-    /// Its claims, by their names among its volumes.
-    pub(crate) claims: BTreeMap<String, Measured>,
     /// How many probes there were, by container, kind and result.
     pub(crate) probes: BTreeMap<(String, &'static str, &'static str), u64>,
     pub(crate) io_limited: bool,
@@ -57,7 +54,7 @@ pub(crate) struct Kept {
 
 /// One pod, as far as others see it.
 pub(crate) struct PodView {
-    pub(crate) pod: PodRef,
+    pub(crate) pod: PodIdentity,
     pub(crate) runtime: Arc<dyn Runtime>,
     pub(crate) logs: PathBuf,
     pub(crate) place: RwLock<PodAddresses>,
@@ -75,7 +72,7 @@ impl fmt::Debug for PodView {
 }
 
 impl PodView {
-    pub(crate) fn new(pod: PodRef, runtime: Arc<dyn Runtime>, logs: PathBuf) -> Self {
+    pub(crate) fn new(pod: PodIdentity, runtime: Arc<dyn Runtime>, logs: PathBuf) -> Self {
         Self {
             pod,
             runtime,
@@ -128,10 +125,12 @@ impl PodView {
 
 impl PodView {
     /// Whether the attempt that a message says has ended is still believed to run.
-    pub(crate) fn attempt_runs(&self, message: &crate::pod::Message) -> bool {
+    pub(crate) fn attempt_runs(&self, message: &crate::pods::task::Message) -> bool {
         let (name, number) = match message {
-            crate::pod::Message::Exited(status) => (status.name.as_str(), status.attempt),
-            crate::pod::Message::Vanished { container, attempt } => (container.as_str(), *attempt),
+            crate::pods::task::Message::Exited(status) => (status.name.as_str(), status.attempt),
+            crate::pods::task::Message::Vanished { container, attempt } => {
+                (container.as_str(), *attempt)
+            }
             _ => return false,
         };
         self.attempt(name)

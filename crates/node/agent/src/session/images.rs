@@ -1,6 +1,7 @@
 //! Orders for the images of the node: list, load, pull and remove.
 
-use crate::context::Context;
+use crate::host::Host;
+use crate::pods::driver::pulls::cause;
 use bytes::Bytes;
 use futures::StreamExt as _;
 use pontoon_runtime::progress::Progress;
@@ -20,22 +21,22 @@ pub(crate) type Archive = mpsc::Receiver<io::Result<Bytes>>;
 /// # Errors
 /// A message for the person who gave the order.
 pub(crate) async fn carry_out(
-    context: &Context,
+    host: &Host,
     runtime: &str,
     order: Option<Order>,
     archive: Archive,
 ) -> Result<ImagesResponse, String> {
     let images = match order {
-        Some(Order::List(_)) => list(context, runtime).await?,
-        Some(Order::Remove(name)) => remove(context, runtime, &name).await?,
+        Some(Order::List(_)) => list(host, runtime).await?,
+        Some(Order::Remove(name)) => remove(host, runtime, &name).await?,
         Some(Order::Load(_)) => {
-            let runtime = keeper(context, runtime)?;
+            let runtime = keeper(host, runtime)?;
             let archive = ReceiverStream::new(archive).boxed();
             let names = runtime.load_images(archive).await.map_err(words)?;
             vec![named(&*runtime, names)]
         }
         Some(Order::Pull(image)) => {
-            let runtime = keeper(context, runtime)?;
+            let runtime = keeper(host, runtime)?;
             let request = ImageRequest {
                 image: image.clone(),
                 policy: PullPolicy::Always,
@@ -51,17 +52,6 @@ pub(crate) async fn carry_out(
         None => return Err("this node does not know the order".to_owned()),
     };
     Ok(ImagesResponse { images })
-}
-
-/// Why a pull failed, without the name of the image. A failure of the network is
-/// [`RuntimeError::Unavailable`] too, so the runtime is not blamed.
-pub(crate) fn cause(error: &RuntimeError) -> String {
-    match error {
-        RuntimeError::InvalidImageName { message, .. }
-        | RuntimeError::ImageNotFound { message, .. }
-        | RuntimeError::Unavailable { message } => message.clone(),
-        other => other.to_string(),
-    }
 }
 
 /// The progress of a pull as a client gets it.
@@ -94,12 +84,12 @@ fn named(runtime: &dyn Runtime, names: Vec<String>) -> Image {
 }
 
 /// The runtimes that an order concerns: the one that it names, or all.
-fn concerned(context: &Context, runtime: &str) -> Result<Vec<Arc<dyn Runtime>>, String> {
+fn concerned(host: &Host, runtime: &str) -> Result<Vec<Arc<dyn Runtime>>, String> {
     if runtime.is_empty() {
-        return Ok(context.runtimes.values().cloned().collect());
+        return Ok(host.runtimes.values().cloned().collect());
     }
-    let known = || context.runtimes.keys().cloned().collect::<Vec<_>>();
-    match context.runtimes.get(runtime) {
+    let known = || host.runtimes.keys().cloned().collect::<Vec<_>>();
+    match host.runtimes.get(runtime) {
         Some(runtime) => Ok(vec![Arc::clone(runtime)]),
         None => Err(format!(
             "this node has no runtime {runtime:?}; it has {}",
@@ -109,17 +99,17 @@ fn concerned(context: &Context, runtime: &str) -> Result<Vec<Arc<dyn Runtime>>, 
 }
 
 /// The runtime that takes an image: the one that is named, or the node's default.
-fn keeper(context: &Context, runtime: &str) -> Result<Arc<dyn Runtime>, String> {
+fn keeper(host: &Host, runtime: &str) -> Result<Arc<dyn Runtime>, String> {
     if runtime.is_empty() {
-        return Ok(context.default_runtime());
+        return Ok(host.default_runtime());
     }
-    let mut concerned = concerned(context, runtime)?;
+    let mut concerned = concerned(host, runtime)?;
     Ok(concerned.remove(0))
 }
 
-async fn list(context: &Context, runtime: &str) -> Result<Vec<Image>, String> {
+async fn list(host: &Host, runtime: &str) -> Result<Vec<Image>, String> {
     let mut found = Vec::new();
-    for runtime in concerned(context, runtime)? {
+    for runtime in concerned(host, runtime)? {
         let images = runtime.images().await.map_err(words)?;
         found.extend(images.into_iter().map(|image| stored(&*runtime, image)));
     }
@@ -135,10 +125,10 @@ fn stored(runtime: &dyn Runtime, image: StoredImage) -> Image {
 }
 
 /// Removes the name from every runtime that has it.
-async fn remove(context: &Context, runtime: &str, name: &str) -> Result<Vec<Image>, String> {
+async fn remove(host: &Host, runtime: &str, name: &str) -> Result<Vec<Image>, String> {
     let mut removed = Vec::new();
     let mut refusal = format!("image {name} is not on this node");
-    for runtime in concerned(context, runtime)? {
+    for runtime in concerned(host, runtime)? {
         match runtime.remove_image(name).await {
             Ok(()) => removed.push(named(&*runtime, vec![name.to_owned()])),
             Err(RuntimeError::NotFound { .. } | RuntimeError::Unsupported { .. }) => {}

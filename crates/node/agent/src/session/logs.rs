@@ -1,10 +1,12 @@
 //! Reads containers' log files: the last lines, from a time on, to a number of bytes, and on as they are written.
 
 use crate::limits::LOG_CHUNK_BYTES;
+use crate::past::blocks;
 use crate::pods::log_of;
-use crate::view::{Attempt, PodView};
+use crate::pods::view::{Attempt, PodView};
 use bytes::{Bytes, BytesMut};
 use jiff::Timestamp;
+use pontoon_runtime::internal::Changes;
 use pontoon_runtime::log::{files_of, parse_entry};
 use pontoon_wire::node::v1::LogsTunnel;
 use std::collections::BTreeMap;
@@ -14,11 +16,6 @@ use std::path::{Path, PathBuf};
 use tokio::fs::File;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncSeekExt, BufReader};
 use tokio::sync::watch;
-
-pub(crate) mod blocks;
-pub(crate) mod changes;
-
-use changes::Changes;
 
 /// How often the names of a log's files are looked at again when rotation is under way.
 const ROTATION_LOOKS: usize = 4;

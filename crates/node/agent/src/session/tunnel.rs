@@ -9,19 +9,23 @@ mod listeners;
 mod node;
 mod past;
 
-use crate::context::Context;
-use crate::images;
+use crate::cluster::dial::{Connection, Dial};
+use crate::host::Host;
 use crate::limits::{
     FORWARD_CONNECT_TIMEOUT, LOG_CHUNK_BYTES, PULL_FRAME_PAUSE, TUNNEL_END_TIMEOUT,
     TUNNEL_FRAMES_COUNT, TUNNELS_COUNT,
 };
-use crate::logs;
 use crate::metrics;
+use crate::past::Past;
 use crate::pods::Pods;
-use crate::session::{Connection, Dial};
-use crate::view::PodView;
+use crate::pods::view::PodView;
+use crate::session::images;
+use crate::session::logs;
+use crate::usage::Meter;
 use bytes::Bytes;
+use pontoon_network::dataplane::Dataplane;
 use pontoon_runtime::{ExecInput, ExecOutput, ExecSession, ExecSpec, TerminalSize, progress};
+use pontoon_volumes::internal::Storage;
 use pontoon_wire::node::v1::nodes_client::NodesClient;
 use pontoon_wire::node::v1::{
     ExecTunnel, ForwardTunnel, ImagesTunnel, LogsTunnel, OpenTunnel, TunnelFrame, open_tunnel,
@@ -47,8 +51,14 @@ const TERMINAL: TerminalSize = TerminalSize {
 
 /// The tunnels of one node.
 pub(crate) struct Tunnels {
-    pods: Arc<Pods>,
-    room: Semaphore,
+    pub(crate) host: Arc<Host>,
+    pub(crate) pods: Arc<Pods>,
+    pub(crate) storage: Arc<Storage>,
+    pub(crate) past: Arc<Past>,
+    pub(crate) meter: Arc<Meter>,
+    pub(crate) dataplane: Arc<dyn Dataplane>,
+    /// [`TUNNELS_COUNT`] permits.
+    pub(crate) room: Semaphore,
 }
 
 /// The connections of one session, as tunnels use them.
@@ -109,13 +119,6 @@ impl Tunnel {
 }
 
 impl Tunnels {
-    pub(crate) fn new(pods: Arc<Pods>) -> Arc<Self> {
-        Arc::new(Self {
-            pods,
-            room: Semaphore::new(TUNNELS_COUNT),
-        })
-    }
-
     /// Serves a request on a stream of its own.
     pub(crate) fn open(self: Arc<Self>, open: OpenTunnel, lines: Arc<Lines>) {
         tokio::spawn(async move {
@@ -152,18 +155,18 @@ impl Tunnels {
             Some(open_tunnel::Request::Logs(logs)) => &logs.pod_uid,
             Some(open_tunnel::Request::Exec(exec)) => &exec.pod_uid,
             Some(open_tunnel::Request::Forward(forward)) if forward.pod_uid.is_empty() => {
-                return node::serve(&self.pods, forward.port, tunnel).await;
+                return node::serve(self, forward.port, tunnel).await;
             }
             Some(open_tunnel::Request::Forward(forward)) if forward.pod_uid == MOVE_TUNNEL => {
                 let Tunnel { up, down } = tunnel;
-                return Ok(crate::moves::serve(self.pods.context(), up, down).await);
+                return Ok(self.storage.serve_move(up, down).await);
             }
             Some(open_tunnel::Request::Forward(forward)) if forward.pod_uid == PAST_TUNNEL => {
-                return Box::pin(past::serve(&self.pods, tunnel)).await;
+                return Box::pin(past::serve(self, tunnel)).await;
             }
             Some(open_tunnel::Request::Forward(forward)) => &forward.pod_uid,
             Some(open_tunnel::Request::Images(images)) => {
-                return serve_images(self.pods.context(), images.clone(), tunnel).await;
+                return serve_images(&self.host, images.clone(), tunnel).await;
             }
             None => return Ok(Frame::Error("the request is unknown to this node".into())),
         };
@@ -259,13 +262,13 @@ async fn serve_exec(
 /// Carries out an order for images. An archive comes as input; one that breaks off is an error of
 /// its reader.
 async fn serve_images(
-    context: &Context,
+    host: &Host,
     request: ImagesTunnel,
     tunnel: &mut Tunnel,
 ) -> Result<Frame, Gone> {
     let Tunnel { up, down } = tunnel;
     let (sender, archive) = mpsc::channel(TUNNEL_FRAMES_COUNT);
-    let order = images::carry_out(context, &request.runtime, request.order, archive);
+    let order = images::carry_out(host, &request.runtime, request.order, archive);
     let (order, mut observer) = progress::observe(order);
     let outward = async {
         while observer.changed().await.is_ok() {

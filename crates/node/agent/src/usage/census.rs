@@ -1,15 +1,15 @@
 //! All that is counted of the node and its pods. It is read only when somebody asks.
 
-use crate::container;
-use crate::driver::Driver;
-use crate::limits::{CENSUS_WAIT, FILES_FRESH_PERIODS};
-use crate::machine::{self, FileSystem, Stock};
-use crate::pods::Pods;
-use crate::report::PodRef;
-use crate::view::Stage;
+use super::Meter;
+use crate::limits::CENSUS_WAIT;
+use crate::pods::container;
+use crate::pods::driver::Driver;
 use jiff::Timestamp;
 use pontoon_lifecycle::eviction::storage::Written;
+use pontoon_lifecycle::internal::container_spec;
+use pontoon_runtime::PodIdentity;
 use pontoon_runtime::cgroup::{Counters, DiskIo, Group};
+use pontoon_runtime::internal::machine::{self, FileSystem, Stock};
 use pontoon_runtime::{ContainerId, ContainerState, ContainerStatus, ResourceLimits};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ pub(crate) struct Census {
 }
 
 pub(super) struct PodUse {
-    pub(super) pod: PodRef,
+    pub(super) pod: PodIdentity,
     pub(super) whole: Reading,
     /// At least one.
     pub(super) containers: Vec<ContainerUse>,
@@ -79,23 +79,16 @@ impl Reading {
 }
 
 impl Census {
-    pub(crate) async fn take(pods: &Pods) -> Self {
-        let context = pods.context();
-        let drivers = [Stage::Live, Stage::Ending]
-            .map(|it| pods.drivers(it))
-            .concat();
+    pub(crate) async fn take(meter: &Meter) -> Self {
+        let drivers = meter.pods.active();
         // A long walk goes on for a later census.
-        if let Ok(turn) = Arc::clone(&context.meter.walking).try_lock_owned() {
-            drop(
-                timeout(
-                    CENSUS_WAIT,
-                    tokio::spawn(measure_files(drivers.clone(), turn)),
-                )
-                .await,
-            );
+        if let Ok(turn) = Arc::clone(&meter.walking).try_lock_owned() {
+            let world = meter.host.world.clone();
+            let walk = measure_files(drivers.clone(), world, meter.fresh, turn);
+            drop(timeout(CENSUS_WAIT, tokio::spawn(walk)).await);
         }
         let (mut statuses, mut incomplete) = (BTreeMap::new(), false);
-        for runtime in context.runtimes.values() {
+        for runtime in meter.host.runtimes.values() {
             match timeout(CENSUS_WAIT, runtime.list()).await {
                 Ok(Ok(all)) => {
                     statuses.extend(all.containers.into_iter().map(|it| (it.id.clone(), it)))
@@ -105,46 +98,45 @@ impl Census {
         }
         let mut uses = Vec::new();
         for driver in drivers {
-            uses.extend(of_pod(&driver, &mut statuses).await);
+            uses.extend(of_pod(meter, &driver, &mut statuses).await);
         }
         let (memory, pids) = (machine::memory(), machine::pids());
         Self {
-            at: context.world.now(),
-            node: context.node.as_str().to_owned(),
-            cores: context.capacity.cpu_millis.unsigned_abs() / 1000,
+            at: meter.host.world.now(),
+            node: meter.cluster.node.as_str().to_owned(),
+            cores: meter.host.capacity.cpu_millis.unsigned_abs() / 1000,
             whole: Reading {
                 cpu_nanos: machine::cpu_nanos().unwrap_or(0),
-                nanocores: context
-                    .meter
-                    .last
-                    .lock()
-                    .as_ref()
-                    .map(|it| it.node.nanocores),
+                nanocores: meter.last.lock().as_ref().map(|it| it.node.nanocores),
                 working_set: memory.used(),
                 threads: Some(pids.used()),
                 ..Reading::default()
             },
             memory,
             pids,
-            disk: machine::file_system(&context.directory),
+            disk: machine::file_system(&meter.host.directory),
             pods: uses,
             incomplete,
         }
     }
 }
 
-async fn measure_files(drivers: Vec<Arc<Driver>>, _turn: tokio::sync::OwnedMutexGuard<()>) {
+async fn measure_files(
+    drivers: Vec<Arc<Driver>>,
+    world: pontoon_world::World,
+    fresh: std::time::Duration,
+    _turn: tokio::sync::OwnedMutexGuard<()>,
+) {
     for driver in drivers {
-        let context = &driver.context;
-        let fresh = context.options.housekeeping.period * FILES_FRESH_PERIODS;
         let at = driver.view.kept.lock().written.as_ref().map(|(at, _)| *at);
-        if at.is_none_or(|at| at + fresh < context.world.clock().monotonic()) {
+        if at.is_none_or(|at| at + fresh < world.clock().monotonic()) {
             driver.written().await;
         }
     }
 }
 
 async fn of_pod(
+    meter: &Meter,
     driver: &Driver,
     statuses: &mut BTreeMap<ContainerId, ContainerStatus>,
 ) -> Option<PodUse> {
@@ -152,7 +144,7 @@ async fn of_pod(
     let mut containers = Vec::new();
     for attempt in view.attempts().into_values() {
         if let Some(status) = statuses.remove(&attempt.id) {
-            containers.extend(of_container(driver, status).await);
+            containers.extend(of_container(meter, driver, status).await);
         }
     }
     let first = &containers.first()?.status;
@@ -182,7 +174,11 @@ async fn of_pod(
     })
 }
 
-async fn of_container(driver: &Driver, status: ContainerStatus) -> Option<ContainerUse> {
+async fn of_container(
+    meter: &Meter,
+    driver: &Driver,
+    status: ContainerStatus,
+) -> Option<ContainerUse> {
     let ContainerState::Running { started_at, .. } = status.state else {
         return None;
     };
@@ -200,13 +196,13 @@ async fn of_container(driver: &Driver, status: ContainerStatus) -> Option<Contai
             }
         }
     };
-    let last = driver.context.meter.last.lock();
+    let last = meter.last.lock();
     let reported = last
         .as_ref()
         .and_then(|it| it.pods.get(&status.pod_uid)?.get(&status.name));
     reading.nanocores = reported.map(|it| it.nanocores);
     let pod = driver.snapshot().pod;
-    let limits = container::limits(&pod, &*Driver::container_spec(&pod, &status.name)?);
+    let limits = container::limits(&pod, &*container_spec(&pod, &status.name)?);
     Some(ContainerUse {
         status,
         started_at,

@@ -10,13 +10,13 @@
 //!   time, and ask servers at a fixed pace;
 //! - a refusal ends its connection.
 
+use super::Meter;
+use crate::cluster::dial::Dial;
 use crate::limits::{
     PORT_ACCEPT_PAUSE, PORT_HEAD_BYTES, PORT_IDLE_TIMEOUT, PORT_KNOWN_COUNT, PORT_RETRY,
     PORT_REVIEW_TIMEOUT, PORT_STRANGER_PACE, PORT_STRANGER_TIMEOUT, PORT_STRANGERS_COUNT,
     PORT_TELL_AGAIN,
 };
-use crate::pods::Pods;
-use crate::session::Dial;
 use crate::usage::pages::{self, text};
 use hyper::header::{AUTHORIZATION, CONNECTION, HeaderValue};
 use hyper::{Method, Request, Response, StatusCode};
@@ -27,7 +27,7 @@ use pontoon_identity::strangers::{Stranger, Strangers};
 use pontoon_identity::tls;
 use serde::{Deserialize, Serialize};
 use std::convert::Infallible;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -66,9 +66,9 @@ trait Node: Send + Sync + 'static {
     fn page(&self, path: &str) -> impl Future<Output = Response<String>> + Send;
 }
 
-impl Node for Arc<Pods> {
+impl Node for Arc<Meter> {
     async fn review(&self, question: &Question) -> Result<Verdict, String> {
-        let answer = self.context().tell(TOPIC, question).await;
+        let answer = self.cluster.tell(TOPIC, question).await;
         answer.map_err(|status| match status.code() {
             tonic::Code::Unimplemented => "it is too old for that: upgrade it".to_owned(),
             _ => "the node has no session with one".to_owned(),
@@ -80,27 +80,23 @@ impl Node for Arc<Pods> {
     }
 }
 
-/// Opens the port, if the node is to have it.
-pub(crate) fn start(pods: &Arc<Pods>, dial: &Arc<dyn Dial>, tasks: &mut JoinSet<()>) {
-    let context = pods.context();
-    if !context.options.serves_kubelet_port {
-        return;
-    }
-    let Some(tls) = dial.accepting() else {
+/// Opens the port.
+pub(crate) fn start(meter: &Arc<Meter>, ip: IpAddr, tasks: &mut JoinSet<()>) {
+    let Some(tls) = meter.cluster.dial.accepting() else {
         return tracing::warn!("kubelet's port stays closed: the node has no certificate to show");
     };
     let port = u16::try_from(pontoon_wire::AGENT_PORT).expect("it is a port");
-    let address = SocketAddr::new(context.dataplane.node_address(), port);
-    let pods = Arc::clone(pods);
+    let address = SocketAddr::new(ip, port);
+    let meter = Arc::clone(meter);
     tasks.spawn(async move {
         let listener = listen(address, |message| {
             tracing::warn!(message);
-            let reporter = &pods.context().reporter;
+            let reporter = &meter.cluster.reporter;
             reporter.node_warning("KubeletPortUnavailable", message);
         });
         let listener = listener.await;
         tracing::info!(%address, "the node serves its metrics");
-        serve(listener, tls, pods).await;
+        serve(listener, tls, meter).await;
     });
 }
 

@@ -1,18 +1,16 @@
 //! The pages that a node has in kubelet's place.
 
+use super::Meter;
 use super::census::Census;
-use super::claims::{self, Claims};
 use super::prometheus::{Page, with};
-use crate::driver::{Current, Driver};
-use crate::pods::Pods;
-use crate::view::Stage;
-use crate::volumes::plugin;
+use super::summary::Claims;
+use crate::limits::CENSUS_WAIT;
+use crate::pods::driver::Driver;
 use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::{Response, StatusCode};
 use pontoon_telemetry::Metrics;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 /// An answer of text.
 pub(crate) fn text(code: StatusCode, text: impl Into<String>) -> Response<String> {
@@ -34,20 +32,18 @@ fn typed(format: &'static str, body: String) -> Response<String> {
 }
 
 /// The answer to a GET.
-pub(crate) async fn get(pods: &Pods, path: &str) -> Response<String> {
-    let drivers = [Stage::Live, Stage::Ending]
-        .map(|it| pods.drivers(it))
-        .concat();
+pub(crate) async fn get(meter: &Meter, path: &str) -> Response<String> {
+    let drivers = meter.pods.active();
     let page = match path {
         "/healthz" => "ok".to_owned(),
         "/metrics" => {
-            let mut page = running(pods.context().node.as_str(), &drivers);
-            volume_stats(&mut page, &claims::measure(&drivers).await);
+            let mut page = running(meter.cluster.node.as_str(), &drivers);
+            volume_stats(&mut page, &claims(meter, &drivers).await);
             volume_counts(&mut page, &drivers);
             Metrics::install().render() + &page.text()
         }
-        "/metrics/cadvisor" => Census::take(pods).await.cadvisor(),
-        "/metrics/resource" => Census::take(pods).await.resource(),
+        "/metrics/cadvisor" => Census::take(meter).await.cadvisor(),
+        "/metrics/resource" => Census::take(meter).await.resource(),
         "/metrics/probes" => probes(&drivers).text(),
         "/metrics/slis" => {
             let mut page = Page::default();
@@ -56,7 +52,7 @@ pub(crate) async fn get(pods: &Pods, path: &str) -> Response<String> {
             page.text()
         }
         "/stats/summary" => {
-            let (census, claims) = tokio::join!(Census::take(pods), claims::measure(&drivers));
+            let (census, claims) = tokio::join!(Census::take(meter), claims(meter, &drivers));
             return json(census.summary(&claims));
         }
         _ => {
@@ -65,6 +61,18 @@ pub(crate) async fn get(pods: &Pods, path: &str) -> Response<String> {
         }
     };
     text(StatusCode::OK, page)
+}
+
+/// Measures the claims of these pods. One that takes long has its earlier figures, or none yet.
+async fn claims(meter: &Meter, drivers: &[Arc<Driver>]) -> Claims {
+    let (working, mut all_done) = tokio::sync::mpsc::channel(1);
+    for driver in drivers.iter().filter(|it| it.view.runtime.uses_files()) {
+        driver.volumes.measure(Some(&working), meter.fresh);
+    }
+    drop(working);
+    let _ = tokio::time::timeout(CENSUS_WAIT, all_done.recv()).await;
+    let of_pod = |it: &Arc<Driver>| (it.view.pod.uid.clone(), it.volumes.usage());
+    drivers.iter().map(of_pod).collect()
 }
 
 fn running(node: &str, drivers: &[Arc<Driver>]) -> Page {
@@ -87,10 +95,8 @@ fn running(node: &str, drivers: &[Arc<Driver>]) -> Page {
 fn volume_counts(page: &mut Page, drivers: &[Arc<Driver>]) {
     let mut counts = BTreeMap::<_, u64>::new();
     for driver in drivers.iter().filter(|it| it.view.runtime.uses_files()) {
-        let Current { pod, references } = driver.snapshot();
-        let actual = u64::from(driver.has_volumes.load(Ordering::Relaxed));
-        for volume in pod.spec.iter().flat_map(|it| it.volumes.iter().flatten()) {
-            let name = plugin::of(&pod, &references, volume);
+        let actual = u64::from(driver.volumes.is_set_up());
+        for name in driver.volumes.plugins() {
             *counts.entry((name, "desired_state_of_world")).or_default() += 1;
             *counts.entry((name, "actual_state_of_world")).or_default() += actual;
         }
@@ -144,8 +150,8 @@ fn probes(drivers: &[Arc<Driver>]) -> Page {
 
 #[cfg(test)]
 mod tests {
-    use super::super::claims::{Amount, ClaimUse, Fill};
     use super::*;
+    use pontoon_volumes::internal::{Amount, ClaimUse, Fill};
 
     #[test]
     fn a_claim_that_pods_share_has_each_series_once() {

@@ -1,9 +1,12 @@
 //! A census in the form of kubelet's `/stats/summary`. What is not counted is null.
 
 use super::census::{Census, PodUse, Reading};
-use super::claims::{ClaimUse, Claims, Fill};
 use pontoon_lifecycle::eviction::storage::Files;
+use pontoon_volumes::internal::{ClaimUse, Fill};
 use serde_json::{Value, json};
+
+/// The claims of each pod, by its uid.
+pub(super) type Claims = std::collections::BTreeMap<String, Vec<ClaimUse>>;
 
 impl Census {
     pub(super) fn summary(&self, claims: &Claims) -> String {

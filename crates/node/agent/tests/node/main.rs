@@ -8,6 +8,7 @@ mod host_image;
 mod pulls;
 mod runtime_aliases;
 mod stage;
+mod subjects;
 mod tokens;
 mod upkeep;
 

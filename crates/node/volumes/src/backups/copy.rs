@@ -1,13 +1,13 @@
 //! Copies a volume as it was at one moment, in the best way that the node has (ADR 27).
 
-use super::Failure;
+use super::error::{Inconsistency, JobError};
 use super::scratch::Scratch;
 use super::threads::gently;
 use crate::limits::{
     BACKUP_ASIDE_TIMEOUT, BACKUP_ROUNDS_COUNT, BACKUP_SMALL_CHANGE_BYTES,
     BACKUP_SMALL_CHANGE_FILES_COUNT, FREEZE_COPY_BYTES_PER_SECOND,
 };
-use crate::volumes::local::room::Room;
+use crate::local::room::Room;
 use jiff::Timestamp;
 use pontoon_repository::limits::{CHANGE_TIME_GRAIN, MOMENT_ENTRIES_COUNT};
 use pontoon_repository::{
@@ -25,7 +25,7 @@ const NOT_AT_ONE_MOMENT: &str = "not-at-one-moment";
 /// What the pods do around the moment.
 pub(super) trait Hooks {
     /// Whether anything ran.
-    fn before(&mut self) -> Result<bool, Failure>;
+    fn before(&mut self) -> Result<bool, JobError>;
     /// It does nothing the second time. After a failure, the owner of the hooks calls it.
     fn after(&mut self);
 }
@@ -48,7 +48,10 @@ pub(super) struct Backup<'a> {
 
 impl Backup<'_> {
     /// Gives the snapshot, and the reason if it is not of one moment.
-    pub(super) fn run(&self, hooks: &mut dyn Hooks) -> Result<(Snapshot, Option<String>), Failure> {
+    pub(super) fn run(
+        &self,
+        hooks: &mut dyn Hooks,
+    ) -> Result<(Snapshot, Option<Inconsistency>), JobError> {
         if self.is_subvolume
             && let Some(snapshot) = self.by_btrfs(hooks)?
         {
@@ -73,13 +76,13 @@ impl Backup<'_> {
                 let settled = self.settle()?;
                 let snapshot = gently(|| backup.finish_live(settled, &new))?;
                 hooks.after();
-                Ok((snapshot, Some(why.to_string())))
+                Ok((snapshot, Some(why)))
             }
         }
     }
 
     /// `None` if btrfs gives no whole snapshot.
-    fn by_btrfs(&self, hooks: &mut dyn Hooks) -> Result<Option<Snapshot>, Failure> {
+    fn by_btrfs(&self, hooks: &mut dyn Hooks) -> Result<Option<Snapshot>, JobError> {
         hooks.before()?;
         // A snapshot is like a power cut: it can lack what was written and not synced.
         let (settled, new) = (self.settle()?, self.new_snapshot());
@@ -104,7 +107,7 @@ impl Backup<'_> {
     }
 
     /// Stores files while the pods write, until the rest is small or stops shrinking.
-    fn catch_up(&self, backup: &mut DirectoryBackup) -> Result<Changes, Failure> {
+    fn catch_up(&self, backup: &mut DirectoryBackup) -> Result<Changes, JobError> {
         let mut changes = gently(|| backup.changes())?;
         for _ in 0..BACKUP_ROUNDS_COUNT {
             if changes.bytes <= BACKUP_SMALL_CHANGE_BYTES
@@ -137,27 +140,25 @@ impl Backup<'_> {
     }
 
     /// The error says why there is no moment.
-    fn capture(&self, backup: &DirectoryBackup, changes: Changes) -> Result<Moment, Failure> {
-        let changing = format!("{} MiB of its files keep changing", changes.bytes >> 20);
+    fn capture(&self, backup: &DirectoryBackup, changes: Changes) -> Result<Moment, Inconsistency> {
+        let mib = changes.bytes >> 20;
         if changes.entries > MOMENT_ENTRIES_COUNT as u64 {
-            return Err(format!("it has more than {MOMENT_ENTRIES_COUNT} files").into());
+            return Err(Inconsistency::TooManyFiles);
         }
         if changes.bytes > BACKUP_SMALL_CHANGE_BYTES && self.room.lack(changes.bytes) > 0 {
-            return Err(format!("{changing}, and the node has too little room for a copy").into());
+            return Err(Inconsistency::NoSpace { mib });
         }
         let unfrozen = match (self.freezable(), self.own_file_system) {
             (Some(mount_point), _) => match self.capture_frozen(backup, mount_point, changes) {
                 Ok(moment) => return Ok(moment?),
                 Err(error) if error.kind() == io::ErrorKind::TimedOut => {
                     let limit = self.freeze_timeout;
-                    return Err(
-                        format!("{changing}: too much to copy in a freeze of {limit:?}").into(),
-                    );
+                    return Err(Inconsistency::FreezeTooShort { mib, limit });
                 }
-                Err(error) => format!("it cannot be frozen ({error})"),
+                Err(error) => Inconsistency::FreezeFailed(error),
             },
-            (None, Some(_)) => "its pod allows no freeze".to_owned(),
-            (None, None) => "it has no file system of its own to freeze".to_owned(),
+            (None, Some(_)) => Inconsistency::FreezeForbidden,
+            (None, None) => Inconsistency::SharedFileSystem,
         };
         for _ in 0..BACKUP_ROUNDS_COUNT {
             let (settled, aside) = (self.settle()?, self.scratch.file()?);
@@ -168,7 +169,7 @@ impl Backup<'_> {
                 _ => break,
             }
         }
-        Err(format!("its files changed during the backup, and {unfrozen}").into())
+        Err(unfrozen)
     }
 
     /// The outer error is that of the freeze.

@@ -1,17 +1,16 @@
 //! Runs the commands that pods name for before and after the backup of their volume.
 
-use super::Failure;
 use super::copy::Hooks;
+use super::error::JobError;
 use super::scratch::Scratch;
 use super::settings::{self, AFTER, BEFORE, FREEZE, Hook};
 use super::threads::Tasks;
-use crate::driver::Driver;
 use crate::limits::FREEZE_TIMEOUT;
-use crate::pods::Pods;
-use crate::view::Stage;
+use crate::ports::{RunningPod, Workloads};
 use pontoon_runtime::{ContainerId, Runtime};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -30,7 +29,7 @@ pub(super) struct Call {
 }
 
 pub(super) struct PodHooks<'a> {
-    pods: &'a Pods,
+    pods: &'a Arc<dyn Workloads>,
     volume: &'a str,
     busy: &'a Busy,
     scratch: &'a Scratch,
@@ -42,17 +41,14 @@ pub(super) struct PodHooks<'a> {
 
 impl Call {
     /// A command that is given up is killed.
-    pub(super) async fn run(
-        self,
-        runtimes: BTreeMap<String, Arc<dyn Runtime>>,
-    ) -> Result<(), String> {
+    pub(super) async fn run(self, pods: Arc<dyn Workloads>) -> io::Result<()> {
         let Hook {
             command, timeout, ..
         } = self.hook;
-        let failed = |why: &str| format!("{:?} in pod {} {why}", command[0], self.pod);
-        let runtime = (runtimes.get(&self.handler)).ok_or_else(|| failed("has no runtime"))?;
+        let failed =
+            |why: &str| io::Error::other(format!("{:?} in pod {} {why}", command[0], self.pod));
         let container = ContainerId::new(self.container);
-        let run = crate::probes::exec(runtime, &container, command.clone());
+        let run = pods.exec(&self.handler, &container, command.clone());
         match tokio::time::timeout(timeout, run).await {
             Ok(Ok((0, _))) => Ok(()),
             Ok(Ok((code, output))) => {
@@ -67,7 +63,7 @@ impl Call {
 
 impl<'a> PodHooks<'a> {
     pub(super) fn new(
-        pods: &'a Pods,
+        pods: &'a Arc<dyn Workloads>,
         volume: &'a str,
         busy: &'a Busy,
         scratch: &'a Scratch,
@@ -86,37 +82,31 @@ impl<'a> PodHooks<'a> {
     }
 
     /// The shortest time that a pod of the volume names.
-    pub(super) fn freeze_timeout(&self) -> Result<Duration, String> {
+    pub(super) fn freeze_timeout(&self) -> Result<Duration, JobError> {
         let mut named = Vec::new();
-        for driver in self.users() {
-            named.extend(settings::duration(&driver.snapshot().pod, FREEZE)?);
+        for pod in self.pods.users_of(self.volume) {
+            named.extend(settings::duration(&pod.objects.pod, FREEZE)?);
         }
         Ok(named.into_iter().min().unwrap_or(FREEZE_TIMEOUT))
     }
 
-    fn users(&self) -> Vec<Arc<Driver>> {
-        let mut drivers = self.pods.drivers(Stage::Live);
-        drivers.retain(|it| it.snapshot().references.volumes.contains_key(self.volume));
-        drivers
-    }
-
     /// A container that does not run writes nothing, so its volume is backed up without the hook.
-    fn call(&mut self, driver: &Driver, prefixes: &[&str]) -> Result<Option<Call>, String> {
-        let Some(hook) = settings::hook(&driver.snapshot().pod, prefixes)? else {
+    fn call(&mut self, pod: &RunningPod, prefixes: &[&str]) -> Result<Option<Call>, JobError> {
+        let Some(hook) = settings::hook(&pod.objects.pod, prefixes)? else {
             return Ok(None);
         };
-        let (view, name) = (&driver.view, &hook.container);
-        let Some(attempt) = view.attempt(name).filter(|attempt| attempt.running) else {
+        let name = &hook.container;
+        let Some(id) = pod.containers.get(name) else {
             self.warnings.push(format!(
                 "{:?} was left out, because container {name} of pod {} does not run",
-                hook.command[0], view.pod.name
+                hook.command[0], pod.id.name
             ));
             return Ok(None);
         };
         Ok(Some(Call {
-            pod: view.pod.name.clone(),
-            handler: view.runtime.handler().to_owned(),
-            container: attempt.id.to_string(),
+            pod: pod.id.name.clone(),
+            handler: pod.handler.clone(),
+            container: id.to_string(),
             hook,
         }))
     }
@@ -138,17 +128,16 @@ impl<'a> PodHooks<'a> {
 }
 
 impl Hooks for PodHooks<'_> {
-    fn before(&mut self) -> Result<bool, Failure> {
+    fn before(&mut self) -> Result<bool, JobError> {
         let (mut calls, mut uids) = (Vec::new(), BTreeSet::new());
-        for driver in self.users() {
-            let pair = (self.call(&driver, BEFORE)?, self.call(&driver, AFTER)?);
+        for pod in self.pods.users_of(self.volume) {
+            let pair = (self.call(&pod, BEFORE)?, self.call(&pod, AFTER)?);
             if pair.0.is_some() || pair.1.is_some() {
-                uids.insert(driver.view.pod.uid.clone());
+                uids.insert(pod.id.uid.clone());
                 calls.push(pair);
             }
         }
-        let stopped = "the job was stopped";
-        self.take(uids).ok_or(stopped)?;
+        self.take(uids).ok_or(JobError::Stopped)?;
         let has_any = calls.iter().any(|(before, _)| before.is_some());
         for (before, after) in calls {
             if let Some(after) = after {
@@ -157,13 +146,13 @@ impl Hooks for PodHooks<'_> {
             }
             let Some(before) = before else { continue };
             let is_required = before.hook.is_required;
-            let run = before.run(self.pods.context().handlers());
-            if let Err(error) = self.tasks.wait(run).ok_or(stopped)? {
-                let text = format!("the command before the backup has failed: {error}");
+            let run = before.run(Arc::clone(self.pods));
+            if let Err(error) = self.tasks.wait(run).ok_or(JobError::Stopped)? {
+                let error = JobError::PreHook(error);
                 if is_required {
-                    return Err(text.into());
+                    return Err(error);
                 }
-                self.warnings.push(text);
+                self.warnings.push(error.to_string());
             }
         }
         Ok(has_any)
@@ -171,13 +160,13 @@ impl Hooks for PodHooks<'_> {
 
     fn after(&mut self) {
         while let Some(call) = self.owed.first() {
-            let run = call.clone().run(self.pods.context().handlers());
+            let run = call.clone().run(Arc::clone(self.pods));
             // If the agent ends, the next one runs the rest.
             let Some(outcome) = self.tasks.wait_in_any_case(run) else {
                 return;
             };
             if let Err(error) = outcome {
-                tracing::warn!(error, "a command after a backup has failed");
+                tracing::warn!(%error, "a command after a backup has failed");
                 (self.warnings).push(format!("the command after the backup has failed: {error}"));
             }
             self.owed.remove(0);

@@ -5,9 +5,10 @@ use crate::limits::{
     BACKUP_CALL_PATIENCE, BACKUP_CALL_TIMEOUT, BACKUP_MESSAGE_BYTES, BACKUP_REPORT_PERIOD,
     BACKUP_REPORT_TIMEOUT,
 };
-use crate::session::{Connection, Dial};
+use crate::ports::Servers;
 use bytes::Bytes;
 use parking_lot::Mutex;
+use pontoon_client::transport::Connection;
 use pontoon_repository::limits::FILE_BYTES;
 use pontoon_repository::{FileKind, Store, StoreError};
 use pontoon_wire::MAX_MESSAGE_BYTES;
@@ -29,18 +30,18 @@ type Client = BackupsClient<Connection>;
 pub(super) struct Remote {
     pub(super) job: String,
     pub(super) tasks: Tasks,
-    dial: Arc<dyn Dial>,
+    servers: Arc<dyn Servers>,
     /// A connection of the job's own, so that packs never delay the session.
     connection: Arc<Mutex<Connection>>,
 }
 
 impl Remote {
-    pub(super) fn new(job: &str, dial: &Arc<dyn Dial>) -> Self {
+    pub(super) fn new(job: &str, servers: &Arc<dyn Servers>) -> Self {
         Self {
             job: job.to_owned(),
             tasks: Tasks::new(),
-            dial: Arc::clone(dial),
-            connection: Arc::new(Mutex::new(dial.connection())),
+            servers: Arc::clone(servers),
+            connection: Arc::new(Mutex::new(servers.connect())),
         }
     }
 
@@ -66,7 +67,7 @@ impl Remote {
         let outcome = (timeout(limit, call).await)
             .unwrap_or_else(|_| Err(Status::unavailable("the server does not answer in time")));
         if outcome.as_ref().is_err_and(may_pass) {
-            *self.connection.lock() = self.dial.connection();
+            *self.connection.lock() = self.servers.connect();
         }
         outcome
     }

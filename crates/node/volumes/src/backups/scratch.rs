@@ -3,8 +3,8 @@
 
 use super::freeze::{self, Freeze};
 use super::hooks::Call;
-use crate::context::Context;
-use crate::volumes::claims::entries;
+use crate::files::entries;
+use crate::ports::Workloads;
 use pontoon_files::{Durability, PUBLIC};
 use sha2::{Digest, Sha256};
 use std::fs::{self, File};
@@ -12,6 +12,7 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::Arc;
 use std::time::Duration;
 
 const DIRECTORY: &str = "backups";
@@ -112,8 +113,8 @@ pub(super) fn thaw_abandoned(agent_directory: &Path) -> Vec<Scratch> {
 }
 
 /// Undoes what the backups of an earlier agent have left.
-pub(super) async fn recover(context: &Context) {
-    let directory = context.directory.clone();
+pub(super) async fn recover(directory: &Path, pods: &Arc<dyn Workloads>) {
+    let directory = directory.to_owned();
     // Most starts find nothing, and need no thread.
     if !directory.join(DIRECTORY).exists() {
         return;
@@ -121,8 +122,8 @@ pub(super) async fn recover(context: &Context) {
     let found = tokio::task::spawn_blocking(move || thaw_abandoned(&directory)).await;
     for scratch in found.unwrap_or_default() {
         for call in scratch.owed() {
-            if let Err(error) = call.run(context.handlers()).await {
-                tracing::warn!(error, "a command after an interrupted backup has failed");
+            if let Err(error) = call.run(Arc::clone(pods)).await {
+                tracing::warn!(%error, "a command after an interrupted backup has failed");
             }
         }
         let _ = scratch.owe(&[]);

@@ -1,5 +1,6 @@
 //! What the annotations of a pod say about the backups of its volumes. It is pure.
 
+use super::error::BadAnnotation;
 use crate::limits::{BACKUP_ANNOTATION_TIMEOUT_MAX, BACKUP_HOOK_TIMEOUT};
 use k8s_openapi::api::core::v1::Pod;
 use serde::{Deserialize, Serialize};
@@ -24,7 +25,7 @@ pub(super) struct Hook {
     pub(super) is_required: bool,
 }
 
-pub(super) fn hook(pod: &Pod, prefixes: &[&str]) -> Result<Option<Hook>, String> {
+pub(super) fn hook(pod: &Pod, prefixes: &[&str]) -> Result<Option<Hook>, BadAnnotation> {
     let key = |prefix: &str, name: &str| format!("{prefix}/{name}");
     let with_command = |prefix: &&&str| annotation(pod, &key(prefix, "command")).is_some();
     let Some(prefix) = prefixes.iter().find(with_command) else {
@@ -61,7 +62,7 @@ pub(super) fn hook(pod: &Pod, prefixes: &[&str]) -> Result<Option<Hook>, String>
 }
 
 /// An annotation such as `90s` or `1m30s`.
-pub(super) fn duration(pod: &Pod, key: &str) -> Result<Option<Duration>, String> {
+pub(super) fn duration(pod: &Pod, key: &str) -> Result<Option<Duration>, BadAnnotation> {
     let parse = |text: &str| match text {
         "0" => Some(Duration::ZERO),
         _ => Duration::try_from(text.parse::<jiff::SignedDuration>().ok()?).ok(),
@@ -78,9 +79,9 @@ fn annotation<'a>(pod: &'a Pod, key: &str) -> Option<&'a str> {
     (!value.is_empty()).then_some(value)
 }
 
-fn wrong(pod: &Pod, key: &str, what: &str) -> String {
-    let name = pod.metadata.name.as_deref().unwrap_or_default();
-    format!("the annotation {key} of pod {name} must be {what}")
+fn wrong(pod: &Pod, key: &str, expected: &'static str) -> BadAnnotation {
+    let (pod, key) = (pod.metadata.name.clone().unwrap_or_default(), key.into());
+    BadAnnotation { pod, key, expected }
 }
 
 #[cfg(test)]
@@ -89,7 +90,7 @@ mod tests {
     use super::*;
     use serde_json::{Value, json};
 
-    fn before(annotations: Value) -> Result<Option<Hook>, String> {
+    fn before(annotations: Value) -> Result<Option<Hook>, BadAnnotation> {
         let pod = json!({
             "metadata": { "name": "db", "annotations": annotations },
             "spec": { "containers": [{ "name": "first" }, { "name": "second" }] },
@@ -130,7 +131,10 @@ mod tests {
             let (mut annotations, key) = (json!({}), format!("pre.backup.pontoon/{name}"));
             annotations["pre.backup.pontoon/command"] = json!("x");
             annotations[&key] = json!(value);
-            assert!(before(annotations).unwrap_err().contains(&key), "{value}");
+            assert!(
+                before(annotations).unwrap_err().to_string().contains(&key),
+                "{value}"
+            );
         }
     }
 }

@@ -1,13 +1,13 @@
 //! Copies of real volumes under writes. They need root, as volumes with a size do.
 #![allow(clippy::unwrap_used)]
 
-use super::Failure;
 use super::copy::{Backup, Hooks};
+use super::error::JobError;
 use super::freeze::Freeze;
 use super::scratch::{self, Scratch};
 use crate::limits::{BACKUP_NICENESS, BACKUP_SMALL_CHANGE_FILES_COUNT};
-use crate::volumes::local::LocalVolumes;
-use crate::volumes::local::loan::Loan;
+use crate::local::LocalVolumes;
+use crate::local::loan::Loan;
 use pontoon_repository::{Progress, Repository, S3Access, Snapshot, Target};
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
@@ -29,7 +29,7 @@ struct Node {
 struct Notes(PathBuf);
 
 impl Hooks for Notes {
-    fn before(&mut self) -> Result<bool, Failure> {
+    fn before(&mut self) -> Result<bool, JobError> {
         Ok(fs::write(self.0.join("before"), "").map(|()| true)?)
     }
 
@@ -99,7 +99,8 @@ impl Node {
             host: "node",
             tags: Vec::new(),
         };
-        backup.run(&mut Notes(loan.data.clone())).unwrap()
+        let (snapshot, why_not) = backup.run(&mut Notes(loan.data.clone())).unwrap();
+        (snapshot, why_not.map(|it| it.to_string()))
     }
 
     /// Runs `work` while a counter is synced to the first file of the volume, and then to the last.

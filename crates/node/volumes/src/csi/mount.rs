@@ -1,10 +1,10 @@
 //! Stages, publishes and grows one volume for one pod. The caller has the volume's turn.
 
+use super::Csi;
 use super::records::{Record, Records, Step};
 use super::source::Source;
 use super::{blocking, paths, patiently, tell};
-use crate::context::Context;
-use crate::volumes::claims;
+use crate::claims;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_csi::notes::{Expansion, Grant, Note};
 use pontoon_csi::{Plugin, PodMount};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 /// A volume that a server has granted, with its driver.
 pub(super) struct Mount<'a> {
-    context: &'a Context,
+    csi: &'a Csi,
     records: &'a Records,
     source: &'a Source<'a>,
     plugin: Arc<Plugin>,
@@ -24,8 +24,8 @@ pub(super) struct Mount<'a> {
 }
 
 /// The links through which containers get the volume.
-fn links(context: &Context, source: &Source<'_>) -> Vec<PathBuf> {
-    let directory = context.pod_directory(&source.owner.uid).join("volumes");
+fn links(csi: &Csi, source: &Source<'_>) -> Vec<PathBuf> {
+    let directory = csi.config.pod_directory(&source.owner.uid).join("volumes");
     source
         .names
         .iter()
@@ -34,8 +34,8 @@ fn links(context: &Context, source: &Source<'_>) -> Vec<PathBuf> {
 }
 
 /// Whether the pod has the volume, and no reboot or unmount has taken it away.
-pub(super) async fn is_ready(context: &Context, source: &Source<'_>, record: &Record) -> bool {
-    let links = links(context, source);
+pub(super) async fn is_ready(csi: &Csi, source: &Source<'_>, record: &Record) -> bool {
+    let links = links(csi, source);
     let is_linked = blocking(move || Ok(links.iter().all(|link| link.is_symlink())));
     record.place.handle == source.handle
         && is_linked.await.unwrap_or(false)
@@ -50,12 +50,12 @@ async fn is_published(record: &Record) -> bool {
 impl<'a> Mount<'a> {
     /// Finds the driver, and asks a server for the volume.
     pub(super) async fn begin(
-        context: &'a Context,
+        csi: &'a Csi,
         source: &'a Source<'a>,
         mut place: PodMount,
     ) -> io::Result<Self> {
-        let plugin = context.csi.plugin(source.driver)?;
-        let records = Records::of(context).await?;
+        let plugin = csi.plugin(source.driver)?;
+        let records = Records::of(csi).await?;
         place.staging.take_if(|_| !plugin.stages());
         let known = records.get(&place.target);
         if known
@@ -74,9 +74,10 @@ impl<'a> Mount<'a> {
             return Err(Error::other("its claim is being deleted"));
         }
         // Without this directory the record would be swept.
-        tokio::fs::create_dir_all(context.pod_directory(&source.owner.uid).join("volumes")).await?;
-        let _telling = context.csi.telling.lock().await;
-        let grant: Grant = tell(context, &Note::Use(source.owner.clone())).await?;
+        tokio::fs::create_dir_all(csi.config.pod_directory(&source.owner.uid).join("volumes"))
+            .await?;
+        let _telling = csi.telling.lock().await;
+        let grant: Grant = tell(csi, &Note::Use(source.owner.clone())).await?;
         let mut record = known.unwrap_or_else(|| Record {
             owner: source.owner.clone(),
             driver: source.driver.to_owned(),
@@ -98,7 +99,7 @@ impl<'a> Mount<'a> {
         }
         records.remember(&record);
         Ok(Self {
-            context,
+            csi,
             records,
             source,
             plugin,
@@ -113,7 +114,7 @@ impl<'a> Mount<'a> {
         let PodMount {
             staging, target, ..
         } = self.record.place.clone();
-        let description = self.source.description(self.context.node.as_str());
+        let description = self.source.description(self.csi.config.node.as_str());
         if let Some(staging) = staging
             && !self.is_staged().await
         {
@@ -133,7 +134,7 @@ impl<'a> Mount<'a> {
         let (usage, is_persistent) = (self.source.usage, self.source.bound.is_some());
         let changes_group =
             self.grant.changes_group && !usage.read_only && !self.plugin.sets_group();
-        let links = links(self.context, self.source);
+        let links = links(self.csi, self.source);
         let proof = blocking(move || {
             let proof = paths::proof(&target)?;
             let path = if usage.block {
@@ -184,17 +185,11 @@ impl<'a> Mount<'a> {
         ) = (self.source, &self.record.place);
         let done = if step == Step::Stage {
             let call = self.plugin.stage(place, *usage, &self.grant);
-            patiently(
-                self.context,
-                owner,
-                (driver, "NodeStageVolume"),
-                Box::pin(call),
-            )
-            .await
+            patiently(self.csi, owner, (driver, "NodeStageVolume"), Box::pin(call)).await
         } else {
             let call = self.plugin.publish(place, *usage, &self.grant);
             patiently(
-                self.context,
+                self.csi,
                 owner,
                 (driver, "NodePublishVolume"),
                 Box::pin(call),
@@ -225,7 +220,7 @@ impl<'a> Mount<'a> {
             .plugin
             .expand(&self.record.place, *usage, &self.grant, bytes);
         let done = patiently(
-            self.context,
+            self.csi,
             owner,
             (driver, "NodeExpandVolume"),
             Box::pin(call),
@@ -236,7 +231,7 @@ impl<'a> Mount<'a> {
             Err(error) if error.is_infeasible() => Expansion::Infeasible(error.to_string()),
             Err(error) => Expansion::Failed(error.to_string()),
         };
-        tell::<()>(self.context, &Note::Expanded(owner.clone(), outcome)).await?;
+        tell::<()>(self.csi, &Note::Expanded(owner.clone(), outcome)).await?;
         done.map_err(Error::other)?;
         self.record.bytes = bytes;
         self.records.put(&self.record).await

@@ -1,16 +1,19 @@
 //! The CSI volumes in the life of one pod.
 
+use super::Csi;
 use super::mount::{Mount, is_ready};
 use super::records::{Records, Step};
-use super::source::Source;
-use super::{may_have, patiently, unmount, warn};
-use crate::driver::{Current, Driver};
+use super::source::{Source, may_have};
+use super::{patiently, unmount, warn};
+use crate::error::{VolumeError, of_volume};
 use crate::limits::{CSI_PATIENCE, CSI_REFRESH_PERIOD, CSI_RETRY_FIRST};
 use crate::metrics::Operation;
-use crate::volumes::{VolumeError, plugin};
+use crate::plugin;
 use futures::future::join_all;
+use parking_lot::RwLock;
 use pontoon_csi::PodMount;
 use pontoon_csi::notes::unique_name;
+use pontoon_lifecycle::internal::PodObjects;
 use std::io::{self, Error};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,16 +21,30 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout_at};
 
 /// What the tasks of one pod share.
-#[derive(Default)]
-pub(crate) struct PodVolumes {
+pub(crate) struct CsiVolumes {
+    csi: Arc<Csi>,
+    objects: Arc<RwLock<PodObjects>>,
     /// Once set, nothing is mounted any more.
     released: AtomicBool,
     changed: Notify,
 }
 
-impl Driver {
+impl CsiVolumes {
+    pub(crate) fn new(csi: Arc<Csi>, objects: Arc<RwLock<PodObjects>>) -> Self {
+        Self {
+            csi,
+            objects,
+            released: AtomicBool::new(false),
+            changed: Notify::new(),
+        }
+    }
+
+    fn snapshot(&self) -> PodObjects {
+        self.objects.read().clone()
+    }
+
     /// Mounts the volumes that the pod lacks. Those that it has need neither server nor driver.
-    pub(crate) async fn mount_csi(&self, current: &Current) -> Result<(), VolumeError> {
+    pub(crate) async fn mount(&self, current: &PodObjects) -> Result<(), VolumeError> {
         let sources = Source::all(current);
         let done = join_all(
             sources
@@ -36,17 +53,14 @@ impl Driver {
         )
         .await;
         for (done, source) in done.into_iter().zip(sources) {
-            done.map_err(|error| VolumeError {
-                volume: source.owner.volume,
-                message: error.to_string(),
-            })?;
-            self.csi.changed.notify_one();
+            done.map_err(of_volume(&source.owner.volume))?;
+            self.changed.notify_one();
         }
         Ok(())
     }
 
-    fn csi_place(&self, source: &Source<'_>) -> io::Result<PodMount> {
-        let root = self.context.options.kubelet_dir.as_ref();
+    fn place(&self, source: &Source<'_>) -> io::Result<PodMount> {
+        let root = self.csi.config.kubelet_dir.as_ref();
         let lacking = || {
             Error::other(
                 "this node has no CSI drivers: they need `pontoon agent` as root, or with --kubelet-dir",
@@ -55,10 +69,10 @@ impl Driver {
         Ok(source.place(root.ok_or_else(lacking)?))
     }
 
-    async fn mount_one(&self, current: &Current, source: &Source<'_>) -> io::Result<()> {
-        let (context, place) = (&*self.context, self.csi_place(source)?);
-        if let Some(record) = Records::of(context).await?.get(&place.target)
-            && is_ready(context, source, &record).await
+    async fn mount_one(&self, current: &PodObjects, source: &Source<'_>) -> io::Result<()> {
+        let (csi, place) = (&*self.csi, self.place(source)?);
+        if let Some(record) = Records::of(csi).await?.get(&place.target)
+            && is_ready(csi, source, &record).await
         {
             return Ok(());
         }
@@ -70,28 +84,23 @@ impl Driver {
 
     async fn mount_at(
         &self,
-        current: &Current,
+        current: &PodObjects,
         source: &Source<'_>,
         place: PodMount,
     ) -> io::Result<()> {
-        let context = &*self.context;
+        let csi = &*self.csi;
         // Attaching, and the start of a driver, take some seconds. That deserves no warning.
         let mut pause = CSI_RETRY_FIRST;
         let (mut mount, _turn) = loop {
-            let turn = context.csi.turn(unique_name(source.driver, &source.handle));
-            let turn = patiently(
-                context,
-                &source.owner,
-                (source.driver, "an earlier call"),
-                turn,
-            )
-            .await;
-            if self.csi.released.load(Ordering::SeqCst)
+            let turn = csi.turn(unique_name(source.driver, &source.handle));
+            let turn =
+                patiently(csi, &source.owner, (source.driver, "an earlier call"), turn).await;
+            if self.released.load(Ordering::SeqCst)
                 || self.snapshot().pod.metadata.deletion_timestamp.is_some()
             {
                 return Err(Error::other("the pod is ending"));
             }
-            match Mount::begin(context, source, place.clone()).await {
+            match Mount::begin(csi, source, place.clone()).await {
                 Ok(mount) => break (mount, turn),
                 Err(error) if pause > CSI_PATIENCE / 4 => return Err(error),
                 Err(_) => drop(turn),
@@ -100,22 +109,22 @@ impl Driver {
             pause += pause / 2;
         };
         mount.set_up(Arc::clone(&current.pod)).await?;
-        // The pod can run with the old size. `keep_csi` tries again, and reports a failure.
+        // The pod can run with the old size. `keep` tries again, and reports a failure.
         let _ = mount.grow().await;
         Ok(())
     }
 
     /// Grows mounted volumes, and publishes them again for drivers that ask for it. Never ends.
-    pub(crate) async fn keep_csi(&self) {
-        self.csi.changed.notified().await;
+    pub(crate) async fn keep(&self) {
+        self.changed.notified().await;
         let mut due = Instant::now() + CSI_REFRESH_PERIOD;
         loop {
             let is_periodic = due <= Instant::now();
             let (current, mut has_failed) = (self.snapshot(), false);
             for source in Source::all(&current) {
-                if let Err(error) = Box::pin(self.refresh_csi(&source, is_periodic)).await {
+                if let Err(error) = Box::pin(self.refresh(&source, is_periodic)).await {
                     warn(
-                        &self.context,
+                        &self.csi,
                         &source.owner,
                         "VolumeUpdateFailed",
                         &error.to_string(),
@@ -129,20 +138,17 @@ impl Driver {
                 if is_periodic {
                     due = Instant::now() + CSI_REFRESH_PERIOD;
                 }
-                let _ = timeout_at(due, self.csi.changed.notified()).await;
+                let _ = timeout_at(due, self.changed.notified()).await;
             }
         }
     }
 
-    async fn refresh_csi(&self, source: &Source<'_>, is_periodic: bool) -> io::Result<()> {
-        let (context, place) = (&*self.context, self.csi_place(source)?);
-        let _turn = context
-            .csi
-            .turn(unique_name(source.driver, &source.handle))
-            .await;
-        let record = Records::of(context).await?.get(&place.target);
+    async fn refresh(&self, source: &Source<'_>, is_periodic: bool) -> io::Result<()> {
+        let (csi, place) = (&*self.csi, self.place(source)?);
+        let _turn = csi.turn(unique_name(source.driver, &source.handle)).await;
+        let record = Records::of(csi).await?.get(&place.target);
         let Some(record) =
-            record.filter(|it| it.proof.is_some() && !self.csi.released.load(Ordering::SeqCst))
+            record.filter(|it| it.proof.is_some() && !self.released.load(Ordering::SeqCst))
         else {
             return Ok(());
         };
@@ -150,7 +156,7 @@ impl Driver {
         if !republishes && source.growth(record.bytes).is_none() {
             return Ok(());
         }
-        let mut mount = Mount::begin(context, source, place).await?;
+        let mut mount = Mount::begin(csi, source, place).await?;
         if republishes {
             mount.take(Step::Publish).await?;
         }
@@ -158,18 +164,16 @@ impl Driver {
     }
 
     /// Unmounts the pod's volumes. Its containers and its directory are gone.
-    pub(crate) async fn unmount_csi(&self) -> Result<(), String> {
+    pub(crate) async fn unmount(&self, uid: &str) -> io::Result<()> {
         let current = self.snapshot();
-        if !may_have(&current.pod) || !self.view.runtime.uses_files() {
+        if !may_have(&current.pod) {
             return Ok(());
         }
-        self.csi.released.store(true, Ordering::SeqCst);
+        self.released.store(true, Ordering::SeqCst);
         if !Source::all(&current).is_empty() {
             // A grant whose answer was lost has a mark on the Node, and no record here.
-            self.context.csi.report_due.notify_one();
+            self.csi.report_due.notify_one();
         }
-        Box::pin(unmount::pod(&self.context, &self.view.pod.uid))
-            .await
-            .map_err(|error| error.to_string())
+        Box::pin(unmount::pod(&self.csi, uid)).await
     }
 }

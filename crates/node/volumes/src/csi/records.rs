@@ -1,8 +1,8 @@
 //! What drivers were asked to mount: a file for each pod and volume, in `csi/` of the agent's
 //! directory. A record is enough to unmount, with no server and no pod.
 
+use super::Csi;
 use super::blocking;
-use crate::context::Context;
 use parking_lot::Mutex;
 use pontoon_csi::PodMount;
 use pontoon_csi::notes::{PodVolume, unique_name};
@@ -56,11 +56,9 @@ impl Record {
 }
 
 impl Records {
-    pub(super) async fn of(context: &Context) -> io::Result<&Self> {
-        let directory = context.directory.join("csi");
-        context
-            .csi
-            .records
+    pub(super) async fn of(csi: &Csi) -> io::Result<&Self> {
+        let directory = csi.config.directory.join("csi");
+        csi.records
             .get_or_try_init(|| blocking(|| Self::read(directory)))
             .await
     }
@@ -68,7 +66,7 @@ impl Records {
     /// A damaged record is an error: without it, a mounted volume would count as free.
     fn read(directory: PathBuf) -> io::Result<Self> {
         let mut known = BTreeMap::new();
-        for path in crate::volumes::claims::entries(&directory)? {
+        for path in crate::files::entries(&directory)? {
             if path.extension().is_some_and(|it| it == "json") {
                 let damaged =
                     |error| io::Error::other(format!("{} is damaged: {error}", path.display()));

@@ -1,14 +1,14 @@
 //! Finds CSI and DRA drivers by their sockets in `plugins_registry`, and tells a server of the former.
 
+use super::Csi;
 use super::records::{Record, Records};
 use super::{blocking, paths, tell};
-use crate::context::Context;
 use crate::limits::{CSI_REFRESH_PERIOD, CSI_RETRY_FIRST};
-use crate::logs::changes::Changes;
 use futures::future::join_all;
 use pontoon_csi::notes::{Note, Pairs};
 use pontoon_csi::{Introduction, Plugin, answer_registration};
 use pontoon_devices::claims;
+use pontoon_runtime::internal::Changes;
 use std::collections::BTreeMap;
 use std::io;
 use std::os::unix::fs::{FileTypeExt, MetadataExt};
@@ -28,26 +28,39 @@ enum Driver {
     Dra(claims::Driver),
 }
 
-/// The driver of each socket, or why it has none.
-type Known = BTreeMap<Socket, Result<Driver, String>>;
+/// Why a socket has no driver.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+enum Unregistered {
+    /// Its registrar may not listen yet, so it is only asked again.
+    #[error("{0}")]
+    Silent(String),
+    /// Its registrar is told, and exits.
+    #[error("{0}")]
+    Refused(String),
+}
 
-pub(super) async fn run(context: Arc<Context>, root: PathBuf) {
-    if let Err(error) = watch(&context, &root).await {
+/// Takes the DRA drivers that are registered.
+pub(crate) type DraDrivers = tokio::sync::watch::Sender<Vec<claims::Driver>>;
+
+/// The driver of each socket, or why it has none.
+type Known = BTreeMap<Socket, Result<Driver, Unregistered>>;
+
+pub(super) async fn run(csi: Arc<Csi>, dra: DraDrivers, root: PathBuf) {
+    if let Err(error) = watch(&csi, &dra, &root).await {
         tracing::warn!(directory = %root.display(), %error, "CSI and DRA drivers cannot register on this node");
     }
 }
 
-async fn watch(context: &Context, root: &Path) -> io::Result<()> {
+async fn watch(csi: &Csi, dra: &DraDrivers, root: &Path) -> io::Result<()> {
     let directory = root.join("plugins_registry");
     // The manifests of drivers demand that these exist.
     for path in [&directory, &root.join("plugins"), &root.join("pods")] {
         paths::make(path)?;
     }
     let mut changes = Changes::of_entries(&directory)?;
-    let (mut known, mut line, mut pause) =
-        (Known::new(), context.line.subscribe(), CSI_RETRY_FIRST);
+    let (mut known, mut line, mut pause) = (Known::new(), csi.servers.session(), CSI_RETRY_FIRST);
     loop {
-        let is_settled = match look(context, &directory, &mut known).await {
+        let is_settled = match look(csi, dra, &directory, &mut known).await {
             Ok(()) => known.values().all(Result::is_ok),
             Err(error) => {
                 tracing::debug!(%error, "the node's CSI drivers are not reported yet");
@@ -63,13 +76,13 @@ async fn watch(context: &Context, root: &Path) -> io::Result<()> {
         pause = tokio::select! {
             changed = changes.next() => changed.map(|()| CSI_RETRY_FIRST)?,
             _ = line.changed() => CSI_RETRY_FIRST,
-            () = context.csi.report_due.notified() => CSI_RETRY_FIRST,
+            () = csi.report_due.notified() => CSI_RETRY_FIRST,
             () = tokio::time::sleep(wait), if !is_settled || !known.is_empty() => (pause * 2).min(CSI_REFRESH_PERIOD),
         };
     }
 }
 
-async fn look(context: &Context, directory: &Path, known: &mut Known) -> io::Result<()> {
+async fn look(csi: &Csi, dra: &DraDrivers, directory: &Path, known: &mut Known) -> io::Result<()> {
     let directory = directory.to_owned();
     let mut new = blocking(move || sockets(&directory)).await?;
     known.retain(|socket, _| new.contains(socket));
@@ -77,23 +90,22 @@ async fn look(context: &Context, directory: &Path, known: &mut Known) -> io::Res
     let before = known.clone();
     let greeted = join_all(new.iter().map(|socket| greet(&socket.path))).await;
     known.extend(new.into_iter().zip(greeted));
-    if let Some(claims) = &context.claims {
-        let drivers = known.values().filter_map(|state| match state {
-            Ok(Driver::Dra(driver)) => Some(driver.clone()),
-            _ => None,
-        });
-        claims.drivers.send_replace(drivers.collect());
-    }
+
+    let drivers = known.values().filter_map(|state| match state {
+        Ok(Driver::Dra(driver)) => Some(driver.clone()),
+        _ => None,
+    });
+    dra.send_replace(drivers.collect());
     // Without a server the drivers are accepted for now, so that volumes can be unmounted.
-    let refusals = report(context, known).await;
+    let refusals = report(csi, known).await;
     for state in known.values_mut() {
         if let (Ok(Driver::Csi(plugin)), Ok(refusals)) = (&*state, &refusals)
             && let Some(why) = refusals.get(&plugin.registration.name)
         {
-            *state = Err(why.clone());
+            *state = Err(Unregistered::Refused(why.clone()));
         }
     }
-    *context.csi.plugins.lock() = by_name(known);
+    *csi.plugins.lock() = by_name(known);
     for (socket, state) in &*known {
         let refusal = state.as_ref().err();
         if before
@@ -103,23 +115,30 @@ async fn look(context: &Context, directory: &Path, known: &mut Known) -> io::Res
             let path = socket.path.display();
             match refusal {
                 None => tracing::info!(%path, "a driver is registered"),
-                Some(why) => tracing::warn!(%path, why, "a driver is not registered"),
+                Some(why) => {
+                    tracing::warn!(%path, why = why.to_string(), "a driver is not registered")
+                }
             }
-            // A registrar exits when it is refused. One that did not listen yet is only asked again.
-            if refusal.is_none_or(|why| !why.starts_with("GetInfo")) {
-                answer_registration(&socket.path, refusal.map(String::as_str)).await;
+            match refusal {
+                None => answer_registration(&socket.path, None).await,
+                Some(Unregistered::Refused(why)) => {
+                    answer_registration(&socket.path, Some(why)).await
+                }
+                Some(Unregistered::Silent(_)) => {}
             }
         }
     }
     refusals.map(drop)
 }
 
-async fn greet(socket: &Path) -> Result<Driver, String> {
-    let it = Introduction::of(socket).await?;
-    Ok(match &*it.kind {
-        "DRAPlugin" => Driver::Dra(claims::Driver::new(it.name, it.endpoint, &it.versions)?),
-        _ => Driver::Csi(Arc::new(Plugin::introduced(it).await?)),
-    })
+async fn greet(socket: &Path) -> Result<Driver, Unregistered> {
+    let it = Introduction::of(socket).await;
+    let it = it.map_err(Unregistered::Silent)?;
+    let driver = match &*it.kind {
+        "DRAPlugin" => claims::Driver::new(it.name, it.endpoint, &it.versions).map(Driver::Dra),
+        _ => Plugin::introduced(it).await.map(Arc::new).map(Driver::Csi),
+    };
+    driver.map_err(Unregistered::Refused)
 }
 
 fn by_name(known: &Known) -> BTreeMap<String, Arc<Plugin>> {
@@ -133,9 +152,9 @@ fn by_name(known: &Known) -> BTreeMap<String, Arc<Plugin>> {
         .collect()
 }
 
-async fn report(context: &Context, known: &Known) -> io::Result<Pairs> {
-    let _telling = context.csi.telling.lock().await;
-    let attached = Records::of(context).await?.select(|it| it.is_attached);
+async fn report(csi: &Csi, known: &Known) -> io::Result<Pairs> {
+    let _telling = csi.telling.lock().await;
+    let attached = Records::of(csi).await?.select(|it| it.is_attached);
     let note = Note::Report {
         drivers: by_name(known)
             .values()
@@ -143,7 +162,7 @@ async fn report(context: &Context, known: &Known) -> io::Result<Pairs> {
             .collect(),
         in_use: attached.iter().map(Record::volume).collect(),
     };
-    tell(context, &note).await
+    tell(csi, &note).await
 }
 
 fn sockets(directory: &Path) -> io::Result<Vec<Socket>> {

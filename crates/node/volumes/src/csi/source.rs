@@ -1,10 +1,11 @@
 //! The CSI volumes of a pod, and the paths that kubelet would give them. It is pure.
 
-use crate::driver::Current;
-use crate::volumes::claims;
+use crate::claims;
+use crate::mounts::volumes;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Volume};
 use pontoon_csi::notes::PodVolume;
 use pontoon_csi::{PodMount, Usage};
+use pontoon_lifecycle::internal::PodObjects;
 use pontoon_types::volume::{self, local};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
@@ -21,14 +22,8 @@ pub(super) struct Source<'a> {
     pub(super) bound: Option<(&'a PersistentVolumeClaim, &'a PersistentVolume)>,
 }
 
-fn volumes(pod: &Pod) -> impl Iterator<Item = &Volume> {
-    pod.spec
-        .iter()
-        .flat_map(|spec| spec.volumes.iter().flatten())
-}
-
 /// Whether a pod has inline volumes or claims.
-pub(crate) fn may_have(pod: &Pod) -> bool {
+pub(super) fn may_have(pod: &Pod) -> bool {
     volumes(pod).any(claims::is_linked)
 }
 
@@ -40,7 +35,7 @@ pub(super) fn pod_directory(root: &Path, uid: &str) -> PathBuf {
 }
 
 impl<'a> Source<'a> {
-    pub(super) fn all(current: &'a Current) -> Vec<Self> {
+    pub(super) fn all(current: &'a PodObjects) -> Vec<Self> {
         let mut all: Vec<Self> = Vec::new();
         for source in volumes(&current.pod).filter_map(|it| Self::of(current, it)) {
             let is_same = |it: &&mut Self| it.handle == source.handle && it.name() == source.name();
@@ -54,7 +49,7 @@ impl<'a> Source<'a> {
         all
     }
 
-    fn of(current: &'a Current, volume: &'a Volume) -> Option<Self> {
+    fn of(current: &'a PodObjects, volume: &'a Volume) -> Option<Self> {
         let pod = &*current.pod;
         let owner = PodVolume {
             namespace: pod.metadata.namespace.clone()?,

@@ -1,28 +1,28 @@
 //! Undoes what the records say. It writes no file, so it also works on a full disk.
 
+use super::Csi;
 use super::records::{Record, Records, Step};
 use super::{blocking, paths, patiently, source};
-use crate::context::Context;
 use crate::limits::CSI_PATIENCE;
 use crate::metrics::Operation;
-use crate::volumes::plugin::CSI;
+use crate::plugin::CSI;
 use futures::future::join_all;
 use std::collections::BTreeSet;
 use std::io::{self, Error};
 use std::sync::Arc;
 
 /// Unmounts the volumes of a pod whose directory is gone.
-pub(super) async fn pod(context: &Context, uid: &str) -> io::Result<()> {
-    let records = Records::of(context).await?;
+pub(super) async fn pod(csi: &Csi, uid: &str) -> io::Result<()> {
+    let records = Records::of(csi).await?;
     let own = records.select(|it| it.owner.uid == uid);
-    for (done, record) in join_all(own.iter().map(|it| one(context, records, it)))
+    for (done, record) in join_all(own.iter().map(|it| one(csi, records, it)))
         .await
         .into_iter()
         .zip(&own)
     {
         done.map_err(|error| Error::other(format!("volume {:?}: {error}", record.owner.volume)))?;
     }
-    if let Some(root) = &context.options.kubelet_dir
+    if let Some(root) = &csi.config.kubelet_dir
         && !own.is_empty()
     {
         for directory in source::pod_directory(root, uid).ancestors().take(3) {
@@ -33,25 +33,25 @@ pub(super) async fn pod(context: &Context, uid: &str) -> io::Result<()> {
     Ok(())
 }
 
-async fn one(context: &Context, records: &Records, seen: &Record) -> io::Result<()> {
+async fn one(csi: &Csi, records: &Records, seen: &Record) -> io::Result<()> {
     let operation = Operation::begin();
-    let undone = Box::pin(undo(context, records, seen)).await;
+    let undone = Box::pin(undo(csi, records, seen)).await;
     operation.end_of_unmount(CSI, &undone);
     undone
 }
 
-async fn undo(context: &Context, records: &Records, seen: &Record) -> io::Result<()> {
+async fn undo(csi: &Csi, records: &Records, seen: &Record) -> io::Result<()> {
     let Record {
         owner,
         driver,
         place,
         ..
     } = seen;
-    let _turn = context.csi.turn(seen.volume()).await;
+    let _turn = csi.turn(seen.volume()).await;
     let Some(mut record) = records.get(&place.target) else {
         return Ok(());
     };
-    if tokio::fs::try_exists(context.pod_directory(&owner.uid)).await? {
+    if tokio::fs::try_exists(csi.config.pod_directory(&owner.uid)).await? {
         return Err(Error::other("the pod still has its directory"));
     }
     record.proof = None;
@@ -62,9 +62,9 @@ async fn undo(context: &Context, records: &Records, seen: &Record) -> io::Result
     };
     // A call that has failed may have left a mount all the same.
     if record.step == Step::Publish || clear(&place.target).await.is_err() {
-        let plugin = context.csi.plugin(driver)?;
+        let plugin = csi.plugin(driver)?;
         patiently(
-            context,
+            csi,
             owner,
             (driver, "NodeUnpublishVolume"),
             plugin.unpublish(place),
@@ -80,9 +80,9 @@ async fn undo(context: &Context, records: &Records, seen: &Record) -> io::Result
             .all(|it| it.step < Step::Stage)
         && (record.step >= Step::Stage || clear(staging).await.is_err())
     {
-        let plugin = context.csi.plugin(driver)?;
+        let plugin = csi.plugin(driver)?;
         patiently(
-            context,
+            csi,
             owner,
             (driver, "NodeUnstageVolume"),
             plugin.unstage(place),
@@ -92,14 +92,14 @@ async fn undo(context: &Context, records: &Records, seen: &Record) -> io::Result
         clear(staging).await?;
     }
     records.remove(&record).await?;
-    context.csi.report_due.notify_one();
+    csi.report_due.notify_one();
     Ok(())
 }
 
 /// Unmounts the volumes of pods that went while no agent ran. It ends with the last pod that an
 /// earlier agent has recorded.
-pub(super) async fn sweep(context: Arc<Context>) {
-    let records = match Records::of(&context).await {
+pub(super) async fn sweep(csi: Arc<Csi>) {
+    let records = match Records::of(&csi).await {
         Ok(records) => records,
         Err(error) => {
             return tracing::error!(%error, "CSI volumes are neither mounted nor released");
@@ -114,10 +114,10 @@ pub(super) async fn sweep(context: Arc<Context>) {
         tokio::time::sleep(CSI_PATIENCE).await;
         for uid in pods.clone() {
             if matches!(
-                tokio::fs::try_exists(context.pod_directory(&uid)).await,
+                tokio::fs::try_exists(csi.config.pod_directory(&uid)).await,
                 Ok(false)
             ) {
-                match pod(&context, &uid).await {
+                match pod(&csi, &uid).await {
                     Ok(()) => drop(pods.remove(&uid)),
                     Err(error) => {
                         tracing::warn!(uid, %error, "a volume of a removed pod stays mounted")

@@ -4,7 +4,7 @@
 
 use super::Payload;
 use super::nested::MountPoints;
-use super::ownership::{self, GroupMay};
+use crate::ownership::{self, GroupMay};
 use pontoon_runtime::tree;
 use std::collections::BTreeSet;
 use std::ffi::OsString;

@@ -64,7 +64,7 @@ pub(super) fn is_tmpfs_of_its_own(path: &Path) -> io::Result<bool> {
 ///
 /// # Errors
 /// What the kernel says.
-pub(super) fn release(directory: &Path) -> io::Result<()> {
+pub(crate) fn release(directory: &Path) -> io::Result<()> {
     for mounted in pontoon_runtime::mounts::below(directory)?.into_iter().rev() {
         unmount(&mounted, UnmountFlags::DETACH)?;
     }

@@ -1,8 +1,8 @@
 //! Places in a volume where other volumes are mounted. A container cannot make them in a volume
 //! that it only reads, so they are made before, as kubelet does.
 
-use super::{Payload, is_made};
-use crate::container::mount_path;
+use super::Payload;
+use crate::mounts::{has_sub_path, is_made, mount_path, volumes};
 use k8s_openapi::api::core::v1::{Container, Pod, VolumeMount};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -42,20 +42,9 @@ fn mounts(container: &Container) -> impl Iterator<Item = &VolumeMount> {
     container.volume_mounts.iter().flatten()
 }
 
-pub(super) fn has_sub_path(mount: &VolumeMount) -> bool {
-    let is_set = |text: &Option<String>| text.as_ref().is_some_and(|text| !text.is_empty());
-    is_set(&mount.sub_path) || is_set(&mount.sub_path_expr)
-}
-
 /// Whether a part of the volume is a file: one key of a ConfigMap or Secret.
 fn is_of_files(pod: &Pod, mount: &VolumeMount) -> bool {
-    let volumes = pod
-        .spec
-        .iter()
-        .flat_map(|spec| spec.volumes.iter().flatten());
-    volumes
-        .into_iter()
-        .any(|volume| volume.name == mount.name && is_made(volume))
+    volumes(pod).any(|volume| volume.name == mount.name && is_made(volume))
 }
 
 impl MountPoints {

@@ -1,7 +1,10 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
+use crate::mounts::{mounts, sort};
 use bytes::Bytes;
+use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::core::v1::PodSecurityContext;
+use pontoon_runtime::Mount;
 use serde_json::json;
 
 struct Stage {
@@ -42,7 +45,12 @@ impl Stage {
             node_memory_bytes: 0,
             services: &[],
         };
-        prepare(self.directory.path(), &facts, &self.tokens, usage)
+        let inputs = Inputs {
+            tokens: self.tokens.clone(),
+            usage,
+            memory_limit: None,
+        };
+        prepare(self.directory.path(), &facts, &inputs)
     }
 
     fn path(&self, name: &str) -> PathBuf {

@@ -63,7 +63,7 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        crate::volumes::memory::release(self.directory.path()).unwrap();
+        crate::ephemeral::memory::release(self.directory.path()).unwrap();
     }
 }
 
@@ -128,7 +128,11 @@ fn a_sparse_image_gets_its_space_and_says_so_until_then() {
         mount -o loop,discard image mount",
     );
     node.sh("fallocate -l 70M junk");
-    assert!(node.look().faults["a"][UNRESERVED].contains("must be reserved"));
+    assert!(
+        node.look().faults["a"][UNRESERVED]
+            .to_string()
+            .contains("must be reserved")
+    );
     node.sh("rm junk; sync -f .");
     while node.holes("a") > 0 {
         assert!(node.look().faults["a"].is_empty());
@@ -166,7 +170,7 @@ fn errors_without_a_safe_repair_keep_a_volume_unmounted_until_a_person_has_mende
     );
     let refusal = node.volumes.mount("a").unwrap_err().to_string();
     assert!(refusal.contains("e2fsck -f /"), "{refusal}");
-    assert_eq!(node.look().faults["a"][DAMAGED], refusal);
+    assert_eq!(node.look().faults["a"][DAMAGED].to_string(), refusal);
     node.sh("e2fsck -fy volumes/a/image || [ $? = 1 ]");
     node.volumes.mount("a").unwrap();
     assert!(node.look().faults["a"].is_empty());

@@ -1,13 +1,15 @@
 //! One look at all volumes: it writes their names, reserves what lacks its space, and says what
 //! is wrong. A volume that is locked is busy, and waits for the next look.
 
+use super::fault::{Fault, Faults};
 use super::image::{FILE, Image};
 use super::room::{self, allocated};
 use super::subvolume::Subvolume;
 use super::{Home, LocalVolumes};
+use crate::claims::links;
+use crate::files::entries;
 use crate::limits::VOLUME_RESERVE_STEP_BYTES;
-use crate::volumes::claims::{entries, links};
-use pontoon_csi::local::{DAMAGED, Entry, Faults, UNRESERVED};
+use pontoon_csi::local::{DAMAGED, Entry, UNRESERVED};
 use rustix::fs::FlockOperation::NonBlockingLockExclusive;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -127,7 +129,7 @@ impl LocalVolumes {
 
     /// What the deletion of a volume would free.
     pub(crate) fn taken_by(&self, name: &str) -> u64 {
-        crate::driver::written::below(&self.volumes.join(name)).bytes
+        crate::files::measure(&self.volumes.join(name)).bytes
     }
 
     /// Whether a new volume here would be an image, as far as that shows without making one.
@@ -157,33 +159,26 @@ impl Seen {
         let device = (is_used || image.is_mounted()).then(|| image.device().ok().flatten());
         match device.flatten() {
             Some(device) if device.is_damaged() => {
-                let message = "its file system has met an error and takes no writes. The node stops its containers, checks it, and starts them again";
-                self.fault(name, DAMAGED, message.to_owned());
+                self.fault(name, DAMAGED, Fault::ReadOnly);
                 let is_free = !image.0.is_lent();
                 self.damaged.extend(is_free.then(|| name.to_owned()));
             }
             Some(device) => device.upgrade(&image.mount_point()),
             None => {
                 if let Some(message) = image.failed_check() {
-                    self.fault(name, DAMAGED, message);
+                    self.fault(name, DAMAGED, Fault::CheckFailed(message));
                 }
             }
         }
     }
 
     fn unreserved(&mut self, name: &str, error: &io::Error) {
-        let next = match error.kind() {
-            io::ErrorKind::Unsupported => "copy the data to a new claim",
-            _ => "free space on the node, or move a volume to another",
-        };
-        let message = format!(
-            "if the node's disk fills up, writes that seemed to succeed are lost. {error}. Next: {next}"
-        );
-        self.fault(name, UNRESERVED, message);
+        let fault = Fault::Unreserved(error.kind(), error.to_string());
+        self.fault(name, UNRESERVED, fault);
     }
 
-    fn fault(&mut self, name: &str, condition: &str, message: String) {
+    fn fault(&mut self, name: &str, condition: &'static str, fault: Fault) {
         let faults = self.faults.entry(name.to_owned()).or_default();
-        faults.insert(condition.to_owned(), message);
+        faults.insert(condition, fault);
     }
 }

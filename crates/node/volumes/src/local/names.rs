@@ -80,7 +80,7 @@ impl LocalVolumes {
             return None;
         }
         if names.bytes == 0 {
-            let used = || crate::driver::written::below(&path).bytes;
+            let used = || crate::files::measure(&path).bytes;
             names.bytes = image.as_ref().map_or_else(used, fs::Metadata::len);
         }
         let note = Note::Found {

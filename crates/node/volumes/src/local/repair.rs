@@ -5,7 +5,7 @@
 use super::image::{FILE, Image};
 use super::one_line;
 use crate::limits::{VOLUME_DETACH_WAIT, VOLUME_GONE_POLL};
-use crate::volumes::published;
+use crate::published;
 use std::fs;
 use std::io;
 

@@ -1,9 +1,9 @@
 //! Reserves the space of images on the node's disk, and leaves the rest of the node its share.
 
 use crate::limits::VOLUME_RESERVE_STEP_BYTES;
-use crate::machine;
 use parking_lot::Mutex;
 use pontoon_lifecycle::eviction::{Signal, Thresholds};
+use pontoon_runtime::internal::machine;
 use pontoon_types::quantity::Quantity;
 use rustix::fs::{FallocateFlags, IFlags, fallocate, fstatfs, ioctl_getflags, ioctl_setflags};
 use rustix::io::Errno;

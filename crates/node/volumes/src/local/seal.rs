@@ -82,11 +82,7 @@ impl LocalVolumes {
     /// Lets the pod of a claim in. A claim that is newer than the seal, names this volume and does
     /// not stop its pods proves that the move was abandoned. That of a restored cluster proves
     /// nothing: its backup may be older than the move.
-    pub(in crate::volumes) fn admit(
-        &self,
-        home: &Home,
-        claim: &PersistentVolumeClaim,
-    ) -> io::Result<()> {
+    pub(crate) fn admit(&self, home: &Home, claim: &PersistentVolumeClaim) -> io::Result<()> {
         let Some(sealed) = home.sealed_at()? else {
             return Ok(());
         };

@@ -19,7 +19,7 @@ const WHOLE: &str = ".pontoon-filled";
 const DIRECTORY: OFlags = OFlags::DIRECTORY.union(OFlags::CLOEXEC);
 
 /// Whether a volume is empty, or was not filled to the end.
-pub(crate) fn is_due(volume: &Path) -> io::Result<bool> {
+pub fn is_due(volume: &Path) -> io::Result<bool> {
     for entry in fs::read_dir(volume)? {
         let name = entry?.file_name();
         if name != PARTIAL && name != "lost+found" {
@@ -30,7 +30,7 @@ pub(crate) fn is_due(volume: &Path) -> io::Result<bool> {
 }
 
 /// Copies the directory `path` of an image with its owners and modes, if the image has it.
-pub(crate) fn from_image(image: &Path, path: &Path, volume: &Path) -> io::Result<()> {
+pub fn from_image(image: &Path, path: &Path, volume: &Path) -> io::Result<()> {
     // Pods that share a volume often start together.
     static TURN: Mutex<()> = Mutex::new(());
     let _turn = TURN.lock();

@@ -4,7 +4,7 @@
 //! (CVE-2017-1002101). So a path is checked, then opened without following links, and the open file
 //! is mounted where only the agent writes. The runtime gets that *pin*.
 
-use super::nested::has_sub_path;
+use super::has_sub_path;
 use k8s_openapi::api::core::v1::Container;
 use pontoon_runtime::{Device, Mount, mounts};
 use rustix::fs::{CWD, Mode, OFlags, ResolveFlags, mkdirat, openat2};
@@ -63,14 +63,15 @@ fn open(from: impl AsFd, path: &Path, flags: OFlags) -> io::Result<File> {
 }
 
 /// The pins of one attempt of a container. They are needed until it has started.
-pub(crate) struct Pins {
+pub struct Pins {
     directory: PathBuf,
     /// The paths in the container that show parts of volumes.
     targets: Vec<PathBuf>,
 }
 
 impl Pins {
-    pub(crate) fn of(volumes: &Path, container: &Container, attempt: u32) -> Self {
+    /// `volumes` is the pod's directory of volumes.
+    pub fn of(volumes: &Path, container: &Container, attempt: u32) -> Self {
         let parts = container
             .volume_mounts
             .iter()
@@ -81,13 +82,13 @@ impl Pins {
                 .with_file_name(PINS)
                 .join(format!("{}_{attempt}", container.name)),
             targets: parts
-                .map(|mount| crate::container::mount_path(&mount.mount_path))
+                .map(|mount| crate::mounts::mount_path(&mount.mount_path))
                 .collect(),
         }
     }
 
-    /// Puts pins in the place of the paths that [`resolve`] gave.
-    pub(crate) fn hold(&self, mounts: &mut [Mount]) -> io::Result<()> {
+    /// Puts pins in the place of the paths that `mounts` gave.
+    pub fn hold(&self, mounts: &mut [Mount]) -> io::Result<()> {
         for (index, mount) in mounts.iter_mut().enumerate() {
             // Runtimes know a device of the node by its path.
             if self.targets.contains(&mount.container_path) && Device::of(mount).is_none() {
@@ -98,7 +99,8 @@ impl Pins {
         Ok(())
     }
 
-    pub(crate) fn release(&self) {
+    /// Unmounts them.
+    pub fn release(&self) {
         if !self.targets.is_empty()
             && let Err(error) = release(&self.directory)
         {
@@ -126,7 +128,7 @@ fn pin(source: &Path, place: PathBuf) -> io::Result<PathBuf> {
 }
 
 /// Releases what interrupted starts have left in a pod's directory.
-pub(super) fn release_all(pod: &Path) -> io::Result<()> {
+pub(crate) fn release_all(pod: &Path) -> io::Result<()> {
     let mut attempts = fs::read_dir(pod.join(PINS)).into_iter().flatten();
     attempts.try_for_each(|attempt| release(&attempt?.path()))
 }

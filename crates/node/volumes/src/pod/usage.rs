@@ -3,14 +3,15 @@
 //! A look at a volume can hang with its server, and a count of files can take minutes. So each has
 //! a thread, which no end of the agent waits for, and a volume has one at a time.
 
-use crate::driver::{Current, Driver, written};
-use crate::limits::{CENSUS_WAIT, CLAIM_COUNT_PERIOD, CLAIM_LOOK_PERIOD, FILES_FRESH_PERIODS};
-use crate::machine;
-use crate::volumes::claims::bound;
+use super::PodVolumes;
+use crate::claims::bound;
+use crate::files;
+use crate::limits::{CLAIM_COUNT_PERIOD, CLAIM_LOOK_PERIOD};
 use k8s_openapi::api::core::v1::PersistentVolume;
 use parking_lot::Mutex;
+use pontoon_lifecycle::internal::PodObjects;
+use pontoon_runtime::internal::machine;
 use pontoon_types::volume::{self, local};
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,33 +20,30 @@ use tokio::sync::mpsc;
 /// Bytes or inodes of a volume. A file system may keep some back that are neither used nor
 /// available.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Amount {
-    pub(super) capacity: u64,
-    pub(super) used: u64,
-    pub(super) available: u64,
+pub struct Amount {
+    pub capacity: u64,
+    pub used: u64,
+    pub available: u64,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Fill {
-    pub(super) bytes: Amount,
-    pub(super) inodes: Amount,
+pub struct Fill {
+    pub bytes: Amount,
+    pub inodes: Amount,
 }
 
 /// A claim of one pod.
-pub(super) struct ClaimUse {
+pub struct ClaimUse {
     /// Its name among the pod's volumes.
-    pub(super) volume: String,
-    pub(super) namespace: String,
-    pub(super) claim: String,
-    pub(super) fill: Fill,
+    pub volume: String,
+    pub namespace: String,
+    pub claim: String,
+    pub fill: Fill,
 }
-
-/// The claims of each pod, by its uid.
-pub(super) type Claims = BTreeMap<String, Vec<ClaimUse>>;
 
 /// What is remembered of one claim of a pod.
 #[derive(Default)]
-pub(crate) struct Measured {
+pub(super) struct Measured {
     is_busy: bool,
     /// Whether `last` was measured for a request.
     was_asked: bool,
@@ -61,80 +59,58 @@ enum Method {
     Files(u64),
 }
 
-/// Measures the claims of these pods. One that takes long has its earlier figures, or none yet.
-pub(super) async fn measure(drivers: &[Arc<Driver>]) -> Claims {
-    let (working, mut all_done) = mpsc::channel::<()>(1);
-    for driver in drivers.iter().filter(|it| it.view.runtime.uses_files()) {
-        begin(driver, Some(&working));
+impl PodVolumes {
+    /// Starts the measurements of claims that are due. Each keeps a clone of `working` until it is
+    /// done, and a count of files is good for `fresh`. Without `working`, older figures will do.
+    pub fn measure(self: &Arc<Self>, working: Option<&mpsc::Sender<()>>, fresh: Duration) {
+        let (PodObjects { pod, references }, world) = (self.snapshot(), &self.storage.config.world);
+        let now = world.clock().monotonic();
+        for (source, claim) in volume::claims_of(&pod) {
+            let found = bound(&pod, &references, source, &claim).ok();
+            let has_image = |name: &str| self.storage.local.has_image(name);
+            let Some(method) = found.and_then(|(_, volume)| method(volume, has_image)) else {
+                continue;
+            };
+            let mut kept = self.measured.lock();
+            let measured = kept.entry(source.name.clone()).or_default();
+            let fresh = match (working, method) {
+                (None, Method::FileSystem) => CLAIM_LOOK_PERIOD,
+                (None, Method::Files(_)) => CLAIM_COUNT_PERIOD,
+                (Some(_), Method::Files(_)) if measured.was_asked => fresh,
+                (Some(_), _) => Duration::ZERO,
+            };
+            if measured.is_busy || measured.last.is_some_and(|(at, _)| now < at + fresh) {
+                continue;
+            }
+            let (volumes, world) = (Arc::clone(self), world.clone());
+            let (name, working) = (source.name.clone(), working.cloned());
+            let link = self.directory().join(&name);
+            let thread = std::thread::Builder::new().spawn(move || {
+                let last = fill(&link, method).map(|fill| (world.clock().monotonic(), fill));
+                let measured = Measured {
+                    is_busy: false,
+                    was_asked: working.is_some(),
+                    last,
+                };
+                volumes.measured.lock().insert(name, measured);
+                drop(working);
+            });
+            measured.is_busy = thread.is_ok();
+        }
     }
-    drop(working);
-    let _ = tokio::time::timeout(CENSUS_WAIT, all_done.recv()).await;
-    let of_pod = |driver: &Arc<Driver>| {
-        let pod = driver.snapshot().pod;
-        let kept = driver.view.kept.lock();
+
+    /// The last figures of the pod's claims.
+    pub fn usage(&self) -> Vec<ClaimUse> {
+        let (pod, measured) = (self.snapshot().pod, self.measured.lock());
         let claims = volume::claims_of(&pod).filter_map(|(source, claim)| {
             Some(ClaimUse {
-                fill: kept.claims.get(&source.name)?.last?.1,
+                fill: measured.get(&source.name)?.last?.1,
                 volume: source.name.clone(),
-                namespace: driver.view.pod.namespace.clone(),
+                namespace: self.pod.namespace.clone(),
                 claim,
             })
         });
-        (driver.view.pod.uid.clone(), claims.collect::<Vec<_>>())
-    };
-    drivers.iter().map(of_pod).collect()
-}
-
-/// The last figures of a pod's claims, by name. It starts the measurements that are due.
-pub(crate) fn used_bytes(driver: &Driver) -> Vec<(String, u64)> {
-    if *driver.view.stage.borrow() == crate::view::Stage::Live {
-        begin(driver, None);
-    }
-    let pod = driver.snapshot().pod;
-    let kept = driver.view.kept.lock();
-    let claims = volume::claims_of(&pod).filter_map(|(source, claim)| {
-        Some((claim, kept.claims.get(&source.name)?.last?.1.bytes.used))
-    });
-    claims.collect()
-}
-
-/// Starts the threads for a pod. Each keeps a clone of `working` until it is done. Without it, nobody
-/// waits, and older figures are good enough.
-fn begin(driver: &Driver, working: Option<&mpsc::Sender<()>>) {
-    let (Current { pod, references }, context) = (driver.snapshot(), &driver.context);
-    let now = context.world.clock().monotonic();
-    let fresh = context.options.housekeeping.period * FILES_FRESH_PERIODS;
-    for (source, claim) in volume::claims_of(&pod) {
-        let found = bound(&pod, &references, source, &claim).ok();
-        let has_image = |name: &str| context.provisioner.volumes.has_image(name);
-        let Some(method) = found.and_then(|(_, volume)| method(volume, has_image)) else {
-            continue;
-        };
-        let mut kept = driver.view.kept.lock();
-        let measured = kept.claims.entry(source.name.clone()).or_default();
-        let fresh = match (working, method) {
-            (None, Method::FileSystem) => CLAIM_LOOK_PERIOD,
-            (None, Method::Files(_)) => CLAIM_COUNT_PERIOD,
-            (Some(_), Method::Files(_)) if measured.was_asked => fresh,
-            (Some(_), _) => Duration::ZERO,
-        };
-        if measured.is_busy || measured.last.is_some_and(|(at, _)| now < at + fresh) {
-            continue;
-        }
-        let (view, world) = (Arc::clone(&driver.view), context.world.clone());
-        let (name, working) = (source.name.clone(), working.cloned());
-        let link = driver.volumes_directory().join(&name);
-        let thread = std::thread::Builder::new().spawn(move || {
-            let last = fill(&link, method).map(|fill| (world.clock().monotonic(), fill));
-            let measured = Measured {
-                is_busy: false,
-                was_asked: working.is_some(),
-                last,
-            };
-            view.kept.lock().claims.insert(name, measured);
-            drop(working);
-        });
-        measured.is_busy = thread.is_ok();
+        claims.collect()
     }
 }
 
@@ -169,7 +145,7 @@ fn fill(link: &Path, method: Method) -> Option<Fill> {
     // They all read the same disk.
     static COUNTING: Mutex<()> = Mutex::new(());
     let _turn = COUNTING.lock();
-    let (files, disk) = (written::below(&path), machine::file_system(&path));
+    let (files, disk) = (files::measure(&path), machine::file_system(&path));
     let left = capacity.saturating_sub(files.bytes);
     // The file system may have no fixed number of inodes, as btrfs.
     let has_inodes = disk.inodes.capacity > 0;
@@ -231,7 +207,7 @@ mod tests {
             Method::Files(MIB / 2),
         ];
         let fills = methods.map(|method| fill(&link, method));
-        crate::volumes::remove(home.path()).unwrap();
+        crate::ephemeral::remove(home.path()).unwrap();
         let fills = fills.map(Option::unwrap);
         let bytes = fills.map(|it| [it.bytes.capacity, it.bytes.used, it.bytes.available]);
         let bytes = bytes.map(|all| all.map(|bytes| bytes / MIB));

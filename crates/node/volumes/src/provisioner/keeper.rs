@@ -1,13 +1,11 @@
 //! The loop that keeps local volumes as they should be, and tells the cluster of them.
 
-use super::recovery;
-use crate::context::Context;
+use super::{Provisioner, recovery};
 use crate::limits::{VOLUME_KEEP_PERIOD, VOLUME_NOTE_WAIT, VOLUME_SPACE_PRECISION};
-use crate::pods::Pods;
-use crate::topics::Known;
-use crate::volumes::local::LocalVolumes;
-use crate::volumes::local::look::{Listed, Seen};
-use pontoon_csi::local::{Adoption, Faults, Note, TOPIC};
+use crate::local::fault::{self, Faults};
+use crate::local::look::{Listed, Seen};
+use crate::ports::{EventTarget, Topic, Workloads};
+use pontoon_csi::local::{Adoption, Note, TOPIC};
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
 use std::io;
@@ -15,36 +13,9 @@ use std::sync::Arc;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-/// Starts the loops. A hollow node has none.
-pub(crate) fn start(pods: &Arc<Pods>, synced: watch::Receiver<bool>, tasks: &mut JoinSet<()>) {
-    let context = pods.context();
-    if !context.default_runtime().uses_files() {
-        return;
-    }
-    // One reservation waits at a time, and one look.
-    let (helper, mut wants) = mpsc::channel(2);
-    if context.provisioner.volumes.room.helper.set(helper).is_ok() {
-        let pods = Arc::clone(pods);
-        tasks.spawn(async move {
-            while let Some(want) = wants.recv().await {
-                pods.context().give_up_kept(want.bytes).await;
-            }
-        });
-    }
-    let keeper = Keeper {
-        topic: context.topics.follow(TOPIC),
-        pods: Arc::clone(pods),
-        synced,
-        faults: Faults::new(),
-        session: None,
-        repairs: recovery::Repairs::default(),
-    };
-    tasks.spawn(keeper.run());
-}
-
 struct Keeper {
-    pods: Arc<Pods>,
-    topic: watch::Receiver<Known>,
+    provisioner: Arc<Provisioner>,
+    topic: watch::Receiver<Topic>,
     synced: watch::Receiver<bool>,
     /// What is wrong, by the last look at each volume.
     faults: Faults,
@@ -65,25 +36,38 @@ struct Session {
     warned: BTreeSet<String>,
 }
 
-impl Context {
-    /// Sends a note about volumes, and gives up on a server that does not answer.
-    pub(super) async fn tell_of_volumes<T: DeserializeOwned>(&self, note: &Note) -> io::Result<T> {
-        let answer = tokio::time::timeout(VOLUME_NOTE_WAIT, self.tell(TOPIC, note)).await?;
-        answer.map_err(|status| io::Error::other(status.message().to_owned()))
+impl Provisioner {
+    pub(crate) fn start(self: &Arc<Self>, pods: Arc<dyn Workloads>, tasks: &mut JoinSet<()>) {
+        // One reservation waits at a time, and one look.
+        let (helper, mut wants) = mpsc::channel(2);
+        if self.volumes.room.helper.set(helper).is_ok() {
+            let provisioner = Arc::clone(self);
+            tasks.spawn(async move {
+                while let Some(want) = wants.recv().await {
+                    provisioner.give_up_kept(want.bytes).await;
+                }
+            });
+        }
+        let keeper = Keeper {
+            provisioner: Arc::clone(self),
+            topic: self.servers.follow(TOPIC),
+            synced: self.servers.synced(),
+            faults: Faults::new(),
+            session: None,
+            repairs: recovery::Repairs::new(Arc::clone(self), pods),
+        };
+        tasks.spawn(keeper.run());
     }
 
-    /// Works on the volumes where blocking is allowed.
-    pub(crate) async fn with_volumes<T: Send + 'static>(
-        &self,
-        work: impl FnOnce(&LocalVolumes) -> io::Result<T> + Send + 'static,
-    ) -> io::Result<T> {
-        let volumes = self.provisioner.volumes.clone();
-        tokio::task::spawn_blocking(move || work(&volumes)).await?
+    /// Sends a note about volumes, and gives up on a server that does not answer.
+    pub(super) async fn tell<T: DeserializeOwned>(&self, note: &Note) -> io::Result<T> {
+        let answer = tokio::time::timeout(VOLUME_NOTE_WAIT, self.servers.tell(TOPIC, note)).await?;
+        answer.map_err(|status| io::Error::other(status.message().to_owned()))
     }
 }
 
 /// An entry that cannot be read still says that the cluster knows the volume.
-pub(super) fn listed(topic: &Known) -> Listed {
+pub(super) fn listed(topic: &Topic) -> Listed {
     let entries = topic.entries.iter();
     entries
         .map(|(name, json)| (name.clone(), serde_json::from_str(json).unwrap_or_default()))
@@ -106,8 +90,7 @@ impl Keeper {
     }
 
     async fn round(&mut self) -> io::Result<()> {
-        let pods = Arc::clone(&self.pods);
-        let context = pods.context();
+        let provisioner = &*self.provisioner;
         let (was_synced, topic) = (
             *self.synced.borrow(),
             self.topic.borrow_and_update().clone(),
@@ -119,22 +102,22 @@ impl Keeper {
             self.session = None;
         } else if self.session.is_none() {
             self.session = Some(Session {
-                makes_images: context.with_volumes(|it| Ok(it.makes_images())).await?,
+                makes_images: provisioner.volumes.run(|it| Ok(it.makes_images())).await?,
                 ..Session::default()
             });
         }
         if let Some(session) = &mut self.session {
-            session.follow(context, &listed).await;
+            session.follow(provisioner, &listed).await;
         }
         let shared = Arc::clone(&listed);
-        let mut seen = context.with_volumes(move |it| it.look(&shared)).await?;
+        let mut seen = provisioner.volumes.run(move |it| it.look(&shared)).await?;
         self.faults.append(&mut seen.faults);
         self.faults
             .retain(|name, faults| !faults.is_empty() && listed.contains_key(name));
-        self.repairs.begin(&pods, &listed, &seen);
+        self.repairs.begin(&listed, &seen);
         if let Some(session) = &mut self.session {
-            session.report(context, &seen, &self.faults).await;
-            session.tidy(context, seen).await;
+            session.report(provisioner, &seen, &self.faults).await;
+            session.tidy(provisioner, seen).await;
         }
         Ok(())
     }
@@ -142,13 +125,13 @@ impl Keeper {
 
 impl Session {
     /// A volume that leaves the list within a session was deleted, and is not forgotten.
-    async fn follow(&mut self, context: &Context, listed: &Arc<Listed>) {
+    async fn follow(&mut self, provisioner: &Provisioner, listed: &Arc<Listed>) {
         let before = std::mem::replace(&mut self.listed, Arc::clone(listed));
         // The copy of an abandoned move leaves it unconfirmed, and nobody has chosen to keep that.
         let made = before.iter().filter(|(_, entry)| entry.is_made);
         for (name, _) in made.filter(|(name, _)| !listed.contains_key(*name)) {
             let copy = name.clone();
-            if let Err(error) = context.with_volumes(move |it| it.dismiss(&copy)).await {
+            if let Err(error) = provisioner.volumes.run(move |it| it.dismiss(&copy)).await {
                 tracing::warn!(volume = name, %error, "a deleted volume will appear again");
             }
         }
@@ -157,60 +140,60 @@ impl Session {
             .take_if(|(_, faults)| !faults.is_empty() && before != *listed);
     }
 
-    async fn report(&mut self, context: &Context, seen: &Seen, faults: &Faults) {
+    async fn report(&mut self, provisioner: &Provisioner, seen: &Seen, faults: &Faults) {
         let space = seen.held.saturating_add_signed(seen.free) >> 20 << 20;
         let space = self.makes_images.then_some(space);
         let margin = (seen.free.unsigned_abs() / VOLUME_SPACE_PRECISION).max(1 << 20);
         if let Some((told_space, told_faults)) = &self.told
             && told_space.unwrap_or(0).abs_diff(space.unwrap_or(0)) <= margin
-            && is_alike(told_faults, faults)
+            && fault::are_alike(told_faults, faults)
         {
             return;
         }
         let note = Note::Report {
             space,
-            faults: faults.clone(),
+            faults: fault::messages(faults),
         };
-        match context.tell_of_volumes(&note).await {
+        match provisioner.tell(&note).await {
             Ok(()) => self.told = Some((space, faults.clone())),
             Err(error) => tracing::debug!(%error, "the state of the volumes is told later"),
         }
     }
 
     /// Tells of forgotten volumes, and removes the drafts that two looks have found without one.
-    async fn tidy(&mut self, context: &Context, seen: Seen) {
+    async fn tidy(&mut self, provisioner: &Provisioner, seen: Seen) {
         let before = std::mem::replace(&mut self.drafts, seen.drafts);
         for name in before.into_iter().filter(|it| self.drafts.contains(it)) {
-            if let Err(error) = context.with_volumes(move |it| it.remove_draft(&name)).await {
+            if let Err(error) = provisioner
+                .volumes
+                .run(move |it| it.remove_draft(&name))
+                .await
+            {
                 tracing::debug!(%error, "a draft of a volume stays");
             }
         }
         for name in seen.unlisted {
-            if let Err(error) = offer(context, name.clone()).await
+            if let Err(error) = offer(provisioner, name.clone()).await
                 && self.warned.insert(name.clone())
             {
                 let message = format!(
                     "the node has volume {name}, which the cluster does not know and has not taken back: {error}"
                 );
                 tracing::warn!(message);
-                context.reporter.node_warning("VolumeFound", message);
+                provisioner
+                    .servers
+                    .warn(EventTarget::Node, "VolumeFound", message);
             }
         }
     }
 }
 
-/// The figures in the messages change with every write to the disk, and are no reason to report.
-fn is_alike(one: &Faults, other: &Faults) -> bool {
-    let words = |faults: &Faults| format!("{faults:?}").replace(|it: char| it.is_numeric(), "");
-    one.keys().eq(other.keys()) && words(one) == words(other)
-}
-
-async fn offer(context: &Context, name: String) -> io::Result<()> {
-    let found = context.with_volumes(move |it| Ok(it.forgotten(&name)));
+async fn offer(provisioner: &Provisioner, name: String) -> io::Result<()> {
+    let found = provisioner.volumes.run(move |it| Ok(it.forgotten(&name)));
     if let Some(found) = found.await?
-        && context.tell_of_volumes::<Adoption>(&found.note).await? == Adoption::Rename
+        && provisioner.tell::<Adoption>(&found.note).await? == Adoption::Rename
     {
-        context.with_volumes(|it| it.rename(found)).await?;
+        provisioner.volumes.run(|it| it.rename(found)).await?;
     }
     Ok(())
 }

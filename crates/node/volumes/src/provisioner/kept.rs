@@ -3,26 +3,26 @@
 //! The node only asks. A server deletes the PersistentVolume if no claim has taken it back, and
 //! the order for that deletes the data.
 
+use super::Provisioner;
 use super::keeper::listed;
-use crate::context::Context;
 use crate::limits::{VOLUME_GONE_POLL, VOLUME_NOTE_WAIT};
-use crate::volumes::local::room::shown;
+use crate::local::room::shown;
 use pontoon_csi::local::{Note, TOPIC};
 
-impl Context {
+impl Provisioner {
     /// Makes room for a reservation of `wanted` bytes, or with none for the node itself.
     pub(crate) async fn give_up_kept(&self, wanted: u64) {
-        let volumes = &self.provisioner.volumes;
+        let volumes = &self.volumes;
         let lack = volumes.room.lack(wanted);
         if lack == 0 {
             return;
         }
-        let listed = listed(&self.topics.follow(TOPIC).borrow());
+        let listed = listed(&self.servers.follow(TOPIC).borrow());
         let kept = listed.into_iter();
         let kept: Vec<_> = kept
             .filter_map(|(name, entry)| Some((entry.kept_since?, name)))
             .collect();
-        let chosen = self.with_volumes(move |it| Ok(choose(kept, lack, |name| it.taken_by(name))));
+        let chosen = volumes.run(move |it| Ok(choose(kept, lack, |name| it.taken_by(name))));
         let (names, is_enough) = chosen.await.unwrap_or_default();
         let why = match wanted {
             0 => "its disk is almost full".to_owned(),
@@ -35,7 +35,7 @@ impl Context {
                 name: name.clone(),
                 why: why.clone(),
             };
-            match self.tell_of_volumes(&note).await {
+            match self.tell(&note).await {
                 Ok(true) => going.push(name),
                 Ok(false) => {}
                 Err(error) => return tracing::debug!(%error, "kept volumes stay without a server"),

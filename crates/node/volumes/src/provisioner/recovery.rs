@@ -1,39 +1,50 @@
 //! Brings back a volume whose file system has met an error: its containers are killed, it is
 //! checked and mounted again, and their pods start them as after any other end.
 
-use crate::context::Context;
-use crate::pods::Pods;
-use crate::report::PodRef;
-use crate::view::Stage;
-use crate::volumes::local::look::{Listed, Seen};
+use super::Provisioner;
+use crate::local::LocalVolumes;
+use crate::local::look::{Listed, Seen};
+use crate::mounts::local_volumes;
+use crate::ports::{EventTarget, Workloads};
 use pontoon_csi::local::DAMAGED;
-use pontoon_lifecycle::{Event, EventType};
+use pontoon_lifecycle::internal::container_spec;
+use pontoon_runtime::PodIdentity;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::task::JoinSet;
 
 /// The repairs that are under way. A check of a large volume must not delay the others.
-#[derive(Default)]
 pub(super) struct Repairs {
+    provisioner: Arc<Provisioner>,
+    pods: Arc<dyn Workloads>,
     tasks: JoinSet<(String, bool)>,
     names: BTreeSet<String>,
 }
 
 impl Repairs {
-    pub(super) fn begin(&mut self, pods: &Arc<Pods>, listed: &Listed, seen: &Seen) {
+    pub(super) fn new(provisioner: Arc<Provisioner>, pods: Arc<dyn Workloads>) -> Self {
+        Self {
+            provisioner,
+            pods,
+            tasks: JoinSet::new(),
+            names: BTreeSet::new(),
+        }
+    }
+
+    pub(super) fn begin(&mut self, listed: &Listed, seen: &Seen) {
         for (name, said) in &seen.repaired {
             let message = format!(
                 "had errors in its file system. It was checked, and takes writes again. Writes that were not synced before the error may be lost, and so may files that e2fsck names: {said}"
             );
-            tell(pods, listed, name, "VolumeRepaired", &message);
+            self.tell(listed, name, "VolumeRepaired", &message);
         }
         for name in &seen.damaged {
             if self.names.insert(name.clone()) {
                 let message =
                     "has met an error and takes no writes. Its containers are stopped for a check";
-                tell(pods, listed, name, DAMAGED, message);
-                self.tasks.spawn(repair(Arc::clone(pods), name.clone()));
+                self.tell(listed, name, DAMAGED, message);
+                let (volumes, pods) = (self.provisioner.volumes.clone(), self.pods.clone());
+                self.tasks.spawn(repair(volumes, pods, name.clone()));
             }
         }
     }
@@ -51,25 +62,40 @@ impl Repairs {
         }
         std::future::pending().await
     }
+
+    /// Writes a warning at a volume's claim, and at the pods that have it.
+    fn tell(&self, listed: &Listed, name: &str, reason: &'static str, what: &str) {
+        let Provisioner { node, servers, .. } = &*self.provisioner;
+        let message = format!("volume {name} on node {node} {what}");
+        tracing::warn!(volume = name, reason, what);
+        if let Some(entry) = listed.get(name).filter(|it| !it.names.claim.is_empty()) {
+            let claim = PodIdentity {
+                namespace: entry.names.namespace.clone(),
+                name: entry.names.claim.clone(),
+                uid: entry.names.claim_uid.clone(),
+            };
+            servers.warn(EventTarget::Claim(&claim), reason, message.clone());
+        }
+        for pod in self.pods.users_of(name) {
+            servers.warn(EventTarget::Pod(&pod.id), reason, message.clone());
+        }
+    }
 }
 
-async fn repair(pods: Arc<Pods>, name: String) -> (String, bool) {
-    for driver in [Stage::Live, Stage::Ending]
-        .map(|it| pods.drivers(it))
-        .concat()
-    {
-        for (container, attempt) in driver.view.attempts() {
-            if attempt.running && driver.local_volumes_of(&container).contains(&name) {
+async fn repair(volumes: LocalVolumes, pods: Arc<dyn Workloads>, name: String) -> (String, bool) {
+    for pod in pods.pods() {
+        for (container, id) in &pod.containers {
+            let spec = container_spec(&pod.objects.pod, container);
+            if spec.is_some_and(|it| local_volumes(&pod.objects, &it).contains(&name)) {
                 // It can save nothing, and an orderly end could count as the success of a Job.
-                let runtime = &driver.view.runtime;
-                if let Err(error) = runtime.stop_container(&attempt.id, Duration::ZERO).await {
-                    tracing::warn!(container = %attempt.id, %error, "a container could not be stopped");
+                if let Err(error) = pods.kill(&pod.handler, id).await {
+                    tracing::warn!(container = %id, %error, "a container could not be stopped");
                 }
             }
         }
     }
     let copy = name.clone();
-    let mounted = pods.context().with_volumes(move |volumes| {
+    let mounted = volumes.run(move |volumes| {
         let mounted = volumes.mount(&copy);
         volumes.release_unused();
         mounted
@@ -79,30 +105,4 @@ async fn repair(pods: Arc<Pods>, name: String) -> (String, bool) {
         tracing::error!(volume = name, %error, "a volume with errors is not back");
     }
     (name, mounted.is_ok())
-}
-
-/// Writes a warning at a volume's claim, and at the pods that have it.
-fn tell(pods: &Pods, listed: &Listed, name: &str, reason: &'static str, what: &str) {
-    let context: &Context = pods.context();
-    let event = Event {
-        kind: EventType::Warning,
-        reason,
-        message: format!("volume {name} on node {} {what}", context.node),
-        field_path: None,
-    };
-    tracing::warn!(volume = name, reason, what);
-    if let Some(entry) = listed.get(name).filter(|it| !it.names.claim.is_empty()) {
-        let claim = PodRef {
-            namespace: entry.names.namespace.clone(),
-            name: entry.names.claim.clone(),
-            uid: entry.names.claim_uid.clone(),
-        };
-        let reporter = &context.reporter;
-        reporter.event_about("PersistentVolumeClaim", &claim, &event);
-    }
-    for driver in pods.drivers(Stage::Live) {
-        if driver.snapshot().references.volumes.contains_key(name) {
-            context.reporter.event(&driver.view.pod, &event);
-        }
-    }
 }

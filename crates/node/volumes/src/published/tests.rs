@@ -78,7 +78,7 @@ fn volumes_are_at_kubelets_paths_and_go_without_their_data() {
         assert!(node.has_row(CLAIM) && node.has_row(CACHE));
         assert_eq!(node.mounts(), 2);
     }
-    crate::volumes::remove(&node.at("pods/uid")).unwrap();
+    crate::ephemeral::remove(&node.at("pods/uid")).unwrap();
     assert_eq!(entries(&node.at("kubelet/pods")).unwrap().len(), 0);
     assert!(node.has_row("volumes/pv/data"));
 }
@@ -95,7 +95,7 @@ fn the_mounts_and_files_of_others_stay() {
     // As after a reboot, with a file that was written meanwhile.
     unmount(node.at(CACHE), UnmountFlags::empty()).unwrap();
     fs::write(node.at(CACHE).join("row"), "").unwrap();
-    crate::volumes::remove(&node.at("pods/uid")).unwrap();
+    crate::ephemeral::remove(&node.at("pods/uid")).unwrap();
     assert!([of_driver, CLAIM, CACHE].iter().all(|it| node.has_row(it)));
 }
 
@@ -120,6 +120,6 @@ fn a_driver_can_share_kubelets_directory_on_a_machine_without_shared_mounts() {
     assert!(node.has_row(CLAIM) && node.has_row(CACHE));
     assert_eq!(node.mounts(), 3);
     assert!(share(&node.at("pods"), node.home.path()).is_err());
-    crate::volumes::remove(&node.at("pods/uid")).unwrap();
+    crate::ephemeral::remove(&node.at("pods/uid")).unwrap();
     assert_eq!(node.mounts(), 1);
 }

@@ -1,9 +1,9 @@
 //! The addresses behind an ExternalName service, or behind the URL of an authentication server.
 
 use super::inside::{is_gateway, is_inside};
-use crate::context::Context;
+use crate::cluster::topics::Known;
 use crate::limits::{EXTERNAL_NAME_FIRST_MAX, EXTERNAL_NAME_PERIOD};
-use crate::topics::Known;
+use crate::network::Network;
 use pontoon_network::dataplane::ServiceKey;
 use pontoon_routes::Target;
 use pontoon_routes::tenancy::{
@@ -42,12 +42,12 @@ pub(super) struct Lookup {
 }
 
 impl Lookup {
-    pub(super) fn start(context: Arc<Context>, target: &Target, name: String, port: u16) -> Self {
+    pub(super) fn start(network: Arc<Network>, target: &Target, name: String, port: u16) -> Self {
         let (sender, found) = watch::channel(Ok(Vec::new()));
         let (key, own) = (Permit::key(target), name.clone());
         let is_url = target.host().is_some();
         let task = tokio::spawn(async move {
-            let mut permits = context.topics.follow(EXTERNAL_NAMES_TOPIC);
+            let mut permits = network.cluster.topics.follow(EXTERNAL_NAMES_TOPIC);
             let reach_in = |known: &Known| Reach::of(known, &key, &own, is_url);
             // A changed service can arrive a moment before its permit.
             let permitted = permits.wait_for(|it| reach_in(it) != Reach::Nowhere);
@@ -56,7 +56,7 @@ impl Lookup {
                 .map(drop);
             loop {
                 let reach = reach_in(&permits.borrow());
-                let _ = sender.send(resolve(&context, &own, port, reach, is_url).await);
+                let _ = sender.send(resolve(&network, &own, port, reach, is_url).await);
                 let changed = permits.wait_for(|it| reach_in(it) != reach);
                 let _ = timeout(EXTERNAL_NAME_PERIOD, changed).await.map(drop);
             }
@@ -106,13 +106,13 @@ impl Reach {
     }
 }
 
-async fn resolve(context: &Context, name: &str, port: u16, reach: Reach, is_url: bool) -> Found {
+async fn resolve(network: &Network, name: &str, port: u16, reach: Reach, is_url: bool) -> Found {
     if reach == Reach::Nowhere {
         return Err(Failure::Forbidden("is not allowed by a server".into()));
     }
     // The servers have judged the name of a service.
-    if let Some(key) = service_named(context, name) {
-        let address = context.services.cluster_ip(&key);
+    if let Some(key) = service_named(network, name) {
+        let address = network.services.cluster_ip(&key);
         let missing = || Failure::Forbidden("is not a service with a cluster IP".into());
         return Ok(vec![(address.ok_or_else(missing)?, port).into()]);
     }
@@ -125,10 +125,10 @@ async fn resolve(context: &Context, name: &str, port: u16, reach: Reach, is_url:
             "has only loopback or link-local addresses, which routes may not lead to".into(),
         ));
     }
-    if is_url && found.iter().all(|address| is_gateway(context, *address)) {
+    if is_url && found.iter().all(|address| is_gateway(network, *address)) {
         return Ok(vec![(Target::OWN_ADDRESS, port).into()]);
     }
-    found.retain(|address| reach == Reach::Anywhere || !is_inside(context, *address));
+    found.retain(|address| reach == Reach::Anywhere || !is_inside(network, *address));
     if found.is_empty() {
         return Err(Failure::Forbidden(format!(
             "has only addresses of pods, services or nodes: name a service as NAME.NAMESPACE.svc.DOMAIN, or have an administrator label the namespace {EXTERNAL_NAMES_LABEL}=anywhere"
@@ -138,8 +138,8 @@ async fn resolve(context: &Context, name: &str, port: u16, reach: Reach, is_url:
 }
 
 /// The node's own resolver does not know the cluster's names.
-fn service_named(context: &Context, name: &str) -> Option<ServiceKey> {
-    let settings = context.settings.read();
+fn service_named(network: &Network, name: &str) -> Option<ServiceKey> {
+    let settings = network.cluster.settings.read();
     let name = name
         .trim_end_matches('.')
         .strip_suffix(&settings.as_ref()?.cluster_domain)?;

@@ -1,42 +1,42 @@
 //! The addresses at which the gateway would reach pods as itself, and so pass their network policies.
 
-use crate::context::Context;
+use crate::network::Network;
 use ipnet::IpNet;
 use pontoon_network::dataplane::ServiceKey;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
 /// Whether an address is that of a pod, a service, a load balancer or a node. Node ports and host
 /// ports lead from the last to pods.
-pub(super) fn is_inside(context: &Context, address: SocketAddr) -> bool {
+pub(super) fn is_inside(network: &Network, address: SocketAddr) -> bool {
     let ip = address.ip().to_canonical();
-    let settings = context.settings.read().clone();
+    let settings = network.cluster.settings.read().clone();
     let own = settings
         .iter()
         .flat_map(|it| [&it.service_cidr, &it.pod_cidr]);
     let mut own = own.filter_map(|range| range.parse::<IpNet>().ok());
-    let mut others = context.nodes.all().into_iter();
+    let mut others = network.nodes.all().into_iter();
     own.any(|range| range.contains(&ip))
         || others.any(|node| ip == node.address || IpNet::from(node.pods).contains(&ip))
-        || ip == context.dataplane.node_address()
-        || context.services.has_address(ip)
+        || ip == network.dataplane.node_address()
+        || network.services.has_address(ip)
         || is_local(SocketAddr::new(ip, address.port()))
 }
 
 /// Whether a client would meet the Ingresses at an address: at a node, or where all nodes share one.
-pub(super) fn is_gateway(context: &Context, address: SocketAddr) -> bool {
+pub(super) fn is_gateway(network: &Network, address: SocketAddr) -> bool {
     let ip = address.ip().to_canonical();
     let shared = ServiceKey {
         namespace: "kube-system".to_owned(),
         name: "pontoon-gateway".to_owned(),
     };
     matches!(address.port(), 80 | 443)
-        && (context
+        && (network
             .nodes
             .all()
             .into_iter()
             .any(|node| ip == node.address)
-            || ip == context.dataplane.node_address()
-            || context.services.is_balanced_at(&shared, ip)
+            || ip == network.dataplane.node_address()
+            || network.services.is_balanced_at(&shared, ip)
             || is_local(SocketAddr::new(ip, address.port())))
 }
 

@@ -1,8 +1,8 @@
 //! Between the gateway and the servers, for Deployments that may sleep (ADR 40).
 
-use crate::context::Context;
+use crate::cluster::topics::Known;
 use crate::limits::{SLEEP_NOTE_TIMEOUT, SLEEP_NOTES_COUNT};
-use crate::topics::Known;
+use crate::network::Network;
 use pontoon_gateway::Change;
 use pontoon_network::dataplane::ServiceKey;
 use pontoon_routes::sleep::{Order, Report, TOPIC};
@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 pub(super) struct Sleepers {
-    context: Arc<Context>,
+    network: Arc<Network>,
     topic: watch::Receiver<Known>,
     is_stale: bool,
     /// Whether the gateway must be asked for reports.
@@ -27,10 +27,10 @@ pub(super) struct Sleepers {
 }
 
 impl Sleepers {
-    pub(super) fn new(context: Arc<Context>) -> Self {
+    pub(super) fn new(network: Arc<Network>) -> Self {
         Self {
-            topic: context.topics.follow(TOPIC),
-            context,
+            topic: network.cluster.topics.follow(TOPIC),
+            network,
             is_stale: true,
             is_due: true,
             services: None,
@@ -42,7 +42,7 @@ impl Sleepers {
     /// Returns when a server has sent the orders. An older server never does, so it waits only if the
     /// ledger has some: those may open a gate that the gateway has promised to keep closed.
     pub(super) async fn fresh(&mut self) {
-        // The sender lives as long as the context.
+        // The sender lives as long as the network.
         let _ = (self.topic)
             .wait_for(|it| it.revision.is_some() || it.entries.is_empty())
             .await;
@@ -81,7 +81,7 @@ impl Sleepers {
                 name: target.service.clone(),
             };
             if services.contains(&key) {
-                self.context.services.keep_ready(&key, pods);
+                self.network.services.keep_ready(&key, pods);
             }
         }
     }
@@ -114,9 +114,13 @@ impl Sleepers {
         }
         // Held requests come first.
         reports.sort_by_key(|(_, report)| *report);
-        let context = Arc::clone(&self.context);
+        let network = Arc::clone(&self.network);
         self.notes.spawn(async move {
-            let told = timeout(SLEEP_NOTE_TIMEOUT, context.tell::<()>(TOPIC, &reports)).await;
+            let told = timeout(
+                SLEEP_NOTE_TIMEOUT,
+                network.cluster.tell::<()>(TOPIC, &reports),
+            )
+            .await;
             if !matches!(told, Ok(Ok(()))) {
                 tracing::debug!(?told, "no server took the gateway's reports on sleep");
             }

@@ -1,9 +1,9 @@
 //! What the gateway has been told, and so what it must be told next.
 
 use super::external::Lookup;
-use crate::context::Context;
 use crate::limits::EXTERNAL_NAME_FIRST_MAX;
-use crate::services::follower::Destination;
+use crate::network::Network;
+use crate::network::services::follower::Destination;
 use imbl::{OrdMap, ordmap::DiffItem};
 use pontoon_gateway::Change;
 use pontoon_network::dataplane::ServiceKey;
@@ -15,7 +15,7 @@ use tokio::time::Instant;
 type Table = OrdMap<String, Arc<str>>;
 
 pub(super) struct Told {
-    context: Arc<Context>,
+    network: Arc<Network>,
     table: Table,
     /// By the key of their site.
     targets: BTreeMap<String, BTreeSet<Target>>,
@@ -27,9 +27,9 @@ pub(super) struct Told {
 }
 
 impl Told {
-    pub(super) fn new(context: Arc<Context>) -> Self {
+    pub(super) fn new(network: Arc<Network>) -> Self {
         Self {
-            context,
+            network,
             table: Table::new(),
             targets: BTreeMap::new(),
             used: BTreeMap::new(),
@@ -74,13 +74,13 @@ impl Told {
             self.external.remove(&target);
             let destination = match target.host() {
                 Some((name, port)) => Some(Destination::Name(name.to_owned(), port)),
-                None => self.context.services.destination(&key, &target.port),
+                None => self.network.services.destination(&key, &target.port),
             };
             match destination {
                 None => change.endpoints.push((target, Vec::new())),
                 Some(Destination::Pods(pods)) => change.endpoints.push((target, pods)),
                 Some(Destination::Name(name, port)) => {
-                    let lookup = Lookup::start(Arc::clone(&self.context), &target, name, port);
+                    let lookup = Lookup::start(Arc::clone(&self.network), &target, name, port);
                     self.external.insert(target, lookup);
                 }
             }

@@ -1,43 +1,56 @@
 //! The conditions `ServicesUnreachable` and `DNSUnreachable`. Both use the service `kubernetes`,
 //! which every cluster has, and go through the addresses and rules that pods use.
 
-use crate::context::Context;
+use crate::cluster::observed::Observation;
 use crate::limits::{PATH_FAILURES_COUNT, PATH_PERIOD, PATH_RETRY, PATH_TIMEOUT};
-use crate::observed::Observation;
-use crate::services::follower::Destination;
+use crate::network::Network;
+use crate::network::services::follower::Destination;
 use pontoon_network::dataplane::ServiceKey;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use tokio::net::TcpStream;
-use tokio::sync::watch;
 
-pub(super) async fn services(context: Arc<Context>, mut synced: watch::Receiver<bool>) {
-    let _ = synced.wait_for(|synced| *synced).await;
+pub(super) async fn services(network: Arc<Network>) {
+    let _ = network.cluster.synced.clone().wait_for(|it| *it).await;
     let look = || async {
-        let address = context.services.cluster_ip(&api())?;
-        let Destination::Pods(servers) = context.services.destination(&api(), "https")? else {
+        let address = network.services.cluster_ip(&api())?;
+        let Destination::Pods(servers) = network.services.destination(&api(), "https")? else {
             return None;
         };
         // No rule leads to a server that listens on loopback only.
         if servers.iter().any(|server| server.ip().is_loopback()) {
             return None;
         }
-        service(context.node.as_str(), (address, 443).into(), &servers).await
+        service(
+            network.cluster.node.as_str(),
+            (address, 443).into(),
+            &servers,
+        )
+        .await
     };
-    repeat(look, |seen| context.observe("ServicesUnreachable", seen)).await;
+    repeat(look, |seen| {
+        network.cluster.observe("ServicesUnreachable", seen)
+    })
+    .await;
 }
 
-pub(super) async fn names(context: Arc<Context>, mut synced: watch::Receiver<bool>) {
-    let _ = synced.wait_for(|synced| *synced).await;
+pub(super) async fn names(network: Arc<Network>) {
+    let _ = network.cluster.synced.clone().wait_for(|it| *it).await;
     let look = || async {
-        let expected = context.services.cluster_ip(&api())?;
-        let domain = context.settings.read().as_ref()?.cluster_domain.clone();
+        let expected = network.services.cluster_ip(&api())?;
+        let domain = network
+            .cluster
+            .settings
+            .read()
+            .as_ref()?
+            .cluster_domain
+            .clone();
         let name = format!("kubernetes.default.svc.{}.", domain.trim_end_matches('.'));
-        let server = (context.dataplane.dns_address(), 53).into();
-        Some(name_server(context.node.as_str(), server, &name, expected).await)
+        let server = (network.dataplane.dns_address(), 53).into();
+        Some(name_server(network.cluster.node.as_str(), server, &name, expected).await)
     };
-    repeat(look, |seen| context.observe("DNSUnreachable", seen)).await;
+    repeat(look, |seen| network.cluster.observe("DNSUnreachable", seen)).await;
 }
 
 fn api() -> ServiceKey {

@@ -4,8 +4,8 @@
 //! few. So each node has as many witnesses, and similar names do not put them into one rack.
 //! Misses are counted in rounds: an agent that did not run has missed nothing.
 
+use crate::cluster::observed::Observation;
 use crate::limits::{LOST_ROUNDS_COUNT, PEERS_COUNT, UNREACHABLE_ROUNDS_COUNT};
-use crate::observed::Observation;
 use pontoon_network::dataplane::RemoteNode;
 use pontoon_network::probing::{Prober, Route, pod_side};
 use serde::Serialize;

@@ -4,8 +4,8 @@
 //! a server answers when all connected nodes have that in their rules. Open connections go on.
 
 use super::{Services, Standing, State};
-use crate::context::Context;
 use crate::limits::FAREWELL_MAX;
+use crate::network::Network;
 use pontoon_services::PodId;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -19,7 +19,7 @@ pub(crate) struct Progress {
     pub(crate) revision: u64,
 }
 
-impl Context {
+impl Network {
     /// Returns when nobody sends new connections to a pod that is about to end. A pod that no service
     /// sends any is not waited for, and no pod longer than its grace period.
     pub(crate) async fn farewell(&self, uid: &str, grace: Duration) {

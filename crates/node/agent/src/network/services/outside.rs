@@ -2,8 +2,8 @@
 //! follow the rules in the kernel, so the node attracts no traffic that it cannot serve.
 
 use super::balancer::Balancer;
-use crate::context::Context;
 use crate::limits::{HEALTH_CHECK_CLIENTS_COUNT, HEALTH_CHECK_TIMEOUT, RULES_RETRY_MAX};
+use crate::network::Network;
 use hyper::{Response, StatusCode, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
 use pontoon_identity::strangers::Strangers;
@@ -20,12 +20,15 @@ use tokio::task::{AbortHandle, JoinSet};
 pub(super) type Balancers = BTreeMap<ServiceKey, Balancer>;
 
 /// Starts the work, on nodes that can serve clients from outside.
-pub(crate) fn start(context: &Arc<Context>, tasks: &mut JoinSet<()>) {
-    if !context.dataplane.serves_outside() {
+pub(crate) fn start(network: &Arc<Network>, tasks: &mut JoinSet<()>) {
+    if !network.dataplane.serves_outside() {
         return;
     }
-    let (context, mut topic) = (Arc::clone(context), context.topics.follow(pool::NAME));
-    let mut balancers = context.services.balancers.subscribe();
+    let (network, mut topic) = (
+        Arc::clone(network),
+        network.cluster.topics.follow(pool::NAME),
+    );
+    let mut balancers = network.services.balancers.subscribe();
     tasks.spawn(keep_health_ports(balancers.clone()));
     tasks.spawn(async move {
         loop {
@@ -37,12 +40,12 @@ pub(crate) fn start(context: &Arc<Context>, tasks: &mut JoinSet<()>) {
             let all = balancers.borrow_and_update().clone();
             let claims = all
                 .values()
-                .flat_map(|balancer| balancer.claims(&context.node, &pools))
+                .flat_map(|balancer| balancer.claims(&network.cluster.node, &pools))
                 .collect();
-            let failed = context.dataplane.announce(claims).inspect_err(|error| {
+            let failed = network.dataplane.announce(claims).inspect_err(|error| {
                 tracing::warn!(%error, "addresses of pools cannot be announced; trying again");
             });
-            // The context keeps both senders.
+            // The network keeps both senders.
             tokio::select! {
                 _ = topic.changed() => {}
                 _ = balancers.changed() => {}

@@ -1,7 +1,7 @@
 //! The rules follow the node's zone, which people may change at any time.
 
 use super::Services;
-use crate::topics::{Known, Topics};
+use crate::cluster::topics::{Known, Topics};
 use pontoon_services::{ZONE_LABEL, ZONE_TOPIC};
 use std::sync::Arc;
 use tokio::task::JoinSet;

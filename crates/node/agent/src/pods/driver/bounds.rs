@@ -2,9 +2,10 @@
 
 use super::Driver;
 use crate::limits::POD_PIDS_SHARE;
-use crate::{container, machine};
+use crate::pods::container;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_runtime::cgroup::DiskIo;
+use pontoon_runtime::internal::machine;
 use pontoon_runtime::{Capability, ResourceLimits, SandboxId};
 use pontoon_types::quantity::Quantity;
 
@@ -14,7 +15,7 @@ impl Driver {
         // A node that cannot limit processes warns only if somebody asked for it.
         let can = self.view.runtime.capabilities().has(Capability::PidsLimit);
         let usual = || can.then(|| machine::pids().capacity / POD_PIDS_SHARE);
-        let set = self.context.options.housekeeping.pod_pids;
+        let set = self.node.pod_pids;
         limits.pids_limit = set.or_else(usual).filter(|most| *most > 0);
         limits
     }

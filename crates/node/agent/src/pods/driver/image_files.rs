@@ -2,12 +2,12 @@
 //! content of its claims. Containers of Docker get both, so compose files count on them.
 
 use super::Driver;
-use crate::container::mount_path;
-use crate::volumes::{self, claims, fill};
 use k8s_openapi::api::core::v1::{Container, Pod};
 use pontoon_runtime::SandboxId;
 use pontoon_runtime::runc::account::{Account, Accounts};
 use pontoon_runtime::runc::volumes::read_below;
+use pontoon_volumes::internal::mounts::mount_path;
+use pontoon_volumes::internal::mounts::{self, fill};
 use sha2::{Digest, Sha256};
 use std::io;
 use std::os::fd::OwnedFd;
@@ -89,16 +89,16 @@ impl Driver {
     /// The named claims that the container may write to as a whole, and where it has them.
     fn fillable(&self, pod: &Pod, container: &Container) -> Vec<(PathBuf, PathBuf)> {
         let (names, mut all) = (annotation(pod, FILL).unwrap_or_default(), Vec::new());
-        for (mount, volume) in volumes::mounted(pod, container) {
+        for (mount, volume) in mounts::mounted(pod, container) {
             if names.split(',').any(|it| it.trim() == volume.name)
                 && volume.persistent_volume_claim.is_some()
-                && !claims::is_read_only(volume)
+                && !mounts::is_read_only(volume)
                 && mount.read_only != Some(true)
                 && mount.sub_path.is_none()
                 && mount.sub_path_expr.is_none()
             {
                 all.push((
-                    volumes::path_of(&self.volumes_directory(), volume),
+                    mounts::path_of(&self.volumes.directory(), volume),
                     mount_path(&mount.mount_path),
                 ));
             }

@@ -1,16 +1,19 @@
 //! What only some containers need at their start: a target, kernel parameters, propagation, and
 //! images as volumes.
 
-use super::{Current, Driver};
-use crate::{container, privileges, protections, volumes};
+use super::Driver;
+use crate::pods::privileges;
+use crate::pods::protections;
 use k8s_openapi::api::core::v1::{Container, ImageVolumeSource, Pod};
 use pontoon_lifecycle::ephemeral;
+use pontoon_lifecycle::internal::PodObjects;
 use pontoon_runtime::{ContainerId, ProcessScope, Propagation, SandboxId, StartOptions};
+use pontoon_volumes::internal::mounts;
 
 impl Driver {
     pub(super) fn start_options(
         &self,
-        current: &Current,
+        current: &PodObjects,
         container: &Container,
     ) -> Result<StartOptions, String> {
         let (pod, mut options) = (&*current.pod, StartOptions::default());
@@ -23,20 +26,18 @@ impl Driver {
         protections::check(&options, runtime)?;
         protections::check_selinux(pod, container, protections::selinux_enforces)?;
         options.host_ipc = spec.host_ipc == Some(true);
-        options.sysctls = self.context.admission.sysctls(pod);
+        options.sysctls = self.node.admission.sysctls(pod);
         options.target = self.target(pod, &container.name)?;
-        for (mount, volume) in volumes::mounted(pod, container) {
+        for (mount, volume) in mounts::mounted(pod, container) {
             let way = match mount.mount_propagation.as_deref() {
                 Some("HostToContainer") => Propagation::HostToContainer,
                 Some("Bidirectional") => Propagation::Bidirectional,
                 _ => continue,
             };
-            let path = volumes::path_of(&self.volumes_directory(), volume);
-            let pods = self.context.directory.join("pods");
-            let Err(error) = volumes::published::share(&pods, &path) else {
+            let Err(error) = self.volumes.share(volume) else {
                 options
                     .propagation
-                    .insert(container::mount_path(&mount.mount_path), way);
+                    .insert(mounts::mount_path(&mount.mount_path), way);
                 continue;
             };
             let message = format!("mountPropagation of volume {}: {error}", volume.name);
@@ -50,13 +51,13 @@ impl Driver {
     }
 
     /// A pod that asks for a stronger isolation must never fall back to the runtime's own.
-    fn other_handler(&self, current: &Current) -> Result<Option<String>, String> {
+    fn other_handler(&self, current: &PodObjects) -> Result<Option<String>, String> {
         let (runtime, spec) = (&self.view.runtime, current.pod.spec.as_ref());
         let Some(class) = spec.and_then(|spec| spec.runtime_class_name.as_ref()) else {
             return Ok(None);
         };
         let named = current.references.handlers.get(class);
-        match named.map(|handler| self.context.resolve_alias(handler)) {
+        match named.map(|handler| self.node.host.resolve_alias(handler)) {
             Some(handler) => Ok((handler != runtime.handler()).then(|| handler.clone())),
             None if runtime.other_handlers().is_empty() => Ok(None),
             None => Err(format!("RuntimeClass {class:?} not found")),
@@ -84,7 +85,7 @@ impl Driver {
         pod: &Pod,
         container: &Container,
     ) -> Result<(), String> {
-        let (runtime, directory) = (&self.view.runtime, self.volumes_directory());
+        let (runtime, directory) = (&self.view.runtime, self.volumes.directory());
         if !runtime.uses_files() {
             return Ok(());
         }
@@ -114,7 +115,7 @@ pub(super) fn images<'a>(
     pod: &'a Pod,
     container: &'a Container,
 ) -> Vec<(&'a str, &'a ImageVolumeSource)> {
-    let all = volumes::mounted(pod, container);
+    let all = mounts::mounted(pod, container);
     all.filter_map(|(_, volume)| Some((&*volume.name, volume.image.as_ref()?)))
         .collect()
 }

@@ -2,10 +2,10 @@
 //! the node keeps the new pod from the old one's data.
 
 use super::Driver;
-use crate::view::{PodView, Stage};
-use crate::volumes::{self, VolumeError, claims};
+use crate::pods::view::{PodView, Stage};
 use k8s_openapi::api::core::v1::{Pod, Volume};
 use pontoon_types::volume;
+use pontoon_volumes::internal::{VolumeError, mounts};
 use std::path::Path;
 use std::sync::{Arc, Weak};
 
@@ -57,7 +57,7 @@ fn shared_volume<'a>(old: &Pod, new: &'a Pod) -> Option<&'a Volume> {
 fn written(pod: &Pod) -> impl Iterator<Item = (&Volume, Data<'_>)> {
     let namespace = pod.metadata.namespace.as_deref();
     let claims = volume::claims_of(pod)
-        .filter(|(volume, _)| !claims::is_read_only(volume))
+        .filter(|(volume, _)| !mounts::is_read_only(volume))
         .map(move |(volume, name)| (volume, Data::Claim(namespace, name)));
     let paths = (pod.spec.iter())
         .flat_map(|spec| {
@@ -66,7 +66,7 @@ fn written(pod: &Pod) -> impl Iterator<Item = (&Volume, Data<'_>)> {
                 .flatten()
                 .chain(&spec.containers)
         })
-        .flat_map(|container| volumes::mounted(pod, container))
+        .flat_map(|container| mounts::mounted(pod, container))
         .filter(|(mount, _)| mount.read_only != Some(true))
         .filter_map(|(_, it)| Some((it, Data::HostPath(it.host_path.as_ref()?.path.as_ref()))));
     claims.chain(paths)

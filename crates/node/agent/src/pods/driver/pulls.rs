@@ -7,7 +7,8 @@
 use super::{Answer, Driver, options};
 use crate::limits::{PULL_PAUSE_AGE_DIVISOR, PULL_PAUSE_FIRST, PULL_PAUSE_MAX};
 use crate::metrics::Operation;
-use crate::{container, images};
+use crate::pods::container;
+use pontoon_lifecycle::internal::container_spec;
 use pontoon_lifecycle::{Input, PullStep};
 use pontoon_runtime::progress::{self, Observer, Progress};
 use pontoon_runtime::{ImageRequest, ImageStatus, PullPolicy, RuntimeError};
@@ -63,7 +64,7 @@ impl Driver {
         answers: &mpsc::Sender<Answer>,
     ) -> Input {
         let pod = self.snapshot().pod;
-        let Some(spec) = Self::container_spec(&pod, &container) else {
+        let Some(spec) = container_spec(&pod, &container) else {
             return Input::Tick;
         };
         let request = |image: &Option<String>, policy: &Option<String>| ImageRequest {
@@ -71,16 +72,16 @@ impl Driver {
             policy: container::pull_policy(policy.as_deref()),
             logins: self.snapshot().references.logins(&pod),
         };
-        let cause = |error: &RuntimeError| {
+        let explain = |error: &RuntimeError| {
             let missing = self.snapshot().references.missing_pull_secrets(&pod);
-            missing.iter().fold(images::cause(error), |cause, name| {
+            missing.iter().fold(cause(error), |cause, name| {
                 format!("{cause}; the pull secret {name:?} does not exist")
             })
         };
         for (volume, source) in options::images(&pod, &spec) {
             let request = request(&source.reference, &source.pull_policy);
             if let Err(error) = self.pull(&container, &request, answers).await {
-                let (image, cause) = (&request.image, cause(&error));
+                let (image, cause) = (&request.image, explain(&error));
                 return Input::ImageFailed {
                     container,
                     reason: reason(request.policy, &error).to_owned(),
@@ -101,7 +102,7 @@ impl Driver {
             Err(error) => Input::ImageFailed {
                 container,
                 reason: reason(request.policy, &error).to_owned(),
-                message: cause(&error),
+                message: explain(&error),
             },
         }
     }
@@ -118,8 +119,15 @@ impl Driver {
             answers,
             has_begun: false,
         };
-        let began = self.context.world.clock().monotonic();
-        let age = || self.context.world.clock().monotonic().saturating_sub(began);
+        let began = self.node.host.world.clock().monotonic();
+        let age = || {
+            self.node
+                .host
+                .world
+                .clock()
+                .monotonic()
+                .saturating_sub(began)
+        };
         let operation = Operation::begin();
         let (pull, observer) = progress::observe(self.view.runtime.pull_image(request));
         let pulled = tokio::select! {
@@ -154,7 +162,7 @@ impl Driver {
         if observer.wait_for(Option::is_some).await.is_err() {
             return std::future::pending().await;
         }
-        let pulls: Pulls = self.context.pulls.clone();
+        let pulls: Pulls = self.node.pulls.clone();
         steps.begin().await;
         tokio::time::sleep(PULL_PAUSE_FIRST).await;
         loop {
@@ -173,5 +181,16 @@ fn reason(policy: PullPolicy, error: &RuntimeError) -> &'static str {
         RuntimeError::ImageNotFound { .. } if policy == PullPolicy::Never => "ErrImageNeverPull",
         RuntimeError::InvalidImageName { .. } => "InvalidImageName",
         _ => "ErrImagePull",
+    }
+}
+
+/// Why a pull failed, without the name of the image. A failure of the network is
+/// [`RuntimeError::Unavailable`] too, so the runtime is not blamed.
+pub(crate) fn cause(error: &RuntimeError) -> String {
+    match error {
+        RuntimeError::InvalidImageName { message, .. }
+        | RuntimeError::ImageNotFound { message, .. }
+        | RuntimeError::Unavailable { message } => message.clone(),
+        other => other.to_string(),
     }
 }

@@ -1,8 +1,9 @@
 //! New limits for a pod that runs.
 
 use super::Driver;
-use crate::container;
+use crate::pods::container;
 use k8s_openapi::api::core::v1::Pod;
+use pontoon_lifecycle::internal::container_spec;
 use pontoon_runtime::{ContainerState, ResourceLimits, RuntimeError, SandboxId};
 
 impl Driver {
@@ -59,7 +60,7 @@ impl Driver {
 
     async fn resize_containers(&self, pod: &Pod) -> Result<(), String> {
         for (name, attempt) in self.view.attempts() {
-            if let Some(spec) = Self::container_spec(pod, &name).filter(|_| attempt.running) {
+            if let Some(spec) = container_spec(pod, &name).filter(|_| attempt.running) {
                 let limits = container::limits(pod, &spec);
                 let resized = self
                     .view

@@ -1,13 +1,13 @@
 //! The pod's sandbox: its network, its resolver's files, and everything's removal.
 
-use super::{Driver, is_host_network, remove_tree};
-use crate::bandwidth;
-use crate::container;
+use super::{Driver, is_host_network};
 use crate::metrics::runtime_call;
-use crate::privileges;
-use crate::protections;
-use crate::published_logs;
-use crate::view::PodAddresses;
+use crate::pods::bandwidth;
+use crate::pods::container;
+use crate::pods::privileges;
+use crate::pods::protections;
+use crate::pods::published_logs;
+use crate::pods::view::PodAddresses;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_dns::resolv::{self, ClusterDns, HostAlias, PodDnsConfig, Policy, ResolvConf};
 use pontoon_lifecycle::Input;
@@ -42,7 +42,7 @@ impl Driver {
         }
         let (place, logs) = tokio::join!(self.attach(&pod), self.make_logs());
         let place = place?;
-        if let Some(policies) = self.context.policies.as_ref().filter(|_| !place.host) {
+        if let Some(policies) = self.node.network.policies.as_ref().filter(|_| !place.host) {
             policies.protect(&self.view.pod.uid, &place.ips).await?;
         }
         self.limit_bandwidth(&pod).await?;
@@ -59,7 +59,7 @@ impl Driver {
         *self.sandbox.lock() = Some(id);
         if let Some(namespace) = own {
             let uid = PodUid::new(&self.view.pod.uid);
-            let moved = self.context.dataplane.move_into(&uid, namespace).await;
+            let moved = self.node.network.dataplane.move_into(&uid, namespace).await;
             moved.map_err(|error| format!("network: {error}"))?;
             // The link is a new one, and needs all that was set on the first.
             self.limit_bandwidth(&pod).await?;
@@ -72,7 +72,7 @@ impl Driver {
     pub(crate) async fn configure_link(&self) {
         let (pod, uid) = (self.snapshot().pod, PodUid::new(&self.view.pod.uid));
         let ports = super::host_ports::bound(&pod);
-        let bound = self.context.dataplane.bind_ports(&uid, &ports).await;
+        let bound = self.node.network.dataplane.bind_ports(&uid, &ports).await;
         let limited = self.limit_bandwidth(&pod).await;
         if let Err(error) = bound.map_err(|error| error.to_string()).and(limited) {
             tracing::warn!(pod = %self.view.pod.name, error, "a repaired link lacks a setting");
@@ -89,7 +89,7 @@ impl Driver {
             Err("the pod has hostNetwork".to_owned())
         } else {
             let uid = PodUid::new(&self.view.pod.uid);
-            let limited = self.context.dataplane.limit(&uid, limits).await;
+            let limited = self.node.network.dataplane.limit(&uid, limits).await;
             limited.map_err(|error| error.to_string())
         };
         if let Err(why) = limited {
@@ -103,7 +103,7 @@ impl Driver {
         if !self.view.runtime.uses_files() {
             return Ok(());
         }
-        if let Some(root) = &self.context.options.log_root
+        if let Some(root) = &self.node.log_root
             && let Err(error) = published_logs::make(root, &self.view.logs).await
         {
             let message = format!("logs cannot be kept below {}: {error}", root.display());
@@ -118,10 +118,10 @@ impl Driver {
         let class = pod.spec.as_ref()?.runtime_class_name.as_ref()?;
         let references = self.snapshot().references;
         let named = references.handlers.get(class);
-        match named.map(|handler| self.context.resolve_alias(handler)) {
+        match named.map(|handler| self.node.host.resolve_alias(handler)) {
             Some(handler) if self.view.runtime.other_handlers().contains(handler) => None,
             None => Some(format!("RuntimeClass \"{class}\" not found")),
-            Some(handler) if !self.context.runtimes.contains_key(handler) => {
+            Some(handler) if !self.node.host.runtimes.contains_key(handler) => {
                 Some(format!("no runtime for \"{handler}\" is configured"))
             }
             Some(handler) if handler != self.view.runtime.handler() => Some(format!(
@@ -154,7 +154,7 @@ impl Driver {
     }
 
     fn cluster_domain(&self) -> String {
-        let settings = self.context.settings.read();
+        let settings = self.node.cluster.settings.read();
         let domain = settings.as_ref().map(|s| s.cluster_domain.clone());
         domain
             .filter(|domain| !domain.is_empty())
@@ -165,7 +165,7 @@ impl Driver {
     pub(crate) fn introduce(&self) {
         if let Some(ip) = self.own_ip() {
             let conf = self.resolv_conf(&self.snapshot().pod, false);
-            self.context.names.pod_joined(ip, &conf.searches);
+            self.node.network.names.pod_joined(ip, &conf.searches);
         }
     }
 
@@ -178,7 +178,7 @@ impl Driver {
         let spec = pod.spec.as_ref();
         let policy = Policy::of(spec.and_then(|s| s.dns_policy.as_deref()), host_network);
         let cluster = ClusterDns {
-            server: self.context.dataplane.dns_address(),
+            server: self.node.network.dataplane.dns_address(),
             domain: self.cluster_domain(),
         };
         let config = spec.and_then(|s| s.dns_config.as_ref());
@@ -197,7 +197,7 @@ impl Driver {
                 .filter_map(|option| Some((option.name.clone()?, option.value.clone())))
                 .collect(),
         });
-        let mut node = (*self.context.node_resolv_conf()).clone();
+        let mut node = (*self.node.network.node_resolv_conf()).clone();
         // A name server at a loopback address shows that pods share the node's network.
         if !host_network && !cluster.server.is_loopback() {
             node.replace_loopback(cluster.server);
@@ -260,37 +260,13 @@ impl Driver {
     /// Frees the pod's network, volumes and devices.
     async fn free(&self) -> Result<(), String> {
         if let Some(ip) = self.own_ip() {
-            self.context.names.pod_left(ip);
+            self.node.network.names.pod_left(ip);
         }
         let uid = PodUid::new(&self.view.pod.uid);
-        let detached = self.context.dataplane.detach(&uid).await;
+        let detached = self.node.network.dataplane.detach(&uid).await;
         detached.map_err(|error| format!("network: {error}"))?;
-        self.discard_empty_dirs().await?;
-        let directory = self.context.pod_directory(&self.view.pod.uid);
-        remove_tree(&directory).await.inspect_err(|error| {
-            tracing::warn!(pod = %self.view.pod.name, error, "the files of a pod could not be removed");
-        })?;
-        self.unmount_csi().await?;
-        if pontoon_types::volume::claims_of(&self.snapshot().pod).count() > 0 {
-            let local = self.context.provisioner.volumes.clone();
-            let released = tokio::task::spawn_blocking(move || local.release_unused()).await;
-            released.map_err(|panicked| panicked.to_string())?;
-        }
-        self.release_claims().await
-    }
-
-    /// The pod does not wait for their removal.
-    async fn discard_empty_dirs(&self) -> Result<(), String> {
-        let pod = self.snapshot().pod;
-        let volumes = pod.spec.iter().flat_map(|s| s.volumes.iter().flatten());
-        for volume in volumes.filter(|volume| volume.empty_dir.is_some()) {
-            let path = self.volumes_directory().join(&volume.name);
-            let name = format!("{}_{}", self.view.pod.uid, volume.name);
-            let trash = self.context.trash.clone();
-            let moved = tokio::task::spawn_blocking(move || trash.discard(&path, &name)).await;
-            moved.map_err(|panicked| panicked.to_string())?;
-        }
-        Ok(())
+        self.volumes.release().await.map_err(|it| it.to_string())?;
+        self.node.plugins.release(&self.view.pod.uid).await
     }
 
     pub(super) async fn remove_sandbox(&self) -> Input {
@@ -305,8 +281,9 @@ impl Driver {
         self.remove_sandboxes(None).await?;
         self.free().await?;
         let (uid, logs) = (self.view.pod.uid.clone(), self.view.logs.clone());
-        self.context
-            .with_past(move |past| past.logs.keep_pod(&uid, &logs))
+        self.node
+            .past
+            .run(move |past| past.logs.keep_pod(&uid, &logs))
             .await;
         let removed = published_logs::remove(&self.view.logs).await;
         removed.map_err(|error| format!("{}: {error}", self.view.logs.display()))

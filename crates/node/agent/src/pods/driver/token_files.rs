@@ -8,6 +8,7 @@
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_identity::account_token::lifetime;
+use pontoon_volumes::internal::{TokenFile, Tokens};
 use pontoon_world::Clock;
 use std::collections::BTreeMap;
 use std::fs;
@@ -27,12 +28,6 @@ const RENEWAL_MAX: SignedDuration = SignedDuration::from_hours(24);
 
 /// The copy of a pod's tokens, beside its directory of volumes.
 const COPY: &str = "tokens.json";
-
-/// Where a token belongs: the volume, and the path in it.
-pub(crate) type TokenFile = (String, String);
-
-/// Every token of a pod by its place.
-pub(crate) type Tokens = BTreeMap<TokenFile, String>;
 
 /// A token that a pod asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,13 +1,13 @@
 //! Gets the tokens of a pod's service account from a server, and renews them for as long as the pod lives.
 
 use super::Driver;
+use super::token_files::{self, Wanted};
 use crate::limits::{TOKEN_LOOK_PERIOD, TOKEN_RETRY, TOKEN_TIMEOUT};
-use crate::volumes::VolumeError;
-use crate::volumes::tokens::{self, TokenFile, Tokens, Wanted};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_identity::account_token::key_id;
 use pontoon_identity::authority::generations::Announcement;
 use pontoon_lifecycle::Input;
+use pontoon_volumes::internal::{TokenFile, Tokens, VolumeError};
 use pontoon_wire::node::v1::AccountTokenRequest;
 use pontoon_wire::node::v1::nodes_client::NodesClient;
 use std::path::Path;
@@ -19,8 +19,8 @@ impl Driver {
     /// as it is: a pod outlives its servers.
     pub(super) async fn tokens(&self, pod: &Pod, directory: &Path) -> Result<Tokens, VolumeError> {
         let mut found = Tokens::new();
-        for wanted in tokens::wanted(pod) {
-            let present = tokens::present(directory, &wanted.place);
+        for wanted in token_files::wanted(pod) {
+            let present = token_files::present(directory, &wanted.place);
             let token = match present {
                 Some(token) if !self.until_renewal(&wanted.place, &token).is_zero() => token,
                 Some(token) => match self.ask(&wanted, Duration::ZERO).await {
@@ -50,12 +50,12 @@ impl Driver {
         if self.is_of_old_key(token) {
             return Duration::ZERO;
         }
-        let clock = self.context.world.clock();
+        let clock = self.node.host.world.clock();
         self.renewals.lock().left(place, token, clock)
     }
 
     fn is_of_old_key(&self, token: &str) -> bool {
-        let old = self.context.old_token_keys.borrow();
+        let old = self.node.cluster.old_token_keys.borrow();
         !old.is_empty() && key_id(token).is_some_and(|id| old.contains(&id))
     }
 
@@ -73,10 +73,13 @@ impl Driver {
     }
 
     async fn present_tokens(&self) -> Tokens {
-        let (directory, pod) = (self.volumes_directory(), self.snapshot().pod);
+        let (directory, pod) = (self.volumes.directory(), self.snapshot().pod);
         let read = move || -> Tokens {
-            let places = tokens::wanted(&pod).into_iter().map(|wanted| wanted.place);
-            let token = |place| tokens::present(&directory, &place).map(|token| (place, token));
+            let places = token_files::wanted(&pod)
+                .into_iter()
+                .map(|wanted| wanted.place);
+            let token =
+                |place| token_files::present(&directory, &place).map(|token| (place, token));
             places.filter_map(token).collect()
         };
         // An error means that the function panicked. Then the next look decides.
@@ -85,7 +88,7 @@ impl Driver {
 
     /// Asks the server of the session. Waits at most `patience` for a session.
     async fn ask(&self, wanted: &Wanted, patience: Duration) -> Result<String, String> {
-        let mut line = self.context.line.subscribe();
+        let mut line = self.node.cluster.line.subscribe();
         let server = tokio::time::timeout(patience, line.wait_for(Option::is_some)).await;
         let server = server.ok().and_then(Result::ok);
         let server = server.and_then(|server| server.clone());
@@ -113,7 +116,7 @@ impl Driver {
 
     /// Renews the tokens of the pod whenever they are due. Never ends.
     pub(crate) async fn keep_tokens(&self) {
-        let mut old_keys = self.context.old_token_keys.subscribe();
+        let mut old_keys = self.node.cluster.old_token_keys.subscribe();
         loop {
             let present = self.present_tokens().await;
             let waits = present
@@ -129,10 +132,10 @@ impl Driver {
                         let pod = &self.view.pod;
                         tracing::warn!(pod = %pod.name, volume, message, "a volume cannot be renewed yet");
                     }
-                    self.context.world.entropy().jitter(TOKEN_RETRY)
+                    self.node.host.world.entropy().jitter(TOKEN_RETRY)
                 }
             };
-            // The context has the sender, so only a change ends the pause early.
+            // The node has the sender, so only a change ends the pause early.
             let _ = tokio::time::timeout(pause, old_keys.changed()).await;
         }
     }

@@ -1,6 +1,6 @@
 #![allow(clippy::unwrap_used)]
 use super::*;
-use crate::hooks;
+use crate::pods::hooks;
 use pontoon_runtime::fake::FakeRuntime;
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};

@@ -1,7 +1,7 @@
 //! Resize in place. Machine, driver and ledger see only amounts for which the node has room.
 
 use super::{Assignment, PodTask};
-use crate::driver::Answer;
+use crate::pods::driver::Answer;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_lifecycle::Input;
@@ -26,7 +26,7 @@ impl PodTask {
         let (wanted, held) = (sizes(pod), sizes(self.machine.pod()));
         self.wanted = None;
         if wanted != held
-            && let Err(pending) = self.context.admission.resize(pod)
+            && let Err(pending) = self.node.admission.resize(pod)
         {
             self.wanted = Some(wanted);
             set_sizes(pod, held);
@@ -38,7 +38,7 @@ impl PodTask {
     pub(super) fn resize_again(&mut self) {
         let mut pod = self.machine.pod().clone();
         set_sizes(&mut pod, self.wanted.clone().unwrap_or_default());
-        if self.context.admission.resize(&pod).is_ok() {
+        if self.node.admission.resize(&pod).is_ok() {
             self.assign(Assignment {
                 pod,
                 references: self.driver.snapshot().references,

@@ -1,7 +1,7 @@
 //! The sockets on which a pod listens, read from the kernel when somebody asks.
 
 use crate::limits::LISTENERS_COUNT;
-use crate::view::PodView;
+use crate::pods::view::PodView;
 use pontoon_runtime::ContainerState;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;

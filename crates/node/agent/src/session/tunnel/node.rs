@@ -1,9 +1,10 @@
 //! Tunnels to the node itself, for the `proxy` part of a Node. The agent answers in kubelet's place,
 //! also when that port is switched off.
 
-use super::{Frame, Gone, Tunnel, carry_bytes, carry_stream};
+use super::{Frame, Gone, Tunnel, Tunnels, carry_bytes, carry_stream};
 use crate::limits::{FORWARD_CONNECT_TIMEOUT, LOG_CHUNK_BYTES};
 use crate::pods::Pods;
+use crate::usage::Meter;
 use crate::usage::pages;
 use hyper::{Method, Request, Response, StatusCode};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
@@ -15,11 +16,11 @@ use tokio::net::TcpStream;
 
 /// Carries a connection to a port at the node's address. What listens only on a loopback address is
 /// not reached, as in Kubernetes.
-pub(super) async fn serve(pods: &Arc<Pods>, port: u32, tunnel: &mut Tunnel) -> Result<Frame, Gone> {
+pub(super) async fn serve(node: &Tunnels, port: u32, tunnel: &mut Tunnel) -> Result<Frame, Gone> {
     if port == AGENT_PORT {
         let (ours, theirs) = tokio::io::duplex(LOG_CHUNK_BYTES);
-        let pods = Arc::clone(pods);
-        let pages = service_fn(move |request| page(Arc::clone(&pods), request));
+        let (pods, meter) = (node.pods.clone(), node.meter.clone());
+        let pages = service_fn(move |request| page(pods.clone(), meter.clone(), request));
         // It ends with the other half of the connection.
         tokio::spawn(http1::Builder::new().serve_connection(TokioIo::new(theirs), pages));
         return carry_stream(ours, tunnel).await;
@@ -27,7 +28,7 @@ pub(super) async fn serve(pods: &Arc<Pods>, port: u32, tunnel: &mut Tunnel) -> R
     let Ok(port) = u16::try_from(port) else {
         return Ok(Frame::Error(format!("{port} is not a port")));
     };
-    let connect = TcpStream::connect((pods.context().dataplane.node_address(), port));
+    let connect = TcpStream::connect((node.dataplane.node_address(), port));
     let connected = tokio::time::timeout(FORWARD_CONNECT_TIMEOUT, connect).await;
     match connected.unwrap_or_else(|late| Err(late.into())) {
         Ok(stream) => carry_bytes(stream, tunnel).await,
@@ -35,13 +36,17 @@ pub(super) async fn serve(pods: &Arc<Pods>, port: u32, tunnel: &mut Tunnel) -> R
     }
 }
 
-async fn page(pods: Arc<Pods>, request: Request<Incoming>) -> Result<Response<String>, Infallible> {
+async fn page(
+    pods: Arc<Pods>,
+    meter: Arc<Meter>,
+    request: Request<Incoming>,
+) -> Result<Response<String>, Infallible> {
     if !matches!(*request.method(), Method::GET | Method::HEAD) {
         return Ok(pages::text(StatusCode::METHOD_NOT_ALLOWED, "only GET\n"));
     }
     let path = request.uri().path();
     let Some(uid) = path.strip_prefix("/listeners/") else {
-        return Ok(pages::get(&pods, path).await);
+        return Ok(pages::get(&meter, path).await);
     };
     let listeners = match pods.view(uid) {
         Some(view) => super::listeners::of(&view).await,

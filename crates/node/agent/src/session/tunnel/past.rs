@@ -1,9 +1,8 @@
 //! Answers a server's question about the past: see `node/v1/past.proto`.
 
-use super::{Frame, Gone, Tunnel, send};
+use super::{Frame, Gone, Tunnel, Tunnels, send};
 use crate::limits::SEARCH_SIGN_PERIOD;
-use crate::past::{self, Past, search::Search};
-use crate::pods::Pods;
+use crate::past::{Past, search::Search};
 use bytes::Bytes;
 use pontoon_wire::node::v1::{LogQuestion, PastQuestion, past_question::Question};
 use pontoon_wire::pontoon::v1::{FoundLines, UsageHistoryResponse};
@@ -12,13 +11,13 @@ use std::io;
 use std::sync::Arc;
 use tokio::time::Instant;
 
-pub(super) async fn serve(pods: &Pods, tunnel: &mut Tunnel) -> Result<Frame, Gone> {
+pub(super) async fn serve(node: &Tunnels, tunnel: &mut Tunnel) -> Result<Frame, Gone> {
     let asked = PastQuestion::decode(input(tunnel).await?);
     match asked.ok().and_then(|it| it.question) {
-        Some(Question::Logs(question)) => serve_search(pods, question, tunnel).await,
+        Some(Question::Logs(question)) => serve_search(node, question, tunnel).await,
         Some(Question::Usage(question)) => {
             let answer = UsageHistoryResponse {
-                points: pods.context().past.history.points(&question),
+                points: node.past.history.points(&question),
                 ..UsageHistoryResponse::default()
             };
             send(&tunnel.up, Frame::Stdout(answer.encode_to_vec().into())).await?;
@@ -29,13 +28,13 @@ pub(super) async fn serve(pods: &Pods, tunnel: &mut Tunnel) -> Result<Frame, Gon
 }
 
 async fn serve_search(
-    pods: &Pods,
+    node: &Tunnels,
     question: LogQuestion,
     tunnel: &mut Tunnel,
 ) -> Result<Frame, Gone> {
-    past::learn_origins(pods).await;
-    let past = &pods.context().past;
-    let views = pods.views().into_iter();
+    crate::usage::recording::learn_origins(&node.meter).await;
+    let past = &node.past;
+    let views = node.pods.views().into_iter();
     let running = views
         .map(|it| (it.pod.uid.clone(), it.logs.clone()))
         .collect();

@@ -2,15 +2,15 @@
 #![allow(clippy::unwrap_used)]
 
 use super::*;
+use crate::cluster::Cluster;
 use crate::ledger::{Ledger, Settings};
-use crate::{Config, Connection, Dial, Memory, NoNames, Options, Reserve};
+use crate::{Connection, Dial, NoNames, Options};
 use pontoon_network::dataplane::RemoteNode;
 use pontoon_network::fake::FakeDataplane;
-use pontoon_runtime::fake::FakeRuntime;
 use pontoon_types::name::NodeName;
 use pontoon_wire::node::v1::{Fact, Facts, ServiceUpdate};
+use pontoon_world::World;
 use serde_json::json;
-use std::collections::BTreeMap;
 
 const SERVICE: &str = "login.auth.svc.cluster.local";
 const OTHER_NODE: &str = "198.51.100.2";
@@ -28,35 +28,30 @@ impl Dial for NoServer {
     fn learn(&self, _: &[String]) {}
 }
 
-fn node(directory: &tempfile::TempDir) -> Arc<Context> {
+fn node() -> Arc<Network> {
     let dataplane = FakeDataplane::new("10.1.0.0/24".parse().unwrap(), [10, 96, 0, 10].into());
-    let config = Config {
-        node: NodeName::new("n1"),
-        directory: directory.path().to_owned(),
-        memory: Memory::None,
-        dial: Arc::new(NoServer),
-        runtimes: vec![Arc::new(FakeRuntime::new(Arc::new(|| {
-            jiff::Timestamp::UNIX_EPOCH
-        })))],
-        dataplane: Arc::new(dataplane),
-        names: Arc::new(NoNames),
-        world: pontoon_world::World::real(),
-        labels: BTreeMap::new(),
-        reserve: Reserve {
-            cpu_millis: 0,
-            memory_bytes: 0,
-        },
-        pods: None,
-        resolv_conf: String::new(),
-    };
-    let context = crate::agent::context(config, Ledger::blank(), Options::default()).unwrap();
-    *context.settings.write() = Some(Settings {
+    let (name, synced) = (NodeName::new("n1"), watch::channel(false).1);
+    let cluster = Cluster::new(
+        name,
+        World::real(),
+        Arc::new(NoServer),
+        Ledger::blank(),
+        synced,
+    );
+    let network = Network::new(
+        cluster,
+        Arc::new(dataplane),
+        Arc::new(NoNames),
+        "",
+        &Options::default(),
+    );
+    *network.cluster.settings.write() = Some(Settings {
         cluster_domain: "cluster.local".into(),
         service_cidr: "10.96.0.0/16".into(),
         pod_cidr: "10.1.0.0/24".into(),
         dns_address: String::new(),
     });
-    context.nodes.restore(vec![RemoteNode {
+    network.nodes.restore(vec![RemoteNode {
         name: "n2".into(),
         address: OTHER_NODE.parse().unwrap(),
         pods: "10.1.1.0/24".parse().unwrap(),
@@ -67,13 +62,15 @@ fn node(directory: &tempfile::TempDir) -> Arc<Context> {
         service: r#"{"metadata": {}, "spec": {"clusterIP": "10.96.0.9"}}"#.into(),
         ..ServiceUpdate::default()
     };
-    context.services.take_update(&login, &context.ledger);
-    context.topics.follow(EXTERNAL_NAMES_TOPIC);
-    Arc::new(context)
+    network
+        .services
+        .take_update(&login, &network.cluster.ledger);
+    network.cluster.topics.follow(EXTERNAL_NAMES_TOPIC);
+    network
 }
 
 /// `inside` is that of the servers' permit, if they give one.
-fn permit(context: &Context, host: &str, port: u16, inside: Option<bool>) -> Target {
+fn permit(network: &Network, host: &str, port: u16, inside: Option<bool>) -> Target {
     let target = Target {
         namespace: "shop".into(),
         service: format!("{host}."),
@@ -83,7 +80,7 @@ fn permit(context: &Context, host: &str, port: u16, inside: Option<bool>) -> Tar
         key: Permit::key(&target),
         value: json!({"name": host, "inside": inside}).to_string().into(),
     });
-    context.topics.take(Facts {
+    network.cluster.topics.take(Facts {
         topic: EXTERNAL_NAMES_TOPIC.into(),
         all: true,
         entries: permit.into_iter().collect(),
@@ -103,8 +100,7 @@ async fn outcome(lookup: &mut Lookup) -> String {
 
 #[tokio::test(start_paused = true)]
 async fn an_authentication_server_is_asked_only_where_the_servers_allow() {
-    let directory = tempfile::tempdir().unwrap();
-    let context = node(&directory);
+    let network = node();
     for (host, port, inside, words) in [
         (SERVICE, 4180, Some(false), "[10.96.0.9:4180]"),
         (SERVICE, 4180, None, "not allowed"),
@@ -124,8 +120,8 @@ async fn an_authentication_server_is_asked_only_where_the_servers_allow() {
         ("10.1.1.5", 80, Some(true), "[10.1.1.5:80]"),
         ("127.0.0.1", 80, Some(true), "only loopback"),
     ] {
-        let target = permit(&context, host, port, inside);
-        let mut lookup = Lookup::start(context.clone(), &target, host.into(), port);
+        let target = permit(&network, host, port, inside);
+        let mut lookup = Lookup::start(network.clone(), &target, host.into(), port);
         let said = outcome(&mut lookup).await;
         assert!(said.contains(words), "{host}:{port} {inside:?}: {said}");
     }
@@ -133,12 +129,11 @@ async fn an_authentication_server_is_asked_only_where_the_servers_allow() {
 
 #[tokio::test(start_paused = true)]
 async fn a_permit_that_is_taken_back_takes_the_addresses_away_at_once() {
-    let directory = tempfile::tempdir().unwrap();
-    let (context, began) = (node(&directory), Instant::now());
-    let target = permit(&context, SERVICE, 80, Some(false));
-    let mut lookup = Lookup::start(context.clone(), &target, SERVICE.into(), 80);
+    let (network, began) = (node(), Instant::now());
+    let target = permit(&network, SERVICE, 80, Some(false));
+    let mut lookup = Lookup::start(network.clone(), &target, SERVICE.into(), 80);
     assert_eq!(outcome(&mut lookup).await, "[10.96.0.9:80]");
-    permit(&context, SERVICE, 80, None);
+    permit(&network, SERVICE, 80, None);
     lookup.found.clone().changed().await.unwrap();
     assert!(outcome(&mut lookup).await.contains("not allowed"));
     assert!(began.elapsed() < EXTERNAL_NAME_PERIOD);

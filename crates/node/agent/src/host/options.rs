@@ -1,8 +1,11 @@
 //! Settings that an agent can do without. The defaults touch nothing outside its own directory.
 
-use crate::housekeeping::Housekeeping;
+use super::node::Reserve;
+use crate::limits::{PRESSURE_TRANSITION, VOLUME_LOOK_PERIOD};
+use pontoon_lifecycle::eviction::Thresholds;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// Start with `Options::default()` and set what differs.
 #[derive(Debug, Clone, Default)]
@@ -40,4 +43,38 @@ pub struct Options {
     /// For hollow nodes: those with a clone of it hold one table of services together. Such a node
     /// follows services, and makes no rules, names or service links of them.
     pub hollow_tables: Option<pontoon_services::SharedTables>,
+    /// The program's version and commit, for `kubeletVersion`. Without it, this crate's version.
+    #[doc(hidden)]
+    pub version: Option<&'static str>,
+}
+
+/// How a node protects itself from its pods.
+#[derive(Debug, Clone)]
+#[non_exhaustive]
+pub struct Housekeeping {
+    /// How often disks and the files of pods are measured.
+    pub period: Duration,
+    /// Below these, pods are evicted.
+    pub thresholds: Thresholds,
+    /// How long a condition of pressure outlasts the shortage.
+    pub transition: Duration,
+    /// What pods do not get, in place of [`Config::reserve`](crate::Config::reserve).
+    pub reserve: Option<Reserve>,
+    /// Processes and threads that pods do not get.
+    pub reserved_pids: u64,
+    /// The most processes and threads of one pod; 0 for no limit. `None` is a share of the node's.
+    pub pod_pids: Option<u64>,
+}
+
+impl Default for Housekeeping {
+    fn default() -> Self {
+        Self {
+            period: VOLUME_LOOK_PERIOD,
+            thresholds: Thresholds::default(),
+            transition: PRESSURE_TRANSITION,
+            reserve: None,
+            reserved_pids: 0,
+            pod_pids: None,
+        }
+    }
 }

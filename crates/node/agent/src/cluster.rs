@@ -1,0 +1,110 @@
+//! What servers have said, and what waits to be said to them. All other subjects reach servers
+//! through this one. `session` carries the messages.
+
+pub(crate) mod clock;
+pub(crate) mod dial;
+pub mod enrol;
+pub(crate) mod observed;
+pub(crate) mod report;
+pub(crate) mod topics;
+
+use crate::ledger::{Ledger, Settings};
+use bytes::Bytes;
+use dial::{Connection, Dial};
+use futures::future::BoxFuture;
+use parking_lot::RwLock;
+use pontoon_types::name::NodeName;
+use pontoon_volumes::internal::{EventTarget, Servers};
+use pontoon_wire::node::v1::{Note, nodes_client::NodesClient};
+use pontoon_world::World;
+use report::Reporter;
+use serde::{Serialize, de::DeserializeOwned};
+use std::sync::Arc;
+use tokio::sync::watch;
+use tonic::Status;
+use topics::{Known, Topics};
+
+pub(crate) struct Cluster {
+    pub(crate) node: NodeName,
+    pub(crate) world: World,
+    pub(crate) dial: Arc<dyn Dial>,
+    pub(crate) ledger: Arc<Ledger>,
+    pub(crate) topics: Arc<Topics>,
+    pub(crate) reporter: Reporter,
+    pub(crate) observed: observed::Observed,
+    pub(crate) settings: RwLock<Option<Settings>>,
+    /// The ids of keys whose tokens are due, however young they are.
+    pub(crate) old_token_keys: watch::Sender<Vec<String>>,
+    /// The connection of the session, while there is one.
+    pub(crate) line: watch::Sender<Option<Connection>>,
+    pub(crate) synced: watch::Receiver<bool>,
+}
+
+impl Cluster {
+    pub(crate) fn new(
+        node: NodeName,
+        world: World,
+        dial: Arc<dyn Dial>,
+        ledger: Arc<Ledger>,
+        synced: watch::Receiver<bool>,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            topics: Arc::new(Topics::new(Arc::clone(&ledger))),
+            reporter: Reporter::new(node.clone(), world.clone()),
+            observed: watch::Sender::default(),
+            settings: RwLock::default(),
+            old_token_keys: watch::Sender::default(),
+            line: watch::Sender::default(),
+            node,
+            world,
+            dial,
+            ledger,
+            synced,
+        })
+    }
+
+    /// Sends a note of a topic to the server of the session, once. Fails at once without a session.
+    pub(crate) async fn tell<T: DeserializeOwned>(
+        &self,
+        topic: &str,
+        body: &(impl Serialize + Sync),
+    ) -> Result<T, Status> {
+        <dyn Servers>::tell(self, topic, body).await
+    }
+}
+
+impl Servers for Cluster {
+    fn follow(&self, topic: &'static str) -> watch::Receiver<Known> {
+        self.topics.follow(topic)
+    }
+
+    fn send<'a>(&'a self, topic: &'a str, body: Bytes) -> BoxFuture<'a, Result<Bytes, Status>> {
+        let (line, topic) = (self.line.borrow().clone(), topic.to_owned());
+        Box::pin(async move {
+            let line = line.ok_or_else(|| Status::unavailable("no server is connected"))?;
+            let answer = NodesClient::new(line).tell(Note { topic, body }).await?;
+            Ok(answer.into_inner().body)
+        })
+    }
+
+    fn session(&self) -> watch::Receiver<Option<Connection>> {
+        self.line.subscribe()
+    }
+
+    fn synced(&self) -> watch::Receiver<bool> {
+        self.synced.clone()
+    }
+
+    fn connect(&self) -> Connection {
+        self.dial.connection()
+    }
+
+    fn warn(&self, about: EventTarget<'_>, reason: &'static str, message: String) {
+        let (kind, about) = match about {
+            EventTarget::Node => return self.reporter.node_warning(reason, message),
+            EventTarget::Pod(pod) => ("Pod", pod),
+            EventTarget::Claim(claim) => ("PersistentVolumeClaim", claim),
+        };
+        self.reporter.warning(kind, about, reason, message);
+    }
+}

@@ -1,0 +1,147 @@
+//! Bounds of a node's storage. Each says why that number.
+
+use std::time::Duration;
+
+/// Depth of the directories that fill a volume from an image. Each level holds three open files.
+pub(crate) const FILL_DEPTH_LEVELS: usize = 128;
+
+/// What a move hashes and sends as one. Its index takes 160 MB for a terabyte, and the queue of a
+/// tunnel 4 MB. Both nodes must agree on it.
+pub(crate) const MOVE_BLOCK_BYTES: usize = 256 << 10;
+
+/// Frames that wait for an end of a move: as many as a tunnel holds. Further ones make it wait.
+pub(crate) const MOVE_FRAMES_COUNT: usize = 16;
+
+/// Levels of directories in a volume that moves. Each takes a descriptor and a part of the stack.
+pub(crate) const MOVE_DEPTH_COUNT: usize = 256;
+
+/// A file whose ctime is younger than this is read again in the next pass of a move. A write sets
+/// the ctime when it begins, and may still be on its way.
+pub(crate) const MOVE_SETTLE_SECONDS: i64 = 10;
+
+/// How often an end of a move reports. The server takes a longer silence for a lost node.
+pub(crate) const MOVE_REPORT_PERIOD: Duration = Duration::from_secs(1);
+
+/// How often a move looks whether the volume's pods have gone. It adds to their stop.
+pub(crate) const MOVE_SEAL_PAUSE: Duration = Duration::from_millis(20);
+
+/// The most a volume made of ConfigMaps and Secrets may hold, in bytes: each of them is at most 1
+/// MiB.
+pub const VOLUME_PAYLOAD_BYTES: usize = 16 << 20;
+
+/// Files with several names that one measurement remembers, to count each once: about 30 MB. Each
+/// name of a further file counts as an inode, with its share of the bytes.
+pub const LINKED_FILES_COUNT: usize = 1_000_000;
+
+/// How long a container that needs a shared mount waits for other pods' mounts in kubelet's
+/// directory. One takes microseconds.
+pub const PUBLISHED_TURN_WAIT: Duration = Duration::from_secs(1);
+
+/// Orders for volumes that run at once; more wait. They share one disk.
+pub const VOLUME_ORDERS_COUNT: usize = 8;
+
+/// After this long an event says that an order for a volume hangs. Formatting takes seconds.
+pub const VOLUME_ORDER_PATIENCE: Duration = Duration::from_secs(60);
+
+/// Space for an image is reserved in steps of this size. XFS wants as much free as one call names,
+/// also where that range has its blocks already.
+pub(crate) const VOLUME_RESERVE_STEP_BYTES: u64 = 32 << 20;
+
+/// How often local volumes are looked at for errors and for space that is not reserved. A look
+/// reads a few small files for each volume.
+pub(crate) const VOLUME_KEEP_PERIOD: Duration = Duration::from_secs(5);
+
+/// The node reports its space for volumes again when the free part has changed by one part in so
+/// many. Each report writes the Node.
+pub(crate) const VOLUME_SPACE_PRECISION: u64 = 16;
+
+/// How long the node waits for a server to take a note about volumes, and for the order that
+/// deletes a volume which it has given up: a few repetitions of an order.
+pub(crate) const VOLUME_NOTE_WAIT: Duration = Duration::from_secs(20);
+
+/// How long the loop device of a damaged volume may stay after its unmount. The kernel frees the
+/// mounts of ended containers in the background.
+pub(crate) const VOLUME_DETACH_WAIT: Duration = Duration::from_secs(3);
+
+/// How long a volume may be busy when it is unmounted. A child of the agent has the agent's open
+/// files until it executes its program.
+pub(crate) const VOLUME_BUSY_WAIT: Duration = Duration::from_secs(2);
+
+/// How often the node looks whether a loop device or a volume that it waits for has gone.
+pub(crate) const VOLUME_GONE_POLL: Duration = Duration::from_millis(50);
+
+/// How long an NFS server has for a mount, and for an answer before a container starts. A pod that
+/// is deleted meanwhile waits as long.
+pub(crate) const NFS_WAIT: Duration = Duration::from_secs(20);
+
+/// The smallest image of a volume: the journal of ext4 alone takes 4 MiB.
+pub const VOLUME_IMAGE_MIN_BYTES: u64 = 16 << 20;
+
+/// After about this long an event says what a CSI volume waits for. Attaching a disk takes seconds.
+pub const CSI_PATIENCE: Duration = Duration::from_secs(10);
+
+/// The first wait for a CSI driver or an attachment that is not there yet; it grows.
+pub const CSI_RETRY_FIRST: Duration = Duration::from_millis(100);
+
+/// How often drivers with `requiresRepublish` are called: kubelet's period for pods.
+pub const CSI_REFRESH_PERIOD: Duration = Duration::from_secs(60);
+
+/// Longest wait for a server's answer about CSI volumes. Other mounts of the node wait meanwhile.
+pub const CSI_NOTE_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How often the history looks at a claim that is a file system. Each look takes a thread.
+pub(crate) const CLAIM_LOOK_PERIOD: Duration = Duration::from_secs(60);
+
+/// How often it counts the files of a claim that is a directory, which reads all their inodes.
+pub(crate) const CLAIM_COUNT_PERIOD: Duration = Duration::from_secs(900);
+
+/// Backups that run at once, and restores that do. With two, a large one does not hold up all small
+/// ones. Each needs about 100 MB of memory.
+pub const BACKUP_JOBS_COUNT: usize = 2;
+
+/// The processors of one backup or restore. Its threads and its memory grow with their number.
+pub const BACKUP_PROCESSORS_COUNT: usize = 4;
+
+/// The nice value of a backup or restore. It gets a tenth of a contended processor, and a lower
+/// priority from a disk scheduler that has priorities.
+pub const BACKUP_NICENESS: i32 = 10;
+
+/// How often a job reports its progress, and the pause before a call is repeated.
+pub const BACKUP_REPORT_PERIOD: Duration = Duration::from_secs(1);
+
+/// One call for a file of a repository. It is longer than a server waits for the target.
+pub const BACKUP_CALL_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// One call that does not wait for the target.
+pub const BACKUP_REPORT_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// How long a failed call for a file is repeated. A server restarts in this time.
+pub const BACKUP_CALL_PATIENCE: Duration = Duration::from_secs(30);
+
+/// The part of a file in one message, far below the limit of gRPC.
+pub const BACKUP_MESSAGE_BYTES: usize = 512 << 10;
+
+/// Changes up to this size are copied aside at once: a tenth of a second from the page cache.
+pub const BACKUP_SMALL_CHANGE_BYTES: u64 = 64 << 20;
+
+/// The same for the number of changed files.
+pub const BACKUP_SMALL_CHANGE_FILES_COUNT: u64 = 2000;
+
+/// The passes that store files while pods write, and the attempts to see a volume stand still.
+pub const BACKUP_ROUNDS_COUNT: usize = 3;
+
+/// How long a volume is frozen at most, unless a pod says otherwise. It is less than the 30 s in
+/// which a default liveness probe restarts a container.
+pub const FREEZE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// No node copies faster. A freeze that would not end in time even so is not tried.
+pub const FREEZE_COPY_BYTES_PER_SECOND: u64 = 2 << 30;
+
+/// How long changed files are copied aside from a volume that is not frozen.
+pub const BACKUP_ASIDE_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// How long a command before or after a backup may take, unless the pod says otherwise: Velero's.
+pub const BACKUP_HOOK_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// The longest time that a pod can ask for. Its backup holds one of the node's turns meanwhile.
+pub const BACKUP_ANNOTATION_TIMEOUT_MAX: Duration = Duration::from_secs(3600);

@@ -1,0 +1,102 @@
+//! What storage needs of its node. The agent implements both ports, and tests bring their own.
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use imbl::OrdMap;
+use pontoon_client::transport::Connection;
+use pontoon_lifecycle::internal::PodObjects;
+use pontoon_runtime::{ContainerId, PodIdentity};
+use serde::{Serialize, de::DeserializeOwned};
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use tokio::sync::watch;
+use tonic::Status;
+
+/// The way to the cluster's servers.
+pub trait Servers: Send + Sync {
+    /// Follows a topic. The first call for a topic comes before the first session.
+    fn follow(&self, topic: &'static str) -> watch::Receiver<Topic>;
+    /// Sends a note in JSON once, and gives the answer. It fails at once without a session.
+    fn send<'a>(&'a self, topic: &'a str, note: Bytes) -> BoxFuture<'a, Result<Bytes, Status>>;
+    /// The connection of the session, while there is one.
+    fn session(&self) -> watch::Receiver<Option<Connection>>;
+    /// True while a session has sent all pods and topics.
+    fn synced(&self) -> watch::Receiver<bool>;
+    /// A new connection, whose traffic does not delay the session.
+    fn connect(&self) -> Connection;
+    /// Records a warning event.
+    fn warn(&self, about: EventTarget<'_>, reason: &'static str, message: String);
+}
+
+/// The pods of the node. A container is named by the handler of its runtime and its id.
+pub trait Workloads: Send + Sync {
+    /// All pods that may have processes.
+    fn pods(&self) -> Vec<RunningPod>;
+    /// Gives a command's exit code and the start of its output. Dropping the future kills it.
+    fn exec<'a>(
+        &'a self,
+        handler: &'a str,
+        container: &'a ContainerId,
+        command: Vec<String>,
+    ) -> BoxFuture<'a, io::Result<(i32, String)>>;
+    /// Stops a container without a grace period.
+    fn kill<'a>(&'a self, handler: &'a str, id: &'a ContainerId) -> BoxFuture<'a, io::Result<()>>;
+}
+
+/// A topic at one moment. A clone is cheap, and `OrdMap::diff` gives the changes between two.
+#[derive(Clone, Debug, Default)]
+pub struct Topic {
+    /// JSON by key.
+    pub entries: OrdMap<String, Arc<str>>,
+    /// The revision of the last change. `None` until a server has sent the topic to this process.
+    pub revision: Option<u64>,
+}
+
+/// What an event is about.
+#[derive(Debug)]
+pub enum EventTarget<'a> {
+    /// This node.
+    Node,
+    /// A pod.
+    Pod(&'a PodIdentity),
+    /// A PVC, by its own namespace, name and uid.
+    Claim(&'a PodIdentity),
+}
+
+/// A pod of this node at one moment.
+#[derive(Clone, Debug)]
+pub struct RunningPod {
+    /// Which pod.
+    pub id: PodIdentity,
+    /// The pod with its claims and their volumes.
+    pub objects: PodObjects,
+    /// Whether it is being stopped.
+    pub is_ending: bool,
+    /// The handler of its runtime.
+    pub handler: String,
+    /// Its running containers, by name.
+    pub containers: BTreeMap<String, ContainerId>,
+}
+
+impl dyn Servers + '_ {
+    /// [`Servers::send`] with a typed note and answer.
+    pub async fn tell<T: DeserializeOwned>(
+        &self,
+        topic: &str,
+        note: &(impl Serialize + Sync),
+    ) -> Result<T, Status> {
+        let garbled = |error: serde_json::Error| Status::internal(error.to_string());
+        let note = serde_json::to_vec(note).map_err(garbled)?;
+        serde_json::from_slice(&self.send(topic, note.into()).await?).map_err(garbled)
+    }
+}
+
+impl dyn Workloads + '_ {
+    /// The pods that have a PersistentVolume and are not ending.
+    pub(crate) fn users_of(&self, volume: &str) -> Vec<RunningPod> {
+        let mut pods = self.pods();
+        pods.retain(|it| !it.is_ending && it.objects.references.volumes.contains_key(volume));
+        pods
+    }
+}

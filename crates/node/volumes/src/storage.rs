@@ -1,0 +1,84 @@
+//! Joins the parts of a node's storage.
+
+use crate::config::Config;
+use crate::csi::{self, Csi};
+use crate::local::LocalVolumes;
+use crate::ports::{Servers, Workloads};
+use crate::provisioner::{Provisioner, Reply};
+use crate::trash::Trash;
+use crate::{backups, moves};
+use futures::Stream;
+use pontoon_wire::node::v1::{TunnelFrame, VolumeOrder, tunnel_frame::Frame};
+use std::sync::Arc;
+use tokio::sync::mpsc;
+use tokio::task::JoinSet;
+use tonic::Status;
+
+/// The storage of one node. Its state is on the disk, so another instance can continue.
+pub struct Storage {
+    pub(crate) config: Arc<Config>,
+    pub(crate) servers: Arc<dyn Servers>,
+    pub(crate) local: LocalVolumes,
+    pub(crate) csi: Arc<Csi>,
+    pub(crate) trash: Arc<Trash>,
+    provisioner: Arc<Provisioner>,
+}
+
+impl Storage {
+    /// It changes no file and starts no task.
+    pub fn new(config: Config, servers: Arc<dyn Servers>) -> Arc<Self> {
+        let config = Arc::new(config);
+        let mut local = LocalVolumes::leaving(&config.directory, config.thresholds.clone());
+        local.epoch_file.clone_from(&config.epoch_file);
+        Arc::new(Self {
+            provisioner: Provisioner::new(config.node.clone(), local.clone(), servers.clone()),
+            csi: Csi::new(config.clone(), servers.clone()),
+            trash: Trash::new(&config.directory),
+            config,
+            servers,
+            local,
+        })
+    }
+
+    /// Lets drivers register. DRA drivers use the same directory, and are passed on to `dra`.
+    /// Call it before pods start.
+    pub fn start_drivers(&self, dra: csi::DraDrivers, tasks: &mut JoinSet<()>) {
+        self.csi.start(dra, tasks);
+    }
+
+    /// Cleans up after the last instance, and starts backups and the checks of volumes. Call it
+    /// when `pods` knows what runs, and before the first session.
+    pub fn start(&self, pods: Arc<dyn Workloads>, tasks: &mut JoinSet<()>) {
+        tasks.spawn_blocking(self.local.unfinished_copies());
+        backups::start(&self.config, &self.local, &self.servers, &pods, tasks);
+        if !self.config.is_hollow {
+            self.trash.empty();
+            self.provisioner.start(pods, tasks);
+        }
+    }
+
+    /// Begins to make, grow or delete a local volume. `reply` hears of a delay, and the result.
+    pub fn take_order(&self, order: VolumeOrder, reply: Reply) {
+        Arc::clone(&self.provisioner).take(order, reply);
+    }
+
+    /// Serves one end of a move over any transport, and gives the frame that ends it.
+    pub async fn serve_move(
+        &self,
+        up: &mpsc::Sender<TunnelFrame>,
+        down: impl Stream<Item = Result<TunnelFrame, Status>> + Unpin,
+    ) -> Frame {
+        moves::serve(&self.config, &self.local, up, down).await
+    }
+
+    /// Removes the `emptyDir` volumes of ended pods. That goes on if the future is dropped.
+    pub async fn empty_trash(&self) {
+        self.trash.empty();
+        self.trash.emptied().await;
+    }
+
+    /// If the disk is low, asks a server to delete the kept data of deleted PVCs, oldest first.
+    pub async fn give_up_kept(&self) {
+        self.provisioner.give_up_kept(0).await;
+    }
+}

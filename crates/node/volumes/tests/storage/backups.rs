@@ -1,0 +1,186 @@
+//! Backups and restores through a server of the test, with a real repository behind it.
+
+use crate::node::{MIB, Node, eventually, pod};
+use futures::TryStreamExt as _;
+use parking_lot::Mutex;
+use pontoon_repository::{FileKind, Repository, S3Access, Store, Target};
+use pontoon_volumes::internal::RunningPod;
+use pontoon_wire::node::v1::backups_server::{Backups, BackupsServer};
+use pontoon_wire::node::v1::{
+    self as v1, BackupJob, BackupJobResult, RestoreOrder, repository_file::Kind,
+};
+use serde_json::json;
+use std::fs;
+use std::sync::Arc;
+use tokio_stream::{Once, once};
+use tonic::transport::{Endpoint, server::TcpIncoming};
+use tonic::{Request, Response, Result, Streaming};
+
+struct Server {
+    store: Arc<dyn Store>,
+    repository: Repository,
+    endpoint: Endpoint,
+    job: Mutex<BackupJob>,
+    result: Mutex<Option<BackupJobResult>>,
+    _directory: tempfile::TempDir,
+}
+
+impl Server {
+    fn start() -> Arc<Self> {
+        let directory = tempfile::tempdir().unwrap();
+        let target =
+            Target::parse(directory.path().to_str().unwrap(), S3Access::default()).unwrap();
+        target.prepare().unwrap();
+        let store = target.store("a").unwrap();
+        let incoming = TcpIncoming::bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let url = format!("http://{}", incoming.local_addr().unwrap());
+        let server = Arc::new(Self {
+            repository: Repository::open_or_create(store.clone(), "words").unwrap(),
+            store,
+            endpoint: url.parse().unwrap(),
+            job: Mutex::default(),
+            result: Mutex::default(),
+            _directory: directory,
+        });
+        let service = BackupsServer::from_arc(server.clone());
+        tokio::spawn(tonic::transport::Server::builder().serve_with_incoming(service, incoming));
+        server
+    }
+
+    /// Backs a volume up, or restores it from a snapshot.
+    async fn run(&self, node: &Node, volume: &str, snapshot: Option<String>) -> BackupJobResult {
+        *self.job.lock() = BackupJob {
+            volume: volume.into(),
+            master_key: self.repository.master_key().into(),
+            restore: snapshot.map(|snapshot| RestoreOrder {
+                snapshot,
+                bytes: 16 * MIB,
+                enforce_size: true,
+            }),
+            ..BackupJob::default()
+        };
+        node.ports.endpoint.get_or_init(|| self.endpoint.clone());
+        node.ports.publish("backups", &json!({volume: {}}));
+        eventually("the job's result", || self.result.lock().take()).await
+    }
+}
+
+fn kind(kind: Kind) -> FileKind {
+    match kind {
+        Kind::Config => FileKind::Config,
+        Kind::Snapshot => FileKind::Snapshot,
+        Kind::Index => FileKind::Index,
+        Kind::Pack => FileKind::Pack,
+        Kind::Key | Kind::Unspecified => FileKind::Key,
+    }
+}
+
+#[tonic::async_trait]
+impl Backups for Server {
+    type ListStream = Once<Result<v1::RepositoryFiles>>;
+    type ReadStream = Once<Result<v1::RepositoryBytes>>;
+
+    async fn begin(&self, _: Request<v1::BeginBackupJob>) -> Result<Response<BackupJob>> {
+        Ok(self.job.lock().clone().into())
+    }
+
+    async fn list(
+        &self,
+        asked: Request<v1::ListRepositoryFiles>,
+    ) -> Result<Response<Self::ListStream>> {
+        let files = self.store.list(kind(asked.get_ref().kind())).unwrap();
+        let sizes = files.into_iter().collect();
+        Ok(once(Ok(v1::RepositoryFiles { sizes })).into())
+    }
+
+    async fn read(
+        &self,
+        asked: Request<v1::ReadRepositoryFile>,
+    ) -> Result<Response<Self::ReadStream>> {
+        let asked = asked.into_inner();
+        let range = asked.length.map(|it| asked.offset..asked.offset + it);
+        let file = asked.file.unwrap();
+        let data = self.store.read(kind(file.kind()), &file.name, range);
+        let data = data.map_err(|error| tonic::Status::not_found(error.to_string()))?;
+        Ok(once(Ok(v1::RepositoryBytes { data })).into())
+    }
+
+    async fn write(
+        &self,
+        parts: Request<Streaming<v1::WriteRepositoryFile>>,
+    ) -> Result<Response<v1::RepositoryFileWritten>> {
+        let parts: Vec<_> = parts.into_inner().try_collect().await?;
+        let file = parts[0].file.clone().unwrap();
+        let data = parts.into_iter().flat_map(|it| it.data).collect();
+        self.store
+            .write(kind(file.kind()), &file.name, data)
+            .unwrap();
+        Ok(v1::RepositoryFileWritten {}.into())
+    }
+
+    async fn report(
+        &self,
+        report: Request<v1::BackupJobReport>,
+    ) -> Result<Response<v1::BackupJobReported>> {
+        if let Some(result) = report.into_inner().result {
+            *self.result.lock() = Some(result);
+        }
+        Ok(v1::BackupJobReported {}.into())
+    }
+}
+
+fn with_hooks(mut pod: RunningPod, before: &str) -> RunningPod {
+    let hooks = [("pre", before), ("post", "resume")];
+    let hooks = hooks.map(|(when, it)| (format!("{when}.backup.pontoon/command"), it.to_owned()));
+    Arc::make_mut(&mut pod.objects.pod).metadata.annotations = Some(hooks.into());
+    pod
+}
+
+#[tokio::test]
+async fn a_backup_runs_the_hooks_of_its_live_pods_and_restores_on_another_node() {
+    let (server, from, to) = (Server::start(), Node::new(), Node::new());
+    let data = from.make("a", 16).await;
+    from.run(with_hooks(pod("user", "a"), "flush"))
+        .await
+        .unwrap();
+    let mut others = [pod("ending", "a"), pod("other", "z")].map(|it| with_hooks(it, "flush"));
+    others[0].is_ending = true;
+    from.ports.pods.lock().extend(others);
+    fs::write(data.join("row"), "saved").unwrap();
+
+    let backup = server.run(&from, "a", None).await;
+    assert_eq!(
+        [backup.error, backup.not_at_one_moment, backup.warning],
+        [""; 3]
+    );
+    assert_eq!(
+        from.ports.calls("exec"),
+        ["user/db flush", "user/db resume"]
+    );
+    fs::write(data.join("row"), "later").unwrap();
+
+    assert_eq!(server.run(&to, "b", Some(backup.snapshot)).await.error, "");
+    let (_, data) = to.run(pod("reader", "b")).await.unwrap();
+    assert_eq!(fs::read(data.join("row")).unwrap(), b"saved");
+}
+
+#[tokio::test]
+async fn a_failed_backup_still_runs_the_post_hook_and_a_failed_restore_leaves_no_volume() {
+    let (server, node) = (Server::start(), Node::new());
+    node.make("a", 16).await;
+    node.run(with_hooks(pod("user", "a"), "false"))
+        .await
+        .unwrap();
+    assert_eq!(
+        server.run(&node, "a", None).await.error,
+        r#"the command before the backup has failed: "false" in pod user exited with 1: no output"#
+    );
+    assert_eq!(
+        node.ports.calls("exec"),
+        ["user/db false", "user/db resume"]
+    );
+    assert!(server.repository.snapshots().unwrap().is_empty());
+
+    assert_ne!(server.run(&node, "b", Some("1".repeat(64))).await.error, "");
+    assert!(node.run(pod("reader", "b")).await.is_err());
+}

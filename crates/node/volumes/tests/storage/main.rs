@@ -1,0 +1,7 @@
+//! A node's storage through its interface, with no agent. The tests need root and loop devices.
+#![allow(clippy::unwrap_used)]
+
+mod backups;
+mod moves;
+mod node;
+mod volumes;
