@@ -42,7 +42,7 @@ pub struct Config {
     pub labels: BTreeMap<String, String>,
     /// What the node keeps for itself.
     pub reserve: Reserve,
-    /// Most pods; [`PODS_DEFAULT_COUNT`] when `None`.
+    /// Most pods; [`crate::limits::PODS_DEFAULT_COUNT`] when `None`.
     pub pods: Option<usize>,
     /// The node's own resolver configuration: the text of /etc/resolv.conf.
     pub resolv_conf: String,

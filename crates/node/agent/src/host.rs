@@ -9,6 +9,7 @@ use pontoon_world::World;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 pub(crate) struct Host {
     pub(crate) world: World,
@@ -23,6 +24,10 @@ impl Host {
     /// A hollow node only simulates pods, and touches no file for them.
     pub(crate) fn is_hollow(&self) -> bool {
         !self.default_runtime().uses_files()
+    }
+
+    pub(crate) fn monotonic(&self) -> Duration {
+        self.world.clock().monotonic()
     }
 
     pub(crate) fn default_runtime(&self) -> Arc<dyn Runtime> {

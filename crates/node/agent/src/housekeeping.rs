@@ -7,12 +7,11 @@ use crate::host::Host;
 use crate::host::options::Housekeeping;
 use crate::ledger::Ledger;
 use crate::limits::{EVICTION_WAIT, MEMORY_LOOK_PERIOD, VOLUME_LOOK_SHARE};
-use crate::metrics;
 use crate::past::Past;
 use crate::pods::Pods;
 use crate::pods::driver::Driver;
 use crate::pods::view::Stage;
-use crate::usage;
+use crate::{metrics, usage};
 use parking_lot::Mutex;
 use pontoon_lifecycle::eviction::{Level, Resource, Signal, storage};
 use pontoon_lifecycle::{Input, limits::GRACE_MIN};
@@ -78,7 +77,7 @@ impl Housekeeper {
     }
 
     pub(crate) fn is_short_of(&self, resource: Resource) -> bool {
-        let (now, settings) = (self.host.world.clock().monotonic(), &self.settings);
+        let (now, settings) = (self.host.monotonic(), &self.settings);
         let ended = self.pressure.ended.lock().get(&resource).copied();
         ended.is_some_and(|ended| {
             ended.is_none_or(|at| now.saturating_sub(at) < settings.transition)
@@ -103,7 +102,7 @@ impl Housekeeper {
                 self.pressure.began.notify_one();
             }
         } else if let Some(ended) = all.get_mut(&resource) {
-            ended.get_or_insert(self.host.world.clock().monotonic());
+            ended.get_or_insert(self.host.monotonic());
         }
     }
 }

@@ -12,15 +12,14 @@ use driver::predecessors::Predecessor;
 use futures::StreamExt;
 use k8s_openapi::api::core::v1::Pod;
 use parking_lot::Mutex;
-use pontoon_lifecycle::internal::References;
+use pontoon_lifecycle::internal::{PodObjects, References};
 use pontoon_lifecycle::{
     Input, Machine, NodeFacts, Phase, Recovered, RecoveredContainer, RecoveredState,
 };
-use pontoon_runtime::PodIdentity;
 use pontoon_runtime::{
-    ContainerState, ContainerStatus, Inventory, Runtime, RuntimeEvent, SandboxState, SandboxStatus,
+    ContainerState, ContainerStatus, Inventory, PodIdentity, Runtime, RuntimeEvent, SandboxState,
+    SandboxStatus,
 };
-use pontoon_types::name::PodUid;
 use pontoon_wire::node::v1::Assign;
 use serde_json::value::RawValue;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -28,7 +27,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use task::{Assignment, Message, PodTask};
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::JoinHandle;
 use view::{Attempt, PodAddresses, PodView};
 
 pub(crate) mod admission;
@@ -304,17 +303,14 @@ impl Pods {
         }
         for attached in self.node.network.dataplane.attached() {
             let uid = attached.uid.as_str();
-            if !known.contains(uid) && !self.state.lock().driven.contains_key(uid) {
-                self.detach(&attached.uid).await;
+            if !known.contains(uid)
+                && !self.state.lock().driven.contains_key(uid)
+                && let Err(error) = self.node.network.dataplane.detach(&attached.uid).await
+            {
+                tracing::warn!(%uid, %error, "an address that no pod claims could not be freed");
             }
         }
         self.sweep_directories(known).await;
-    }
-
-    async fn detach(&self, uid: &PodUid) {
-        if let Err(error) = self.node.network.dataplane.detach(uid).await {
-            tracing::warn!(%uid, %error, "an address that no pod claims could not be freed");
-        }
     }
 
     async fn sweep_directories(&self, known: &BTreeSet<String>) {
@@ -387,17 +383,18 @@ impl Pods {
             let entry = PodEntry::new(assignment.pod.clone(), assignment.raw.clone());
             self.node.cluster.ledger.put_pod(&uid, &entry, true);
         }
-        let task = PodTask::new(
-            Arc::clone(&self.node),
-            Arc::clone(&view),
-            machine,
-            clock,
-            &assignment,
-            sandbox,
-            messages,
-        );
+        let objects = PodObjects {
+            pod: machine.shared_pod(),
+            references: Arc::clone(&assignment.references),
+        };
+        let driver = Arc::new(driver::Driver::new(
+            self.node.clone(),
+            view.clone(),
+            objects,
+        ));
+        *driver.sandbox.lock() = sandbox;
+        let task = PodTask::new(Arc::clone(&driver), machine, clock, &assignment, messages);
         let (task, pods) = (Box::new(task), Arc::clone(self));
-        let driver = Arc::clone(&task.driver);
         *driver.predecessors.lock() = predecessors;
         let handle = tokio::spawn({
             let uid = uid.clone();
@@ -510,6 +507,11 @@ impl Pods {
             .collect()
     }
 
+    fn senders(&self) -> Vec<mpsc::Sender<Message>> {
+        let state = self.state.lock();
+        state.driven.values().map(|d| d.messages.clone()).collect()
+    }
+
     fn sender(&self, uid: &str) -> Option<mpsc::Sender<Message>> {
         let state = self.state.lock();
         state.driven.get(uid).map(|driven| driven.messages.clone())
@@ -546,11 +548,7 @@ impl Pods {
                 }
             }
             RuntimeEvent::SandboxNotReady(id) => {
-                let senders: Vec<_> = {
-                    let state = self.state.lock();
-                    state.driven.values().map(|d| d.messages.clone()).collect()
-                };
-                for sender in senders {
+                for sender in self.senders() {
                     let _ = sender.send(Message::SandboxLost(id.clone())).await;
                 }
             }
@@ -560,14 +558,8 @@ impl Pods {
 
     /// Compares what the pods believe with what the runtime says, and tells them of the difference.
     async fn relist(&self, runtime: &dyn Runtime, listed: &mut Option<Instant>) {
-        let views: Vec<Arc<PodView>> = {
-            let state = self.state.lock();
-            let driven = state.driven.values();
-            driven
-                .filter(|d| d.view.runtime.handler() == runtime.handler())
-                .map(|d| Arc::clone(&d.view))
-                .collect()
-        };
+        let mut views = self.views();
+        views.retain(|it| it.runtime.handler() == runtime.handler());
         let believed: Vec<_> = views.iter().map(|view| (view, view.attempts())).collect();
         let operation = metrics::Operation::begin();
         let inventory = metrics::runtime_call("list_containers", runtime.list()).await;
@@ -584,7 +576,7 @@ impl Pods {
             for (name, attempt) in attempts.into_iter().filter(|(_, a)| a.running) {
                 let message = match by_id.get(&attempt.id) {
                     None => Message::Vanished {
-                        container: name,
+                        container: name.clone(),
                         attempt: attempt.number,
                     },
                     Some(status) if matches!(status.state, ContainerState::Exited(_)) => {
@@ -592,7 +584,8 @@ impl Pods {
                     }
                     Some(_) => continue,
                 };
-                if view.attempt_runs(&message) {
+                if (view.attempt(&name)).is_some_and(|it| it.running && it.number == attempt.number)
+                {
                     metrics::signal_lost();
                     if let Some(sender) = self.sender(&view.pod.uid) {
                         let _ = sender.send(message).await;
@@ -614,23 +607,13 @@ impl Pods {
 
     /// Stops and removes every pod. Once `hurry` is true, containers have no more time.
     pub(crate) async fn discard(&self, grace: Duration, hurry: &watch::Receiver<bool>) {
-        let senders: Vec<_> = {
-            let state = self.state.lock();
-            state.driven.values().map(|d| d.messages.clone()).collect()
-        };
-        let mut waits: JoinSet<()> = JoinSet::new();
-        for sender in senders {
-            let hurry = hurry.clone();
-            waits.spawn(async move {
-                let (done, wait) = oneshot::channel();
-                let discard = Message::Discard { grace, hurry, done };
-                if sender.send(discard).await.is_ok() {
-                    // An error means that the task ended by itself: the pod is removed.
-                    let _ = wait.await;
-                }
-            });
-        }
-        while waits.join_next().await.is_some() {}
+        let ends = self.senders().into_iter().map(|sender| async move {
+            let ((done, wait), hurry) = (oneshot::channel(), hurry.clone());
+            // Either error means that the task ended by itself: the pod is removed.
+            let _ = sender.send(Message::Discard { grace, hurry, done }).await;
+            let _ = wait.await;
+        });
+        futures::future::join_all(ends).await;
     }
 }
 
@@ -734,9 +717,4 @@ fn assignment(assign: Assign, for_ledger: bool) -> Result<Assignment, BadAssignm
         raw,
         trace: assign.trace,
     })
-}
-
-/// The log file of an attempt.
-pub(crate) fn log_of(view: &PodView, name: &str, attempt: u32) -> std::path::PathBuf {
-    container::log_path(&view.logs, name, attempt)
 }

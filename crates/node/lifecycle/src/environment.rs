@@ -2,6 +2,7 @@
 //! refers to, as kubelet does. Pure.
 
 use crate::references::References;
+use crate::spec::containers;
 use k8s_openapi::api::core::v1::{
     Container, EnvFromSource, EnvVar, EnvVarSource, ObjectFieldSelector, Pod,
     ResourceFieldSelector, Service,
@@ -314,10 +315,7 @@ impl Facts<'_> {
         let named = selector.container_name.as_deref().filter(|n| !n.is_empty());
         let container = match named {
             None => own,
-            Some(name) => self.pod.spec.iter().find_map(|spec| {
-                let init = spec.init_containers.iter().flatten();
-                init.chain(&spec.containers).find(|c| c.name == name)
-            }),
+            Some(name) => containers(self.pod).find(|c| c.name == name),
         };
         let Some(container) = container else {
             return Err(ConfigError::new(format!(

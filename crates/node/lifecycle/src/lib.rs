@@ -47,6 +47,7 @@ pub mod restart;
 mod restart_all;
 mod shutdown;
 mod slot;
+mod spec;
 mod status;
 
 pub use action::{Action, Event, EventType};
@@ -61,5 +62,6 @@ pub use pull::PullStep;
 #[doc(hidden)]
 pub mod internal {
     pub use crate::environment::{ConfigError, Facts, build, expand};
-    pub use crate::references::{BadReference, PodObjects, References, container_spec};
+    pub use crate::references::{BadReference, PodObjects, References};
+    pub use crate::spec::{container_spec, containers, security, volumes};
 }

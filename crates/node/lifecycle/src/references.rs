@@ -1,14 +1,10 @@
 //! What a pod refers to, as it travels with its assignment.
 
-use crate::ephemeral;
 use bytes::Bytes;
-use k8s_openapi::api::core::v1::{
-    ConfigMap, Container, PersistentVolume, PersistentVolumeClaim, Pod, Secret,
-};
+use k8s_openapi::api::core::v1::{ConfigMap, PersistentVolume, PersistentVolumeClaim, Pod, Secret};
 use k8s_openapi::api::node::v1::RuntimeClass;
 use pontoon_types::decode;
 use serde::Deserialize;
-use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -145,17 +141,6 @@ impl References {
             .chain(plain.map(|(key, value)| (key.as_str(), value.as_bytes())))
             .collect()
     }
-}
-
-/// An init, regular or ephemeral container by its name.
-pub fn container_spec<'p>(pod: &'p Pod, name: &str) -> Option<Cow<'p, Container>> {
-    let spec = pod.spec.as_ref()?;
-    let init = spec.init_containers.iter().flatten();
-    let lasting = init.chain(&spec.containers).find(|c| c.name == name);
-    lasting.map(Cow::Borrowed).or_else(|| {
-        let added = ephemeral::of(pod).find(|c| c.name == name)?;
-        Some(Cow::Owned(ephemeral::as_container(added)))
-    })
 }
 
 #[cfg(test)]

@@ -6,8 +6,7 @@
 use crate::files::entries;
 use crate::ownership::{self, GroupMay};
 use k8s_openapi::api::core::v1::{Container, PersistentVolume, PersistentVolumeClaim, Pod, Volume};
-use pontoon_lifecycle::internal::ConfigError;
-use pontoon_lifecycle::internal::References;
+use pontoon_lifecycle::internal::{ConfigError, References, security};
 use pontoon_runtime::Mount;
 use pontoon_types::volume::{self};
 use std::fs;
@@ -115,10 +114,7 @@ pub(crate) fn bound<'a>(
 
 /// Gives a volume to the pod's `fsGroup`, as its `fsGroupChangePolicy` says.
 pub(crate) fn give_to_group(path: &Path, pod: &Pod) -> io::Result<()> {
-    let security = pod
-        .spec
-        .as_ref()
-        .and_then(|spec| spec.security_context.as_ref());
+    let security = security(pod);
     let Some(group) = security.and_then(|it| u32::try_from(it.fs_group?).ok()) else {
         return Ok(());
     };

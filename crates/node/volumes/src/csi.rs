@@ -82,6 +82,26 @@ impl Csi {
         })
     }
 
+    /// Waits for a driver. If that takes long, an event of the pod says what it waits for.
+    async fn wait<T>(
+        &self,
+        owner: &PodVolume,
+        driver: &str,
+        call: &str,
+        work: impl Future<Output = T>,
+    ) -> T {
+        let mut work = pin!(work);
+        if let Ok(done) = timeout(CSI_PATIENCE, &mut work).await {
+            return done;
+        }
+        let what = format!(
+            "the CSI driver {driver} has not answered {call} for {CSI_PATIENCE:?}; see its log on node {}",
+            self.config.node
+        );
+        warn(self, owner, "VolumeDriverSlow", &what);
+        work.await
+    }
+
     /// Waits until nobody else works on a volume.
     async fn turn(&self, volume: String) -> OwnedMutexGuard<()> {
         let turn = {
@@ -120,23 +140,4 @@ fn warn(csi: &Csi, owner: &PodVolume, reason: &'static str, what: &str) {
         uid: owner.uid.clone(),
     };
     csi.servers.warn(EventTarget::Pod(&pod), reason, message);
-}
-
-/// Waits for a driver. If that takes long, an event of the pod says what it waits for.
-async fn patiently<T>(
-    csi: &Csi,
-    owner: &PodVolume,
-    (driver, call): (&str, &str),
-    work: impl Future<Output = T>,
-) -> T {
-    let mut work = pin!(work);
-    if let Ok(done) = timeout(CSI_PATIENCE, &mut work).await {
-        return done;
-    }
-    let what = format!(
-        "the CSI driver {driver} has not answered {call} for {CSI_PATIENCE:?}; see its log on node {}",
-        csi.config.node
-    );
-    warn(csi, owner, "VolumeDriverSlow", &what);
-    work.await
 }

@@ -14,32 +14,26 @@ use crate::metrics::Operation;
 use crate::mounts::{path_of, sub_paths};
 use crate::ownership::{self, GroupMay};
 use crate::{claims, plugin, published};
-use k8s_openapi::api::core::v1::{
-    DownwardAPIVolumeFile, EmptyDirVolumeSource, HostPathVolumeSource, KeyToPath,
-    ProjectedVolumeSource, Volume,
-};
-use pontoon_lifecycle::internal::Facts;
-use pontoon_lifecycle::internal::References;
+use k8s_openapi::api::core::v1::{EmptyDirVolumeSource, HostPathVolumeSource, Volume};
+use pontoon_lifecycle::internal::{Facts, security, volumes};
 use pontoon_runtime::tree;
 use pontoon_types::quantity::Quantity;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::os::unix::fs::{FileTypeExt, PermissionsExt};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 mod atomic;
 pub(crate) mod memory;
 mod nested;
+mod payload;
 
 /// Where a token belongs: the volume, and the path in it.
 pub type TokenFile = (String, String);
 
 /// Every token of a pod by its place.
 pub type Tokens = BTreeMap<TokenFile, String>;
-
-/// Kubernetes' default mode of files made of ConfigMaps and Secrets.
-const DEFAULT_MODE: i32 = 0o644;
 
 /// Files of one volume: path in the volume, content, mode.
 pub(crate) type Payload = BTreeMap<PathBuf, (Vec<u8>, u32)>;
@@ -73,9 +67,8 @@ pub(crate) fn prepare(
     facts: &Facts<'_>,
     inputs: &Inputs,
 ) -> Result<Vec<String>, VolumeError> {
-    let spec = facts.pod.spec.as_ref();
     let mut notes = Vec::new();
-    for volume in spec.iter().flat_map(|spec| spec.volumes.iter().flatten()) {
+    for volume in volumes(facts.pod) {
         // An image comes with the first container that mounts it.
         if claims::is_linked(volume) || volume.nfs.is_some() || volume.image.is_some() {
             continue;
@@ -114,7 +107,7 @@ fn prepare_one(
     if let Some(source) = &volume.empty_dir {
         return empty_dir(&path, fs_group, inputs.memory_limit, &volume.name, source);
     }
-    let Some(payload) = payload(facts, &inputs.tokens, volume)? else {
+    let Some(payload) = payload::of(facts, &inputs.tokens, volume)? else {
         return Err(Problem::Words(
             "this node has no such kind of volume: it knows emptyDir, configMap, secret, downwardAPI, projected, hostPath, nfs, csi and claims"
                 .to_owned(),
@@ -159,9 +152,7 @@ fn keep_in_memory(path: &Path, usage: Usage) -> io::Result<Option<String>> {
 
 /// The group that owns the pod's volumes.
 fn fs_group(facts: &Facts<'_>) -> Option<u32> {
-    let spec = facts.pod.spec.as_ref()?;
-    let group = spec.security_context.as_ref()?.fs_group?;
-    u32::try_from(group).ok()
+    u32::try_from(security(facts.pod)?.fs_group?).ok()
 }
 
 /// Makes an empty directory, in memory if that is asked for and permitted; a sentence when it is
@@ -245,193 +236,6 @@ pub(crate) fn host_path(source: &HostPathVolumeSource) -> Result<(), Problem> {
         ("BlockDevice", _) => wrong("a block device"),
         (other, _) => Err(Problem::Words(format!("unknown hostPath type {other:?}"))),
     }
-}
-
-/// What a volume is made of; `None` when it is of a kind that is not made of anything here.
-fn payload(
-    facts: &Facts<'_>,
-    tokens: &Tokens,
-    volume: &Volume,
-) -> Result<Option<Payload>, Problem> {
-    let mut payload = Payload::new();
-    if let Some(source) = &volume.config_map {
-        let mode = source.default_mode.unwrap_or(DEFAULT_MODE);
-        let optional = source.optional == Some(true);
-        let items = source.items.as_deref();
-        config_map(facts, &source.name, items, mode, optional, &mut payload)?;
-    } else if let Some(source) = &volume.secret {
-        let name = source.secret_name.as_deref().unwrap_or_default();
-        let mode = source.default_mode.unwrap_or(DEFAULT_MODE);
-        let optional = source.optional == Some(true);
-        let items = source.items.as_deref();
-        secret(facts, name, items, mode, optional, &mut payload)?;
-    } else if let Some(source) = &volume.downward_api {
-        let mode = source.default_mode.unwrap_or(DEFAULT_MODE);
-        downward(facts, source.items.as_deref(), mode, &mut payload)?;
-    } else if let Some(source) = &volume.projected {
-        projected(facts, tokens, (&volume.name, source), &mut payload)?;
-    } else {
-        return Ok(None);
-    }
-    Ok(Some(payload))
-}
-
-fn projected(
-    facts: &Facts<'_>,
-    tokens: &Tokens,
-    (volume, source): (&str, &ProjectedVolumeSource),
-    payload: &mut Payload,
-) -> Result<(), Problem> {
-    let mode = source.default_mode.unwrap_or(DEFAULT_MODE);
-    for part in source.sources.iter().flatten() {
-        if let Some(from) = &part.config_map {
-            let optional = from.optional == Some(true);
-            config_map(
-                facts,
-                &from.name,
-                from.items.as_deref(),
-                mode,
-                optional,
-                payload,
-            )?;
-        } else if let Some(from) = &part.secret {
-            let optional = from.optional == Some(true);
-            secret(
-                facts,
-                &from.name,
-                from.items.as_deref(),
-                mode,
-                optional,
-                payload,
-            )?;
-        } else if let Some(from) = &part.downward_api {
-            downward(facts, from.items.as_deref(), mode, payload)?;
-        } else if let Some(from) = &part.service_account_token {
-            let token = tokens.get(&(volume.to_owned(), from.path.clone()));
-            let token = token.ok_or_else(|| Problem::Words("its token is not there".to_owned()))?;
-            // With a group the file is the group's, and nobody else's.
-            let mode = if fs_group(facts).is_some() {
-                0o600
-            } else {
-                mode
-            };
-            put(payload, &from.path, token.clone().into_bytes(), mode)?;
-        } else {
-            return Err(Problem::Words(
-                "this node projects configMap, secret, downwardAPI and serviceAccountToken only"
-                    .to_owned(),
-            ));
-        }
-    }
-    Ok(())
-}
-
-fn config_map(
-    facts: &Facts<'_>,
-    name: &str,
-    items: Option<&[KeyToPath]>,
-    mode: i32,
-    optional: bool,
-    payload: &mut Payload,
-) -> Result<(), Problem> {
-    let data = facts
-        .references
-        .config_maps
-        .get(name)
-        .map(References::config_map_data);
-    keys("configmap", name, data, items, mode, optional, payload)
-}
-
-fn secret(
-    facts: &Facts<'_>,
-    name: &str,
-    items: Option<&[KeyToPath]>,
-    mode: i32,
-    optional: bool,
-    payload: &mut Payload,
-) -> Result<(), Problem> {
-    let data = facts
-        .references
-        .secrets
-        .get(name)
-        .map(References::secret_data);
-    keys("secret", name, data, items, mode, optional, payload)
-}
-
-fn keys(
-    kind: &str,
-    name: &str,
-    data: Option<BTreeMap<&str, &[u8]>>,
-    items: Option<&[KeyToPath]>,
-    mode: i32,
-    optional: bool,
-    payload: &mut Payload,
-) -> Result<(), Problem> {
-    let Some(data) = data else {
-        if optional {
-            return Ok(());
-        }
-        return Err(Problem::Words(format!("{kind} \"{name}\" not found")));
-    };
-    let Some(items) = items.filter(|items| !items.is_empty()) else {
-        for (key, value) in data {
-            put(payload, key, value.to_vec(), mode)?;
-        }
-        return Ok(());
-    };
-    for item in items {
-        match data.get(item.key.as_str()) {
-            Some(value) => put(
-                payload,
-                &item.path,
-                value.to_vec(),
-                item.mode.unwrap_or(mode),
-            )?,
-            None if optional => {}
-            None => {
-                return Err(Problem::Words(format!(
-                    "references non-existent {kind} key: {}",
-                    item.key
-                )));
-            }
-        }
-    }
-    Ok(())
-}
-
-fn downward(
-    facts: &Facts<'_>,
-    items: Option<&[DownwardAPIVolumeFile]>,
-    mode: i32,
-    payload: &mut Payload,
-) -> Result<(), Problem> {
-    for item in items.into_iter().flatten() {
-        let value = if let Some(field) = &item.field_ref {
-            facts.field(field)?
-        } else if let Some(resource) = &item.resource_field_ref {
-            facts.resource(resource, None)?
-        } else {
-            continue;
-        };
-        let mode = item.mode.unwrap_or(mode);
-        put(payload, &item.path, value.into_bytes(), mode)?;
-    }
-    Ok(())
-}
-
-fn put(payload: &mut Payload, path: &str, content: Vec<u8>, mode: i32) -> Result<(), Problem> {
-    let relative = PathBuf::from(path);
-    let inside = relative
-        .components()
-        .all(|part| matches!(part, Component::Normal(_)));
-    if !inside || path.is_empty() || path.starts_with("..") {
-        return Err(Problem::Words(format!(
-            "the path {path:?} does not stay inside the volume"
-        )));
-    }
-    let mode = u32::try_from(mode).unwrap_or(0o644) & 0o777;
-    payload.insert(relative, (content, mode));
-    Ok(())
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use crate::limits::LINKED_FILES_COUNT;
 use pontoon_lifecycle::eviction::storage::Files;
 use pontoon_runtime::tree;
 use std::collections::BTreeSet;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -15,6 +16,11 @@ pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
     tokio::task::spawn_blocking(work).await?
+}
+
+/// Makes a directory and those above it, each with this mode.
+pub(crate) fn make_directory(path: &Path, mode: u32) -> io::Result<()> {
+    (fs::DirBuilder::new().recursive(true).mode(mode)).create(path)
 }
 
 /// What is in a directory, which need not exist.

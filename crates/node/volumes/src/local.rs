@@ -30,7 +30,7 @@ use room::Room;
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::Arc;
@@ -127,10 +127,7 @@ impl LocalVolumes {
             return Ok(None);
         }
         remove(&draft)?;
-        fs::DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&draft)?;
+        crate::files::make_directory(&draft, 0o700)?;
         let home = Home::lock(&draft, FlockOperation::LockExclusive)?;
         let refusal = match bytes {
             Some(bytes) if Subvolume(&home).is_possible() => {

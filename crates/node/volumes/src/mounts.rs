@@ -5,11 +5,9 @@ pub(crate) mod sub_paths;
 
 use crate::claims;
 use k8s_openapi::api::core::v1::{Container, Pod, Volume, VolumeMount};
-use pontoon_lifecycle::internal::ConfigError;
-use pontoon_lifecycle::internal::PodObjects;
+use pontoon_lifecycle::internal::{ConfigError, PodObjects, volumes};
 use pontoon_runtime::Mount;
 use pontoon_types::volume::{self, local};
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
@@ -24,12 +22,9 @@ pub fn mounts(
     container: &Container,
     variables: &[(String, String)],
 ) -> Result<Vec<Mount>, ConfigError> {
-    let volumes: BTreeMap<&str, &Volume> = volumes(pod)
-        .map(|volume| (volume.name.as_str(), volume))
-        .collect();
     let mut mounts = claims::devices(directory, pod, container)?;
     for mount in container.volume_mounts.iter().flatten() {
-        let Some(volume) = volumes.get(mount.name.as_str()) else {
+        let Some(volume) = volumes(pod).find(|it| it.name == mount.name) else {
             let message = format!("volumeMount {} names no volume of the pod", mount.name);
             return Err(ConfigError { message });
         };
@@ -99,14 +94,8 @@ pub fn mounted<'a>(
     pod: &'a Pod,
     container: &'a Container,
 ) -> impl Iterator<Item = (&'a VolumeMount, &'a Volume)> {
-    container
-        .volume_mounts
-        .iter()
-        .flatten()
-        .filter_map(|mount| {
-            let mut volumes = pod.spec.as_ref()?.volumes.iter().flatten();
-            Some((mount, volumes.find(|volume| volume.name == mount.name)?))
-        })
+    let mounts = container.volume_mounts.iter().flatten();
+    mounts.filter_map(|mount| Some((mount, volumes(pod).find(|it| it.name == mount.name)?)))
 }
 
 /// Where a `mountPath` leads. As with kubelet and runc, it counts from the root also without a
@@ -126,10 +115,6 @@ pub fn mount_path(written: impl AsRef<Path>) -> PathBuf {
 pub(crate) fn has_sub_path(mount: &VolumeMount) -> bool {
     let is_set = |text: &Option<String>| text.as_ref().is_some_and(|text| !text.is_empty());
     is_set(&mount.sub_path) || is_set(&mount.sub_path_expr)
-}
-
-pub(crate) fn volumes(pod: &Pod) -> impl Iterator<Item = &Volume> {
-    pod.spec.iter().flat_map(|it| it.volumes.iter().flatten())
 }
 
 /// The names of the local volumes that a container mounts.

@@ -9,7 +9,7 @@ use crate::claims;
 use crate::files::one_line;
 use crate::limits::NFS_WAIT;
 use k8s_openapi::api::core::v1::{NFSVolumeSource, Volume};
-use pontoon_lifecycle::internal::PodObjects;
+use pontoon_lifecycle::internal::{PodObjects, volumes};
 use pontoon_types::volume;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::io::{self, Error};
@@ -32,9 +32,7 @@ pub(crate) struct Share<'a> {
 
 /// The shares that a pod names itself or through a claim.
 pub(crate) fn shares(current: &PodObjects) -> Vec<Share<'_>> {
-    let specs = current.pod.spec.iter();
-    let volumes = specs.flat_map(|spec| spec.volumes.iter().flatten());
-    volumes.filter_map(|it| Share::of(current, it)).collect()
+    Vec::from_iter(volumes(&current.pod).filter_map(|it| Share::of(current, it)))
 }
 
 /// Does work that opens the files of a pod's volumes. If a server hangs meanwhile, the other tasks

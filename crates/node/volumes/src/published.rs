@@ -15,7 +15,7 @@ use crate::files::entries;
 use crate::limits::PUBLISHED_TURN_WAIT;
 use k8s_openapi::api::core::v1::{Pod, Volume};
 use parking_lot::RwLock;
-use pontoon_lifecycle::internal::References;
+use pontoon_lifecycle::internal::{References, volumes};
 use pontoon_runtime::mounts;
 use pontoon_types::volume::{self, local};
 use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
@@ -23,7 +23,7 @@ use rustix::io::Errno;
 use rustix::mount::{MountPropagationFlags, UnmountFlags, mount_bind, mount_change, unmount};
 use std::fs;
 use std::io;
-use std::os::unix::fs::{DirBuilderExt as _, symlink};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 /// In a pod's own directory: a link to the place of each volume, under the volume's name.
@@ -58,7 +58,7 @@ pub(crate) fn make(own: &Path, place: &Path, pod: &Pod, references: &References)
     let place = fs::read_link(records.join(POD))?;
     make_directory(&place)?;
     let (mut made, mut seen) = (Ok(()), Vec::new());
-    for volume in pod.spec.iter().flat_map(|it| it.volumes.iter().flatten()) {
+    for volume in volumes(pod) {
         // A pod may name a claim twice.
         let Some(below) = path_of(pod, references, volume).filter(|it| !seen.contains(it)) else {
             continue;
@@ -179,10 +179,7 @@ fn of_pod(own: &Path) -> io::Result<Vec<Published>> {
 
 /// Only root and its group enter it, as kubelet's.
 fn make_directory(path: &Path) -> io::Result<()> {
-    fs::DirBuilder::new()
-        .recursive(true)
-        .mode(0o750)
-        .create(path)
+    crate::files::make_directory(path, 0o750)
 }
 
 /// The device and the inode of a directory.

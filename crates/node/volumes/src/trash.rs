@@ -6,8 +6,7 @@
 
 use parking_lot::Mutex;
 use pontoon_runtime::{mounts, tree};
-use std::fs::{self, DirBuilder};
-use std::os::unix::fs::DirBuilderExt;
+use std::fs::{self};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -36,10 +35,7 @@ impl Trash {
         if !has_files || !mounts::below(directory).is_ok_and(|mounts| mounts.is_empty()) {
             return;
         }
-        let made = DirBuilder::new()
-            .recursive(true)
-            .mode(0o700)
-            .create(&self.directory);
+        let made = crate::files::make_directory(&self.directory, 0o700);
         if made
             .and_then(|()| fs::rename(directory, self.directory.join(name)))
             .is_ok()

@@ -22,6 +22,18 @@ pub(crate) struct Observation {
 /// Observations by the type of their condition.
 pub(crate) type Observed = watch::Sender<BTreeMap<&'static str, Observation>>;
 
+impl Observation {
+    /// One that leaves the node Ready.
+    pub(crate) const fn new(holds: bool, reason: &'static str, message: String) -> Self {
+        Self {
+            holds,
+            unready: false,
+            reason,
+            message,
+        }
+    }
+}
+
 impl super::Cluster {
     /// Notes a result. A change reaches the server at once.
     pub(crate) fn observe(&self, type_: &'static str, seen: Observation) {

@@ -6,8 +6,7 @@
 use super::{Plugins, PodDevices};
 use crate::limits::{DRA_LOOK_PERIOD, DRA_NOTE_TIMEOUT};
 use pontoon_devices::claims::Claim;
-use pontoon_runtime::PodIdentity;
-use pontoon_runtime::records;
+use pontoon_runtime::{PodIdentity, records};
 use pontoon_types::reservations::{Note, Reservation, TOPIC};
 use serde::de::DeserializeOwned;
 use std::sync::Arc;

@@ -6,10 +6,10 @@ use crate::ledger::Ledger;
 use crate::limits::{BALLAST_BYTES, BALLAST_WAIT, EVICTION_WAIT, IMAGE_IDLE_PERIODS};
 use crate::metrics;
 use crate::past::Past;
-use crate::pods::log_of;
 use crate::pods::view::Stage;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_lifecycle::eviction::{Level, Resource, Signal};
+use pontoon_lifecycle::internal::{containers, volumes};
 use pontoon_runtime::internal::machine;
 use pontoon_runtime::{ContainerState, Runtime, log};
 use pontoon_volumes::internal::Storage;
@@ -130,7 +130,7 @@ impl Disks {
         for driver in self.keeper.pods.drivers(Stage::AtRest) {
             ended.insert(driver.view.pod.uid.clone());
             for (name, attempt) in driver.view.attempts() {
-                let newest = log_of(&driver.view, &name, attempt.number);
+                let newest = driver.view.log_of(&name, attempt.number);
                 for file in log::files_of(&newest)
                     .into_iter()
                     .filter(|it| *it != newest)
@@ -256,21 +256,7 @@ fn mount_point(path: &Path) -> Option<PathBuf> {
 }
 
 fn images_of(pod: &Pod) -> Vec<String> {
-    let Some(spec) = &pod.spec else {
-        return Vec::new();
-    };
-    let containers = spec
-        .init_containers
-        .iter()
-        .flatten()
-        .chain(&spec.containers);
-    let volumes = spec
-        .volumes
-        .iter()
-        .flatten()
-        .filter_map(|it| it.image.as_ref()?.reference.clone());
-    containers
-        .filter_map(|it| it.image.clone())
-        .chain(volumes)
-        .collect()
+    let own = containers(pod).filter_map(|it| it.image.clone());
+    let mounted = volumes(pod).filter_map(|it| it.image.as_ref()?.reference.clone());
+    own.chain(mounted).collect()
 }

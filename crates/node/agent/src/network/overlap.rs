@@ -34,10 +34,5 @@ fn observation(machine: &Interfaces, services: Ipv4Net, pods: Ipv4Net) -> Observ
             ),
         ),
     };
-    Observation {
-        holds: overlap.is_some(),
-        unready: false,
-        reason,
-        message,
-    }
+    Observation::new(overlap.is_some(), reason, message)
 }

@@ -82,14 +82,8 @@ fn local_ports(urls: &str, outcome: &Result<(), String>) -> Observation {
 
 fn other_range(network: &Network) -> Option<String> {
     let used = network.dataplane.pod_range()?;
-    let given = network
-        .cluster
-        .settings
-        .read()
-        .as_ref()?
-        .pod_cidr
-        .parse()
-        .ok()?;
+    let settings = network.cluster.settings.read();
+    let given = settings.as_ref()?.pod_cidr.parse().ok()?;
     (used != given).then(|| {
         format!(
             "The cluster gives this node the pod range {given}, and its pods have {used}. The agent starts again with the new range, once it can write to its data directory."
@@ -143,17 +137,9 @@ async fn follow_name_server(network: Arc<Network>, mut listening: Listening) {
 }
 
 fn well(reason: &'static str, message: &str) -> Observation {
-    Observation {
-        holds: false,
-        ..wrong(reason, message.to_owned())
-    }
+    Observation::new(false, reason, message.to_owned())
 }
 
 fn wrong(reason: &'static str, message: String) -> Observation {
-    Observation {
-        holds: true,
-        unready: false,
-        reason,
-        message,
-    }
+    Observation::new(true, reason, message)
 }

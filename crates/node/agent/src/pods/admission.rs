@@ -5,6 +5,7 @@ use crate::host::options::Options;
 use k8s_openapi::api::core::v1::{Container, Pod, Sysctl};
 use parking_lot::Mutex;
 use pontoon_lifecycle::fit::{Refusal, Room};
+use pontoon_lifecycle::internal::{containers, security};
 use pontoon_lifecycle::resize::Pending;
 use pontoon_runtime::sysctls;
 use tokio::sync::watch;
@@ -74,13 +75,7 @@ impl Admission {
 
     /// Checks the images of the containers without which a pod cannot run.
     pub(crate) fn admit_images(&self, pod: &Pod) -> Result<(), Refusal> {
-        let mut containers = pod.spec.iter().flat_map(|spec| {
-            spec.init_containers
-                .iter()
-                .flatten()
-                .chain(&spec.containers)
-        });
-        containers.try_for_each(|container| self.admit_image(container))
+        containers(pod).try_for_each(|container| self.admit_image(container))
     }
 
     /// Comes before each start too: a pod's images can change, and it can get more containers.
@@ -139,6 +134,6 @@ impl Admission {
 }
 
 fn asked(pod: &Pod) -> impl Iterator<Item = &Sysctl> {
-    let context = pod.spec.iter().flat_map(|spec| &spec.security_context);
+    let context = security(pod).into_iter();
     context.flat_map(|context| context.sysctls.iter().flatten())
 }

@@ -13,9 +13,7 @@ use crate::pods::termination;
 use crate::pods::view::{Attempt, PodAddresses, PodView};
 use k8s_openapi::api::core::v1::{Container, Pod, Service};
 use parking_lot::{Mutex, RwLock};
-use pontoon_lifecycle::internal::PodObjects;
-use pontoon_lifecycle::internal::container_spec;
-use pontoon_lifecycle::internal::{ConfigError, Facts};
+use pontoon_lifecycle::internal::{ConfigError, Facts, PodObjects, container_spec};
 use pontoon_lifecycle::{Action, Exit, Input, PullStep, StartFailure};
 use pontoon_network::dataplane::PodAttachment;
 use pontoon_runtime::{
@@ -42,7 +40,7 @@ mod written;
 
 /// Carries out one pod's actions.
 pub(crate) struct Driver {
-    node: Arc<Facilities>,
+    pub(super) node: Arc<Facilities>,
     pub(crate) view: Arc<PodView>,
     pub(super) current: Arc<RwLock<PodObjects>>,
     pub(crate) sandbox: Mutex<Option<SandboxId>>,
@@ -363,12 +361,6 @@ impl Driver {
         termination::file(&directory, container, attempt)
     }
 
-    /// Adds the container's termination message to an exit.
-    pub(crate) fn explained(&self, container: &str, attempt: u32, exit: Exit) -> Exit {
-        let pod = self.snapshot().pod;
-        explained(&self.node, &self.view, &pod, (container, attempt), exit)
-    }
-
     fn runtime_spec(
         &self,
         current: &PodObjects,
@@ -562,7 +554,7 @@ impl Driver {
         if !self.hooked.lock().insert(key) {
             return grace;
         }
-        let began = self.node.host.world.clock().monotonic();
+        let began = self.node.host.monotonic();
         let run = hooks::run(hook, &self.view.runtime, &attempt.id, self.pod_ip(), spec);
         let failure = match tokio::time::timeout(grace, run).await {
             Ok(Ok(())) => None,
@@ -573,13 +565,7 @@ impl Driver {
             let message = format!("PreStopHook failed: {message}");
             self.warn("FailedPreStopHook", message, Some(container));
         }
-        let took = self
-            .node
-            .host
-            .world
-            .clock()
-            .monotonic()
-            .saturating_sub(began);
+        let took = self.node.host.monotonic().saturating_sub(began);
         grace.saturating_sub(took).max(GRACE_AFTER_HOOK)
     }
 
@@ -591,18 +577,12 @@ impl Driver {
         let Some(known) = known else {
             return self.unwitnessed(container, attempt);
         };
-        let began = self.node.host.world.clock().monotonic();
+        let began = self.node.host.monotonic();
         let (hooked, ()) = tokio::join!(
             self.pre_stop(&container, &known, grace),
             self.node.network.farewell(&self.view.pod.uid, grace),
         );
-        let took = self
-            .node
-            .host
-            .world
-            .clock()
-            .monotonic()
-            .saturating_sub(began);
+        let took = self.node.host.monotonic().saturating_sub(began);
         let grace = hooked.min(grace.saturating_sub(took).max(GRACE_AFTER_HOOK));
         let stop = self.view.runtime.stop_container(&known.id, grace);
         match runtime_call("stop_container", stop).await {
@@ -725,22 +705,14 @@ impl Driver {
             });
         }
         self.node.network.encryption.settled().await;
-        let attached = self
-            .node
-            .network
-            .dataplane
-            .attach(&self.attachment(pod))
-            .await;
+        let dataplane = &self.node.network.dataplane;
+        let attached = dataplane.attach(&self.attachment(pod)).await;
         let attached = attached.map_err(|error| {
             let cause = std::error::Error::source(&error).map(|s| format!(": {s}"));
             format!("network: {error}{}", cause.unwrap_or_default())
         })?;
         let ports = host_ports::bound(pod);
-        let bound = self
-            .node
-            .network
-            .dataplane
-            .bind_ports(&attached.uid, &ports);
+        let bound = dataplane.bind_ports(&attached.uid, &ports);
         bound.await.map_err(|error| format!("network: {error}"))?;
         Ok(PodAddresses {
             ips: vec![attached.ip],

@@ -1,7 +1,8 @@
 //! The protections that a container asks for, and whether the node enforces them. A container that
 //! lacks one waits with the reason.
 
-use k8s_openapi::api::core::v1::{Container, Pod, PodSecurityContext, SELinuxOptions};
+use k8s_openapi::api::core::v1::{Container, Pod, SELinuxOptions};
+use pontoon_lifecycle::internal::security;
 use pontoon_runtime::{AppArmor, Capabilities, Protection, StartOptions};
 
 use pontoon_volumes::internal::mounts::mount_path;
@@ -70,7 +71,7 @@ pub(crate) fn check_selinux(
 ) -> Result<(), String> {
     let own = container.security_context.as_ref();
     let own = own.and_then(|context| context.se_linux_options.as_ref());
-    let asked = own.or_else(|| context_of(pod)?.se_linux_options.as_ref());
+    let asked = own.or_else(|| security(pod)?.se_linux_options.as_ref());
     if asked.is_some_and(|asked| *asked != SELinuxOptions::default()) && enforces() {
         let why = "SELinux enforces on this node, and Pontoon gives containers no labels";
         return Err(format!("seLinuxOptions cannot be enforced: {why}"));
@@ -81,10 +82,6 @@ pub(crate) fn check_selinux(
 /// Whether SELinux enforces on this machine.
 pub(crate) fn selinux_enforces() -> bool {
     std::fs::read("/sys/fs/selinux/enforce").is_ok_and(|mode| mode.starts_with(b"1"))
-}
-
-fn context_of(pod: &Pod) -> Option<&PodSecurityContext> {
-    pod.spec.as_ref()?.security_context.as_ref()
 }
 
 /// The container's field, or else its annotation, or else the pod's field: kubelet's order.
@@ -103,7 +100,7 @@ fn apparmor(pod: &Pod, container: &Container) -> AppArmor {
         }
         None => {}
     }
-    let Some(field) = own.or_else(|| context_of(pod)?.app_armor_profile.as_ref()) else {
+    let Some(field) = own.or_else(|| security(pod)?.app_armor_profile.as_ref()) else {
         return AppArmor::Unspecified;
     };
     match field.type_.as_str() {

@@ -7,12 +7,11 @@ use crate::limits::POD_INPUTS_COUNT;
 use crate::metrics;
 use crate::network::services::Standing;
 use crate::pods::driver::token_files;
-use crate::pods::driver::{Answer, Driver, exit_of};
-use crate::pods::view::{PodView, Stage};
+use crate::pods::driver::{Answer, Driver, exit_of, explained};
+use crate::pods::view::Stage;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodStatus};
-use pontoon_lifecycle::internal::PodObjects;
-use pontoon_lifecycle::internal::References;
+use pontoon_lifecycle::internal::{PodObjects, References};
 use pontoon_lifecycle::{Action, Exit, Input, Machine, Phase};
 use pontoon_runtime::{ContainerState, ContainerStatus, SandboxId};
 use resize::{Amounts, sizes};
@@ -78,7 +77,7 @@ pub(crate) struct Assignment {
 /// The task's end of its queue and everything it owns.
 pub(crate) struct PodTask {
     node: Arc<Facilities>,
-    pub(crate) driver: Arc<Driver>,
+    driver: Arc<Driver>,
     machine: Machine,
     /// The time of the machine.
     clock: SteadyClock,
@@ -124,23 +123,16 @@ fn tells(stored: &PodStatus, own: &PodStatus) -> bool {
 
 impl PodTask {
     pub(crate) fn new(
-        node: Arc<Facilities>,
-        view: Arc<PodView>,
+        driver: Arc<Driver>,
         machine: Machine,
         clock: SteadyClock,
         assignment: &Assignment,
-        sandbox: Option<SandboxId>,
         messages: mpsc::Receiver<Message>,
     ) -> Self {
-        let current = PodObjects {
-            pod: machine.shared_pod(),
-            references: Arc::clone(&assignment.references),
-        };
-        let driver = Driver::new(Arc::clone(&node), view, current);
-        *driver.sandbox.lock() = sandbox;
+        let node = Arc::clone(&driver.node);
         let (answers, inputs) = mpsc::channel(POD_INPUTS_COUNT);
         Self {
-            driver: Arc::new(driver),
+            driver,
             raw: assignment.raw.clone(),
             trace: assignment.trace.clone(),
             messages,
@@ -148,7 +140,7 @@ impl PodTask {
             answers,
             actions: JoinSet::new(),
             early: BTreeMap::new(),
-            assigned_at: Some(node.host.world.clock().monotonic()),
+            assigned_at: Some(node.host.monotonic()),
             wanted: None,
             shutdown: None,
             was_ready: false,
@@ -301,10 +293,8 @@ impl PodTask {
             && !stored.is_some_and(|stored| tells(stored, own))
             && !self.node.cluster.reporter.waits(&pod.uid)
         {
-            self.node
-                .cluster
-                .reporter
-                .report(pod.clone(), own, false, false);
+            let reporter = &self.node.cluster.reporter;
+            reporter.report(pod.clone(), own, false, false);
         }
     }
 
@@ -390,19 +380,16 @@ impl PodTask {
         }
     }
 
-    fn feed(&mut self, input: Input) {
-        let input = match input {
-            Input::ContainerExited {
-                container,
-                attempt,
-                exit,
-            } => Input::ContainerExited {
-                exit: self.driver.explained(&container, attempt, exit),
-                container,
-                attempt,
-            },
-            other => other,
-        };
+    fn feed(&mut self, mut input: Input) {
+        if let Input::ContainerExited {
+            container,
+            attempt,
+            exit,
+        } = &mut input
+        {
+            let (view, pod) = (&self.driver.view, self.driver.snapshot().pod);
+            *exit = explained(&self.node, view, &pod, (container, *attempt), exit.clone());
+        }
         let now = self.read_clocks();
         let actions = self.machine.handle(now, input);
         self.act_on(actions, now);
@@ -418,10 +405,8 @@ impl PodTask {
 
     fn act_on(&mut self, actions: Vec<Action>, now: Timestamp) {
         let uid = &self.driver.view.pod.uid;
-        self.node
-            .network
-            .services
-            .set_standing(uid, self.standing());
+        let services = &self.node.network.services;
+        services.set_standing(uid, self.standing());
         self.driver.view.stage.send_replace(self.stage());
         for action in actions {
             self.act(action);
@@ -453,10 +438,8 @@ impl PodTask {
         match action {
             Action::Report(status) => self.report(&status),
             Action::Event(event) => {
-                self.node
-                    .cluster
-                    .reporter
-                    .event(&self.driver.view.pod, &event);
+                let reporter = &self.node.cluster.reporter;
+                reporter.event(&self.driver.view.pod, &event);
             }
             Action::Removed => self.removed(),
             other => {
@@ -495,7 +478,7 @@ impl PodTask {
         let phase = self.machine.phase();
         let urgent = ready != self.was_ready || phase != self.phase;
         if ready && let Some(assigned_at) = self.assigned_at.take() {
-            let now = self.node.host.world.clock().monotonic();
+            let now = self.node.host.monotonic();
             metrics::pod_started(now.saturating_sub(assigned_at));
         }
         if phase.is_terminal() {
@@ -503,10 +486,8 @@ impl PodTask {
         }
         self.was_ready = ready;
         self.phase = phase;
-        self.node
-            .cluster
-            .reporter
-            .report(pod.clone(), status, false, urgent);
+        let reporter = &self.node.cluster.reporter;
+        reporter.report(pod.clone(), status, false, urgent);
         self.save(self.machine.pod(), Some(status), false);
     }
 

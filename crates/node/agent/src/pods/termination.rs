@@ -7,6 +7,7 @@ use crate::limits::{
     TERMINATION_LOG_BYTES, TERMINATION_LOG_LINES, TERMINATION_MESSAGE_BYTES, TERMINATION_POD_BYTES,
 };
 use k8s_openapi::api::core::v1::{Container, Pod};
+use pontoon_lifecycle::internal::containers;
 use pontoon_runtime::Mount;
 use pontoon_runtime::log::parse_entry;
 use std::fs::{self, File};
@@ -59,10 +60,7 @@ pub(crate) fn message(file: &Path, log: &Path, container: &Container, exit_code:
 
 /// Cuts a message to the container's share of the bound for the whole pod.
 pub(crate) fn fit(mut message: String, pod: &Pod) -> String {
-    let spec = pod.spec.as_ref();
-    let init = spec.map_or(0, |spec| spec.init_containers.iter().flatten().count());
-    let containers = init + spec.map_or(0, |spec| spec.containers.len());
-    let mut most = TERMINATION_POD_BYTES / containers.max(1);
+    let mut most = TERMINATION_POD_BYTES / containers(pod).count().max(1);
     while !message.is_char_boundary(most.min(message.len())) {
         most -= 1;
     }

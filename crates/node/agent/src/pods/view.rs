@@ -3,8 +3,7 @@
 
 use parking_lot::{Mutex, RwLock};
 use pontoon_lifecycle::eviction::storage::Written;
-use pontoon_runtime::PodIdentity;
-use pontoon_runtime::{ContainerId, Runtime};
+use pontoon_runtime::{ContainerId, PodIdentity, Runtime};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::net::IpAddr;
@@ -117,23 +116,12 @@ impl PodView {
             });
     }
 
+    pub(crate) fn log_of(&self, container: &str, attempt: u32) -> PathBuf {
+        super::container::log_path(&self.logs, container, attempt)
+    }
+
     /// Changes of attempts, for whoever follows one.
     pub(crate) fn subscribe(&self) -> watch::Receiver<BTreeMap<String, Attempt>> {
         self.containers.subscribe()
-    }
-}
-
-impl PodView {
-    /// Whether the attempt that a message says has ended is still believed to run.
-    pub(crate) fn attempt_runs(&self, message: &crate::pods::task::Message) -> bool {
-        let (name, number) = match message {
-            crate::pods::task::Message::Exited(status) => (status.name.as_str(), status.attempt),
-            crate::pods::task::Message::Vanished { container, attempt } => {
-                (container.as_str(), *attempt)
-            }
-            _ => return false,
-        };
-        self.attempt(name)
-            .is_some_and(|known| known.number == number && known.running)
     }
 }

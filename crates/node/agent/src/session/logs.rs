@@ -2,7 +2,6 @@
 
 use crate::limits::LOG_CHUNK_BYTES;
 use crate::past::blocks;
-use crate::pods::log_of;
 use crate::pods::view::{Attempt, PodView};
 use bytes::{Bytes, BytesMut};
 use jiff::Timestamp;
@@ -104,7 +103,7 @@ impl Reader {
             attempt.number
         };
         let follow = options.follow && !options.previous;
-        let path = log_of(view, container, number);
+        let path = view.log_of(container, number);
         let follow = if follow {
             let changes = Changes::of(&path).map_err(|error| error.to_string())?;
             Some(Follow {

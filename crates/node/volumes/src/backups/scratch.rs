@@ -9,7 +9,7 @@ use pontoon_files::{Durability, PUBLIC};
 use sha2::{Digest, Sha256};
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, symlink};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
@@ -29,7 +29,7 @@ impl Scratch {
     pub(super) fn new(agent_directory: &Path, job: &str) -> io::Result<Self> {
         let name = format!("{:.16x}", Sha256::digest(job));
         let path = agent_directory.join(DIRECTORY).join(name);
-        (fs::DirBuilder::new().recursive(true).mode(0o700)).create(&path)?;
+        crate::files::make_directory(&path, 0o700)?;
         Ok(Self(path))
     }
 

@@ -1,9 +1,8 @@
 //! Stages, publishes and grows one volume for one pod. The caller has the volume's turn.
 
-use super::Csi;
 use super::records::{Record, Records, Step};
 use super::source::Source;
-use super::{blocking, paths, patiently, tell};
+use super::{Csi, blocking, paths, tell};
 use crate::claims;
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_csi::notes::{Expansion, Grant, Note};
@@ -174,27 +173,14 @@ impl<'a> Mount<'a> {
         if self.record.proof.is_none() {
             self.records.put(&self.record).await?;
         }
-        let (
-            Source {
-                owner,
-                driver,
-                usage,
-                ..
-            },
-            place,
-        ) = (self.source, &self.record.place);
+        let (Source { owner, driver, .. }, usage) = (self.source, self.source.usage);
+        let (csi, place) = (self.csi, &self.record.place);
         let done = if step == Step::Stage {
-            let call = self.plugin.stage(place, *usage, &self.grant);
-            patiently(self.csi, owner, (driver, "NodeStageVolume"), Box::pin(call)).await
+            let call = Box::pin(self.plugin.stage(place, usage, &self.grant));
+            csi.wait(owner, driver, "NodeStageVolume", call).await
         } else {
-            let call = self.plugin.publish(place, *usage, &self.grant);
-            patiently(
-                self.csi,
-                owner,
-                (driver, "NodePublishVolume"),
-                Box::pin(call),
-            )
-            .await
+            let call = Box::pin(self.plugin.publish(place, usage, &self.grant));
+            csi.wait(owner, driver, "NodePublishVolume", call).await
         };
         let Err(error) = done else { return Ok(()) };
         // A driver that refuses a volume may also refuse to undo it, and the pod would never go.
@@ -210,22 +196,10 @@ impl<'a> Mount<'a> {
         let Some(bytes) = self.source.growth(self.record.bytes) else {
             return Ok(());
         };
-        let Source {
-            owner,
-            driver,
-            usage,
-            ..
-        } = self.source;
-        let call = self
-            .plugin
-            .expand(&self.record.place, *usage, &self.grant, bytes);
-        let done = patiently(
-            self.csi,
-            owner,
-            (driver, "NodeExpandVolume"),
-            Box::pin(call),
-        )
-        .await;
+        let (Source { owner, driver, .. }, usage) = (self.source, self.source.usage);
+        let (csi, place) = (self.csi, &self.record.place);
+        let call = Box::pin(self.plugin.expand(place, usage, &self.grant, bytes));
+        let done = csi.wait(owner, driver, "NodeExpandVolume", call).await;
         let outcome = match &done {
             Ok(()) => Expansion::Done(bytes),
             Err(error) if error.is_infeasible() => Expansion::Infeasible(error.to_string()),

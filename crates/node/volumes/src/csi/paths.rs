@@ -4,17 +4,14 @@ use super::records::Proof;
 use rustix::fs::{AtFlags, CWD, StatxAttributes, StatxFlags, major, makedev, minor, statx};
 use std::fs;
 use std::io::{self, Error, ErrorKind};
-use std::os::unix::fs::{DirBuilderExt, FileTypeExt, MetadataExt, symlink};
+use std::os::unix::fs::{FileTypeExt, MetadataExt, symlink};
 use std::path::{Path, PathBuf};
 
 /// Kubelet's description of a volume beside its mount point. Some drivers read it when they start.
 const DESCRIPTION: &str = "vol_data.json";
 
 pub(super) fn make(directory: &Path) -> io::Result<()> {
-    let made = fs::DirBuilder::new()
-        .recursive(true)
-        .mode(0o750)
-        .create(directory);
+    let made = crate::files::make_directory(directory, 0o750);
     // The mount of a driver that has died does not look like a directory.
     made.or_else(|error| {
         if error.kind() == ErrorKind::AlreadyExists {

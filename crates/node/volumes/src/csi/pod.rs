@@ -1,10 +1,9 @@
 //! The CSI volumes in the life of one pod.
 
-use super::Csi;
 use super::mount::{Mount, is_ready};
 use super::records::{Records, Step};
 use super::source::{Source, may_have};
-use super::{patiently, unmount, warn};
+use super::{Csi, unmount, warn};
 use crate::error::{VolumeError, of_volume};
 use crate::limits::{CSI_PATIENCE, CSI_REFRESH_PERIOD, CSI_RETRY_FIRST};
 use crate::metrics::Operation;
@@ -93,8 +92,8 @@ impl CsiVolumes {
         let mut pause = CSI_RETRY_FIRST;
         let (mut mount, _turn) = loop {
             let turn = csi.turn(unique_name(source.driver, &source.handle));
-            let turn =
-                patiently(csi, &source.owner, (source.driver, "an earlier call"), turn).await;
+            let turn = csi.wait(&source.owner, source.driver, "an earlier call", turn);
+            let turn = turn.await;
             if self.released.load(Ordering::SeqCst)
                 || self.snapshot().pod.metadata.deletion_timestamp.is_some()
             {

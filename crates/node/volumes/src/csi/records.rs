@@ -1,8 +1,7 @@
 //! What drivers were asked to mount: a file for each pod and volume, in `csi/` of the agent's
 //! directory. A record is enough to unmount, with no server and no pod.
 
-use super::Csi;
-use super::blocking;
+use super::{Csi, blocking};
 use parking_lot::Mutex;
 use pontoon_csi::PodMount;
 use pontoon_csi::notes::{PodVolume, unique_name};

@@ -1,8 +1,7 @@
 //! Finds CSI and DRA drivers by their sockets in `plugins_registry`, and tells a server of the former.
 
-use super::Csi;
 use super::records::{Record, Records};
-use super::{blocking, paths, tell};
+use super::{Csi, blocking, paths, tell};
 use crate::limits::{CSI_REFRESH_PERIOD, CSI_RETRY_FIRST};
 use futures::future::join_all;
 use pontoon_csi::notes::{Note, Pairs};

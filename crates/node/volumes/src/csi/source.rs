@@ -1,11 +1,10 @@
 //! The CSI volumes of a pod, and the paths that kubelet would give them. It is pure.
 
 use crate::claims;
-use crate::mounts::volumes;
 use k8s_openapi::api::core::v1::{PersistentVolume, PersistentVolumeClaim, Pod, Volume};
 use pontoon_csi::notes::PodVolume;
 use pontoon_csi::{PodMount, Usage};
-use pontoon_lifecycle::internal::PodObjects;
+use pontoon_lifecycle::internal::{PodObjects, security, volumes};
 use pontoon_types::volume::{self, local};
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
@@ -59,12 +58,7 @@ impl<'a> Source<'a> {
         };
         let mut usage = Usage {
             block: false,
-            group: pod
-                .spec
-                .as_ref()?
-                .security_context
-                .as_ref()
-                .and_then(|it| it.fs_group),
+            group: security(pod).and_then(|it| it.fs_group),
             read_only: claims::is_read_only(volume),
         };
         let (driver, handle, bound) = if let Some(inline) = &volume.csi {

@@ -1,8 +1,7 @@
 //! Undoes what the records say. It writes no file, so it also works on a full disk.
 
-use super::Csi;
 use super::records::{Record, Records, Step};
-use super::{blocking, paths, patiently, source};
+use super::{Csi, blocking, paths, source};
 use crate::limits::CSI_PATIENCE;
 use crate::metrics::Operation;
 use crate::plugin::CSI;
@@ -63,14 +62,9 @@ async fn undo(csi: &Csi, records: &Records, seen: &Record) -> io::Result<()> {
     // A call that has failed may have left a mount all the same.
     if record.step == Step::Publish || clear(&place.target).await.is_err() {
         let plugin = csi.plugin(driver)?;
-        patiently(
-            csi,
-            owner,
-            (driver, "NodeUnpublishVolume"),
-            plugin.unpublish(place),
-        )
-        .await
-        .map_err(Error::other)?;
+        let call = plugin.unpublish(place);
+        let done = csi.wait(owner, driver, "NodeUnpublishVolume", call).await;
+        done.map_err(Error::other)?;
         clear(&place.target).await?;
     }
     if let Some(staging) = &place.staging
@@ -81,14 +75,9 @@ async fn undo(csi: &Csi, records: &Records, seen: &Record) -> io::Result<()> {
         && (record.step >= Step::Stage || clear(staging).await.is_err())
     {
         let plugin = csi.plugin(driver)?;
-        patiently(
-            csi,
-            owner,
-            (driver, "NodeUnstageVolume"),
-            plugin.unstage(place),
-        )
-        .await
-        .map_err(Error::other)?;
+        let call = plugin.unstage(place);
+        let done = csi.wait(owner, driver, "NodeUnstageVolume", call).await;
+        done.map_err(Error::other)?;
         clear(staging).await?;
     }
     records.remove(&record).await?;

@@ -2,8 +2,9 @@
 //! that it only reads, so they are made before, as kubelet does.
 
 use super::Payload;
-use crate::mounts::{has_sub_path, is_made, mount_path, volumes};
+use crate::mounts::{has_sub_path, is_made, mount_path};
 use k8s_openapi::api::core::v1::{Container, Pod, VolumeMount};
+use pontoon_lifecycle::internal::{containers, volumes};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
@@ -16,9 +17,7 @@ pub(super) struct MountPoints(BTreeMap<PathBuf, bool>);
 /// Finds the mounts of any container that lie inside this volume.
 pub(super) fn mount_points(pod: &Pod, volume: &str) -> MountPoints {
     let mut found = MountPoints::default();
-    let Some(spec) = &pod.spec else { return found };
-    let containers = spec.init_containers.iter().flatten();
-    for container in containers.chain(&spec.containers) {
+    for container in containers(pod) {
         let own = mounts(container).filter(|mount| mount.name == volume);
         for outer in own.filter(|mount| !has_sub_path(mount)) {
             for inner in mounts(container) {

@@ -4,6 +4,7 @@ use crate::mounts::{mounts, sort};
 use bytes::Bytes;
 use k8s_openapi::api::core::v1::Pod;
 use k8s_openapi::api::core::v1::PodSecurityContext;
+use pontoon_lifecycle::internal::References;
 use pontoon_runtime::Mount;
 use serde_json::json;
 

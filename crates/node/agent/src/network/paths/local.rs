@@ -39,13 +39,7 @@ pub(super) async fn names(network: Arc<Network>) {
     let _ = network.cluster.synced.clone().wait_for(|it| *it).await;
     let look = || async {
         let expected = network.services.cluster_ip(&api())?;
-        let domain = network
-            .cluster
-            .settings
-            .read()
-            .as_ref()?
-            .cluster_domain
-            .clone();
+        let domain = network.cluster.settings.read().clone()?.cluster_domain;
         let name = format!("kubernetes.default.svc.{}.", domain.trim_end_matches('.'));
         let server = (network.dataplane.dns_address(), 53).into();
         Some(name_server(network.cluster.node.as_str(), server, &name, expected).await)
@@ -87,7 +81,7 @@ async fn service(node: &str, address: SocketAddr, endpoints: &[SocketAddr]) -> O
     let connect = |to: SocketAddr| in_time(TcpStream::connect(to));
     let Err(error) = connect(address).await else {
         let message = format!("Node {node} reaches the service kubernetes at {address}.");
-        return Some(seen(false, "ServiceAnswers", message));
+        return Some(Observation::new(false, "ServiceAnswers", message));
     };
     let direct = futures::future::join_all(endpoints.iter().copied().map(connect)).await;
     let message = format!(
@@ -97,7 +91,7 @@ async fn service(node: &str, address: SocketAddr, endpoints: &[SocketAddr]) -> O
         error.kind()
     );
     let is_own_fault = !direct.is_empty() && direct.iter().all(Result::is_ok);
-    is_own_fault.then(|| seen(true, "ServiceRulesFail", message))
+    is_own_fault.then(|| Observation::new(true, "ServiceRulesFail", message))
 }
 
 async fn name_server(node: &str, server: SocketAddr, name: &str, expected: IpAddr) -> Observation {
@@ -105,9 +99,9 @@ async fn name_server(node: &str, server: SocketAddr, name: &str, expected: IpAdd
     let subject = format!("The name server of node {node} at {server}");
     match in_time(pontoon_dns::probe::addresses(server, name)).await {
         Ok(found) if found.contains(&expected) => {
-            seen(false, "NameServerAnswers", format!("{subject} answers."))
+            Observation::new(false, "NameServerAnswers", format!("{subject} answers."))
         }
-        Ok(_) => seen(
+        Ok(_) => Observation::new(
             true,
             "WrongAnswer",
             format!(
@@ -115,7 +109,7 @@ async fn name_server(node: &str, server: SocketAddr, name: &str, expected: IpAdd
                  there. {next}"
             ),
         ),
-        Err(error) => seen(
+        Err(error) => Observation::new(
             true,
             "NoAnswer",
             format!(
@@ -129,15 +123,6 @@ async fn name_server(node: &str, server: SocketAddr, name: &str, expected: IpAdd
 
 async fn in_time<T>(attempt: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     tokio::time::timeout(PATH_TIMEOUT, attempt).await?
-}
-
-const fn seen(holds: bool, reason: &'static str, message: String) -> Observation {
-    Observation {
-        holds,
-        unready: false,
-        reason,
-        message,
-    }
 }
 
 #[cfg(test)]
@@ -154,7 +139,7 @@ mod tests {
         let (results, reported) = (Mutex::new(results.into_iter()), Mutex::new(Vec::new()));
         let look = || {
             let next = results.lock().next().flatten();
-            std::future::ready(next.map(|holds| seen(holds, "Test", String::new())))
+            std::future::ready(next.map(|holds| Observation::new(holds, "Test", String::new())))
         };
         let repeating = repeat(look, |seen| reported.lock().push(seen.holds));
         let _ = tokio::time::timeout(PATH_PERIOD * 20, repeating).await;

@@ -107,12 +107,7 @@ impl Peers {
     /// The condition `PodsUnreachable`. `None` while it is too early to say.
     pub(super) fn observation(&self, prober: &dyn Prober) -> Option<Observation> {
         let (own, peers) = (&self.own, self.peers.as_ref()?);
-        let seen = |holds, reason, message| Observation {
-            holds,
-            unready: false,
-            reason,
-            message,
-        };
+        let seen = Observation::new;
         // The leader knows by this reason that the node has no witness.
         if peers.is_empty() {
             let message = format!("Node {own} has no other node to test.");

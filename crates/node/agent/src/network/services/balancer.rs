@@ -8,6 +8,7 @@ use pontoon_network::exposure::Exposure;
 use pontoon_network::floating;
 use pontoon_types::name::NodeName;
 use pontoon_types::pool::{self, Announcers};
+use pontoon_types::volume::annotation;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -135,15 +136,6 @@ pub(super) fn ingress(service: &Service) -> impl Iterator<Item = &LoadBalancerIn
     balancer.flat_map(|balancer| balancer.ingress.iter().flatten())
 }
 
-fn annotation<'a>(service: &'a Service, name: &str) -> Option<&'a str> {
-    service
-        .metadata
-        .annotations
-        .as_ref()?
-        .get(name)
-        .map(String::as_str)
-}
-
 /// The addresses of a load balancer whose packets arrive at nodes unchanged.
 fn addresses(service: &Service) -> Vec<Ipv4Addr> {
     // A port that was just added may belong to another service, or to the node.
@@ -193,7 +185,7 @@ fn source_ranges(service: &Service) -> Option<Vec<&str>> {
         .as_deref()
     {
         Some(ranges @ [_, ..]) => Some(ranges.iter().map(String::as_str).collect()),
-        _ => annotation(service, pool::SOURCE_RANGES)
+        _ => annotation(&service.metadata, pool::SOURCE_RANGES)
             .filter(|text| !text.trim().is_empty())
             .map(|text| text.split(',').collect()),
     }

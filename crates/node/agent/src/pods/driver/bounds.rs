@@ -8,6 +8,7 @@ use pontoon_runtime::cgroup::DiskIo;
 use pontoon_runtime::internal::machine;
 use pontoon_runtime::{Capability, ResourceLimits, SandboxId};
 use pontoon_types::quantity::Quantity;
+use pontoon_types::volume::annotation;
 
 impl Driver {
     pub(super) fn sandbox_limits(&self, pod: &Pod) -> ResourceLimits {
@@ -77,12 +78,7 @@ impl Driver {
 pub(super) fn disk_io(pod: &Pod) -> Result<DiskIo, String> {
     // Below the least, a program would hang in the kernel for hours.
     let rate = |name: &str, least: u64, most: u64| {
-        let Some(text) = pod
-            .metadata
-            .annotations
-            .as_ref()
-            .and_then(|all| all.get(name))
-        else {
+        let Some(text) = annotation(&pod.metadata, name) else {
             return Ok(0);
         };
         let number = text

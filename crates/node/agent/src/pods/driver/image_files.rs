@@ -6,6 +6,7 @@ use k8s_openapi::api::core::v1::{Container, Pod};
 use pontoon_runtime::SandboxId;
 use pontoon_runtime::runc::account::{Account, Accounts};
 use pontoon_runtime::runc::volumes::read_below;
+use pontoon_types::volume::annotation;
 use pontoon_volumes::internal::mounts::mount_path;
 use pontoon_volumes::internal::mounts::{self, fill};
 use sha2::{Digest, Sha256};
@@ -17,14 +18,6 @@ use std::path::{Path, PathBuf};
 const USER: &str = "pontoon/user";
 /// Volumes of the pod, with commas between them.
 const FILL: &str = "pontoon/fill-volumes";
-
-fn annotation<'a>(pod: &'a Pod, key: &str) -> Option<&'a str> {
-    pod.metadata
-        .annotations
-        .as_ref()?
-        .get(key)
-        .map(String::as_str)
-}
 
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
@@ -70,7 +63,8 @@ impl Driver {
         let number = own
             .and_then(|it| it.run_as_user)
             .or(all.and_then(|it| it.run_as_user));
-        let (None, Some(user)) = (number, annotation(pod, USER).map(str::to_owned)) else {
+        let (None, Some(user)) = (number, annotation(&pod.metadata, USER).map(str::to_owned))
+        else {
             return Ok(None);
         };
         let failed = |error: String| format!("{USER}: {error}");
@@ -88,7 +82,10 @@ impl Driver {
 
     /// The named claims that the container may write to as a whole, and where it has them.
     fn fillable(&self, pod: &Pod, container: &Container) -> Vec<(PathBuf, PathBuf)> {
-        let (names, mut all) = (annotation(pod, FILL).unwrap_or_default(), Vec::new());
+        let (names, mut all) = (
+            annotation(&pod.metadata, FILL).unwrap_or_default(),
+            Vec::new(),
+        );
         for (mount, volume) in mounts::mounted(pod, container) {
             if names.split(',').any(|it| it.trim() == volume.name)
                 && volume.persistent_volume_claim.is_some()

@@ -4,6 +4,7 @@
 use super::Driver;
 use crate::pods::view::{PodView, Stage};
 use k8s_openapi::api::core::v1::{Pod, Volume};
+use pontoon_lifecycle::internal::containers;
 use pontoon_types::volume;
 use pontoon_volumes::internal::{VolumeError, mounts};
 use std::path::Path;
@@ -59,13 +60,7 @@ fn written(pod: &Pod) -> impl Iterator<Item = (&Volume, Data<'_>)> {
     let claims = volume::claims_of(pod)
         .filter(|(volume, _)| !mounts::is_read_only(volume))
         .map(move |(volume, name)| (volume, Data::Claim(namespace, name)));
-    let paths = (pod.spec.iter())
-        .flat_map(|spec| {
-            spec.init_containers
-                .iter()
-                .flatten()
-                .chain(&spec.containers)
-        })
+    let paths = containers(pod)
         .flat_map(|container| mounts::mounted(pod, container))
         .filter(|(mount, _)| mount.read_only != Some(true))
         .filter_map(|(_, it)| Some((it, Data::HostPath(it.host_path.as_ref()?.path.as_ref()))));

@@ -119,15 +119,8 @@ impl Driver {
             answers,
             has_begun: false,
         };
-        let began = self.node.host.world.clock().monotonic();
-        let age = || {
-            self.node
-                .host
-                .world
-                .clock()
-                .monotonic()
-                .saturating_sub(began)
-        };
+        let began = self.node.host.monotonic();
+        let age = || self.node.host.monotonic().saturating_sub(began);
         let operation = Operation::begin();
         let (pull, observer) = progress::observe(self.view.runtime.pull_image(request));
         let pulled = tokio::select! {

@@ -8,6 +8,7 @@
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Pod;
 use pontoon_identity::account_token::lifetime;
+use pontoon_lifecycle::internal::volumes;
 use pontoon_volumes::internal::{TokenFile, Tokens};
 use pontoon_world::Clock;
 use std::collections::BTreeMap;
@@ -40,9 +41,7 @@ pub(crate) struct Wanted {
 
 /// The tokens that a pod's volumes ask for.
 pub(crate) fn wanted(pod: &Pod) -> Vec<Wanted> {
-    let spec = pod.spec.iter();
-    let volumes = spec.flat_map(|spec| spec.volumes.iter().flatten());
-    let sources = volumes.flat_map(|volume| {
+    let sources = volumes(pod).flat_map(|volume| {
         let projected = volume.projected.iter();
         let sources = projected.flat_map(|projected| projected.sources.iter().flatten());
         sources.filter_map(move |source| Some((volume, source.service_account_token.as_ref()?)))

@@ -17,11 +17,7 @@ impl Driver {
         );
         let walk = move || {
             let mut written = Written::default();
-            for volume in pod
-                .spec
-                .iter()
-                .flat_map(|spec| spec.volumes.iter().flatten())
-            {
+            for volume in pontoon_lifecycle::internal::volumes(&pod) {
                 let list = match volume.empty_dir.as_ref().map(|it| it.medium.as_deref()) {
                     None => continue,
                     Some(None | Some("")) => &mut written.volumes,
@@ -41,8 +37,7 @@ impl Driver {
         };
         // After a panic the next look decides.
         let written = tokio::task::spawn_blocking(walk).await.unwrap_or_default();
-        self.view.kept.lock().written =
-            Some((self.node.host.world.clock().monotonic(), written.clone()));
+        self.view.kept.lock().written = Some((self.node.host.monotonic(), written.clone()));
         written
     }
 }
