@@ -2,7 +2,6 @@
 //! gets a certificate of the new authority, renews the tokens of its pods, and then says so.
 
 use crate::cluster::Cluster;
-use crate::cluster::dial::Dial;
 use crate::cluster::topics::Known;
 use crate::limits::{AUTHORITIES_PODS_LOOK, AUTHORITIES_PODS_WAIT, AUTHORITIES_RETRY};
 use crate::pods::Pods;

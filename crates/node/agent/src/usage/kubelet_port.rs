@@ -11,7 +11,6 @@
 //! - a refusal ends its connection.
 
 use super::Meter;
-use crate::cluster::dial::Dial;
 use crate::limits::{
     PORT_ACCEPT_PAUSE, PORT_HEAD_BYTES, PORT_IDLE_TIMEOUT, PORT_KNOWN_COUNT, PORT_RETRY,
     PORT_REVIEW_TIMEOUT, PORT_STRANGER_PACE, PORT_STRANGER_TIMEOUT, PORT_STRANGERS_COUNT,

@@ -7,7 +7,7 @@ use super::settings::{self, AFTER, BEFORE, FREEZE, Hook};
 use super::threads::Tasks;
 use crate::limits::FREEZE_TIMEOUT;
 use crate::ports::{RunningPod, Workloads};
-use pontoon_runtime::{ContainerId, Runtime};
+use pontoon_runtime::ContainerId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::io;

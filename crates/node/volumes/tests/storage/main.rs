@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod backups;
+mod drivers;
 mod moves;
 mod node;
 mod volumes;
