@@ -1,0 +1,42 @@
+//! The messages and services as `proto/` has them. They may gain fields and methods.
+
+pub use crate::outage::Outage;
+
+/// What peers up to 0.2.0 need.
+pub mod compat {
+    pub use crate::compat::notes::{NoteBody, NoteCall};
+    pub use crate::compat::{
+        declare_tunnel_ends, declares_tunnel_ends, downgrade_relay, downgrade_tunnel,
+        is_unknown_tunnel, outage_in_words, transcode, upgrade_hello, upgrade_relay,
+        upgrade_tunnel,
+    };
+}
+
+/// A generated item hides the released one of the same name.
+macro_rules! package {
+    ($name:ident) => {
+        pub mod $name {
+            pub mod v1 {
+                pub use crate::$name::v1::*;
+                include!(concat!(
+                    env!("OUT_DIR"),
+                    "/internal/",
+                    stringify!($name),
+                    ".v1.rs"
+                ));
+            }
+        }
+    };
+}
+
+package!(pontoon);
+package!(node);
+package!(raft);
+
+/// What this program declares, as an agent and as a server.
+pub const CAPABILITIES: node::v1::Capabilities = node::v1::Capabilities {
+    tunnel_ends: true,
+    typed_tunnels: true,
+    shared_pod_routes: true,
+    route_steps: true,
+};
