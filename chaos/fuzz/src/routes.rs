@@ -37,9 +37,9 @@ pub(crate) fn check(input: &[u8]) -> bool {
         let _ = ingress_warnings(&store, ingress);
     }
     let compiled = Compiled::of(&store, None);
-    for entry in compiled.entries.values() {
+    for entry in pontoon_routes::internal::table(&compiled).values() {
         let sent = serde_json::to_vec(entry).expect("an entry is JSON");
-        serde_json::from_slice::<pontoon_routes::Entry>(&sent).expect("a node reads it");
+        serde_json::from_slice::<pontoon_routes::internal::Entry>(&sent).expect("a node reads it");
     }
     !compiled.entries.is_empty()
 }

@@ -1,5 +1,6 @@
 //! From the objects of a cluster to the table, and to what their authors are told.
 
+use crate::entry::Entry;
 use crate::gateway::Gateways;
 use crate::limits::{PROBLEM_BYTES, PROBLEMS};
 use crate::object::{Kind, Name};
@@ -7,7 +8,7 @@ use crate::secrets::{CHALLENGE_LABEL, SYSTEM};
 use crate::sites::Sites;
 use crate::store::{Reader, Reads};
 use crate::tenancy::Tenancy;
-use crate::{Entry, Port, Query, Store, ingress};
+use crate::{Port, Query, Store, compat, ingress};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -31,7 +32,7 @@ pub struct Report {
 /// The result of a compilation.
 pub struct Compiled {
     /// The table, by keys that stay the same from one compilation to the next.
-    pub entries: BTreeMap<String, Entry>,
+    pub entries: BTreeMap<String, compat::Entry>,
     /// The reports of the kinds in [`crate::Kind`]. [`Self::report`] knows all kinds.
     pub reports: BTreeMap<crate::Name, Report>,
     /// The address to publish instead of those of the nodes.
@@ -40,6 +41,7 @@ pub struct Compiled {
     pub shared_ports: BTreeSet<Port>,
     /// Who owns which host name.
     pub tenancy: Tenancy,
+    table: BTreeMap<String, Entry>,
     other_reports: BTreeMap<Name, Report>,
     reads: Reads,
 }
@@ -51,6 +53,12 @@ pub(crate) struct Compiler<'a> {
     /// Certificates and challenges.
     pub(crate) entries: BTreeMap<String, Entry>,
     reports: BTreeMap<Name, Report>,
+}
+
+/// [`Compiled::entries`] in the current form.
+#[must_use]
+pub const fn table(compiled: &Compiled) -> &BTreeMap<String, Entry> {
+    &compiled.table
 }
 
 impl Compiled {
@@ -89,7 +97,8 @@ impl Compiled {
             };
         }
         Self {
-            entries: compiler.entries,
+            entries: compat::entries(&compiler.entries),
+            table: compiler.entries,
             reports,
             shared_address,
             shared_ports,

@@ -1,7 +1,7 @@
 //! The table by which a node routes HTTP, TLS, TCP and UDP from outside.
 //!
 //! Servers compile Ingresses, Gateways and routes into [`Entry`] values, and send them to nodes as
-//! the topic [`TOPIC`]. The crate is pure. The table keeps its form: see [`steps`].
+//! the topic [`TOPIC`]. The crate is pure.
 #![cfg_attr(
     not(test),
     deny(
@@ -11,7 +11,9 @@
     )
 )]
 
+mod compat;
 mod compile;
+mod entry;
 mod fixed_kinds;
 mod gateway;
 pub mod hop_by_hop;
@@ -29,6 +31,7 @@ mod store;
 mod table;
 pub mod tenancy;
 
+pub use compat::{Entry, Rule, Site};
 pub use compile::{Compiled, Report};
 pub use fixed_kinds::{Kind, Name};
 pub use ingress::ingress_warnings;
@@ -36,6 +39,12 @@ pub use relay::Port;
 pub use status::Stated;
 pub use store::{CUSTOM_RESOURCES, Query, Store};
 pub use table::*;
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::compile::table;
+    pub use crate::entry::{Entry, Relay, Rule, Site};
+}
 
 /// The topic of a node's session that carries the table.
 pub const TOPIC: &str = "routes";

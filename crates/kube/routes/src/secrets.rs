@@ -1,8 +1,9 @@
 //! Certificates, ACME challenges and what else is kept in Secrets.
 
 use crate::compile::Compiler;
+use crate::entry::Entry;
 use crate::object::Kind;
-use crate::{Certificate, Challenge, Entry, Query};
+use crate::{Certificate, Challenge, Query};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};

@@ -2,10 +2,11 @@
 
 mod separate;
 
+use crate::entry::{self, Entry, Rule, Site};
 use crate::limits::{OBJECT_BYTES, SITE_BYTES};
 use crate::object::Name;
 use crate::tenancy::Author;
-use crate::{Backend, Entry, Port, Rule, Site, Text, Tls};
+use crate::{Backend, Port, Text, Tls, compat};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -192,7 +193,7 @@ impl Sites {
                 "it has too many rules for its hosts, and some are not served: split it".to_owned(),
             );
         }
-        let bytes = host.len() + serde_json::to_vec(rule).map_or(0, |json| json.len());
+        let bytes = host.len() + compat::encoded_bytes(rule);
         *spent += bytes;
         if draft.bytes + bytes > SITE_BYTES {
             return Err(format!(
@@ -213,26 +214,33 @@ impl Sites {
     }
 
     pub(crate) fn into_entries(self) -> impl Iterator<Item = (String, Entry)> {
+        fn key(address: Option<IpAddr>, port: u16, name: &str) -> String {
+            let at = address.map(|it| it.to_string()).unwrap_or_default();
+            format!("site/{at}/{port}/{name}")
+        }
         let sites = self.drafts.into_iter().map(|(place, draft)| {
             let hosts = draft.hosts.into_iter().map(|(host, mut rules)| {
                 rules.sort_by_key(|(rank, _)| Reverse(*rank));
                 (host, rules.into_iter().map(|(_, rule)| rule).collect())
             });
-            Site {
+            let site = Site {
                 address: place.address,
                 port: place.port,
                 host: place.host,
                 tls: draft.tls,
                 hosts: hosts.collect(),
-            }
+            };
+            (key(site.address, site.port, &site.host), Entry::Site(site))
         });
-        let relays = (self.relays.into_iter())
-            .map(|((address, port), relay)| Site::relay(address, port, relay.backends));
-        sites.chain(relays).map(|site| {
-            let at = site.address.map(|it| it.to_string()).unwrap_or_default();
-            let key = format!("site/{at}/{}/{}", site.port, site.host);
-            (key, Entry::Site(site))
-        })
+        sites.chain(self.relays.into_iter().map(|((address, port), relay)| {
+            let key = key(address, port.number(), &format!(":{}", port.protocol()));
+            let relay = entry::Relay {
+                address,
+                port,
+                backends: relay.backends,
+            };
+            (key, Entry::Relay(relay))
+        }))
     }
 }
 

@@ -1,9 +1,8 @@
-//! What a rule does beyond its [`Filter`]s, in a form that nodes of every version read.
+//! What a rule does with a request.
 //!
-//! A node that cannot read a site keeps the one before it, which may lack a restriction. So the
-//! table keeps its form. Each step has a filter that stands in for it, and that filter answers 403
-//! if the step protects something. The steps travel in a backend with the weight 0, which gateways
-//! leave out. A gateway that does not know all steps of a rule uses the stand-ins (ADR 36).
+//! A node that cannot read a site keeps the one before it, which may lack a restriction. So each step
+//! has a [`Filter`] that stands in for it, and that filter answers 403 if the step protects something.
+//! A node that does not know all steps of a rule uses the stand-ins (ADR 36).
 //!
 //! To add a step, add a variant, choose its stand-in, and give it an arm in the gateway's `Filter`.
 
@@ -15,7 +14,7 @@ pub use authentication::{BasicAuth, ForwardAuth};
 pub use password::Password;
 pub use template::{Part, Template};
 
-use crate::{Backend, Certificate, Filter, Headers, Rule, Target};
+use crate::{Certificate, Filter, Headers, Target};
 use serde::{Deserialize, Serialize};
 
 /// One thing that a rule does with a request.
@@ -115,70 +114,18 @@ impl Step {
     }
 }
 
-impl Rule {
-    /// Replaces the filters. Call it once, when the backends are complete.
-    pub fn set_steps(&mut self, steps: &[Step]) {
-        self.filters = steps.iter().map(Step::stand_in).collect();
-        let carried = steps.iter().enumerate();
-        let carried = Vec::from_iter(carried.filter(|(_, step)| !matches!(step, Step::Filter(_))));
-        if carried.is_empty() {
-            return;
-        }
-        let json = serde_json::to_string(&carried).expect("plain data can always be written");
-        // No route can give this filter to a backend with the weight 0.
-        self.backends.push(Backend {
-            filters: vec![Filter::DenySources(vec![json])],
-            ..Backend::default()
-        });
-        // Nodes follow the endpoints of every backend.
-        for step in steps {
-            if let Step::ForwardAuth(auth) = step {
-                self.backends.push(Backend {
-                    target: auth.server.clone(),
-                    ..Backend::default()
-                });
-            }
-        }
-    }
-
-    /// Takes the filters out, and puts each step in the place of its stand-in.
-    pub fn take_steps(&mut self) -> Vec<Step> {
-        let mut steps: Vec<Step> = self.filters.drain(..).map(Step::Filter).collect();
-        let carried = self.backends.iter().find_map(|it| match &it.filters[..] {
-            [Filter::DenySources(texts)] if it.weight == 0 => {
-                serde_json::from_str::<Vec<(usize, Step)>>(texts.first()?).ok()
-            }
-            _ => None,
-        });
-        for (position, step) in carried.into_iter().flatten() {
-            if let Some(stand_in) = steps.get_mut(position) {
-                *stand_in = step;
-            }
-        }
-        steps
-    }
+/// A filter for each step, and by position the steps for which that filter only stands in.
+pub(crate) fn split(steps: &[Step]) -> (Vec<Filter>, Vec<(usize, &Step)>) {
+    let placed = steps.iter().enumerate();
+    let placed = placed.filter(|(_, step)| !matches!(step, Step::Filter(_)));
+    (steps.iter().map(Step::stand_in).collect(), placed.collect())
 }
 
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used)]
-    use super::*;
-
-    #[test]
-    fn a_rule_with_an_unknown_step_or_field_keeps_its_stand_ins() {
-        let verified = Step::PodTls(PodTls {
-            roots: Some("PEM".into()),
-            ..PodTls::default()
-        });
-        let steps = [Step::Filter(Filter::RewriteHost("a".into())), verified];
-        let mut rule = Rule::default();
-        rule.set_steps(&steps);
-        let json = serde_json::to_string(&rule).unwrap();
-        let read = |json: &str| serde_json::from_str::<Rule>(json).unwrap().take_steps();
-        assert_eq!(read(&json), steps);
-        for known in ["PodTls", "sends_name"] {
-            let closed = [steps[0].clone(), Step::Filter(Filter::Respond(403))];
-            assert_eq!(read(&json.replace(known, "later")), closed);
+/// Puts each step in the place of its stand-in.
+pub(crate) fn replace_stand_ins(steps: &mut [Step], placed: Vec<(usize, Step)>) {
+    for (position, step) in placed {
+        if let Some(stand_in) = steps.get_mut(position) {
+            *stand_in = step;
         }
     }
 }

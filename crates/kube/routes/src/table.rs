@@ -1,35 +1,6 @@
-//! The entries of the table.
+//! The parts of the table's entries.
 
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-
-/// One entry of the table. A node listens on the ports that its sites name.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Entry {
-    /// What one port does for one pattern of host names, or a [relay](Site::relay).
-    #[serde(alias = "Relay")]
-    Site(Site),
-    /// A certificate that sites name by the key of this entry.
-    Certificate(Certificate),
-    /// A proof for an ACME authority. It goes before all sites.
-    Challenge(Challenge),
-}
-
-/// The most specific site of a port gets the connection or request, and no other is tried.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Site {
-    /// The address that clients dial. `None` is every address that no other site names.
-    pub address: Option<std::net::IpAddr>,
-    /// The port on the node.
-    pub port: u16,
-    /// A name in lower case, `*.SUFFIX` for one or more labels, or empty for all names.
-    pub host: String,
-    /// What happens to TLS.
-    pub tls: Tls,
-    /// Rules by pattern of host names, tried from the most specific pattern to the least, each list in order.
-    pub hosts: BTreeMap<String, Vec<Rule>>,
-}
 
 /// What happens to TLS.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,22 +38,6 @@ pub struct Challenge {
     pub token: String,
     /// The body for HTTP-01. TLS-ALPN-01 uses its digest.
     pub key_authorization: String,
-}
-
-/// Requests of one form, and what is done with them.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Rule {
-    /// `KIND/NAMESPACE/NAME` of the object that it comes from, for logs and metrics.
-    pub source: String,
-    /// The requests.
-    pub matches: Match,
-    /// Done in order.
-    pub filters: Vec<Filter>,
-    /// One is chosen by weight. Without any the answer is 500.
-    pub backends: Vec<Backend>,
-    /// Limits and manners.
-    pub options: Options,
 }
 
 /// Conditions that must all hold.
@@ -265,17 +220,4 @@ pub struct Sticky {
     pub cookie: String,
     /// `None` lasts as long as the browser's session.
     pub max_age_seconds: Option<u64>,
-}
-
-impl Site {
-    /// The target of each backend. A target can come several times.
-    pub fn targets(&self) -> impl Iterator<Item = &Target> {
-        let passed = match &self.tls {
-            Tls::Pass(backends) => backends.as_slice(),
-            Tls::None | Tls::Terminate(_) => &[],
-        };
-        let rules = self.hosts.values().flatten();
-        let backends = rules.flat_map(|rule| &rule.backends).chain(passed);
-        backends.filter_map(|backend| backend.target.as_ref())
-    }
 }

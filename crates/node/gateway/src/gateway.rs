@@ -31,7 +31,7 @@ pub struct Change {
     /// Whether the entries that are not named go.
     pub all: bool,
     /// Entries by key. `None` removes one.
-    pub entries: Vec<(String, Option<routes::Entry>)>,
+    pub entries: Vec<(String, Option<routes::internal::Entry>)>,
     /// All endpoints of these targets. A change of entries forgets the targets that no site names.
     pub endpoints: Vec<(Target, Vec<SocketAddr>)>,
 }
@@ -153,7 +153,7 @@ impl Gateway {
 
     /// Puts a change in force, and tries again to open ports. Returns all that is wrong with the
     /// table, a sentence each.
-    pub fn apply(&self, change: Change) -> Vec<String> {
+    pub(crate) fn update(&self, change: Change) -> Vec<String> {
         let mut state = self.state.lock();
         for (target, addresses) in change.endpoints {
             state
@@ -234,7 +234,7 @@ impl Gateway {
 
 impl State {
     /// An entry that cannot be used leaves the one before it in force.
-    fn put(&mut self, key: String, entry: Option<routes::Entry>) {
+    fn put(&mut self, key: String, entry: Option<routes::internal::Entry>) {
         match entry.map(|entry| Entry::new(entry, &mut self.compiler)) {
             None => drop(self.entries.remove(&key)),
             Some(Ok(entry)) => drop(self.entries.insert(key.clone(), entry)),
@@ -252,8 +252,10 @@ impl State {
     fn forget_unused(&mut self) {
         let mut used = BTreeSet::<&Target>::new();
         for entry in self.entries.values() {
-            if let Entry::Site(site) = entry {
-                used.extend(site.targets.iter());
+            match entry {
+                Entry::Site(site) => used.extend(&site.targets),
+                Entry::Relay(relay) => used.extend(&relay.targets),
+                Entry::Certificate(_) | Entry::Challenge(..) => {}
             }
         }
         self.compiler

@@ -15,6 +15,7 @@ mod answer;
 mod basic_auth;
 mod client;
 mod client_limit;
+mod compat;
 mod cors;
 mod escaping;
 mod exchange;
@@ -50,9 +51,20 @@ mod udp;
 mod upload;
 mod usage;
 
-pub use gateway::{Change, Gateway};
+pub use compat::Change;
+pub use gateway::Gateway;
 pub use process::{Supervisor, process_main};
 pub use settings::Settings;
+
+#[doc(hidden)]
+pub mod internal {
+    pub use crate::gateway::Change;
+
+    /// As [`crate::Supervisor::apply`], with the current form of the table.
+    pub fn apply(to: &mut crate::Supervisor, change: Change) -> std::io::Result<Vec<String>> {
+        to.update(change)
+    }
+}
 
 /// A connection with or without TLS.
 trait Stream: tokio::io::AsyncRead + tokio::io::AsyncWrite + Send + Unpin {}

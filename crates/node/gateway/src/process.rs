@@ -6,7 +6,7 @@ mod supervisor;
 pub use supervisor::Supervisor;
 
 use crate::access_log::AccessLog;
-use crate::gateway::{Gateway, Shared};
+use crate::gateway::{Change, Gateway, Shared};
 use crate::limits::{DRAIN_PERIOD, DRAIN_TIMEOUT, WORKERS_COUNT};
 use crate::ports::{Placement, Ports, Sockets};
 use control::{Order, Report, Start};
@@ -79,10 +79,10 @@ fn obey(agent: &mut Channel, gateway: &Gateway, identity: &str) -> io::Result<()
             return agent.send(&(), &Sockets::from([(0, Socket::from(bell))]));
         }
         Order::Apply(change) => (change, false),
-        Order::Check => (crate::Change::default(), true),
+        Order::Check => (Change::default(), true),
     };
     let report = Report {
-        problems: gateway.apply(change),
+        problems: gateway.update(change),
         tally: counts.then(|| gateway.take_tally()),
     };
     agent.send(&report, &Sockets::new())

@@ -68,7 +68,7 @@ pub(crate) struct Compiler {
 }
 
 impl Compiler {
-    pub(crate) fn rule(&mut self, rule: routes::Rule) -> Option<Arc<Rule>> {
+    pub(crate) fn rule(&mut self, rule: routes::internal::Rule) -> Option<Arc<Rule>> {
         let source = rule.source.clone();
         self.try_rule(rule)
             .map_err(|why| {
@@ -78,14 +78,13 @@ impl Compiler {
             .ok()
     }
 
-    fn try_rule(&mut self, mut rule: routes::Rule) -> Result<Arc<Rule>, regex::Error> {
+    fn try_rule(&mut self, rule: routes::internal::Rule) -> Result<Arc<Rule>, regex::Error> {
         let named = |list: Vec<(String, routes::Text)>| {
             let list = list
                 .into_iter()
                 .map(|(name, text)| Ok((name, Text::new(text)?)));
             list.collect::<Result<_, regex::Error>>()
         };
-        let steps = rule.take_steps();
         let matches = rule.matches;
         Ok(Arc::new(Rule {
             one_label: matches.one_label,
@@ -96,7 +95,7 @@ impl Compiler {
             cookies: named(matches.cookies)?,
             counts: Arc::clone(self.counts.entry(rule.source.clone()).or_default()),
             usage: Arc::clone(self.usage.entry(rule.source.clone()).or_default()),
-            filters: self.filters(&rule.source, steps),
+            filters: self.filters(&rule.source, rule.steps),
             backends: self.backends(&rule.source, rule.backends),
             options: rule.options,
             source: rule.source,

@@ -7,7 +7,7 @@ use crate::refusal::Refusal;
 use crate::rule::{Backends, Compiler, Rule};
 use crate::tls;
 use http::request::Parts;
-use pontoon_routes::{self as routes, Challenge, Port, Target};
+use pontoon_routes::{self as routes, Challenge, Port, Target, internal};
 use rustls::sign::CertifiedKey;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 #[derive(Default)]
 pub(crate) struct Table {
     places: BTreeMap<(u16, Option<IpAddr>), PortSites>,
-    relays: BTreeMap<Port, BTreeMap<Option<IpAddr>, Arc<Site>>>,
+    relays: BTreeMap<Port, BTreeMap<Option<IpAddr>, Arc<Relay>>>,
     certificates: BTreeMap<String, Arc<CertifiedKey>>,
     challenges: Vec<(Challenge, Arc<CertifiedKey>)>,
 }
@@ -30,6 +30,7 @@ struct PortSites {
 
 pub(crate) enum Entry {
     Site(Arc<Site>),
+    Relay(Arc<Relay>),
     Certificate(Arc<CertifiedKey>),
     Challenge(Challenge, Arc<CertifiedKey>),
 }
@@ -39,9 +40,15 @@ pub(crate) struct Site {
     pub(crate) targets: BTreeSet<Target>,
     place: (u16, Option<IpAddr>),
     host: String,
-    relayed: Option<Port>,
     rules: Hosts<Vec<Arc<Rule>>>,
     has_ingress: bool,
+}
+
+pub(crate) struct Relay {
+    pub(crate) targets: BTreeSet<Target>,
+    address: Option<IpAddr>,
+    port: Port,
+    backends: Backends,
 }
 
 pub(crate) enum Tls {
@@ -51,11 +58,20 @@ pub(crate) enum Tls {
 }
 
 impl Entry {
-    pub(crate) fn new(entry: routes::Entry, compiler: &mut Compiler) -> Result<Self, String> {
+    pub(crate) fn new(entry: internal::Entry, compiler: &mut Compiler) -> Result<Self, String> {
+        let targets = entry.targets().into_iter().cloned().collect();
         Ok(match entry {
-            routes::Entry::Site(site) => Self::Site(Arc::new(Site::new(site, compiler))),
-            routes::Entry::Certificate(certificate) => Self::Certificate(tls::read(&certificate)?),
-            routes::Entry::Challenge(challenge) => {
+            internal::Entry::Site(site) => Self::Site(Arc::new(Site::new(site, targets, compiler))),
+            internal::Entry::Relay(relay) => Self::Relay(Arc::new(Relay {
+                targets,
+                address: relay.address,
+                port: relay.port,
+                backends: compiler.backends(&relay.port.to_string(), relay.backends),
+            })),
+            internal::Entry::Certificate(certificate) => {
+                Self::Certificate(tls::read(&certificate)?)
+            }
+            internal::Entry::Challenge(challenge) => {
                 let certificate =
                     tls::self_signed(&challenge.host, Some(&challenge.key_authorization))?;
                 Self::Challenge(challenge, certificate)
@@ -65,9 +81,7 @@ impl Entry {
 }
 
 impl Site {
-    fn new(site: routes::Site, compiler: &mut Compiler) -> Self {
-        let relayed = site.relayed();
-        let targets = site.targets().cloned().collect();
+    fn new(site: internal::Site, targets: BTreeSet<Target>, compiler: &mut Compiler) -> Self {
         let (mut rules, mut has_ingress) = (Hosts::default(), false);
         for (pattern, list) in site.hosts {
             let list = Vec::from_iter(list.into_iter().filter_map(|rule| compiler.rule(rule)));
@@ -84,7 +98,6 @@ impl Site {
             targets,
             place: (site.port, site.address),
             host: site.host,
-            relayed,
             rules,
             has_ingress,
         }
@@ -142,9 +155,9 @@ impl Table {
         let mut table = Self::default();
         for (key, entry) in entries {
             match entry {
-                Entry::Site(site) if let Some(port) = site.relayed => {
-                    let relays = table.relays.entry(port).or_default();
-                    relays.insert(site.place.1, Arc::clone(site));
+                Entry::Relay(relay) => {
+                    let relays = table.relays.entry(relay.port).or_default();
+                    relays.insert(relay.address, Arc::clone(relay));
                 }
                 Entry::Site(site) => {
                     let place = table.places.entry(site.place).or_default();
@@ -194,10 +207,7 @@ impl Table {
         let has_own_sites =
             matches!(port, Port::Tcp(number) if self.places.contains_key(&(number, Some(dialled))));
         let shared = relays.get(&None).filter(|_| !has_own_sites);
-        match &relays.get(&Some(dialled)).or(shared)?.tls {
-            Tls::Pass(backends) => Some(backends),
-            Tls::None | Tls::Terminate(_) => None,
-        }
+        Some(&relays.get(&Some(dialled)).or(shared)?.backends)
     }
 
     fn place(&self, client: &Client) -> Option<&PortSites> {

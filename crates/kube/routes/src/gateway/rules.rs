@@ -8,14 +8,13 @@ use super::spec::{
 };
 use super::tls_policies::TlsPolicies;
 use crate::compile::Compiler;
+use crate::entry::Rule;
 use crate::object::{Kind, Name};
 use crate::services::PortName;
 use crate::sites::{Rank, exact, segments};
 use crate::steps::Step;
 use crate::store::Reader;
-use crate::{
-    Backend, Cors, Filter, Headers, Match, Options, PathChange, Protocol, Redirect, Rule, Text,
-};
+use crate::{Backend, Cors, Filter, Headers, Match, Options, PathChange, Protocol, Redirect, Text};
 use std::collections::BTreeSet;
 
 pub(super) struct Rules<'a> {
@@ -67,7 +66,7 @@ impl<'a> Rules<'a> {
             backends: backends.filter(|backend| backend.weight > 0).collect(),
             source: self.route.source(),
             matches: Match::default(),
-            filters: self.filters(&spec.filters),
+            steps: Vec::from_iter(self.filters(&spec.filters).into_iter().map(Step::Filter)),
             options: Options {
                 request_millis: millis(&spec.timeouts.request),
                 backend_millis: millis(&spec.timeouts.backend_request),
@@ -92,7 +91,6 @@ impl<'a> Rules<'a> {
 
     /// Applies BackendTLSPolicies.
     fn secure(&mut self, rule: &mut Rule) {
-        let mut steps = rule.take_steps();
         let policies = self.policies;
         for backend in &mut rule.backends {
             let Some(target) = backend.target.clone() else {
@@ -107,7 +105,7 @@ impl<'a> Rules<'a> {
                         Protocol::Http1 | Protocol::Https => Protocol::Https,
                         Protocol::Http2 | Protocol::Https2 => Protocol::Https2,
                     };
-                    steps.push(Step::BackendTls(target, tls.clone()));
+                    rule.steps.push(Step::BackendTls(target, tls.clone()));
                 }
                 Err(why) => {
                     backend.target = None;
@@ -115,7 +113,6 @@ impl<'a> Rules<'a> {
                 }
             }
         }
-        rule.set_steps(&steps);
     }
 
     /// The specification prescribes the first two words.

@@ -1,7 +1,8 @@
 //! A canary Ingress takes a part of the requests of another one: by header, by cookie, by weight.
 
 use super::annotations::Annotations;
-use crate::{Backend, Rule, Text};
+use crate::entry::Rule;
+use crate::{Backend, Text};
 
 pub(super) struct Canary {
     header: Option<String>,

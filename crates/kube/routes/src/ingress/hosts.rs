@@ -2,9 +2,10 @@
 
 use super::{Action, Claim, Served};
 use crate::compile::Compiler;
+use crate::entry::Rule;
 use crate::sites::{Rank, SiteAddress};
 use crate::tenancy::Author;
-use crate::{Filter, Match, Redirect, Rule, Tls};
+use crate::{Filter, Match, Redirect, Tls};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Another ACME client must be able to answer here before there is a certificate.

@@ -1,9 +1,10 @@
 //! The rules for one path of an Ingress.
 
 use super::{Action, Claim, redirects};
+use crate::entry::Rule;
 use crate::limits::TRAEFIK_IDLE_MILLIS;
 use crate::steps::Step;
-use crate::{Backend, Filter, Match, PathChange, Rule, Text};
+use crate::{Backend, Filter, Match, PathChange, Text};
 
 impl Claim<'_> {
     /// A rule without a backend.
@@ -19,7 +20,7 @@ impl Claim<'_> {
                 path: self.path.clone(),
                 ..Match::default()
             },
-            filters,
+            steps: filters.into_iter().map(Step::Filter).collect(),
             backends: Vec::new(),
             options,
         }
@@ -31,6 +32,7 @@ impl Claim<'_> {
             ..backend.clone()
         };
         let mut rule = self.rule(Vec::new());
+        rule.steps = self.steps();
         if let Action::Forward(backend, sticky) = &self.action {
             rule.backends.push(spoken(backend));
             rule.options.sticky = rule.options.sticky.take().or_else(|| sticky.clone());
@@ -50,8 +52,6 @@ impl Claim<'_> {
         } else {
             vec![rule]
         };
-        let steps = self.steps();
-        rules.iter_mut().for_each(|rule| rule.set_steps(&steps));
         rules.extend(self.to_directory());
         rules
     }

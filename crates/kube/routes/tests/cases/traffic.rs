@@ -4,7 +4,7 @@ use hyper::body::Incoming;
 use hyper::{Request, Response, Uri};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use pontoon_gateway::{Change, Gateway};
-use pontoon_routes::{Compiled, Entry};
+use pontoon_routes::{Compiled, Entry, internal};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -72,6 +72,10 @@ impl Traffic {
             ..Change::default()
         };
         for (key, mut entry) in compiled.entries.clone() {
+            // The gateway gets the same from either form of the table.
+            let sent = serde_json::to_vec(&internal::table(compiled)[&key]).unwrap();
+            let read: internal::Entry = serde_json::from_slice(&sent).unwrap();
+            assert_eq!(read, entry.clone().into());
             if let Entry::Site(site) = &mut entry {
                 if site.address.is_some() && site.address == self.address {
                     site.address = Some(Ipv4Addr::LOCALHOST.into());

@@ -3,9 +3,10 @@
 //! [`Order::Identify`] must stay as it is, because an agent uses it with the gateway of another
 //! release. All else is spoken only within one program.
 
+use crate::Settings;
+use crate::gateway::Change;
 use crate::metrics::Tally;
 use crate::sleep::Orders;
-use crate::{Change, Settings};
 use serde::{Deserialize, Serialize};
 
 /// The first message to a process. It carries the sockets to begin with, and has no answer.

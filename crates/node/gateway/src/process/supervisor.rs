@@ -1,10 +1,11 @@
 //! The agent's end: it starts, finds, replaces and ends the gateway's process.
 
 use super::control::{Order, Report, Start};
+use crate::Settings;
+use crate::gateway::Change;
 use crate::metrics::{self, Tally};
 use crate::ports::{Sockets, address_of, stop_listening, unbound};
 use crate::udp::is_udp;
-use crate::{Change, Settings};
 use pontoon_detached::{Channel, Home};
 use pontoon_routes::sleep;
 use serde::de::DeserializeOwned;
@@ -63,7 +64,7 @@ impl Supervisor {
     ///
     /// # Errors
     /// The gateway does not start or does not answer.
-    pub fn apply(&mut self, change: Change) -> io::Result<Vec<String>> {
+    pub(crate) fn update(&mut self, change: Change) -> io::Result<Vec<String>> {
         if self.channel.is_some() || !change.all {
             return self.ask(&Order::Apply(change));
         }
