@@ -102,7 +102,7 @@ impl Sleeper {
         let conditions = deployment.status.and_then(|it| it.conditions);
         Some(Self {
             after_seconds: sleep::seconds(annotations.get(SLEEP_AFTER)?).ok()?,
-            state: conditions.iter().flatten().find_map(State::read),
+            state: conditions.as_deref().and_then(sleep::internal::read_state),
             namespace,
             labels: spec.template.metadata?.labels?,
         })

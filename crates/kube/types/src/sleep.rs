@@ -1,5 +1,9 @@
 //! The annotation by which an idle Deployment sleeps, and the condition that holds its state (ADR 40).
 
+mod compat;
+#[doc(hidden)]
+pub mod internal;
+
 use crate::limits::SLEEP_AFTER_SECONDS;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::apps::v1::DeploymentCondition;
@@ -16,9 +20,6 @@ pub const NODE_WAKES: &str = "WakeOnRequest";
 
 /// In a Node's `declaredFeatures`: it never runs a gateway.
 pub const NODE_WITHOUT_GATEWAY: &str = "WithoutGateway";
-
-/// The names of nodes follow. These words are stored and read back, so they must stay.
-const ASKING: &str = "It sleeps once these nodes confirm that it is idle: ";
 
 /// Where a Deployment is between running and sleeping.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -76,10 +77,7 @@ impl State {
             "Progressing" => Stage::Progressing,
             "Awake" => Stage::Awake,
             "CannotSleep" => Stage::CannotSleep(message.to_owned()),
-            "Asking" => {
-                let nodes = message.strip_prefix(ASKING)?.split_terminator(", ");
-                Stage::Asking(nodes.map(str::to_owned).collect())
-            }
+            "Asking" => Stage::Asking(compat::nodes_in_message(message)?),
             "Asleep" => Stage::Asleep,
             "Waking" => Stage::Waking,
             _ => return None,
@@ -103,7 +101,7 @@ impl State {
                 "It sleeps when no request comes for a while.".to_owned(),
             ),
             Stage::CannotSleep(why) => ("CannotSleep", why.clone()),
-            Stage::Asking(nodes) => ("Asking", format!("{ASKING}{}", nodes.join(", "))),
+            Stage::Asking(nodes) => ("Asking", compat::asking_message(nodes)),
             Stage::Asleep => ("Asleep", "The next request wakes it.".to_owned()),
             Stage::Waking => (
                 "Waking",

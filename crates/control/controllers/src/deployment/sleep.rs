@@ -8,10 +8,12 @@ use crate::controller::{Plan, PlanError};
 use crate::limits::{SLEEP_CHECK_PERIOD, SLEEP_GATEWAYS};
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentCondition};
 use k8s_openapi::api::core::v1::Node;
+use pontoon_api::sleep::internal::write_state;
 use pontoon_api::sleep::{CONDITION, NODE_WAKES, NODE_WITHOUT_GATEWAY, Stage, State};
 use pontoon_objects::routing;
 use pontoon_objects::sleep::Sleeper;
-use pontoon_routes::{Entry, GATEWAY_LABEL, Port};
+use pontoon_routes::internal::{Entry, table};
+use pontoon_routes::{GATEWAY_LABEL, Port};
 use pontoon_state::{DecodeError, Object, Summary, View};
 use std::sync::Arc;
 
@@ -79,13 +81,11 @@ fn check_routes(view: &View, namespace: &str, sleeper: &Sleeper) -> Result<(), S
         ));
     }
     let mut is_routed = false;
-    for entry in routing::compiled(view).entries.values() {
-        if let Entry::Site(site) = entry
-            && site.targets().any(|target| {
-                target.namespace == namespace && fronts.iter().any(|it| *it.name == *target.service)
-            })
-        {
-            if matches!(site.relayed(), Some(Port::Udp(_))) {
+    for entry in table(&routing::compiled(view)).values() {
+        if entry.targets().iter().any(|target| {
+            target.namespace == namespace && fronts.iter().any(|it| *it.name == *target.service)
+        }) {
+            if matches!(entry, Entry::Relay(relay) if matches!(relay.port, Port::Udp(_))) {
                 return Err("A UDPRoute leads to it, and datagrams wake nothing.".to_owned());
             }
             is_routed = true;
@@ -158,7 +158,7 @@ impl Rollout<'_> {
         is_settled: bool,
     ) -> Result<(), PlanError> {
         let Some(sleep) = &self.sleep else {
-            conditions.retain(|it| it.type_ != CONDITION);
+            write_state(conditions, None);
             return Ok(());
         };
         let stage = match sleep.sleeper.stage() {
@@ -184,8 +184,7 @@ impl Rollout<'_> {
             let message = format!("No request came for {}s", sleep.sleeper.after_seconds);
             self.note(plan, EventType::Normal, "FellAsleep", message);
         }
-        conditions.retain(|it| it.type_ != CONDITION);
-        conditions.push(State::new(stage, since).condition());
+        write_state(conditions, Some(&State::new(stage, since)));
         Ok(())
     }
 
