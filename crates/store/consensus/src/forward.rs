@@ -154,7 +154,9 @@ fn each(answered: Result<Answer, AskError>, count: usize) -> Vec<Result<Answer, 
                 .collect()
         }
         // What is true of all: that nothing was done, or that nobody knows.
-        Ok(all @ (Answer::Refused(_) | Answer::Unknown(_))) => vec![Ok(all); count],
+        Ok(all @ (Answer::Refused(_) | Answer::DiskFull(_) | Answer::Unknown(_))) => {
+            vec![Ok(all); count]
+        }
         Ok(answer) => vec![Ok(answer)],
         Err(error) => vec![Err(error); count],
     }

@@ -23,6 +23,7 @@
 
 mod agreement;
 mod beside;
+mod compat;
 mod config;
 mod consensus;
 pub mod disk;
@@ -33,6 +34,8 @@ mod health;
 mod held;
 mod inspect;
 mod intake;
+#[doc(hidden)]
+pub mod internal;
 mod keys;
 pub mod limits;
 mod log_store;

@@ -172,6 +172,10 @@ pub const SLOW_PAUSE: Duration = Duration::from_mins(5);
 /// longer.
 pub const SPACE_CHECK: Duration = Duration::from_millis(200);
 
+/// How long after a refusal for a full disk the replica reports that outage. A busy server has
+/// answered the refused request by then.
+pub(crate) const DISK_FULL_KEPT: Duration = Duration::from_secs(1);
+
 /// How many times [`crate::Tuning::log_bytes`] the log may have while a snapshot is on its way to a
 /// follower, which needs what is behind it: a gigabyte.
 pub const HELD_LOGS: u64 = 16;

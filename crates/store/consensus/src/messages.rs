@@ -241,7 +241,10 @@ pub(crate) struct Propose {
 /// What the leader answers.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(crate) struct Forwarded {
-    #[prost(oneof = "Answer", tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13")]
+    #[prost(
+        oneof = "Answer",
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14"
+    )]
     pub answer: Option<Answer>,
 }
 
@@ -283,6 +286,9 @@ pub(crate) enum Answer {
     Each(Answers),
     #[prost(message, tag = "13")]
     Disk(DiskReport),
+    /// Nothing was done, and no member that could lead has disk space.
+    #[prost(string, tag = "14")]
+    DiskFull(String),
 }
 
 /// What a leader answers to several proposals.

@@ -9,7 +9,7 @@ use crate::consensus::Consensus;
 use crate::durable::At;
 use crate::forward::{Destination, Parcel};
 use crate::limits::{PROPOSE_DEADLINE, RETRY_PAUSE};
-use crate::messages::{Answer, Forward, Forwarded, Request};
+use crate::messages::{Answer, Forward, Request};
 use crate::metrics;
 use crate::peers::Lane;
 use crate::stopped::unless_stopped;
@@ -69,21 +69,12 @@ enum Attempt {
     Done(Outcome),
     /// Not done, for this reason; worth another try.
     Again(String),
-    /// Not done, and worth a try at another member only.
-    Elsewhere(String),
+    /// Not done, and waiting here does not help.
+    DiskFull(String),
     /// Perhaps done, under the leadership of this term: only the log can tell.
     Unknown(String, u64),
     /// Decided, and the log will not tell here how.
     Hidden(String),
-}
-
-/// What follows from a leader's refusal. Waiting does not help when no voter has room.
-fn refused(reason: String) -> Attempt {
-    if reason.contains(pontoon_wire::NO_ROOM) {
-        Attempt::Elsewhere(reason)
-    } else {
-        Attempt::Again(reason)
-    }
 }
 
 impl Consensus {
@@ -152,7 +143,10 @@ impl Consensus {
                 Attempt::Unknown(reason, _) | Attempt::Hidden(reason) => {
                     return Err(ProposeError::Indeterminate(reason));
                 }
-                Attempt::Elsewhere(reason) => return Err(ProposeError::Unavailable(reason)),
+                Attempt::DiskFull(reason) => {
+                    self.space.note_refusal();
+                    return Err(ProposeError::Unavailable(reason));
+                }
                 Attempt::Again(reason) => reason,
             };
             if Instant::now() >= deadline || self.is_closing() {
@@ -176,12 +170,16 @@ impl Consensus {
         if leader != self.node() {
             // Its outcome would be told when it is applied here, and without room nothing is.
             if let Err(full) = self.space.check_follower(self.node(), 0) {
-                return Attempt::Elsewhere(full.lasting());
+                return Attempt::DiskFull(full.lasting());
             }
             return self.forward(leader, term, proposal, waiter, deadline).await;
         }
         if let Err(full) = self.space.check(leader) {
-            return refused(self.space.refusal(&full));
+            return if self.space.is_stuck() {
+                Attempt::DiskFull(full.lasting())
+            } else {
+                Attempt::Again(full.to_string())
+            };
         }
         if seeded::makes(Bug::AckBeforeCommit) {
             let (raft, proposal) = (self.raft.clone(), proposal.clone());
@@ -222,7 +220,8 @@ impl Consensus {
             answer = self.carried((leader, term), proposal) => match answer {
                 Err(AskError::NotSent(reason)) => Attempt::Again(reason),
                 Err(AskError::Lost(reason)) => Attempt::Unknown(reason, term),
-                Ok(Answer::Refused(reason)) => refused(reason),
+                Ok(Answer::Refused(reason)) => Attempt::Again(reason),
+                Ok(Answer::DiskFull(reason)) => Attempt::DiskFull(reason),
                 Ok(Answer::Unknown(reason)) => Attempt::Unknown(reason, term),
                 Ok(Answer::Committed(at)) => {
                     record(at.term, at.index);
@@ -356,10 +355,8 @@ impl Consensus {
                 AskError::Lost(status.to_string())
             }
         })?;
-        let answered = Forwarded::decode(envelope.into_inner().body);
-        answered
+        crate::compat::decode(envelope.into_inner().body)
             .map_err(|error| AskError::Lost(error.to_string()))?
-            .answer
             .ok_or_else(|| AskError::Lost("the leader's answer is empty".into()))
     }
 

@@ -71,6 +71,7 @@ impl Consensus {
             if !self.leads()
                 && let Err(full) = self.space.check_follower(self.node(), 0)
             {
+                self.space.note_refusal();
                 break Err(ReadError(full.lasting()));
             }
             if let Some(lost) = self.still_no_majority().await {

@@ -218,7 +218,11 @@ impl Service {
                 if let Some(space) = self.space.upgrade()
                     && let Err(full) = space.check(self.peers.me.id)
                 {
-                    return Answer::Refused(space.refusal(&full));
+                    return if space.is_stuck() {
+                        Answer::DiskFull(full.lasting())
+                    } else {
+                        Answer::Refused(full.to_string())
+                    };
                 }
                 self.lead(request).await
             }
@@ -443,10 +447,8 @@ impl raft_server::Raft for Service {
         if !matches!(request, ForwardRequest::Standing(_)) {
             welcome(&self.peers, from)?;
         }
-        let answer = Forwarded {
-            answer: Some(self.forwarded(from, request).await),
-        };
-        Ok(self.answer(from, answer.encode_to_vec().into()))
+        let answer = crate::compat::encode(self.forwarded(from, request).await);
+        Ok(self.answer(from, answer.into()))
     }
 }
 

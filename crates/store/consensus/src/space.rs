@@ -2,7 +2,7 @@
 //! takes entries for longer, and then takes none. When space returns, so do both. Reads go on all the while.
 
 use crate::disk::Room;
-use crate::limits::{FLOOR_BYTES, RESERVED_BYTES, SPACE_CHECK};
+use crate::limits::{DISK_FULL_KEPT, FLOOR_BYTES, RESERVED_BYTES, SPACE_CHECK};
 use parking_lot::Mutex;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -17,6 +17,7 @@ pub(crate) struct Space {
     seen: Mutex<Option<(Instant, u64)>>,
     /// Whether this member leads without room, and found no other to lead instead.
     stuck: AtomicBool,
+    refused: Mutex<Option<Instant>>,
 }
 
 /// Too little space is left.
@@ -45,6 +46,7 @@ impl Space {
             floor: FLOOR_BYTES,
             seen: Mutex::new(None),
             stuck: AtomicBool::new(false),
+            refused: Mutex::new(None),
         }
     }
 
@@ -71,13 +73,21 @@ impl Space {
         self.stuck.store(stuck, Ordering::Relaxed);
     }
 
-    /// Why this leader refuses a proposal. The refusal lasts unless another is about to lead.
-    pub(crate) fn refusal(&self, full: &AlmostFull) -> String {
-        if self.stuck.load(Ordering::Relaxed) {
-            full.lasting()
-        } else {
-            full.to_string()
-        }
+    /// Whether a refusal of this leader lasts, because no other member is about to lead.
+    pub(crate) fn is_stuck(&self) -> bool {
+        self.stuck.load(Ordering::Relaxed)
+    }
+
+    /// Records that a request has failed on a full disk, here or at the leader.
+    pub(crate) fn note_refusal(&self) {
+        *self.refused.lock() = Some(Instant::now());
+    }
+
+    /// Whether that has happened so recently that the disk still counts as full.
+    pub(crate) fn is_refusing(&self) -> bool {
+        self.refused
+            .lock()
+            .is_some_and(|at| at.elapsed() < DISK_FULL_KEPT)
     }
 
     /// Whether a follower may take so many bytes. Less is kept free than for proposals: what a majority is to have should not fail on a

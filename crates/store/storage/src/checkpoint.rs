@@ -145,8 +145,8 @@ impl Snapshot {
 
     fn read(dir: &Path) -> Result<Self, StorageError> {
         let path = dir.join(MANIFEST);
-        let text = read_again(|| fs::read(&path))
-            .map_err(|error| StorageError::io("reading", &path, &error))?;
+        let text =
+            read_again(|| fs::read(&path)).map_err(|error| StorageError::reading(&path, &error))?;
         let manifest = Manifest::from_file(&text)
             .map_err(|detail| StorageError::Corrupt(format!("{}: {detail}", path.display())))?;
         Ok(Self {
@@ -381,7 +381,7 @@ impl Taken {
 
 /// Size and CRC-32C of a file, which is synced on the way.
 fn sum_file(path: &Path) -> Result<(u64, u32), StorageError> {
-    let io = |error: std::io::Error| StorageError::io("reading", path, &error);
+    let io = |error: std::io::Error| StorageError::reading(path, &error);
     let mut file = File::open(path).map_err(io)?;
     let mut buffer = vec![0; SNAPSHOT_CHUNK_BYTES];
     let (mut size, mut crc) = (0, 0);

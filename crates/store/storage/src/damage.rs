@@ -46,7 +46,7 @@ pub(crate) fn marked(root: &Path) -> Result<Option<String>, StorageError> {
     match read_again(|| fs::read(&path)) {
         Ok(reason) => Ok(Some(String::from_utf8_lossy(&reason).into_owned())),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(StorageError::io("reading", &path, &error)),
+        Err(error) => Err(StorageError::reading(&path, &error)),
     }
 }
 

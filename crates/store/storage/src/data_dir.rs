@@ -218,7 +218,7 @@ fn read_format(root: &Path) -> Result<Option<Format>, OpenError> {
     let text = match read_again(|| fs::read(&path)) {
         Ok(text) => text,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(StorageError::io("reading", &path, &error).into()),
+        Err(error) => return Err(StorageError::reading(&path, &error).into()),
     };
     let format: Format = serde_json::from_slice(&text)
         .map_err(|error| unknown(root, &format!("its format file: {error}")))?;

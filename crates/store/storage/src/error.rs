@@ -24,16 +24,21 @@ pub enum StorageError {
 }
 
 impl StorageError {
-    /// What an error of the system means to who was `doing` something. EIO on "reading" is damage:
-    /// who reads repeats that first.
+    /// What an error of the system means to who was `doing` something.
     pub(crate) fn io(doing: &str, path: &Path, error: &std::io::Error) -> Self {
         let detail = format!("{doing} {}: {error}", path.display());
         if error.kind() == std::io::ErrorKind::StorageFull {
             Self::NoSpace(detail)
-        } else if doing == "reading" && is_bad_block(error) {
-            Self::Corrupt(detail)
         } else {
             Self::Io(detail)
+        }
+    }
+
+    /// A bad block is damage, so the caller repeats a failed read first.
+    pub(crate) fn reading(path: &Path, error: &std::io::Error) -> Self {
+        match Self::io("reading", path, error) {
+            Self::Io(detail) if is_bad_block(error) => Self::Corrupt(detail),
+            other => other,
         }
     }
 }

@@ -349,7 +349,7 @@ fn live_generation(dir: &Path) -> Result<u64, StorageError> {
             replace_file(&path, b"1\n")?;
             Ok(1)
         }
-        Err(error) => Err(StorageError::io("reading", &path, &error)),
+        Err(error) => Err(StorageError::reading(&path, &error)),
     }
 }
 

@@ -1,12 +1,14 @@
 //! Members whose disks are full or slow: leadership goes where the disk is well, and nobody fails.
 
 use crate::members::{Members, brisk, put};
+use pontoon_consensus::internal::outage;
 use pontoon_consensus::limits::{
     FLOOR_BYTES, PROPOSE_DEADLINE, RESERVED_BYTES, ROOMY_BYTES, SPACE_CHECK,
 };
 use pontoon_consensus::{Disk, Tuning};
 use pontoon_state::{ProposeError, Replica as _};
 use pontoon_storage::Identity;
+use pontoon_wire::internal::Outage;
 use std::fs;
 use std::time::Duration;
 
@@ -88,7 +90,9 @@ async fn with_no_room_anywhere_the_leader_stays_and_refuses_until_there_is() {
     tokio::time::sleep(SPACE_CHECK).await;
     for id in [1, 2, 3] {
         let begun = tokio::time::Instant::now();
+        assert_eq!(outage(members.at(id)), None);
         let write = members.at(id).propose(put("x", "v")).await;
+        assert_eq!(outage(members.at(id)), Some(Outage::DiskFull));
         assert!(
             matches!(&write, Err(ProposeError::Unavailable(why)) if why.contains(pontoon_wire::NO_ROOM)),
             "{write:?}"

@@ -1,10 +1,12 @@
 //! The last member, and a member that has moved.
 
 use crate::members::{Members, brisk, key, put};
+use pontoon_consensus::internal::outage;
 use pontoon_consensus::limits::{LEADERLESS, PROPOSE_DEADLINE};
 use pontoon_consensus::{Disk, Held};
 use pontoon_state::{ProposeError, Replica as _, RequestTag, Transaction};
 use pontoon_storage::Identity;
+use pontoon_wire::internal::Outage;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -53,6 +55,7 @@ async fn the_last_member_refuses_at_once_and_holds_what_only_its_log_has() {
         panic!("{write:?}");
     };
     assert!(why.contains("does not reach 2 of 3 voters"), "{why}");
+    assert_eq!(outage(&replica), Some(Outage::NoQuorum));
     let why = replica.read().await.unwrap_err().to_string();
     assert!(why.contains("pontoon cluster recover"), "{why}");
     assert!(begun.elapsed() < PROPOSE_DEADLINE);

@@ -72,7 +72,7 @@ impl MarkFile {
         disk: &dyn Disk,
         path: &Path,
     ) -> Result<Option<Result<Self, ()>>, StorageError> {
-        let io = |error: io::Error| StorageError::io("reading", path, &error);
+        let io = |error: io::Error| StorageError::reading(path, &error);
         let file = match disk.open(path) {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),

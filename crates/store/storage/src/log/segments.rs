@@ -210,7 +210,7 @@ impl Segments {
             let mut buffer = vec![0; (end.offset + end.size - begin.offset) as usize];
             let path = self.path_of(begin.segment);
             read_again(|| files[&begin.segment].read_at(u64::from(begin.offset), &mut buffer))
-                .map_err(|error| StorageError::io("reading", &path, &error))?;
+                .map_err(|error| StorageError::reading(&path, &error))?;
             for extent in run {
                 let index = first + records.len() as u64;
                 let at = (extent.offset - begin.offset) as usize;
@@ -241,7 +241,7 @@ impl Segments {
     /// All of a segment.
     pub(super) fn content(&self, number: u32) -> Result<Vec<u8>, StorageError> {
         let path = self.path_of(number);
-        let io = |error: io::Error| StorageError::io("reading", &path, &error);
+        let io = |error: io::Error| StorageError::reading(&path, &error);
         let file = self.file(number)?;
         let length = file.length().map_err(io)?;
         let length = usize::try_from(length).map_err(|error| io(io::Error::other(error)))?;
